@@ -79,6 +79,23 @@ static void checkpoint(struct core *core, struct raft_position stored)
     core_job_start(core, &core->checkpoints.job);
 }
 
+void core_checkpoint_at(struct core *core, struct raft_position at)
+{
+    CHECK(core->config.checkpoints_told && at.index <= core->applied);
+    core->checkpoints.told = at;
+    checkpoint(core, at);
+}
+
+uint64_t core_checkpoint_index(const struct core *core)
+{
+    return core->checkpoints.index;
+}
+
+uint64_t core_checkpoint_wanted(const struct core *core)
+{
+    return core->checkpoints.wanted_index;
+}
+
 static void committed(struct core_job *job)
 {
     struct core *core = job->owner;
@@ -94,7 +111,7 @@ static void committed(struct core_job *job)
         space_disk_full(core, false);
         core->commits.retry_ms = 0;
         core->stats.commits_total++;
-        checkpoint(core, stored);
+        checkpoint(core, core->config.checkpoints_told ? core->checkpoints.told : stored);
     }
     store_applied(core);
 }

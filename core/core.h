@@ -29,6 +29,7 @@ struct core_config {
     uint32_t request_timeout_ms;        /* 0 = 5 s + 2 x election timeout (limits.tsv) */
     uint32_t batch_interval_ms;         /* 0 = 100: how long an applied change may wait for its commit to the store */
     uint64_t snapshot_count;            /* 0 = 10,000: applied entries between two checkpoints on disk */
+    bool checkpoints_told;              /* they are made only where core_checkpoint_at says */
     uint32_t expiry_interval_ms;        /* 0 = 500: how often expired leases are looked for */
     bool strict_reconfig;               /* --strict-reconfig-check */
     unsigned whole_check_turns;         /* tests: each so many turns core_check goes through everything; 0 = never */
@@ -242,6 +243,11 @@ void core_wait_compacted(struct core *core, struct core_request *request, int64_
 /* Gives free space of the store's file back to the file system: done with 0 (also when there was little to give), or
  * ERR_DISK_FULL, ERR_IO, ERR_CORRUPT_DATA, ERR_STOPPED; the store is unharmed by all of them. */
 int core_defragment(struct core *core, struct core_request *request);
+
+/* With checkpoints_told: a checkpoint may be made at this position, which is that of a view. */
+void core_checkpoint_at(struct core *core, struct raft_position at);
+uint64_t core_checkpoint_index(const struct core *core);  /* of the newest one */
+uint64_t core_checkpoint_wanted(const struct core *core); /* the last entry that has asked for one behind it */
 
 /* --- views: the whole store at one position of the log, for work that lasts (hash, snapshot, images for members) -- */
 

@@ -149,7 +149,8 @@ struct checkpoints {
     struct core_job job;
     bool out;
     uint64_t index;
-    uint64_t wanted_index; /* one at this entry or a later one does not wait for snapshot_count of them */
+    uint64_t wanted_index;     /* one at this entry or a later one does not wait for snapshot_count of them */
+    struct raft_position told; /* by core_checkpoint_at */
 };
 
 /* batches.c */

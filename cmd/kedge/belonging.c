@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "cmd/kedge/advice.h"
+#include "cmd/kedge/convert.h"
 #include "cmd/kedge/refuse.h"
 #include "cmd/kedge/whose.h"
 #include "core/member/history.h"
@@ -51,7 +52,7 @@ static const char *without_log(struct member *member, const char *first)
 {
     uint64_t id = whose_flags(member, stored_number(member->backend, MARK_MEMBER_ID));
     return arena_printf(&member->arena, "%s; otherwise, %s", first,
-                        advice_lost(&member->arena, member->config, id, has_others(member), member->db_path));
+                        advice_lost(&member->arena, member->config, id, has_others(member), member->store_path));
 }
 
 /* --- without the other half --------------------------------------------------------------------------------------- */
@@ -80,7 +81,7 @@ void belonging_refuse_etcds_store(struct member *member)
 void belonging_check_unused(struct member *member)
 {
     if (is_used(member)) {
-        refuse_start("there is a store but no write-ahead log", member->db_path,
+        refuse_start("there is a store but no write-ahead log", member->store_path,
                      arena_printf(&member->arena, "its log is not in %s", member->wal_dir),
                      without_log(member, where_log_may_be(member)));
     }
@@ -107,11 +108,13 @@ static const char *in_use(struct member *member, const char *path)
 
 const char *belonging_with_damage(struct member *member, bool log_is_whole, uint64_t id)
 {
-    if (log_is_whole) {
+    bool has_image = convert_is_needed(member->db_path);
+    if (log_is_whole || has_image) {
         return arena_printf(&member->arena,
-                            "the log has every entry since the first: run `mv %s %s`, and the next start makes "
+                            "the log has every entry since %s: run `mv %s %s`, and the next start makes "
                             "the store again from it",
-                            advice_word(&member->arena, member->db_path),
+                            has_image ? "the store that etcd reads" : "the first",
+                            advice_word(&member->arena, member->store_path),
                             advice_word(&member->arena, arena_printf(&member->arena, "%s.damaged", member->db_path)));
     }
     return advice_lost(&member->arena, member->config, id, member->config->initial_member_count > 1, NULL);
@@ -122,7 +125,7 @@ const char *belonging_without_store(struct member *member, int error)
     const struct wal_config settings = {.fs = wal_fs_posix(), .dir = member->wal_dir};
     struct wal_contents log;
     if (error != ERR_CORRUPT_DATA) {
-        return error == ERR_LOCKED ? in_use(member, member->db_path) : NULL;
+        return error == ERR_LOCKED ? in_use(member, member->store_path) : NULL;
     }
     uint64_t id = 0;
     bool whole = false;
@@ -152,7 +155,7 @@ void belonging_check_ids(struct member *member)
     uint64_t id = stored_number(member->backend, MARK_MEMBER_ID);
     uint64_t cluster = stored_number(member->backend, MARK_CLUSTER_ID);
     if ((id != 0 || cluster != 0) && (id != member->id || cluster != member->cluster_id)) {
-        refuse_start("the store is another member's", member->db_path,
+        refuse_start("the store is another member's", member->store_path,
                      arena_printf(&member->arena,
                                   "store: member %" PRIx64 " of cluster %" PRIx64 ", write-ahead log: member %" PRIx64
                                   " of cluster %" PRIx64 "; were directories swapped?",
@@ -176,7 +179,7 @@ void belonging_settle(struct member *member)
     const struct backend_batch batch = {.ops = ops, .count = sizeof ops / sizeof ops[0], .bytes = 64};
     int error = settled ? 0 : backend_commit(member->backend, &batch);
     if (error != 0) {
-        refuse_start("failed to write to the store", member->db_path, error_text(error), NULL);
+        refuse_start("failed to write to the store", member->store_path, error_text(error), NULL);
     }
 }
 
@@ -204,7 +207,7 @@ void belonging_check_positions(struct member *member)
     enum history history = history_check(member->kv, log, member->wal);
     if (history != HISTORY_ONE) {
         struct kv_stats stats = kv_stats(member->kv);
-        log_fatal(texts[history].wrong, log_str("wal", member->wal_dir), log_str("store", member->db_path),
+        log_fatal(texts[history].wrong, log_str("wal", member->wal_dir), log_str("store", member->store_path),
                   log_uint("wal-first-index", log->first_index), log_uint("wal-last-index", log->last_index),
                   log_uint("store-applied-index", stats.applied_index),
                   log_uint("store-applied-term", stats.applied_term),

@@ -433,6 +433,15 @@ static void warn_of_deprecated(const struct flags_given *given)
     }
 }
 
+/* RKE2 is known by where it puts the configuration: into the data directory, as `config`. */
+static bool is_read_by_etcd(struct config *c, const char *file)
+{
+    if (strcmp(c->etcd_readable_when, "auto") != 0) {
+        return strcmp(c->etcd_readable_when, "always") == 0;
+    }
+    return strcmp(file, arena_printf(&c->arena, "%s/config", c->data_dir)) == 0;
+}
+
 /* Nothing of etcd's flags counts beside a file. */
 static const char *take_file(struct config *c, const char *path, struct flags_given *given)
 {
@@ -474,12 +483,14 @@ int config_load(struct config *c, int argc, char **argv, char **env)
         return 0;
     }
     if (error == NULL) {
-        error = take_file(c, flags_file(c, env), &given);
+        const char *file = flags_file(c, env);
+        error = take_file(c, file, &given);
         error = error != NULL ? error : flags_from_environment(c, env, &given, &conflict);
         if (conflict) {
             return 1;
         }
         error = error != NULL ? error : check(c, &given);
+        c->etcd_readable = is_read_by_etcd(c, file);
         warn_of_deprecated(&given);
     }
     log_arguments(c, argc, argv);

@@ -114,7 +114,9 @@ struct config {
     } tracing;
 
     /* kedge's own */
-    uint64_t io_threads;                /* 0 = all connections on the core's loop */
+    uint64_t io_threads; /* 0 = all connections on the core's loop */
+    const char *etcd_readable_when;
+    bool etcd_readable;                 /* what follows from it (cmd/kedge/readable.h) */
     bool migrate_disable_auth;          /* at the conversion of etcd's store (cmd/kedge/convert.h) */
     uint64_t backend_map_bytes;         /* address space for LMDB's map; 0 = as much as is useful */
     uint64_t backend_check_first_bytes; /* a larger store may be checked behind the start */

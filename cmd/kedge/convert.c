@@ -208,7 +208,7 @@ static int place(struct convert *c)
 {
     int error = keep_original(c);
     FAILPOINT(convertBeforeRename);
-    if (error == 0 && rename(c->built, c->config->db_path) != 0) {
+    if (error == 0 && rename(c->built, c->config->store_path) != 0) {
         error = refuse_errno(c, "cannot rename the new store");
     }
     FAILPOINT(convertAfterRename);

@@ -30,6 +30,7 @@
 
 struct convert_config {
     const char *snap_dir, *db_path; /* DIR/member/snap, and db in it */
+    const char *store_path;         /* what step 7 names the new store: db_path, but for cmd/kedge/readable.h */
     const char *wal_dir;
     /* --migrate-disable-auth: if authentication is enabled, it is switched off in the new store, as `auth disable` does;
      * for a member alone that was stopped in order. */

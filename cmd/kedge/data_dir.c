@@ -3,6 +3,7 @@
 #include "base/folder.h"
 #include "base/permission.h"
 #include "cmd/kedge/advice.h"
+#include "cmd/kedge/readable_file.h"
 #include "cmd/kedge/refuse.h"
 #include "cmd/kedge/saved_index.h"
 #include <dirent.h>
@@ -124,6 +125,8 @@ void data_dir_prepare(struct member *member)
     member->snap_dir = arena_printf(arena, "%s/snap", member->member_dir);
     member->wal_dir = config->wal_dir[0] != '\0' ? config->wal_dir : arena_printf(arena, "%s/wal", member->member_dir);
     member->db_path = arena_printf(arena, "%s/db", member->snap_dir);
+    member->store_path =
+        config->etcd_readable ? arena_printf(arena, "%s/" READABLE_STORE, member->snap_dir) : member->db_path;
     check_permissions(member);
     check_level(member);
     make_above(config->data_dir);
@@ -141,7 +144,9 @@ void data_dir_remove_leftovers(const struct member *member)
     }
     for (struct dirent *entry; (entry = readdir(stream)) != NULL;) {
         bool leftover = strncmp(entry->d_name, "tmp", 3) == 0 || strncmp(entry->d_name, "db.tmp", 6) == 0;
-        if (leftover && strcmp(entry->d_name, SAVED_INDEX_NAME) != 0) { /* saved_index_settle judges it */
+        bool in_use =
+            member->config->etcd_readable && bytes_begins(bytes_str(entry->d_name), bytes_str(READABLE_STORE));
+        if (leftover && !in_use && strcmp(entry->d_name, SAVED_INDEX_NAME) != 0) { /* saved_index_settle judges it */
             unlinkat(dirfd(stream), entry->d_name, 0);
         }
     }

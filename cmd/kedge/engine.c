@@ -323,6 +323,9 @@ static int remove_image(void *arg)
 static void drop_image(struct core_env *env, struct raft_position at)
 {
     struct engine *engine = container_of(env, struct engine, env);
+    if (engine->generation->keeps_images && at.index == core_checkpoint_index(engine->core)) {
+        return; /* it was sent twice, and etcd needs the one that was taken over */
+    }
     struct dropped *dropped = mem_zalloc(sizeof *dropped);
     *dropped = (struct dropped){.config = engine->generation, .index = at.index};
     post_work(engine, remove_image, dropped);

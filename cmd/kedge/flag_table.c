@@ -198,6 +198,8 @@ const struct flag_info flag_table[] = {
      "a larger store is served before all of its pages were checked, if its index was saved; what is read is checked first"},
     {"migrate-disable-auth", FLAG_BOOL, FLAG_OWN, "false", NULL, AT(migrate_disable_auth), OWN,
      "convert a data folder of etcd's whose authentication is enabled, and switch it off"},
+    {"etcd-readable", FLAG_ENUM, FLAG_OWN, "auto", "auto|always|never", AT(etcd_readable_when), OWN,
+     "keep the data directory so that an etcd can start on it at any time: always, never, or auto = under RKE2, which needs it"},
     {"backup-dir", FLAG_STRING, FLAG_OWN, "", NULL, AT(backup_dir), OWN,
      "folder for backups that the server takes itself, which must exist; or one of a bucket, s3://BUCKET/FOLDER"},
     {"backup-schedule", FLAG_STRING, FLAG_OWN, "", NULL, AT(backup_schedule), OWN,

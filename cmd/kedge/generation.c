@@ -152,7 +152,7 @@ int generation_place(const struct generation_config *config, struct generation *
     FAILPOINT(raftBeforeApplySnap);
     int error = backend_lmdb_rename(generation->backend, config->store.path);
     FAILPOINT(raftAfterApplySnap);
-    if (error == 0) {
+    if (error == 0 && !config->keeps_images) {
         generation_drop_image(config, index);
     }
     return error;
@@ -172,7 +172,7 @@ void generation_close(struct generation *generation)
     *generation = (struct generation){0};
 }
 
-void generation_remove_images(const struct generation_config *config)
+void generation_remove_images(const struct generation_config *config, uint64_t index)
 {
     DIR *stream = opendir(config->snap_dir);
     if (stream == NULL) {
@@ -180,7 +180,8 @@ void generation_remove_images(const struct generation_config *config)
     }
     for (struct dirent *entry; (entry = readdir(stream)) != NULL;) {
         size_t len = strlen(entry->d_name), ending = strlen(IMAGE_ENDING);
-        if (len > ending && strcmp(entry->d_name + len - ending, IMAGE_ENDING) == 0) {
+        if (len > ending && strcmp(entry->d_name + len - ending, IMAGE_ENDING) == 0 &&
+            strtoull(entry->d_name, NULL, 16) <= index) {
             unlinkat(dirfd(stream), entry->d_name, 0);
         }
     }

@@ -15,6 +15,7 @@ struct generation_config {
     struct backend_lmdb_config store; /* path: where the store in use is */
     struct kv_config kv;
     uint64_t member_id, cluster_id;
+    bool keeps_images; /* those that were taken over stay: cmd/kedge/readable.h */
 };
 
 struct generation {
@@ -42,7 +43,7 @@ void generation_close(struct generation *generation);
 
 /* The image at this position is not needed. */
 void generation_drop_image(const struct generation_config *config, uint64_t index);
-/* Removes all images: each is taken over, or the leader sends it again. At start. */
-void generation_remove_images(const struct generation_config *config);
+/* Removes all images up to this position. At a start that may be all: each is taken over, or the leader sends it again. */
+void generation_remove_images(const struct generation_config *config, uint64_t index);
 
 #endif

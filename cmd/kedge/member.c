@@ -10,6 +10,7 @@
 #include "cmd/kedge/convert.h"
 #include "cmd/kedge/data_dir.h"
 #include "cmd/kedge/force_new.h"
+#include "cmd/kedge/readable.h"
 #include "cmd/kedge/refuse.h"
 #include "cmd/kedge/saved_index.h"
 #include "cmd/kedge/stillborn.h"
@@ -48,7 +49,7 @@ static void store_fault(const char *text)
 static struct backend_lmdb_config store_settings(struct member *member)
 {
     return (struct backend_lmdb_config){
-        .path = member->db_path,
+        .path = member->store_path,
         .map_bytes = member->config->backend_map_bytes,
         .unsafe_no_sync = member->config->unsafe_no_fsync,
         .fault = store_fault,
@@ -65,7 +66,7 @@ void member_open_store(struct member *member)
     config.check_later_above = saved == NULL ? 0 : member->config->backend_check_first_bytes + 1;
     int error = backend_open_lmdb(&config, &member->backend, &reason);
     if (error != 0) {
-        refuse_start("failed to open the store", member->db_path, reason != NULL ? reason : error_text(error),
+        refuse_start("failed to open the store", member->store_path, reason != NULL ? reason : error_text(error),
                      belonging_without_store(member, error));
     }
     saved_index_end(saved, member->rows);
@@ -135,6 +136,7 @@ static void convert(struct member *member, bool have_log)
     const struct config *config = member->config;
     const struct convert_config settings = {.snap_dir = member->snap_dir,
                                             .db_path = member->db_path,
+                                            .store_path = member->store_path,
                                             .wal_dir = member->wal_dir,
                                             .disable_auth = config->migrate_disable_auth};
     char *reason = NULL;
@@ -151,7 +153,7 @@ static void convert(struct member *member, bool have_log)
 /* A store that was lost can only be made again from a whole log. Said before an empty one is made in its place. */
 static void check_store_is_there(struct member *member)
 {
-    if (access(member->db_path, F_OK) == 0) {
+    if (access(member->store_path, F_OK) == 0) {
         return;
     }
     read_log(member);
@@ -222,7 +224,7 @@ static void open_state(struct member *member)
     member->rows = NULL;
     int error = kv_open(&settings, member->backend, &member->kv, &reason);
     if (error != 0) {
-        refuse_start("the store cannot be used", member->db_path, reason != NULL ? reason : error_text(error),
+        refuse_start("the store cannot be used", member->store_path, reason != NULL ? reason : error_text(error),
                      belonging_without_store(member, error));
     }
     saved_index_settle(member->snap_dir, member->kv);
@@ -248,6 +250,7 @@ static void set_generation(struct member *member)
         .kv = state_settings(member),
         .member_id = member->id,
         .cluster_id = member->cluster_id,
+        .keeps_images = member->config->etcd_readable,
     };
 }
 
@@ -281,7 +284,7 @@ static int place_image(struct history_images *images, const struct core_install 
     struct received_images *received = container_of(images, struct received_images, images);
     struct member *member = received->member;
     if (generation_place(&member->generation, &received->built, install->at.index) != 0) {
-        refuse("cannot recover from a received snapshot", member->db_path, "the store could not be replaced");
+        refuse("cannot recover from a received snapshot", member->store_path, "the store could not be replaced");
     }
     return 0;
 }
@@ -306,6 +309,7 @@ static struct core_config core_settings(struct member *member, bool have_log)
         .election_ms = (uint32_t)config->election_timeout_ms,
         .batch_interval_ms = (uint32_t)(config->backend_batch_interval_ns / 1000000),
         .snapshot_count = config->snapshot_count,
+        .checkpoints_told = config->etcd_readable,
         .strict_reconfig = config->strict_reconfig_check,
         .auto_compact_period_ms = ((uint64_t)config->auto_compaction_period_ns + 999999) / 1000000,
         .auto_compact_revisions = config->auto_compaction_revisions,
@@ -350,7 +354,7 @@ static struct late_check what_is_left_to_check(struct member *member)
     if (backend_lmdb_is_checked(member->backend)) {
         return (struct late_check){0};
     }
-    return (struct late_check){.path = member->db_path,
+    return (struct late_check){.path = member->store_path,
                                .snap_dir = member->snap_dir,
                                .advice = belonging_with_damage(member, member->contents.first_index == 1, member->id),
                                .rows = kv_rows_again(member->kv)};
@@ -422,7 +426,9 @@ void member_start(struct member *member, struct config *config, struct loop *loo
     if (wal_exists(wal_fs_posix(), member->wal_dir, &have_log, &reason) != 0) {
         refuse("cannot read directory", member->wal_dir, reason);
     }
-    if (convert_is_needed(member->db_path)) {
+    readable_adopt(member);
+    bool converted = config->etcd_readable && access(member->store_path, F_OK) == 0;
+    if (!converted && convert_is_needed(member->db_path)) {
         convert(member, have_log);
     }
     if (have_log) {
@@ -436,7 +442,9 @@ void member_start(struct member *member, struct config *config, struct loop *loo
     } else {
         open_new(member);
     }
-    generation_remove_images(&member->generation);
+    if (!config->etcd_readable) {
+        generation_remove_images(&member->generation, UINT64_MAX);
+    }
     make_core(member, have_log);
     start_engine(member);
     if (have_log) {

@@ -11,6 +11,7 @@ struct member {
     struct config *config;
     struct arena arena; /* paths */
     const char *member_dir, *snap_dir, *wal_dir, *db_path;
+    const char *store_path; /* of the store in use: db_path, unless etcd is to read that (cmd/kedge/readable.h) */
     uint64_t id, cluster_id;
     struct engine engine;
     struct generation_config generation;

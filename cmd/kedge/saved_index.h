@@ -4,7 +4,7 @@
  *
  * The file only saves time. It is used if, brought up to what the store has, it is what the rows make (kv/left.h),
  * whatever happened to either meanwhile; so nobody has to keep the two together, and it is never synced. An older kedge
- * and an etcd remove it, for its name begins like those of their leftovers. */
+ * removes it, for its name begins like those of leftovers; an etcd removes it or passes over it. */
 #ifndef CMD_KEDGE_SAVED_INDEX_H
 #define CMD_KEDGE_SAVED_INDEX_H
 

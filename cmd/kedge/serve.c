@@ -16,6 +16,7 @@
 #include "cmd/kedge/notify.h"
 #include "cmd/kedge/peers.h"
 #include "cmd/kedge/process_metrics.h"
+#include "cmd/kedge/readable.h"
 #include "cmd/kedge/server_metrics.h"
 #include "cmd/kedge/upkeep_news.h"
 #include "cmd/version.h"
@@ -53,6 +54,7 @@ struct serving {
     struct certificates certificates;
     struct expiry expiry;
     struct member member;
+    struct readable readable;
     struct server *server;
     struct services services;
     struct pages client_pages;
@@ -483,6 +485,7 @@ static void ready(void *arg)
              log_hex("cluster-id", serving->member.cluster_id));
     log_info("ready to serve client requests");
     server_start(serving->server);
+    readable_begin(&serving->readable);
     serving->served = true;
     notify_ready();
     bool apart = config->listen_client_http_urls.count > 0;
@@ -545,6 +548,7 @@ int serve(struct config *config)
     choose_source(serving);
     certificates_open(&serving->certificates, config);
     member_start(&serving->member, config, &serving->loop);
+    readable_init(&serving->readable, &serving->member);
     lock_memory(config);
     peers_start(&serving->peers, &serving->member, removed, serving);
     leadership_init(&serving->leadership, &serving->peers);
@@ -564,6 +568,7 @@ int serve(struct config *config)
     services_close(&serving->services);
     server_free(serving->server);
     services_free(&serving->services);
+    readable_end(&serving->readable);
     member_stop(&serving->member);
     audit_log_end(&serving->audit);
     log_info("closed etcd server", log_str("name", config->name), log_str("data-dir", config->data_dir));

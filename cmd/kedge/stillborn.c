@@ -89,6 +89,7 @@ bool stillborn_remove(struct member *member)
     log_warn("this data directory is of a start with --initial-cluster-state=new that came to nothing; it begins anew",
              log_str("data-dir", member->config->data_dir), log_hex("useless-member-id", id));
     unlink(member->db_path);
+    unlink(member->store_path);
     backend_close(member->backend);
     folder_sync(member->snap_dir);
     remove_log(member);

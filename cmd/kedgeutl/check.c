@@ -1,5 +1,6 @@
 #include "base/error.h"
 #include "cmd/kedgeutl/commands.h"
+#include "cmd/kedgeutl/data.h"
 #include "kv/backend/backend.h"
 #include "kv/backend/lmdb_check.h"
 #include <errno.h>
@@ -16,7 +17,7 @@ static const char *store_path(struct cli_call *call)
     struct stat st;
     const char *given = call->args[0];
     bool folder = stat(given, &st) != 0 || S_ISDIR(st.st_mode);
-    return folder ? arena_printf(&call->arena, "%s/member/snap/db", given) : given;
+    return folder ? data_store_in_use(call, given) : given;
 }
 
 /* Waits until no member holds the store, for as long as --timeout. The lock is kept until the process ends. */

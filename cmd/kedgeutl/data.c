@@ -1,8 +1,10 @@
 #include "cmd/kedgeutl/data.h"
 #include "base/error.h"
+#include "cmd/kedge/readable_file.h"
 #include "snapshot/source.h"
 #include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 const char *data_store_path(struct cli_call *call, const char *data_dir)
 {
@@ -21,6 +23,13 @@ static bool is_bbolt(const char *path)
     bool read = file.source.size > 4096 && file.source.read(&file.source, MAGIC_AT, magic, sizeof magic, &ignored) == 0;
     snapshot_file_close(&file);
     return read && memcmp(magic, "\xed\xda\x0c\xed", sizeof magic) == 0;
+}
+
+const char *data_store_in_use(struct cli_call *call, const char *data_dir)
+{
+    const char *db = data_store_path(call, data_dir);
+    const char *own = arena_printf(&call->arena, "%.*s" READABLE_STORE, (int)(strlen(db) - strlen("db")), db);
+    return is_bbolt(db) && access(own, F_OK) == 0 ? own : db;
 }
 
 int data_open(struct cli_call *call, const char *path, struct backend **out)

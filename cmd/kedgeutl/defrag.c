@@ -139,7 +139,7 @@ static void log_end(struct cli_call *call, const char *path, struct backend_stat
 
 int commands_defrag(struct cli_call *call)
 {
-    const char *dir = cli_string(call, "data-dir"), *path = data_store_path(call, dir);
+    const char *dir = cli_string(call, "data-dir"), *path = data_store_in_use(call, dir);
     struct backend *store;
     struct stat st;
     int status = cli_require(call, (const char *const[]){"data-dir", NULL});

@@ -170,6 +170,7 @@ def started(installer, authority):
             check_equal("get", programs.run(*ctl, "get", "a", "--print-value-only").out, "1\n")
             process.terminate()
             check_equal("it ends", process.wait(30), -15)
+        check_equal("etcd can read it", os.path.exists(os.path.join(place.data, "member/snap/tmp.store")), installer is rke2)
     finally:
         if process is not None and process.poll() is None:
             process.kill()

@@ -1,0 +1,104 @@
+#include "cmd/kedge/readable_file.h"
+
+#include "base/error.h"
+#include "base/folder.h"
+#include "base/settle.h"
+#include "base/write_all.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#define PLAN_ROWS 20000
+#define SPARE_BYTES ((uint64_t)64 << 20) /* an image never takes the room that the log needs for its next segment */
+
+void readable_file_init(struct readable_file *file, const struct generation_config *config)
+{
+    *file = (struct readable_file){.config = config, .held = -1, .next.fd = -1};
+}
+
+void readable_file_begin(struct readable_file *file, struct backend_read *view, uint64_t index)
+{
+    file->next.export = snapshot_export_new(view, false);
+    file->next.path = mem_printf("%s/tmp.image", file->config->snap_dir);
+    file->next.index = index;
+    file->next.written = 0;
+}
+
+static int fail(struct readable_file *file, int failed)
+{
+    file->failed = failed;
+    return ERR_IO;
+}
+
+static int plan(struct readable_file *file)
+{
+    int progress = snapshot_export_plan(file->next.export, PLAN_ROWS);
+    if (progress != SNAPSHOT_DONE) {
+        return progress;
+    }
+    int fd = file->next.fd = open(file->next.path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0) {
+        return fail(file, errno);
+    }
+    return folder_room(fd) < snapshot_export_bytes(file->next.export) + SPARE_BYTES ? fail(file, ENOSPC)
+                                                                                    : SNAPSHOT_MORE;
+}
+
+static int place(struct readable_file *file)
+{
+    char *db = mem_printf("%s/db", file->config->snap_dir);
+    int failed = fsync(file->next.fd) == 0 && rename(file->next.path, db) == 0 && folder_sync_of(db) == 0 ? 0 : errno;
+    free(db);
+    if (failed != 0) {
+        return fail(file, failed);
+    }
+    if (file->held >= 0) {
+        close(file->held);
+    }
+    file->held = file->next.fd;
+    file->next.fd = -1;
+    file->index = file->next.index;
+    file->bytes = file->next.written;
+    generation_remove_images(file->config, file->index);
+    return SNAPSHOT_DONE;
+}
+
+/* Nobody reads it soon, so it does not stay in the page cache, where the store is. */
+static int write_piece(struct readable_file *file, struct bytes piece)
+{
+    int fd = file->next.fd, failed = write_all(fd, piece);
+    off_t from = (off_t)file->next.written;
+    file->next.written += piece.len;
+    if (failed == 0 && !file->ending) {
+        failed = settle_file(fd, from, (off_t)file->next.written);
+        posix_fadvise(fd, from, (off_t)piece.len, POSIX_FADV_DONTNEED);
+    }
+    return failed;
+}
+
+int readable_file_step(struct readable_file *file)
+{
+    if (file->next.fd < 0) {
+        return plan(file);
+    }
+    size_t len;
+    uint8_t *piece = buffer_reserve(&file->next.piece, SETTLE_BYTES);
+    int progress = snapshot_export_read(file->next.export, piece, SETTLE_BYTES, &len);
+    int failed = progress < 0 ? 0 : write_piece(file, bytes_of(piece, len));
+    return failed != 0 ? fail(file, failed) : progress == SNAPSHOT_DONE ? place(file) : progress;
+}
+
+void readable_file_end(struct readable_file *file)
+{
+    if (file->next.fd >= 0) {
+        close(file->next.fd);
+        unlink(file->next.path);
+    }
+    snapshot_export_free(file->next.export);
+    buffer_free(&file->next.piece);
+    free(file->next.path);
+    file->next = (typeof(file->next)){.fd = -1};
+}
