@@ -136,6 +136,8 @@ struct bytes call_agent(const struct call *call);
 /* The client, in bytes that no other one has; `out` becomes them. An address alone comes to be another client's, and all sockets of
  * Unix have the same. */
 void call_client_key(const struct call *call, struct buffer *out);
+/* Are these its bytes? Quicker than making them. */
+bool call_client_is(const struct call *call, struct bytes key);
 
 /* Metadata of the request by lower-case name; the first of several. data is NULL when it is not there (an empty value
  * has data != NULL). Binary values ("-bin") are given undecoded. Lives as long as the call. */

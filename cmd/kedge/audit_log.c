@@ -118,6 +118,18 @@ static void tell_losses(struct audit_log *log, struct buffer *into)
     }
 }
 
+/* As a rule the thread has taken all that came before, and nothing is copied. */
+static void add_waiting(struct audit_log *log, struct buffer *lines)
+{
+    struct buffer before = log->waiting;
+    if (before.len > 0) {
+        buffer_append(&log->waiting, lines->data, lines->len);
+    } else {
+        log->waiting = *lines;
+        *lines = before;
+    }
+}
+
 static void hand_over(struct audit_log *log)
 {
     struct buffer lines = log->audit.lines;
@@ -128,7 +140,7 @@ static void hand_over(struct audit_log *log)
     if (!log->audit.strict && log->waiting.len + lines.len > WAITING_BYTES) {
         lose(log, count);
     } else {
-        buffer_append(&log->waiting, lines.data, lines.len);
+        add_waiting(log, &lines);
         if (log->audit.broken == NULL) {
             tell_losses(log, &log->waiting);
         }
@@ -151,6 +163,8 @@ static void begun(struct audit *audit)
     struct audit_log *log = container_of(audit, struct audit_log, audit);
     if (audit->strict) {
         loop_again(log->loop);
+    } else if (audit->lines.len >= AUDIT_MANY_BYTES) {
+        loop_timer_set(log->loop, &log->due, loop_now_ms(log->loop));
     } else if (log->due.node.slot == 0) {
         loop_timer_set(log->loop, &log->due, loop_now_ms(log->loop) + LATE_MS);
     }
@@ -277,5 +291,6 @@ void audit_log_end(struct audit_log *log)
     if (ended) {
         audit_free(&log->audit);
         buffer_free(&log->waiting);
+        audit_target_close(&log->target);
     }
 }

@@ -70,6 +70,7 @@ void audit_target_close(struct audit_target *t)
         close(t->fd);
     }
     t->fd = -1;
+    buffer_free(&t->laid_out);
 }
 
 /* --- lines -------------------------------------------------------------------------------------------------------- */
@@ -168,8 +169,9 @@ static int begin_anew(struct audit_target *t)
     return audit_target_open(t);
 }
 
-static void lay_out_behind(const struct audit_target *t, struct buffer *out, struct bytes lines, uint64_t size)
+static void lay_out_behind(struct audit_target *t, struct bytes lines, uint64_t size)
 {
+    struct buffer *out = &t->laid_out;
     uint8_t last = '\n';
     out->len = 0;
     if (size > 0 && pread(t->fd, &last, 1, (off_t)size - 1) == 1 && last != '\n' && last != ' ') {
@@ -194,21 +196,18 @@ static int append(const struct audit_target *t, struct bytes bytes, uint64_t siz
 static int write_piece(struct audit_target *t, struct bytes lines)
 {
     struct stat info;
-    struct buffer laid_out = {0};
     int error = find_end(t, &info);
     if (error != 0) {
         return error;
     }
     uint64_t size = (uint64_t)info.st_size;
-    lay_out_behind(t, &laid_out, lines, size);
-    if (t->max_bytes > 0 && size > 0 && size + laid_out.len > t->max_bytes / 2) {
+    lay_out_behind(t, lines, size);
+    if (t->max_bytes > 0 && size > 0 && size + t->laid_out.len > t->max_bytes / 2) {
         error = begin_anew(t);
         size = 0;
-        lay_out_behind(t, &laid_out, lines, size);
+        lay_out_behind(t, lines, size);
     }
-    error = error != 0 ? error : append(t, buffer_bytes(&laid_out), size);
-    buffer_free(&laid_out);
-    return error;
+    return error != 0 ? error : append(t, buffer_bytes(&t->laid_out), size);
 }
 
 static size_t write_file(struct audit_target *t, struct bytes lines, int *error)

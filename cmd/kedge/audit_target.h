@@ -16,6 +16,7 @@ struct audit_target {
     /* private */
     int fd; /* -1: not open */
     bool packets;
+    struct buffer laid_out; /* its memory is kept while the file is open */
 };
 
 bool audit_target_is_file(const struct audit_target *target);

@@ -1,4 +1,4 @@
-/* A line costs less than its call's answer does: what repeats (the second, the client) is kept as text, and numbers are
+/* A line costs less than its call's answer does: what repeats (the time, the client) is kept as text, and numbers are
  * put together without printf. */
 #include "grpc/service/audit.h"
 
@@ -19,9 +19,11 @@
  * length makes room for itself, and for this. */
 #define SLACK 512
 
-static void make_room(struct buffer *out, size_t len)
+static inline void make_room(struct buffer *out, size_t len)
 {
-    buffer_reserve(out, len + SLACK);
+    if (out->capacity - out->len < len + SLACK) {
+        buffer_reserve(out, len + SLACK);
+    }
 }
 
 static inline void put(struct buffer *out, const void *text, size_t len)
@@ -31,14 +33,18 @@ static inline void put(struct buffer *out, const void *text, size_t len)
 }
 #define put_constant(out, text) put(out, text, sizeof(text) - 1)
 
-static void put_number(struct buffer *out, uint64_t value)
+/* Digits are written where they stay: to read back as a whole what was just written byte by byte stalls the processor. */
+static inline void put_number(struct buffer *out, uint64_t value)
 {
-    char digits[20], *at = digits + sizeof digits;
-    do {
-        *--at = (char)('0' + value % 10);
-        value /= 10;
-    } while (value > 0);
-    put(out, at, (size_t)(digits + sizeof digits - at));
+    size_t len = 1;
+    for (uint64_t next = 10; len < 20 && value >= next; next *= 10) {
+        len++;
+    }
+    uint8_t *digits = out->data + out->len;
+    out->len += len;
+    for (; len > 0; value /= 10) {
+        digits[--len] = (uint8_t)('0' + value % 10);
+    }
 }
 
 /* Of 16 bytes, which the compiler looks at together. */
@@ -55,13 +61,14 @@ static inline bool is_special(const uint8_t *text, size_t len)
 /* Most keys are plain, and then they stand as they are. */
 static bool is_plain(struct bytes text)
 {
-    size_t i = 0;
-    for (; i + 16 <= text.len; i += 16) {
-        if (is_special(text.data + i, 16)) {
-            return false;
-        }
+    if (text.len < 16) {
+        return !is_special(text.data, text.len);
     }
-    return !is_special(text.data + i, text.len - i);
+    uint8_t special = 0;
+    for (size_t i = 0; i + 16 < text.len; i += 16) {
+        special |= is_special(text.data + i, 16);
+    }
+    return !special && !is_special(text.data + text.len - 16, 16);
 }
 
 static void put_text(struct buffer *out, struct bytes text)
@@ -74,14 +81,6 @@ static void put_text(struct buffer *out, struct bytes text)
     make_room(out, text.len);
     put_constant(out, "\"");
     put(out, text.len == 0 ? (const uint8_t *)"" : text.data, text.len);
-    put_constant(out, "\"");
-}
-
-/* A text of this program's own. */
-static void put_word(struct buffer *out, const char *word)
-{
-    put_constant(out, "\"");
-    put(out, word, strlen(word));
     put_constant(out, "\"");
 }
 
@@ -191,7 +190,9 @@ static void name_all(struct named *named, const Etcdserverpb__TxnRequest *txn, u
 /* False: it is none of the requests that name keys. */
 static bool name_keys(struct named *named, const ProtobufCMessage *request)
 {
-    *named = (struct named){.quiet = true};
+    named->count = named->operations = 0; /* the keys are not cleared: that is most of it */
+    named->writes = named->deletes = false;
+    named->quiet = true;
     if (request == NULL) {
         return false;
     }
@@ -257,54 +258,66 @@ static struct audit_client *client_new(const struct call *call, struct bytes key
 static const struct audit_client *client_of(struct audit *audit, const struct call *call)
 {
     struct audit_client **slot = &audit->clients[call_client_slot(call, AUDIT_CLIENTS)];
-    call_client_key(call, &audit->key);
-    struct bytes key = buffer_bytes(&audit->key);
-    if (*slot == NULL || !bytes_equal(bytes_of((*slot)->key, (*slot)->key_len), key)) {
+    if (*slot == NULL || !call_client_is(call, bytes_of((*slot)->key, (*slot)->key_len))) {
+        call_client_key(call, &audit->key);
         free(*slot);
-        *slot = client_new(call, key);
+        *slot = client_new(call, buffer_bytes(&audit->key));
     }
     return *slot;
 }
 
 /* --- a line ------------------------------------------------------------------------------------------------------- */
 
-static void begin_second(struct audit *audit, int64_t wall_s)
+static void begin_millisecond(struct audit *audit, int64_t wall_ms)
 {
-    time_t second = (time_t)wall_s;
-    struct tm utc;
-    char text[32];
-    audit->second = wall_s;
-    audit->start.len = 0;
-    make_room(&audit->start, 0);
-    put_constant(&audit->start, "{\"member\":");
-    put_text(&audit->start, bytes_str(audit->member));
-    gmtime_r(&second, &utc);
-    strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &utc);
-    buffer_printf(&audit->start, ",\"time\":\"%s.", text);
-}
-
-static void begin_line(struct audit *audit, int64_t wall_ms)
-{
-    bool first = audit->lines.len == 0;
-    if (audit->start.len == 0 || audit->second != wall_ms / 1000) {
-        begin_second(audit, wall_ms / 1000);
-    }
     unsigned ms = (unsigned)(wall_ms % 1000);
     const char rest[] = {(char)('0' + ms / 100), (char)('0' + ms / 10 % 10), (char)('0' + ms % 10), 'Z', '"'};
+    if (audit->start.len == 0 || audit->start_ms / 1000 != wall_ms / 1000) {
+        time_t second = (time_t)(wall_ms / 1000);
+        struct tm utc;
+        char text[32];
+        audit->start.len = 0;
+        make_room(&audit->start, 0);
+        put_constant(&audit->start, "{\"member\":");
+        put_text(&audit->start, bytes_str(audit->member));
+        gmtime_r(&second, &utc);
+        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &utc);
+        buffer_printf(&audit->start, ",\"time\":\"%s.000Z\"", text);
+    }
+    memcpy(audit->start.data + audit->start.len - sizeof rest, rest, sizeof rest);
+    audit->start_ms = wall_ms;
+}
+
+static inline void begin_line(struct audit *audit, int64_t wall_ms)
+{
+    if (audit->start.len == 0 || audit->start_ms != wall_ms) {
+        begin_millisecond(audit, wall_ms);
+    }
     audit->begin = audit->lines.len;
     make_room(&audit->lines, audit->start.len);
     put(&audit->lines, audit->start.data, audit->start.len);
-    put(&audit->lines, rest, sizeof rest);
+}
+
+static inline void end_line(struct audit *audit)
+{
+    put_constant(&audit->lines, "}\n");
     audit->count++;
-    if (first && audit->begun != NULL) {
+    audit->end += audit->lines.len - audit->begin;
+    bool many = audit->begin < AUDIT_MANY_BYTES && audit->lines.len >= AUDIT_MANY_BYTES;
+    if ((audit->begin == 0 || many) && audit->begun != NULL) {
         audit->begun(audit);
     }
 }
 
-static void end_line(struct audit *audit)
+static void put_method(struct audit *audit, const struct call *call)
 {
-    put_constant(&audit->lines, "}\n");
-    audit->end += audit->lines.len - audit->begin;
+    if (audit->path != call->route->path) {
+        audit->path = call->route->path;
+        audit->method = bytes_str(method_of(call));
+    }
+    put_constant(&audit->lines, ",\"method\":\"");
+    put(&audit->lines, audit->method.data, audit->method.len);
+    put_constant(&audit->lines, "\"");
 }
 
 static void put_keys(struct buffer *out, const struct named *named)
@@ -379,8 +392,9 @@ static void put_times(struct buffer *out, const struct call *call)
     put_constant(out, ",\"us\":");
     put_number(out, us);
     if (us >= 1000 && slowest != 0) {
-        put_constant(out, ",\"slowest\":");
-        put_word(out, stages[slowest]);
+        put_constant(out, ",\"slowest\":\"");
+        put(out, stages[slowest], strlen(stages[slowest]));
+        put_constant(out, "\"");
     }
 }
 
@@ -401,8 +415,7 @@ void audit_call(struct audit *audit, const struct call *call, enum grpc_code cod
     begin_line(audit, wall_ms);
     struct buffer *out = &audit->lines;
     const struct audit_client *client = client_of(audit, call);
-    put_constant(out, ",\"method\":");
-    put_word(out, method_of(call));
+    put_method(audit, call);
     keyed ? put_keys(out, &named) : put_subject(out, call->request);
     if (call->revision != 0) {
         put_constant(out, ",\"revision\":");

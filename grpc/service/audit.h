@@ -18,12 +18,15 @@ enum audit_level {
 
 struct audit_client;
 
-enum { AUDIT_CLIENTS = 256 };
+enum {
+    AUDIT_CLIENTS = 2048,
+    AUDIT_MANY_BYTES = 192 << 10, /* lines are best written while the processor's cache still has them */
+};
 
 struct audit {
     enum audit_level level; /* the owner's to set, as is `member` */
     const char *member;
-    /* Lines were added to an empty `lines`: take them soon. */
+    /* Lines were added to an empty `lines`, or have become AUDIT_MANY_BYTES: take them soon. */
     void (*begun)(struct audit *audit);
 
     struct buffer lines;
@@ -39,8 +42,10 @@ struct audit {
     /* private */
     struct audit_client *clients[AUDIT_CLIENTS]; /* what all lines of a client have in common */
     struct buffer key;                           /* of the client that is looked for */
-    struct buffer start;                         /* the same of all lines of a second */
-    int64_t second;
+    struct buffer start;                         /* the same of all lines of a millisecond */
+    int64_t start_ms;
+    const char *path; /* of the last call, and its last part */
+    struct bytes method;
     size_t begin; /* of the line that is being made, in `lines` */
 };
 

@@ -7,7 +7,7 @@
 #define AUTHORS 4096
 #define NAME_BYTES 128
 #define DOUBTS 1024
-#define RECENT 64 /* connections whose author is found without a search */
+#define RECENT 512 /* connections whose author is found without a search */
 
 struct note {
     int64_t revision;
@@ -126,16 +126,11 @@ static struct known *learn(struct authors *a, const struct call *call)
     return k;
 }
 
-static bool is_key(const struct known *known, struct bytes key)
-{
-    return known != NULL && bytes_equal(bytes_of(known->by_key.key, known->by_key.key_len), key);
-}
-
 static const struct known *author_of(struct authors *a, const struct call *call)
 {
     struct known **recent = &a->recent[call_client_slot(call, RECENT)];
-    call_client_key(call, &a->key);
-    if (!is_key(*recent, buffer_bytes(&a->key))) {
+    if (*recent == NULL || !call_client_is(call, bytes_of((*recent)->by_key.key, (*recent)->by_key.key_len))) {
+        call_client_key(call, &a->key);
         struct keymap_node *node = keymap_find(&a->by_key, buffer_bytes(&a->key));
         struct known *known = node != NULL ? container_of(node, struct known, by_key) : learn(a, call);
         *recent = known; /* learning may have emptied the place */

@@ -13,6 +13,7 @@ ROWS = [
     ("tls-range", "range of one key, linearizable, 1,000 clients: CPU", "us", QUARTER, EIGHTH),
     ("tls-watch", "10,000 watchers of one key on 100 streams: CPU an event", "us", QUARTER, EIGHTH),
     ("tls-snapshot", "a snapshot of 100,000 keys: CPU", "s", QUARTER, EIGHTH),
+    ("tls-seal", "the SHA-256 and AES-GCM that are a part of it, with OpenSSL: CPU", "s", None, None),
     ("tls-idle", "2,000 connections with a watch each: anonymous memory", "MB", QUARTER, None),
     ("tls-connect", "2,000 clients that connect in the same moment and ask once: CPU each", "us", QUARTER, EIGHTH),
     ("tls-sign", "the signature that is a part of it, with OpenSSL: CPU", "us", None, None),
@@ -30,10 +31,10 @@ that each server chooses by itself. The load program is the same as above, so it
 KEYS = {"": ("rsa:2048",), "-ec": ("ec", "-pkeyopt", "ec_paramgen_curve:P-256")}
 
 
-def signature_us(kind):
-    """What OpenSSL needs for one: of its lines of figures the first is how many it has made in a second."""
-    done = subprocess.run(["openssl", "speed", "-mr", "-seconds", "1", kind], capture_output=True, text=True, check=True)
-    return 1e6 / float(next(line for line in done.stdout.splitlines() if line.startswith("+F")).split(":")[3])
+def speed(*what):
+    """How many signatures OpenSSL makes in a second, or how many bytes it takes: the first of its figures."""
+    done = subprocess.run(["openssl", "speed", "-mr", "-seconds", "1", *what], capture_output=True, text=True, check=True)
+    return float(next(line for line in done.stdout.splitlines() if line.startswith("+F")).split(":")[3])
 
 
 def connect(server, clients):
@@ -65,16 +66,26 @@ def stand_idle(server, figures, clients):
     figures.add("tls-idle", server.kind, sizes[-20] - before)  # two seconds before the end nothing had happened for two
 
 
+def stream_snapshots(server, figures):
+    """Before any puts: the quicker server would have made more of them, and have more to send."""
+    load(server, "snapshot", total=1)  # what is left to do for the keys is done meanwhile
+    result = load(server, "snapshot", total=5)
+    figures.add("tls-snapshot", server.kind, result["cpu_us"] / 1e6)
+    if server.kind == "kedge":
+        figures.add("tls-seal", "kedge", sum(result["bytes"] / result["calls"] / speed("-bytes", "16384", "-evp", kind)
+                                             for kind in ("sha256", "aes-128-gcm")))
+
+
 def one_member(kind, figures, folder, authority, seconds, clients):
     data = os.path.join(folder, "tls-" + kind)
     server = Server(kind, data, authority=authority)
     stand_idle(server, figures, clients)  # first: later the heap has room that other rows have left
     load(server, "fill", keys=100000, total=1000, batch=100, connections=10, clients=20)
+    stream_snapshots(server, figures)
     figures.add("tls-put", kind, load(server, "put", seconds=seconds)["cpu_us"])
     figures.add("tls-range", kind, load(server, "get", seconds=seconds)["cpu_us"])
     result = load(server, "watch", connections=10, clients=10000, streams=100, total=int(20 * seconds))
     figures.add("tls-watch", kind, result["cpu_event_us"])
-    figures.add("tls-snapshot", kind, load(server, "snapshot", total=3)["cpu_us"] / 1e6)
     figures.add("tls-connect", kind, connect(server, clients)["cpu_us"])
     connect_beside_puts(server, figures, clients)
     server.stop()
@@ -115,5 +126,5 @@ def round_of_tls(kind, figures, folder, quick):
         one_member_of_small_keys(kind, figures, own, authority_of(own, "-ec"), clients)
         three_members(kind, figures, own, authority, seconds)
     if kind == "kedge":
-        figures.add("tls-sign", kind, signature_us("rsa2048"))
-        figures.add("tls-sign-ec", kind, signature_us("ecdsap256"))
+        figures.add("tls-sign", kind, 1e6 / speed("rsa2048"))
+        figures.add("tls-sign-ec", kind, 1e6 / speed("ecdsap256"))
