@@ -20,8 +20,7 @@ enum { BLOCK = 4096, WINDOW = 1 << 20, FEW = 16 * BLOCK };
 
 static void rest(uint64_t ns)
 {
-    ns = ns < LONGEST_REST_NS ? ns : LONGEST_REST_NS;
-    nanosleep(&(struct timespec){.tv_sec = (time_t)(ns / 1000000000), .tv_nsec = (long)(ns % 1000000000)}, NULL);
+    clock_rest_ns(ns < LONGEST_REST_NS ? ns : LONGEST_REST_NS);
 }
 
 int settle_wait(int fd, off_t from, off_t end)

@@ -109,8 +109,7 @@ static void pace(struct backup_run *run, size_t bytes)
 {
     uint64_t now_ns = clock_monotonic_ns();
     uint64_t rest_ns = run->next_ns > now_ns ? run->next_ns - now_ns : 0;
-    const struct timespec rest = {.tv_sec = (time_t)(rest_ns / 1000000000), .tv_nsec = (long)(rest_ns % 1000000000)};
-    nanosleep(&rest, NULL);
+    clock_rest_ns(rest_ns);
     run->next_ns = now_ns + rest_ns + bytes * UINT64_C(1000000000) / BYTES_PER_SECOND;
 }
 

@@ -1,6 +1,7 @@
 #include "cmd/kedge/generation.h"
 
 #include "base/check.h"
+#include "base/discard.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "snapshot/install.h"
@@ -86,7 +87,7 @@ static int open_generation(const struct generation_config *config, const char *p
 static void remove_store(const char *path)
 {
     char *lock = mem_printf("%s-lock", path);
-    unlink(path);
+    discard_unlink(path);
     unlink(lock);
     free(lock);
 }
@@ -161,7 +162,7 @@ int generation_place(const struct generation_config *config, struct generation *
 void generation_drop_image(const struct generation_config *config, uint64_t index)
 {
     char *image = generation_image(config, index);
-    unlink(image);
+    discard_unlink(image);
     free(image);
 }
 

@@ -1,5 +1,6 @@
 #include "cmd/kedge/readable_file.h"
 
+#include "base/discard.h"
 #include "base/error.h"
 #include "base/folder.h"
 #include "base/settle.h"
@@ -50,13 +51,15 @@ static int plan(struct readable_file *file)
 static int place(struct readable_file *file)
 {
     char *db = mem_printf("%s/db", file->config->snap_dir);
-    int failed = fsync(file->next.fd) == 0 && rename(file->next.path, db) == 0 && folder_sync_of(db) == 0 ? 0 : errno;
+    int failed = fsync(file->next.fd) == 0 ? 0 : errno;
+    if (failed == 0 && file->held >= 0) {
+        close(file->held);
+        file->held = -1;
+    }
+    failed = failed != 0 ? failed : discard_rename(file->next.path, db) == 0 && folder_sync_of(db) == 0 ? 0 : errno;
     free(db);
     if (failed != 0) {
         return fail(file, failed);
-    }
-    if (file->held >= 0) {
-        close(file->held);
     }
     file->held = file->next.fd;
     file->next.fd = -1;
@@ -95,7 +98,7 @@ void readable_file_end(struct readable_file *file)
 {
     if (file->next.fd >= 0) {
         close(file->next.fd);
-        unlink(file->next.path);
+        discard_unlink(file->next.path);
     }
     snapshot_export_free(file->next.export);
     buffer_free(&file->next.piece);

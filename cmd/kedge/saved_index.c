@@ -1,6 +1,7 @@
 #include "cmd/kedge/saved_index.h"
 
 #include "base/check.h"
+#include "base/discard.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "base/settle.h"
@@ -132,7 +133,7 @@ static int write_new(struct saved_index_file *file, struct bytes piece)
 static int place_new(struct saved_index_file *file)
 {
     char *from = path_of(file->snap_dir, ".new"), *to = path_of(file->snap_dir, "");
-    int error = rename(from, to) == 0 ? 0 : errno;
+    int error = discard_rename(from, to) == 0 ? 0 : errno;
     if (error == 0) {
         close(file->fd);
         file->open = false;

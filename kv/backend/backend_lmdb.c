@@ -5,6 +5,7 @@
  * store of an empty file) gets to see it. The lock is flock on the file itself: it goes with the inode through the
  * rename, and the kernel drops it with the process. */
 #include "base/check.h"
+#include "base/discard.h"
 #include "base/error.h"
 #include "base/folder.h"
 #include "base/log.h"
@@ -53,7 +54,7 @@ static void release(struct lmdb *l)
         mdb_env_close(l->env);
     }
     if (l->lock_fd >= 0) {
-        close(l->lock_fd);
+        discard_close(l->lock_fd, l->path);
     }
     pthread_mutex_destroy(&l->lock);
     free(l->fault);

@@ -6,7 +6,8 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
-enum { WINDOW = 2 << 20, AHEAD = 4, WORTH_IT = 1 << 20 };
+/* What is asked for ahead stands in the disk's queue before the log's next sync. */
+enum { WINDOW = 512 << 10, AHEAD = 2, WORTH_IT = 1 << 20 };
 
 static bool set(uint8_t *bits, size_t i)
 {

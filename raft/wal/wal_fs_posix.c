@@ -1,5 +1,6 @@
 /* The real file layer. */
 #include "base/check.h"
+#include "base/discard.h"
 #include "base/folder.h"
 #include "raft/wal/wal_fs.h"
 #include "raft/wal/wal_fs_append.h"
@@ -75,7 +76,7 @@ static int posix_rename(const struct wal_fs *fs, const char *from, const char *t
 static int posix_unlink(const struct wal_fs *fs, const char *path)
 {
     (void)fs;
-    return result(unlink(path));
+    return result(discard_unlink(path));
 }
 
 static int posix_sync_dir(const struct wal_fs *fs, const char *path)

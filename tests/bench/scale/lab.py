@@ -66,13 +66,13 @@ def cpu_s(server):
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def rest(server, pause=0.5):
-    """Until the server has used next to no CPU for a while."""
+def rest(server, pause=0.5, busy=0.05):
+    """Until the server has used less than this part of a core for a while."""
     used = server.cpu_s()
     while True:
         time.sleep(pause)
         before, used = used, server.cpu_s()
-        if used - before < 0.05 * pause:
+        if used - before < busy * pause:
             return
 
 
@@ -96,6 +96,40 @@ class Others:
         if result["errors"] > 0:
             fail("a put beside it: %s" % result["error"])
         self.p99_ms, self.longest_ms = result["p99_us"] / 1000, result["max_us"] / 1000
+
+
+def calm(server):
+    """Waits until the machine has got over what was done to prepare a row: it goes on for a while with memory and blocks that
+    were freed. Gives what others wait then, 99 % of them."""
+    os.sync()
+    for _ in range(8):
+        with Others(server) as others:
+            time.sleep(2.5)
+        if others.p99_ms < 5:
+            break
+    return others.p99_ms
+
+
+def beside(server, name, work):
+    """Figures of a work beside which others put."""
+    yield name + ": others before it, 99 % below", "ms", calm(server)
+    if server.kind == "kedge":
+        server.turns()
+    cpu = cpu_s(server)
+    with Others(server) as others:
+        took = timed(work)
+        rest(server, busy=0.4)  # what comes behind the answer counts too; the puts themselves take less
+    yield name, "s", took
+    yield name + ": CPU, with the puts'", "s", cpu_s(server) - cpu
+    yield name + ": others, 99 % below", "ms", others.p99_ms, 50
+    if server.kind == "kedge":
+        yield from turns(server, name + ": ")
+
+
+def turns(server, name=""):
+    figures = server.turns()
+    yield name + "longest turn, CPU", "ms", figures["longest-us"] / 1000, 2
+    yield name + "turns above 2 ms", "of 1,000", figures["above-2ms"] * 1000 / figures["turns"]
 
 
 def timed(work):

@@ -1,6 +1,6 @@
 """second compaction of a store of many small keys, of which few have changed"""
 
-from lab import compact, fill, start
+from lab import compact, fill, start, turns
 
 USUAL, UNIT = 200000, "keys"
 
@@ -16,5 +16,5 @@ def measure(kind, folder, size):
     compact(server)
     yield "CPU", "s", server.cpu_s() - before
     if kind == "kedge":
-        yield "longest turn", "ms", server.turns()["longest-us"] / 1000
+        yield from turns(server)
     server.stop()

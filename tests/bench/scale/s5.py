@@ -2,7 +2,7 @@
 
 import os
 
-from lab import Others, cool, fill, load, start, timed
+from lab import beside, cool, fill, load, start
 
 USUAL, UNIT = 25000, "keys"
 
@@ -16,10 +16,5 @@ def measure(kind, folder, size):
              ("hashkv", lambda: server.post("/v3/maintenance/hash", {})))
     for name, work in works:
         cool(server, file)
-        cpu = server.cpu_s()
-        with Others(server) as others:
-            took = timed(work)
-        yield name, "s", took
-        yield name + ", CPU", "s", server.cpu_s() - cpu
-        yield name + ", others, 99 % below", "ms", others.p99_ms
+        yield from beside(server, name, work)
     server.stop()

@@ -3,7 +3,7 @@
 import os
 import time
 
-from lab import Others, load, metric
+from lab import Others, load, metric, turns
 from server import Cluster
 
 USUAL, UNIT = 20000, "leases"
@@ -37,5 +37,5 @@ def measure(kind, folder, size):
     yield "last ended after the first", "s", last_s - first_s, BAR_S
     yield "others, 99 % below", "ms", others.p99_ms, 50
     if kind == "kedge":
-        yield "longest turn, CPU", "ms", next_one.turns()["longest-us"] / 1000, 2
+        yield from turns(next_one)
     cluster.stop()
