@@ -1,6 +1,7 @@
 #include "snapshot/blocks.h"
 
 #include "base/check.h"
+#include "base/courtesy.h"
 #include "base/error.h"
 #include <errno.h>
 
@@ -47,6 +48,7 @@ int snapshot_blocks_read(struct snapshot_source *source, uint64_t offset, uint8_
         to += n;
         offset += n;
         len -= n;
+        courtesy_offer();
     }
     return 0;
 }

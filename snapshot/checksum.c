@@ -1,6 +1,7 @@
 #include "snapshot/checksum.h"
 
 #include "base/check.h"
+#include "base/digest.h"
 #include "base/error.h"
 #include <openssl/evp.h>
 #include <pthread.h>
@@ -27,7 +28,7 @@ static int digest_all(struct snapshot_checksum *c, EVP_MD_CTX *digest, uint8_t *
         const uint8_t *map = c->source->map;
         error = map != NULL ? 0 : c->source->read(c->source, at, piece, len, &c->error_number);
         if (error == 0) {
-            CHECK(EVP_DigestUpdate(digest, map != NULL ? map + at : piece, len) == 1);
+            digest_add(digest, bytes_of(map != NULL ? map + at : piece, len));
         }
         at += len;
     }

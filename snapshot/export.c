@@ -1,6 +1,7 @@
 #include "snapshot/export.h"
 
 #include "base/check.h"
+#include "base/digest.h"
 #include "base/error.h"
 #include "snapshot/page_tree.h"
 #include <openssl/evp.h>
@@ -244,7 +245,7 @@ int snapshot_export_read(struct snapshot_export *e, uint8_t *out, size_t cap, si
     int progress = fill(e);
     *len = e->len;
     if (e->digest != NULL && e->len > 0) {
-        CHECK(EVP_DigestUpdate(e->digest, out, e->len) == 1);
+        digest_add(e->digest, bytes_of(out, e->len));
     }
     return progress;
 }

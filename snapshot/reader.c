@@ -1,6 +1,7 @@
 #include "snapshot/reader.h"
 
 #include "base/check.h"
+#include "base/courtesy.h"
 #include "base/error.h"
 #include "snapshot/reader_impl.h"
 #include <inttypes.h>
@@ -53,6 +54,7 @@ static size_t next_window(const struct snapshot_reader *r, uint64_t offset)
 int reader_fetch(struct snapshot_reader *r, uint64_t offset, size_t len, struct bytes *out)
 {
     CHECK(offset <= r->image_bytes && len <= r->image_bytes - offset);
+    courtesy_offer();
     if (r->source->map != NULL) {
         *out = bytes_of(r->source->map + offset, len);
         r->progress = offset + len > r->progress ? offset + len : r->progress;

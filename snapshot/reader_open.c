@@ -1,4 +1,5 @@
 /* What stands before the trees: meta pages, page size, checksum, freelist (bbolt.md "Pages"). */
+#include "base/digest.h"
 #include "base/error.h"
 #include "snapshot/checksum.h"
 #include "snapshot/reader_impl.h"
@@ -150,7 +151,7 @@ int reader_checksum_step(struct snapshot_reader *r)
         if (error != 0) {
             return error;
         }
-        CHECK(EVP_DigestUpdate(r->digest, piece.data, piece.len) == 1);
+        digest_add(r->digest, piece);
         r->digested += len;
     }
     return r->digested < r->image_bytes ? SNAPSHOT_MORE : checksum_end(r);

@@ -1,6 +1,7 @@
 #include "snapshot/zstd.h"
 
 #include "base/check.h"
+#include "base/courtesy.h"
 #include "base/error.h"
 #include "snapshot/blocks.h"
 #include <errno.h>
@@ -81,11 +82,17 @@ static void pack(struct zstd_packer *packer, struct buffer *out)
 {
     choose_level(packer);
     size_t room = ZSTD_compressBound(packer->waiting.len);
-    size_t len =
-        ZSTD_compress2(packer->context, buffer_reserve(out, room), room, packer->waiting.data, packer->waiting.len);
-    CHECK(!ZSTD_isError(len), "%s", ZSTD_getErrorName(len));
-    out->len += len;
-    append_le32(&packer->table, (uint32_t)len);
+    ZSTD_outBuffer to = {.dst = buffer_reserve(out, room), .size = room};
+    ZSTD_inBuffer from = {.src = packer->waiting.data};
+    CHECK(!ZSTD_isError(ZSTD_CCtx_setPledgedSrcSize(packer->context, packer->waiting.len)));
+    for (bool last = false; !last; courtesy_offer()) {
+        last = packer->waiting.len - from.size <= COURTESY_BYTES;
+        from.size = last ? packer->waiting.len : from.size + COURTESY_BYTES;
+        size_t left = ZSTD_compressStream2(packer->context, &to, &from, last ? ZSTD_e_end : ZSTD_e_flush);
+        CHECK(left == 0 && from.pos == from.size, "%s", ZSTD_getErrorName(left));
+    }
+    out->len += to.pos;
+    append_le32(&packer->table, (uint32_t)to.pos);
     append_le32(&packer->table, (uint32_t)packer->waiting.len);
     packer->frames++;
     packer->waiting.len = 0;
@@ -128,6 +135,22 @@ struct zstd_unpacker {
     const char *damage;
 };
 
+/* Is this a frame of just so many bytes? */
+static bool unpack_frame(ZSTD_DCtx *context, struct bytes frame, uint8_t *out, size_t wanted)
+{
+    ZSTD_inBuffer from = {.src = frame.data, .size = frame.len};
+    ZSTD_outBuffer to = {.dst = out};
+    size_t left, before;
+    ZSTD_DCtx_reset(context, ZSTD_reset_session_only);
+    do {
+        before = from.pos + to.pos;
+        to.size = wanted - to.pos < COURTESY_BYTES ? wanted : to.pos + COURTESY_BYTES;
+        left = ZSTD_decompressStream(context, &to, &from);
+        courtesy_offer();
+    } while (!ZSTD_isError(left) && (left > 0 || from.pos < from.size) && from.pos + to.pos > before);
+    return left == 0 && from.pos == from.size && to.pos == wanted;
+}
+
 static int unpack(struct snapshot_blocks *blocks, uint64_t frame, struct buffer *out, int *error_number)
 {
     struct zstd_unpacker *u = (struct zstd_unpacker *)blocks;
@@ -137,7 +160,7 @@ static int unpack(struct snapshot_blocks *blocks, uint64_t frame, struct buffer 
     if (error != 0) {
         return error;
     }
-    if (ZSTD_decompressDCtx(u->context, buffer_reserve(out, wanted), wanted, u->in.data, len) != wanted) {
+    if (!unpack_frame(u->context, bytes_of(u->in.data, len), buffer_reserve(out, wanted), wanted)) {
         u->damage = "a compressed frame is damaged";
         *error_number = EBADMSG;
         return ERR_IO;

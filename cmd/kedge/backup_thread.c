@@ -1,3 +1,4 @@
+#include "base/courtesy.h"
 #include "cmd/kedge/backup.h"
 
 #include "base/check.h"
@@ -10,6 +11,7 @@ static void *run(void *arg)
     struct backup_thread *thread = arg;
     struct list jobs;
     list_init(&jobs);
+    courtesy_begin();
     while (mailbox_wait(&thread->jobs, &jobs)) {
         struct list *node;
         while ((node = list_pop_front(&jobs)) != NULL) {

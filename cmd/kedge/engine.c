@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/courtesy.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
@@ -200,6 +201,7 @@ static void *worker_thread(void *arg)
     struct engine *engine = arg;
     struct list jobs;
     list_init(&jobs);
+    courtesy_begin();
     while (mailbox_wait(&engine->worker.box, &jobs)) {
         struct list *node;
         while ((node = list_pop_front(&jobs)) != NULL) {
@@ -248,6 +250,7 @@ static void *builder_thread(void *arg)
     struct engine *engine = arg;
     struct list jobs;
     list_init(&jobs);
+    courtesy_begin();
     while (mailbox_wait(&engine->builder.box, &jobs)) {
         struct list *node;
         while ((node = list_pop_front(&jobs)) != NULL) {

@@ -1,6 +1,7 @@
 /* Reads. An ended read transaction isn't freed but reset and kept: renewing it takes no lock of LMDB and no slot search
  * (it keeps its slot in the lock file), so a get costs what the tree costs. */
 #include "base/check.h"
+#include "base/courtesy.h"
 #include "base/error.h"
 #include "kv/backend/backend_lmdb_impl.h"
 #include <stdio.h>
@@ -195,6 +196,9 @@ static int scan_rows(struct scan *s, struct bytes from, bool (*visit)(void *, st
         int error = scan_row(s, k, v, &value);
         if (error != 0) {
             return error;
+        }
+        if (s->rows % 16 == 0) {
+            courtesy_offer();
         }
         if (!visit(arg, lmdb_bytes(k), value)) {
             s->whole = false;

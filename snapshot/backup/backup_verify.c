@@ -1,6 +1,7 @@
 #include "snapshot/backup/backup_verify.h"
 
 #include "base/check.h"
+#include "base/digest.h"
 #include "base/error.h"
 #include "snapshot/restore.h"
 #include <openssl/evp.h>
@@ -73,7 +74,7 @@ static int digest(struct snapshot_source *source, const atomic_bool *cancel, EVP
         size_t len = source->size - at < PIECE ? (size_t)(source->size - at) : PIECE;
         error = is_cancelled(cancel) ? ERR_STOPPED : source->read(source, at, piece, len, number);
         if (error == 0) {
-            CHECK(EVP_DigestUpdate(context, piece, len) == 1);
+            digest_add(context, bytes_of(piece, len));
         }
         at += len;
     }

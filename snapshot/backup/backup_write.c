@@ -1,4 +1,5 @@
 /* A new backup. What is written counts only after it was read back; its note is written after it has its name. */
+#include "base/digest.h"
 #include "snapshot/backup/backup_store.h"
 
 #include "base/check.h"
@@ -83,7 +84,7 @@ static int write_sealed(struct backup_writer *writer, struct bytes part, bool la
         age_sealer_end(writer->sealer, &writer->sealed);
     }
     struct bytes sealed = buffer_bytes(&writer->sealed);
-    CHECK(EVP_DigestUpdate(writer->digest, sealed.data, sealed.len) == 1);
+    digest_add(writer->digest, sealed);
     int error = target->ops->write(target, sealed);
     writer->sealed.len = 0;
     return target_failed(writer, error);

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/courtesy.h"
 #include "base/net/http1_client.h"
 #include "base/net/tls.h"
 #include <openssl/evp.h>
@@ -152,6 +153,7 @@ static void wait(struct object_http *http)
     uint64_t before = carried(http);
     while (!http->done) {
         loop_step(&http->loop, LOOK_MS);
+        courtesy_offer();
         if (carried(http) != before && http->moved != NULL) {
             atomic_fetch_add(http->moved, 1);
         }

@@ -1,6 +1,7 @@
 #include "snapshot/object/object_read.h"
 
 #include "base/check.h"
+#include "base/courtesy.h"
 #include "base/error.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -38,7 +39,11 @@ static int fetch(struct snapshot_blocks *blocks, uint64_t number, struct buffer 
     *error_number = EIO;
     if (error == 0) {
         struct bytes body = object_store_body(r->store);
-        buffer_append(out, body.data, body.len);
+        buffer_reserve(out, body.len);
+        for (size_t at = 0; at < body.len; at += COURTESY_BYTES) {
+            buffer_append(out, body.data + at, body.len - at < COURTESY_BYTES ? body.len - at : COURTESY_BYTES);
+            courtesy_offer();
+        }
     }
     return error;
 }

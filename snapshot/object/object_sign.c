@@ -1,6 +1,7 @@
 #include "snapshot/object/object_sign.h"
 
 #include "base/check.h"
+#include "base/digest.h"
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <stdio.h>
@@ -56,7 +57,7 @@ static void hex(const uint8_t hash[HASH_BYTES], char out[OBJECT_HASH_HEX])
 void object_hash(struct bytes content, char out[OBJECT_HASH_HEX])
 {
     uint8_t hash[HASH_BYTES];
-    CHECK(EVP_Digest(content.data, content.len, hash, NULL, EVP_sha256(), NULL) == 1);
+    CHECK(digest_of(EVP_sha256(), content, hash) == sizeof hash);
     hex(hash, out);
 }
 

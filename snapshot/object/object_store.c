@@ -1,6 +1,7 @@
 #include "snapshot/object/object_store.h"
 
 #include "base/check.h"
+#include "base/digest.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "base/random.h"
@@ -79,13 +80,13 @@ static const char *text_of(struct buffer *b)
 static size_t gather(const struct object_request *r, struct object_pair *out, char md5[MD5_TEXT])
 {
     uint8_t hash[EVP_MAX_MD_SIZE];
-    unsigned len;
+    unsigned len = r->body.len > 0 ? digest_of(EVP_md5(), r->body, hash) : 0;
     size_t count = r->header_count;
     CHECK(count < OBJECT_HEADERS);
     for (size_t i = 0; i < count; i++) {
         out[i] = r->headers[i];
     }
-    if (r->body.len > 0 && EVP_Digest(r->body.data, r->body.len, hash, &len, EVP_md5(), NULL) == 1) {
+    if (len > 0) {
         EVP_EncodeBlock((uint8_t *)md5, hash, (int)len);
         out[count++] = (struct object_pair){"content-md5", md5};
     }
