@@ -1,34 +1,46 @@
 """Rows of tests/bench/run: how much more CPU kedge needs for a call with something than without it.
 
-The same load runs in short slices, without and with it in turn, so that whatever else the machine does hits both. Two neighbours
-give one ratio; what counts is the median of all of them."""
+Two servers get the same load, one without it and one with it. The loads take turns in slices so short that whatever else the machine
+does hits both. A while of that gives one ratio; what counts is the median of all of them."""
+import itertools
 import os
 import shutil
+import signal
 import statistics
 import time
 
-from server import BIN, PROGRAMS, Cluster, Server, load
+import users
+from server import BIN, Cluster, Server, load, load_begin, load_end
 
-SLICE_S = 0.3
-PAIRS = 5  # for each of --seconds, in each round
+SLICE_S = 0.025
+PAIR_S = 1.5  # of both together; there are as many in a round as --seconds says
 BEHIND_S = 0.15  # the store's commit, and lines for files, come behind the answers
 
 # What is measured: the kind of call, the server's flags without it and with it, the program without it, if that is another one, and
-# how long it takes to begin. {folder} is an empty one of the server's own. A row of this name in ROWS has its words and its bar.
+# how long it takes to begin; "token": calls bear one. {folder} is an empty one of the server's own.
+# A row of this name in ROWS has its words and its bar.
 COSTS = {
+    "users-put": {"call": "put", "token": True},
+    "users-range": {"call": "get", "token": True},
+    "cluster-users-put": {"call": "put", "token": True, "members": 3},
+    "cluster-users-range": {"call": "get", "token": True, "members": 3},
     "notes": {"call": "put", "program": os.path.join(BIN, "bench", "unnoted")},
     "audit": {"call": "put", "with": ["--audit-log={folder}/audit"]},
     "cluster-audit": {"call": "put", "with": ["--audit-log={folder}/audit-{{name}}"], "members": 3},
     "archive": {"call": "put", "with": ["--backup-dir={folder}", "--backup-log=1s"], "begins_after_s": 4},  # with a full backup
 }
 ROWS = [
+    ("users-put", "put: with a token than without", "%", ("at most", 5), None),
+    ("users-range", "range of one key: the same", "%", ("at most", 5), None),
+    ("cluster-users-put", "three members: put with a token than without", "%", ("at most", 5), None),
+    ("cluster-users-range", "three members: range of one key: the same", "%", ("at most", 5), None),
     ("notes", "put: with what the server notes for `status`, `top` and `history`, than without", "%", ("at most", 2), None),
     ("audit", "put: with the audit log of all writes, into a file, than without", "%", ("at most", 5), None),
     ("cluster-audit", "three members: the same, of each a file", "%", ("at most", 5), None),
     ("archive", "put: with the log archived each second, into a folder, than without", "%", ("at most", 3), None),
 ]
-TEXT = """More CPU of the server for a call with something than without it. Slices of %g s take turns, 1,000 clients each; the median of
-the pairs, and between which values it lies with a certainty of 95 %%.""" % SLICE_S
+TEXT = """More CPU of the server for a call with something than without it. Two servers have 1,000 clients each, in turns of %g ms; %g s of
+that give one ratio. The median of these, and between which values it lies with a certainty of 95 %%.""" % (SLICE_S * 1000, PAIR_S)
 
 
 def percent(without, bearing):
@@ -52,42 +64,52 @@ def flags_of(row, side, folder):
     return [flag.format(folder=folder) for flag in COSTS[row].get(side, [])]
 
 
-def in_turn(servers, call, pairs):
-    """CPU a call of each server, slice by slice: all that it does until its next slice begins."""
-    marks, calls = [[] for _ in servers], [[] for _ in servers]
-    for _ in range(pairs):
-        for server, begun, done in zip(servers, marks, calls):
-            begun.append(server.cpu_s())
-            done.append(load(server, call, seconds=SLICE_S)["calls"])
+def options_of(row, side, server):
+    """Of the load; the server is made ready for them."""
+    if side == "without" or not COSTS[row].get("token"):
+        return {}
+    users.prepare(server)
+    return {"token": users.enable(server)}
+
+
+def in_turn(sides, call):
+    """CPU a call of each (server, options)."""
+    loads = [load_begin(server, call, seconds=PAIR_S, **options) for server, options in sides]
+    end = time.monotonic() + PAIR_S
+    for waits, runs in itertools.cycle((loads, loads[::-1])):
+        runs.process.send_signal(signal.SIGCONT)
+        if time.monotonic() >= end:
+            break
+        waits.process.send_signal(signal.SIGSTOP)
+        time.sleep(SLICE_S)
     time.sleep(BEHIND_S)
-    for server, begun in zip(servers, marks):
-        begun.append(server.cpu_s())
-    return [[(b - a) / n for a, b, n in zip(begun, begun[1:], done)] for begun, done in zip(marks, calls)]
+    return [load_end(one)["cpu_us"] for one in loads]
 
 
 def round_of_cost(row, figures, folder, seconds):
     """Two new servers, since two processes of one program differ too, by where their memory lies."""
-    call, servers = COSTS[row]["call"], []
+    call, sides = COSTS[row]["call"], []
     for side in ("without", "with"):
         data = os.path.join(folder, row + "-" + side)
         os.mkdir(data)
-        place, flags = os.path.join(data, "member"), flags_of(row, side, data)
-        servers.append(Cluster("kedge", place, flags=flags) if COSTS[row].get("members") == 3 else
-                       Server("kedge", place, program=program_of(row, side), flags=flags))
-        load(servers[-1], "fill", keys=10000, total=10000)
-        load(servers[-1], call, seconds=SLICE_S)
-    time.sleep(COSTS[row].get("begins_after_s", 0))
-    for without, bearing in zip(*in_turn(servers, call, max(2, round(PAIRS * seconds)))):
-        figures.add(row, "kedge", percent(without, bearing))
-    for server in servers:
+        place, flags = os.path.join(data, "member"), ["--bcrypt-cost=4", *flags_of(row, side, data)]
+        server = (Cluster("kedge", place, flags=flags) if COSTS[row].get("members") == 3 else
+                  Server("kedge", place, program=program_of(row, side), flags=flags))
+        load(server, "fill", keys=10000, total=10000)
+        sides.append((server, options_of(row, side, server)))
+        load(server, call, total=30000, **sides[-1][1])
+    time.sleep(COSTS[row].get("begins_after_s", BEHIND_S))
+    for _ in range(max(2, round(seconds))):
+        order = -1 if len(figures.get(row, "kedge") or ()) % 2 else 1
+        figures.add(row, "kedge", percent(*in_turn(sides[::order], call)[::order]))
+    for server, _ in sides:
         server.stop()
     for side in ("without", "with"):
         shutil.rmtree(os.path.join(folder, row + "-" + side))
 
 
-def settle(figures, rows):
-    """When all rounds are over: of each row's pairs their median is left, and where it lies."""
-    for row in rows:
-        for kind in PROGRAMS:
-            if figures.get(row, kind):
-                figures.samples[row, kind] = median_between(figures.get(row, kind))
+def settle(figures):
+    """When all rounds are over: of each row's ratios their median is left, and where it lies."""
+    for row in COSTS:
+        if figures.get(row, "kedge"):
+            figures.samples[row, "kedge"] = median_between(figures.get(row, "kedge"))

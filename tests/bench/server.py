@@ -1,6 +1,7 @@
 """Servers of the benchmarks, kedge and etcd alike, and the load program on them. Programs: $KEDGE_BIN (build/) and
 build/interop/bin/etcd."""
 
+import collections
 import ctypes
 import http.client
 import json
@@ -168,17 +169,28 @@ def endpoints(server, members):
     return certificates.client_flags(server.authority) + ["--endpoint=https://" + member.endpoint for member in members]
 
 
+Load = collections.namedtuple("Load", "server kind cpu_s process")
+
+
 def load(server, kind, **options):
     """Runs the load program on all members of a server or cluster, or through one (`at`); its result with their CPU
     time, of all members, in microseconds for each call."""
+    return load_end(load_begin(server, kind, **options))
+
+
+def load_begin(server, kind, **options):
     through = [options.pop("at")] if "at" in options else server.members
     arguments = endpoints(server, through)
     arguments += ["--%s=%s" % (k.replace("_", "-"), v) for k, v in options.items() if v is not True]
     arguments += ["--" + k for k, v in options.items() if v is True]
-    before = server.cpu_s()
-    output = subprocess.run([LOAD, kind] + arguments, stdout=subprocess.PIPE, check=False, preexec_fn=end_with_parent)
+    return Load(server, kind, server.cpu_s(),
+                subprocess.Popen([LOAD, kind] + arguments, stdout=subprocess.PIPE, preexec_fn=end_with_parent))
+
+
+def load_end(begun):
+    server, kind, before, process = begun
+    result = json.loads(process.communicate()[0])
     spent = server.cpu_s() - before
-    result = json.loads(output.stdout)
     if result["errors"] > 0:
         fail("%s %s: %s" % (server.kind, kind, result["error"]))
     result["cpu_us"] = spent * 1e6 / max(result["calls"], 1)
