@@ -38,22 +38,6 @@ void call_client_key(const struct call *call, struct buffer *out)
     out->len = (size_t)(at - out->data);
 }
 
-/* Is it what put has made of this text? Then it is taken from the key. */
-static inline bool take(struct bytes *key, struct bytes text)
-{
-    if (key->len <= text.len || key->data[text.len] != '\0' || !bytes_begins(*key, text)) {
-        return false;
-    }
-    *key = bytes_skip(*key, text.len + 1);
-    return true;
-}
-
-bool call_client_is(const struct call *call, struct bytes key)
-{
-    return take(&key, bytes_str(call->peer)) && take(&key, bytes_str(call->user == NULL ? "" : call->user)) &&
-           take(&key, call_agent(call)) && bytes_equal(key, call->common_name);
-}
-
 void call_reply(struct call *call, const ProtobufCMessage *message)
 {
     call->ops->reply(call, message);

@@ -117,6 +117,8 @@ struct call {
     struct bytes encoded;
 
     const char *user; /* who asks, as the service found out; NULL = nobody has said. For logs and audits */
+    /* The transport's: calls with the same number came on one connection with the same metadata. 0 says nothing. */
+    uint64_t alike;
 
     /* The service's own: */
     const struct call_handler *handler;
@@ -136,8 +138,14 @@ struct bytes call_agent(const struct call *call);
 /* The client, in bytes that no other one has; `out` becomes them. An address alone comes to be another client's, and all sockets of
  * Unix have the same. */
 void call_client_key(const struct call *call, struct buffer *out);
-/* Are these its bytes? Quicker than making them. */
-bool call_client_is(const struct call *call, struct bytes key);
+/* Is the call surely of the same client as the one that has left this mark? It leaves its own. When a call ends, its metadata are
+ * in no cache of the processor any more, and this does not look at them: the same ones name the same user, or none. */
+static inline bool call_client_again(const struct call *call, uint64_t *mark)
+{
+    uint64_t before = *mark;
+    *mark = call->alike << 1 | (call->user != NULL);
+    return call->alike != 0 && *mark == before;
+}
 
 /* Metadata of the request by lower-case name; the first of several. data is NULL when it is not there (an empty value
  * has data != NULL). Binary values ("-bin") are given undecoded. Lives as long as the call. */

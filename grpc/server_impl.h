@@ -62,6 +62,7 @@ struct server {
     nghttp2_option *session_options;
     struct http1_options http1;
     uint64_t calls_total, received_bytes, sent_bytes;
+    uint64_t unlike_calls;                 /* the last number that was given as call.alike */
     uint64_t last_look_ms, look_before_ms; /* at clients */
     bool started, stopping;
     struct loop_timer grace;
@@ -103,6 +104,8 @@ struct http2 {
     struct stream *heading;  /* whose headers are being read; NULL: they mean nothing */
     size_t block_bytes;      /* of the header block that is being read */
     struct http2_known_header known[HTTP2_KNOWN_HEADERS];
+    uint64_t alike;          /* call.alike of the last call; 0 = metadata have changed since */
+    uint8_t metadata_places; /* a bit for each of `known` that was its metadata */
     struct loop_timer timer;
     uint64_t last_read_ms;
     uint64_t ping_deadline_ms; /* 0 = no keepalive ping under way */
@@ -158,6 +161,8 @@ struct stream {
     struct bytes authority; /* where pages are served */
     struct page *page;      /* NULL: it is a call */
     struct stream_header *headers, *last_header;
+    uint32_t name_lengths;   /* a bit for each of theirs, modulo 32: most that are asked for are not there */
+    uint8_t metadata_places; /* as the connection has them */
     struct frame_reader reader;
     struct buffer backlog;  /* bytes that came while held */
     struct buffer unpacked; /* a message out of gzip, or one that waits for its lane */

@@ -18,6 +18,7 @@ static void keep(struct stream *s, struct bytes name, struct bytes value)
         .next = NULL, .name = bytes_of(text, name.len), .value = bytes_of(text + name.len, value.len)};
     *(s->headers == NULL ? &s->headers : &s->last_header->next) = h;
     s->last_header = h;
+    s->name_lengths |= 1u << name.len % 32;
 }
 
 /* "application/grpc", or with "+" or ";" and more behind it. */
@@ -171,23 +172,46 @@ void stream_header_forget(struct http2_known_header *known)
 static void know(struct http2_known_header *known, const struct http2_header *header)
 {
     stream_header_forget(known);
+    if (header->name.len + header->value.len > HTTP2_KNOWN_BYTES) {
+        return;
+    }
     *known = (struct http2_known_header){header->name_buffer, header->value_buffer};
     nghttp2_rcbuf_incref(known->name);
     nghttp2_rcbuf_incref(known->value);
 }
 
-/* Each is looked for where it stood in the call before. */
-static bool found_good(struct stream *s, const struct http2_header *header)
+/* One that is no pseudo header. Each is looked for where it stood in the call before. */
+static bool regular(struct stream *s, const struct http2_header *header)
 {
-    struct http2_known_header *known = &s->http2->known[s->regular_count++ % HTTP2_KNOWN_HEADERS];
-    if (known->name == header->name_buffer && known->value == header->value_buffer) {
-        return true;
+    unsigned place = s->regular_count++ % HTTP2_KNOWN_HEADERS;
+    struct http2_known_header *known = &s->http2->known[place];
+    bool again = known->name == header->name_buffer && known->value == header->value_buffer;
+    if (!again && !is_good(header)) {
+        return protocol_error(s);
     }
-    bool good = is_good(header);
-    if (good && header->name.len + header->value.len <= HTTP2_KNOWN_BYTES) {
+    if (!again) {
         know(known, header);
     }
-    return good;
+    if (!reserved(s, header->name, header->value)) {
+        keep(s, header->name, header->value);
+        s->metadata_places |= (uint8_t)(1 << place);
+        s->http2->alike = again ? s->http2->alike : 0;
+    }
+    if (is_binary(header->name)) {
+        check_binary(s, header->name, header->value);
+    }
+    return true;
+}
+
+/* Headers beyond the known ones share places with them, so nothing follows from those. */
+static void find_alike(struct stream *s)
+{
+    struct http2 *h = s->http2;
+    if (h->alike == 0 || h->metadata_places != s->metadata_places) {
+        h->alike = ++h->server->unlike_calls;
+        h->metadata_places = s->metadata_places;
+    }
+    s->call.alike = s->regular_count <= HTTP2_KNOWN_HEADERS ? h->alike : 0;
 }
 
 bool stream_header(struct stream *s, const struct http2_header *header)
@@ -198,19 +222,7 @@ bool stream_header(struct stream *s, const struct http2_header *header)
         s->reset_code = NGHTTP2_FRAME_SIZE_ERROR; /* grpc-go: a header list that was cut off */
         return false;
     }
-    if (name.len > 0 && name.data[0] == ':') {
-        return pseudo(s, name, value);
-    }
-    if (!found_good(s, header)) {
-        return protocol_error(s);
-    }
-    if (!reserved(s, name, value)) {
-        keep(s, name, value);
-    }
-    if (is_binary(name)) {
-        check_binary(s, name, value);
-    }
-    return true;
+    return name.len > 0 && name.data[0] == ':' ? pseudo(s, name, value) : regular(s, header);
 }
 
 /* "/package.Service/Method": the last slash divides. */
@@ -288,6 +300,7 @@ void stream_headers_done(struct stream *s)
 {
     s->call.stage_ns[CALL_RECEIVED] = s->http2->server->loop->now_ns;
     stream_enter(s, STREAM_BODY);
+    find_alike(s);
     if (asks_for_page(s)) {
         page_begin(s);
         return;

@@ -433,7 +433,8 @@ static void give_lane(struct call *call)
 static struct bytes metadata(const struct call *call, struct bytes name)
 {
     const struct stream *s = container_of(call, struct stream, call);
-    for (const struct stream_header *h = s->headers; h != NULL; h = h->next) {
+    bool may_be = s->name_lengths >> name.len % 32 & 1;
+    for (const struct stream_header *h = may_be ? s->headers : NULL; h != NULL; h = h->next) {
         if (bytes_equal(h->name, name)) {
             return h->value;
         }

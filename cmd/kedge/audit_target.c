@@ -1,5 +1,6 @@
 #include "cmd/kedge/audit_target.h"
 
+#include "base/settle.h"
 #include "base/write_all.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -180,6 +181,16 @@ static void lay_out_behind(struct audit_target *t, struct bytes lines, uint64_t 
     lay_out(out, lines, size);
 }
 
+/* The page cache is for the store, and what the kernel gathers it writes all at once, before the log's syncs. The first advice
+ * about a stretch sends it to the disk, the second one frees its pages. */
+static void leave_cache(const struct audit_target *t, off_t before, off_t now)
+{
+    off_t end = now / SETTLE_BYTES * SETTLE_BYTES;
+    if (end > before) {
+        posix_fadvise(t->fd, 0, end, POSIX_FADV_DONTNEED);
+    }
+}
+
 /* All of it or nothing. */
 static int append(const struct audit_target *t, struct bytes bytes, uint64_t size)
 {
@@ -190,6 +201,7 @@ static int append(const struct audit_target *t, struct bytes bytes, uint64_t siz
     if (error != 0) {
         (void)!ftruncate(t->fd, (off_t)size); /* or half a line stays, and the next one begins behind it */
     }
+    leave_cache(t, (off_t)size, (off_t)(size + bytes.len));
     return error;
 }
 

@@ -131,6 +131,39 @@ static const char *keep_name(struct call *call, struct bytes name)
     return text;
 }
 
+/* Calls come in runs from one connection. Whatever ends a token takes time or raises the revision of users and roles. */
+static bool is_last_bearer(const struct services *services, const struct call *call, const struct auth *auth)
+{
+    const struct access_bearer *last = &services->bearer;
+    return call->alike != 0 && call->alike == last->alike && last->users_revision == auth->revision &&
+           last->at_ms == core_now_ms(services->core);
+}
+
+static int find_bearer(struct services *services, const struct call *call, struct bytes token)
+{
+    struct access_bearer *last = &services->bearer;
+    struct auth_who who;
+    int error = auth_token(users(services), token, core_now_ms(services->core), &who);
+    if (error == 0) {
+        last->alike = call->alike;
+        last->at_ms = core_now_ms(services->core);
+        last->users_revision = users(services)->revision;
+        last->revision = who.revision;
+        last->name.len = 0;
+        buffer_append(&last->name, who.name, strlen(who.name));
+    }
+    return error;
+}
+
+static int name_caller(struct call *call, struct bytes name, uint64_t revision, struct auth_who *who)
+{
+    if (call->user == NULL || !bytes_equal(bytes_str(call->user), name)) {
+        call->user = keep_name(call, name);
+    }
+    *who = (struct auth_who){call->user, revision};
+    return 0;
+}
+
 int access_who(struct services *services, struct call *call, struct auth_who *who)
 {
     struct auth *auth = users(services);
@@ -138,23 +171,17 @@ int access_who(struct services *services, struct call *call, struct auth_who *wh
     if (!auth->enabled) {
         return 0;
     }
-    struct bytes token = token_of(call), name = certificate_name(services, call);
-    if (token.data != NULL) {
-        int error = auth_token(auth, token, core_now_ms(services->core), who);
+    if (!is_last_bearer(services, call, auth)) {
+        struct bytes token = token_of(call), name = certificate_name(services, call);
+        if (token.data == NULL) {
+            return name.data == NULL ? 0 : name_caller(call, name, auth->revision, who);
+        }
+        int error = find_bearer(services, call, token);
         if (error != 0) {
             return error;
         }
-        name = bytes_str(who->name);
-    } else if (name.data != NULL) {
-        who->revision = auth->revision;
-    } else {
-        return 0;
     }
-    if (call->user == NULL || !bytes_equal(bytes_str(call->user), name)) {
-        call->user = keep_name(call, name);
-    }
-    who->name = call->user;
-    return 0;
+    return name_caller(call, buffer_bytes(&services->bearer.name), services->bearer.revision, who);
 }
 
 bool access_by_certificate(void *owner)
@@ -289,7 +316,7 @@ static void wait(struct door *door, struct call *call, const ProtobufCMessage *r
 }
 
 /* Another member may have given this token a moment ago: its text ends in the index before its entry's. */
-static bool ahead(const struct services *services, const struct call *call)
+static bool token_is_ahead(const struct services *services, const struct call *call)
 {
     struct bytes token = token_of(call);
     bool looks = token.len > 0 && !auth_has_token(users(services), token);
@@ -305,6 +332,14 @@ static bool ahead(const struct services *services, const struct call *call)
         index = index * 10 + (uint64_t)(*digit - '0');
     }
     return index >= kv_applied_index(core_kv(services->core));
+}
+
+/* What this member has caught up with once stays behind it. */
+static bool ahead(struct services *services, const struct call *call)
+{
+    bool is = (call->alike == 0 || call->alike != services->caught_up_alike) && token_is_ahead(services, call);
+    services->caught_up_alike = is ? 0 : call->alike;
+    return is;
 }
 
 static void arrive(struct door *door, struct call *call, const ProtobufCMessage *request)
@@ -355,6 +390,7 @@ void access_route(struct services *services, struct server *server, const struct
 
 void access_free(struct services *services)
 {
+    buffer_free(&services->bearer.name);
     while (services->doors != NULL) {
         struct access_doors *doors = services->doors;
         services->doors = doors->next;

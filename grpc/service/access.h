@@ -29,6 +29,13 @@ struct access_rule {
     int (*before)(const ProtobufCMessage *request); /* what etcd looks at first; the method refuses it itself */
 };
 
+/* Whose token was the last that was found good, on which calls (call.alike), and when. */
+struct access_bearer {
+    uint64_t alike, at_ms, users_revision;
+    struct buffer name;
+    uint64_t revision; /* as auth_who has it */
+};
+
 /* NULL: the list has no row for it. */
 const struct access_rule *access_find(const char *method);
 

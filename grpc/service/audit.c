@@ -42,8 +42,13 @@ static inline void put_number(struct buffer *out, uint64_t value)
     }
     uint8_t *digits = out->data + out->len;
     out->len += len;
-    for (; len > 0; value /= 10) {
-        digits[--len] = (uint8_t)('0' + value % 10);
+    for (; len > 1; value /= 100) {
+        uint8_t two = (uint8_t)(value % 100);
+        digits[--len] = (uint8_t)('0' + two % 10);
+        digits[--len] = (uint8_t)('0' + two / 10);
+    }
+    if (len > 0) {
+        digits[0] = (uint8_t)('0' + value);
     }
 }
 
@@ -232,6 +237,7 @@ bool audit_changes(const struct audit *audit, const struct call *call, const Pro
 /* --- who ---------------------------------------------------------------------------------------------------------- */
 
 struct audit_client {
+    uint64_t mark; /* call_client_again */
     size_t key_len, fields_len;
     const char *fields; /* ,"user":"ann","from":"10.0.0.4:53122","agent":"grpc-go/1.82.0" */
     char key[];         /* call_client_key's, and the fields behind it */
@@ -247,6 +253,7 @@ static struct audit_client *client_new(const struct call *call, struct bytes key
     put_field(&fields, "agent", call_agent(call));
     struct audit_client *client = mem_alloc(sizeof *client + key.len + fields.len);
     memcpy(client->key, key.data, key.len);
+    client->mark = 0;
     client->key_len = key.len;
     client->fields = memcpy(client->key + key.len, fields.len == 0 ? (uint8_t *)"" : fields.data, fields.len);
     client->fields_len = fields.len;
@@ -258,10 +265,14 @@ static struct audit_client *client_new(const struct call *call, struct bytes key
 static const struct audit_client *client_of(struct audit *audit, const struct call *call)
 {
     struct audit_client **slot = &audit->clients[call_client_slot(call, AUDIT_CLIENTS)];
-    if (*slot == NULL || !call_client_is(call, bytes_of((*slot)->key, (*slot)->key_len))) {
-        call_client_key(call, &audit->key);
+    if (*slot != NULL && call_client_again(call, &(*slot)->mark)) {
+        return *slot;
+    }
+    call_client_key(call, &audit->key);
+    struct bytes key = buffer_bytes(&audit->key);
+    if (*slot == NULL || !bytes_equal(bytes_of((*slot)->key, (*slot)->key_len), key)) {
         free(*slot);
-        *slot = client_new(call, buffer_bytes(&audit->key));
+        *slot = client_new(call, key);
     }
     return *slot;
 }
@@ -295,6 +306,10 @@ static inline void begin_line(struct audit *audit, int64_t wall_ms)
     }
     audit->begin = audit->lines.len;
     make_room(&audit->lines, audit->start.len);
+    for (size_t ahead = SLACK - 192; ahead < SLACK;
+         ahead += 64) { /* the thread that writes lines had this memory last */
+        __builtin_prefetch(audit->lines.data + audit->begin + ahead, 1);
+    }
     put(&audit->lines, audit->start.data, audit->start.len);
 }
 

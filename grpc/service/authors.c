@@ -27,6 +27,11 @@ struct known {
     char texts[];
 };
 
+struct recent {
+    uint64_t mark; /* call_client_again */
+    uint32_t author;
+};
+
 struct authors {
     struct note *notes; /* a ring, ascending by revision; it grows as it is needed, then the oldest is overwritten */
     size_t capacity;
@@ -35,7 +40,7 @@ struct authors {
     uint64_t doubt_count;
     struct keymap by_key;
     struct known *known[AUTHORS]; /* by number: the oldest goes */
-    struct known *recent[RECENT]; /* by call_client_slot */
+    struct recent recent[RECENT]; /* by call_client_slot */
     struct buffer key;            /* of who is looked for */
     uint32_t numbers;
 };
@@ -126,28 +131,27 @@ static struct known *learn(struct authors *a, const struct call *call)
     return k;
 }
 
-static const struct known *author_of(struct authors *a, const struct call *call)
+static uint32_t author_of(struct authors *a, const struct call *call)
 {
-    struct known **recent = &a->recent[call_client_slot(call, RECENT)];
-    if (*recent == NULL || !call_client_is(call, bytes_of((*recent)->by_key.key, (*recent)->by_key.key_len))) {
+    struct recent *recent = &a->recent[call_client_slot(call, RECENT)];
+    if (!call_client_again(call, &recent->mark)) {
         call_client_key(call, &a->key);
         struct keymap_node *node = keymap_find(&a->by_key, buffer_bytes(&a->key));
-        struct known *known = node != NULL ? container_of(node, struct known, by_key) : learn(a, call);
-        *recent = known; /* learning may have emptied the place */
+        recent->author = (node != NULL ? container_of(node, struct known, by_key) : learn(a, call))->number;
     }
-    return *recent;
+    return recent->author;
 }
 
 void authors_note(struct authors *a, int64_t revision, const struct call *call)
 {
     if (a->count == 0 || at(a, a->count - 1)->revision < revision) {
-        add(a, (struct note){revision, author_of(a, call)->number});
+        add(a, (struct note){revision, author_of(a, call)});
     }
 }
 
 void authors_doubt(struct authors *a, uint64_t request_id, const struct call *call)
 {
-    a->doubts[a->doubt_count++ % DOUBTS] = (struct doubt){request_id, author_of(a, call)->number};
+    a->doubts[a->doubt_count++ % DOUBTS] = (struct doubt){request_id, author_of(a, call)};
 }
 
 void authors_late(struct authors *a, uint64_t request_id, int64_t revision)

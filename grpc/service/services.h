@@ -35,6 +35,8 @@ struct services {
     struct server *server;
     struct stages stages; /* of writes */
     struct access_doors *doors;
+    struct access_bearer bearer;
+    uint64_t caught_up_alike; /* call.alike of the last one whose token was not ahead of this member */
     uint64_t strangers_told_ms, strangers_untold; /* failures to authenticate */
     struct passwords *passwords;
     struct authors *authors;

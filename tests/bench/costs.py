@@ -39,8 +39,8 @@ ROWS = [
     ("cluster-audit", "three members: the same, of each a file", "%", ("at most", 5), None),
     ("archive", "put: with the log archived each second, into a folder, than without", "%", ("at most", 3), None),
 ]
-TEXT = """More CPU of the server for a call with something than without it. Two servers have 1,000 clients each, in turns of %g ms; %g s of
-that give one ratio. The median of these, and between which values it lies with a certainty of 95 %%.""" % (SLICE_S * 1000, PAIR_S)
+TEXT = """More CPU of the server for a call with something than without it. Two servers on one core have 1,000 clients each on another, in
+turns of %g ms; %g s of that give one ratio. The median of these, and between which values it lies with a certainty of 95 %%.""" % (SLICE_S * 1000, PAIR_S)
 
 
 def percent(without, bearing):
@@ -88,13 +88,15 @@ def in_turn(sides, call):
 
 def round_of_cost(row, figures, folder, seconds):
     """Two new servers, since two processes of one program differ too, by where their memory lies."""
-    call, sides = COSTS[row]["call"], []
+    call, sides, cores = COSTS[row]["call"], [], sorted(os.sched_getaffinity(0))
     for side in ("without", "with"):
+        os.sched_setaffinity(0, cores[:1])  # cores are not equally quick at all times, so both have the same one
         data = os.path.join(folder, row + "-" + side)
         os.mkdir(data)
         place, flags = os.path.join(data, "member"), ["--bcrypt-cost=4", *flags_of(row, side, data)]
         server = (Cluster("kedge", place, flags=flags) if COSTS[row].get("members") == 3 else
                   Server("kedge", place, program=program_of(row, side), flags=flags))
+        os.sched_setaffinity(0, cores[1:] or cores)
         load(server, "fill", keys=10000, total=10000)
         sides.append((server, options_of(row, side, server)))
         load(server, call, total=30000, **sides[-1][1])
@@ -102,6 +104,7 @@ def round_of_cost(row, figures, folder, seconds):
     for _ in range(max(2, round(seconds))):
         order = -1 if len(figures.get(row, "kedge") or ()) % 2 else 1
         figures.add(row, "kedge", percent(*in_turn(sides[::order], call)[::order]))
+    os.sched_setaffinity(0, cores)
     for server, _ in sides:
         server.stop()
     for side in ("without", "with"):
