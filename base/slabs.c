@@ -37,6 +37,9 @@ static void region_new(struct slabs *slabs)
     size_t size = (REGION_BLOCKS + 1) * SLABS_BLOCK;
     uint8_t *at = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     CHECK(at != MAP_FAILED, "out of memory");
+    if (slabs->filling && slabs->region_count > 0) {
+        madvise(at, size, MADV_HUGEPAGE);
+    }
     if (slabs->region_count == slabs->region_capacity) {
         slabs->region_capacity = slabs->region_capacity * 2 + 4;
         slabs->regions = mem_realloc(slabs->regions, slabs->region_capacity * sizeof slabs->regions[0]);
@@ -166,6 +169,14 @@ void *slabs_resize(struct slabs *slabs, void *thing, size_t size, size_t wanted)
     memcpy(larger, thing, size);
     slabs_free(slabs, thing, size);
     return larger;
+}
+
+void slabs_filling(struct slabs *slabs, bool filling)
+{
+    slabs->filling = filling;
+    for (size_t i = 1; !filling && i < slabs->region_count; i++) {
+        madvise(slabs->regions[i], (REGION_BLOCKS + 1) * SLABS_BLOCK, MADV_NOHUGEPAGE);
+    }
 }
 
 void slabs_end(struct slabs *slabs)

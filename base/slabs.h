@@ -23,6 +23,7 @@ struct slabs {
     size_t region_count, region_capacity;
     size_t region_used; /* of the last one */
     bool ending;        /* set by the owner before it gives everything back: blocks wait for slabs_end */
+    bool filling;       /* slabs_filling */
     size_t blocks;      /* in use: each has SLABS_BLOCK bytes */
 };
 
@@ -33,5 +34,8 @@ void *slabs_alloc(struct slabs *slabs, size_t size);
 void *slabs_resize(struct slabs *slabs, void *thing, size_t size, size_t wanted); /* to more; both as asked for */
 void slabs_free(struct slabs *slabs, void *thing, size_t size); /* size as it was asked for; NULL is allowed */
 void slabs_end(struct slabs *slabs);                            /* frees everything but what was too large for a slab */
+/* While very much is allocated and nobody waits for a turn, it comes in huge pages: to get them one small page at a time is
+ * a third of a start. Afterwards the kernel must not make such pages again of what was given back in part. */
+void slabs_filling(struct slabs *slabs, bool filling);
 
 #endif

@@ -101,7 +101,7 @@ const struct row *batch_add_row(struct kv *kv, struct revision revision, bool to
 {
     struct batch *batch = growing(kv);
     const struct row *row = row_new(&batch->arena, revision, tombstone, fields);
-    kv->leaving.changes++;
+    kv->leaving.changes += 1 + fields->value.len / 1024; /* to read a KiB takes a start as long as to add a change */
     tally_row(batch, row, fields);
     hold(kv, batch, add_row(batch, row));
     return row;

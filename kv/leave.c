@@ -6,6 +6,8 @@
 #define LEAST_CHANGES 1000000
 /* An image costs a look at all keys: that is worth it after this part of them has changed. */
 #define PART_OF_ALL 4
+/* A start takes about a second to add so many from the rows. */
+#define MOST_CHANGES 2000000
 /* Nobody waits for a member that stops, but for its next start. */
 #define PART_AT_STOP 64
 /* Of deaths that wait to be written. */
@@ -69,6 +71,7 @@ bool kv_leave_due(const struct kv *kv, bool stops)
 {
     uint64_t least = kv->config.leave_changes == 0 ? LEAST_CHANGES : kv->config.leave_changes;
     uint64_t part = index_revisions(kv->index) / (stops ? PART_AT_STOP : PART_OF_ALL);
+    part = part < MOST_CHANGES ? part : MOST_CHANGES;
     return kv->leaving.changes > (stops || part > least ? part : least);
 }
 

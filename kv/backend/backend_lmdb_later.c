@@ -5,6 +5,9 @@
 #include "kv/backend/backend_lmdb_impl.h"
 #include "kv/backend/lmdb_look.h"
 
+/* More than a slice of the core reads: this is a start that takes the rows behind its saved index, maybe from the disk. */
+#define LONG_SCAN_BYTES ((size_t)4 << 20)
+
 static struct lmdb_look look_of(const struct lmdb *l, struct lmdb_check *out)
 {
     return (struct lmdb_look){
@@ -43,10 +46,18 @@ int lmdb_later_scan(struct lmdb *l, struct bytes from, bool (*visit)(void *arg, 
     struct lmdb_look look = look_of(l, &check);
     struct lmdb_guard *before = lmdb_guard_enter(l->guard);
     struct bytes key, value;
+    struct lmdb_ahead ahead = {0};
+    size_t bytes = 0;
     int error = told(l, &check, lmdb_look_seek(&look, from));
     while (error == 0 && (error = row_of(l, &look, &key, &value)) == 0 && visit(arg, key, value)) {
+        bytes += value.len;
+        if (bytes > LONG_SCAN_BYTES) {
+            lmdb_ahead_begin(l, &ahead);
+            lmdb_ahead_touch(l, &ahead, (size_t)(value.data - l->map));
+        }
         error = told(l, &check, lmdb_look_next(&look));
     }
+    lmdb_ahead_end(&ahead);
     lmdb_guard_leave(before);
     return error == ERR_ABSENT ? 0 : error;
 }

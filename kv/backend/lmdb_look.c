@@ -1,14 +1,5 @@
 #include "kv/backend/lmdb_look.h"
 #include "base/error.h"
-#include "kv/backend/lmdb_check_impl.h"
-
-static struct walk walk_of(const struct lmdb_look *look)
-{
-    return (struct walk){.image = look->image,
-                         .out = look->out,
-                         .page_bytes = look->page_bytes,
-                         .file_pages = look->image.len / look->page_bytes};
-}
 
 /* A page of rows: its head, its nodes, their order. */
 static int check_leaf(struct walk *w, const uint8_t *page, unsigned count)
@@ -36,22 +27,22 @@ static int check_leaf(struct walk *w, const uint8_t *page, unsigned count)
 /* The rows of a leaf lie between the keys of the branch above it: a page that is whole but of another time may not. */
 static int check_place(struct lmdb_look *look, unsigned leaf)
 {
-    struct walk w = walk_of(look);
+    struct walk *w = &look->walk;
     unsigned slot = leaf == 0 ? 0 : look->stack[leaf - 1].slot, used = 0;
     struct node n = {0}, bound = {0};
     int error = 0;
     if (slot > 0) {
-        error = walk_node(&w, look->stack[leaf].page, 0, true, &n, &used);
-        error = error != 0 ? error : walk_node(&w, look->stack[leaf - 1].page, slot, false, &bound, &used);
+        error = walk_node(w, look->stack[leaf].page, 0, true, &n, &used);
+        error = error != 0 ? error : walk_node(w, look->stack[leaf - 1].page, slot, false, &bound, &used);
         if (error == 0 && bytes_compare(n.key, bound.key) < 0) {
-            return walk_refuse(&w, LMDB_CHECK_ORDER, n.key.data, "key is out of order");
+            return walk_refuse(w, LMDB_CHECK_ORDER, n.key.data, "key is out of order");
         }
     }
     if (error == 0 && leaf > 0 && slot + 1 < look->stack[leaf - 1].count) {
-        error = walk_node(&w, look->stack[leaf].page, look->stack[leaf].count - 1, true, &n, &used);
-        error = error != 0 ? error : walk_node(&w, look->stack[leaf - 1].page, slot + 1, false, &bound, &used);
+        error = walk_node(w, look->stack[leaf].page, look->stack[leaf].count - 1, true, &n, &used);
+        error = error != 0 ? error : walk_node(w, look->stack[leaf - 1].page, slot + 1, false, &bound, &used);
         if (error == 0 && bytes_compare(n.key, bound.key) >= 0) {
-            return walk_refuse(&w, LMDB_CHECK_ORDER, n.key.data, "key is out of order");
+            return walk_refuse(w, LMDB_CHECK_ORDER, n.key.data, "key is out of order");
         }
     }
     return error;
@@ -60,17 +51,17 @@ static int check_place(struct lmdb_look *look, unsigned leaf)
 /* Enters a page at this depth. */
 static int enter(struct lmdb_look *look, uint64_t number, unsigned depth)
 {
-    struct walk w = walk_of(look);
+    struct walk *w = &look->walk;
     bool leaf = depth + 1 == look->table.depth;
     unsigned count = 0;
-    if (number < 2 || number >= w.file_pages) {
-        return walk_refuse(&w, LMDB_CHECK_CUT, NULL, "page %llu is behind the file's end", (unsigned long long)number);
+    if (number < 2 || number >= w->file_pages) {
+        return walk_refuse(w, LMDB_CHECK_CUT, NULL, "page %llu is behind the file's end", (unsigned long long)number);
     }
-    const uint8_t *page = walk_page(&w, number);
-    int error = walk_page_head(&w, number, leaf ? P_LEAF : P_BRANCH, &count);
+    const uint8_t *page = walk_page(w, number);
+    int error = walk_page_head(w, number, leaf ? P_LEAF : P_BRANCH, &count);
     if (error == 0) {
-        error = leaf         ? check_leaf(&w, page, count)
-                : count == 0 ? walk_refuse(&w, LMDB_CHECK_PAGE, page + 12, "empty branch page")
+        error = leaf         ? check_leaf(w, page, count)
+                : count == 0 ? walk_refuse(w, LMDB_CHECK_PAGE, page + 12, "empty branch page")
                              : 0;
     }
     look->stack[depth].page = page;
@@ -81,9 +72,9 @@ static int enter(struct lmdb_look *look, uint64_t number, unsigned depth)
 
 static int node_at(struct lmdb_look *look, unsigned depth, unsigned slot, struct node *n)
 {
-    struct walk w = walk_of(look);
+    struct walk *w = &look->walk;
     unsigned used = 0;
-    return walk_node(&w, look->stack[depth].page, slot, depth + 1 == look->table.depth, n, &used);
+    return walk_node(w, look->stack[depth].page, slot, depth + 1 == look->table.depth, n, &used);
 }
 
 /* The first slot whose key is not below this one; of a branch the one that leads there. */
@@ -146,6 +137,10 @@ int lmdb_look_seek(struct lmdb_look *look, struct bytes key)
     if (look->table.depth == 0) {
         return ERR_ABSENT;
     }
+    look->walk = (struct walk){.image = look->image,
+                               .out = look->out,
+                               .page_bytes = look->page_bytes,
+                               .file_pages = look->image.len / look->page_bytes};
     int error = enter(look, look->table.root, 0);
     error = error != 0 ? error : find_slot(look, 0, key);
     error = error != 0 ? error : descend(look, 0, &key);
@@ -177,12 +172,12 @@ static int long_value(struct walk *w, struct node *n)
 
 int lmdb_look_row(struct lmdb_look *look, struct bytes *key, struct bytes *value)
 {
-    struct walk w = walk_of(look);
+    struct walk *w = &look->walk;
     struct node n = {0};
     unsigned leaf = look->table.depth - 1;
     int error = node_at(look, leaf, look->stack[leaf].slot, &n);
     if (error == 0 && (n.flags & N_BIG)) {
-        error = long_value(&w, &n);
+        error = long_value(w, &n);
     }
     *key = n.key;
     *value = n.data;

@@ -3,7 +3,7 @@
 #ifndef KV_BACKEND_LMDB_LOOK_H
 #define KV_BACKEND_LMDB_LOOK_H
 
-#include "kv/backend/lmdb_check.h"
+#include "kv/backend/lmdb_check_impl.h"
 
 enum { LMDB_LOOK_DEPTH = 32 };
 
@@ -14,6 +14,7 @@ struct lmdb_look {
     struct lmdb_left table;
     struct lmdb_check *out; /* of a caller that wants to know what was wrong */
     /* private */
+    struct walk walk;
     struct {
         const uint8_t *page;
         unsigned slot, count;

@@ -195,6 +195,7 @@ struct index_image *index_image_read(bool (*read)(void *arg, uint8_t *to, size_t
 {
     struct reading r = {.read = read, .arg = arg, .image = mem_zalloc(sizeof(struct index_image))};
     r.image->index = index_new();
+    slabs_filling(&r.image->index->tree.slabs, true);
     buffer_reserve(&r.name, 1); /* not NULL, so that there is something to look behind */
     read_head(&r);
     while (next_block(&r)) {
@@ -203,6 +204,7 @@ struct index_image *index_image_read(bool (*read)(void *arg, uint8_t *to, size_t
         }
     }
     tree_build(&r.image->index->tree, r.keys, r.count);
+    slabs_filling(&r.image->index->tree.slabs, false);
     r.image->last_main = r.image->index->ring_floor;
     bool whole = !r.wrong;
     if (whole) {

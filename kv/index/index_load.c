@@ -36,6 +36,7 @@ struct index_loader *index_load_begin(void)
 {
     struct index_loader *loader = mem_zalloc(sizeof *loader);
     loader->index = index_new();
+    slabs_filling(&loader->index->tree.slabs, true);
     loader->mask = 1023;
     loader->table = table_new(loader->mask);
     return loader;
@@ -130,6 +131,7 @@ struct index *index_load_end(struct index_loader *loader)
     struct index *index = loader->index;
     index_sort(loader->keys, loader->count);
     tree_build(&index->tree, loader->keys, loader->count);
+    slabs_filling(&index->tree.slabs, false);
     free(loader->keys);
     table_free(loader->table, loader->mask);
     free(loader);

@@ -1,6 +1,7 @@
 """What the rows share: a filled server, others who put meanwhile, the wait until a server rests, a cold store."""
 
 import base64
+import glob
 import http.client
 import os
 import re
@@ -20,6 +21,12 @@ OTHERS = 10 ** 12  # the first key of those who put beside what is measured
 def start(kind, folder, *flags, name="store"):
     """A member on a store of this name in the folder: a new one, or what was left there."""
     return Server(kind, os.path.join(folder, name), flags=(UNLIMITED, *flags))
+
+
+def start_warm(kind, folder, *flags):
+    """Some machines take pages out of their cache that nobody has used for some seconds."""
+    subprocess.run(["cat", *glob.glob(folder + "/store/member/snap/db*")], stdout=subprocess.DEVNULL, check=True)
+    return start(kind, folder, *flags)
 
 
 def fill(server, keys, size=32, key_from=0):

@@ -2,7 +2,7 @@
 
 import os
 
-from lab import beside, compact, delete, fill, rest, run, start
+from lab import beside, compact, delete, fill, rest, run, start, start_warm
 
 USUAL, UNIT = 25000, "keys"
 
@@ -10,9 +10,13 @@ USUAL, UNIT = 25000, "keys"
 def measure(kind, folder, size):
     target = os.path.join(folder, "backups")
     os.mkdir(target)
-    server = start(kind, folder, *(["--backup-dir=" + target] if kind == "kedge" else []))
+    flags = ["--backup-dir=" + target] if kind == "kedge" else []
+    server = start(kind, folder, *flags)
     fill(server, size, 4096)
-    rest(server)
+    server.kill()
+    server = start_warm(kind, folder, *flags)
+    yield "start after a kill", "s", server.start_s, 5
+    rest(server, 3)
     yield from beside(server, "snapshot save", lambda: run(kind, "ctl", server, "snapshot", "save", os.path.join(folder, "saved")))
     if kind == "kedge":
         yield from beside(server, "backup", lambda: run(kind, "ctl", server, "backup", "now"))

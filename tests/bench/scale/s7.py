@@ -2,7 +2,7 @@
 
 import time
 
-from lab import cpu_s, fill, revision, start
+from lab import cpu_s, fill, revision, start, start_warm
 
 USUAL, UNIT, BAR_S = 500000, "keys", 5
 
@@ -19,7 +19,7 @@ def measure(kind, folder, size):
     fill(server, size)
     server.stop()
     for name in ("stopped", "killed", "killed in a compaction"):
-        server = start(kind, folder)
+        server = start_warm(kind, folder)
         yield name, "s", server.start_s, BAR_S
         yield name + ", CPU", "s", cpu_s(server)
         if name == "killed":

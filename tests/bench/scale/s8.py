@@ -7,7 +7,7 @@ from lab import Others, load, metric, turns
 from server import Cluster
 
 USUAL, UNIT = 20000, "leases"
-GRANTED_A_SECOND = 15000  # at least: none may end before the leader is killed
+GRANTED_A_SECOND = 25000  # at least: none may end before the leader is killed
 BAR_S = 10  # for a million, behind the election
 
 
@@ -20,6 +20,8 @@ def measure(kind, folder, size):
     cluster = Cluster(kind, os.path.join(folder, "cluster"))
     leader = cluster.leader()
     load(cluster, "lease", at=leader, total=size, ttl=ttl_s)
+    for member in cluster.members if kind == "kedge" else ():
+        member.turns()
     leader.kill()
     cluster.members.remove(leader)
     begun = time.monotonic()
