@@ -139,13 +139,15 @@ static void scan_ahead(struct scan *s, const void *row)
     }
 }
 
-/* Who needs lengths alone reads little of a store of long values, which lie in pages of their own. */
+/* Who needs lengths alone reads little of a store of long values, which lie in pages of their own. The core itself reads the
+ * small tables of a view. */
 static bool reads_most(struct backend_read *read, enum backend_table table, bool lengths)
 {
+    enum { FEW_PAGES = 64 };
     MDB_stat stat = {0};
-    return !lengths ||
-           (mdb_stat(((struct lmdb_read *)read)->txn, ((struct lmdb *)read->backend)->tables[table], &stat) == 0 &&
-            stat.ms_leaf_pages > stat.ms_overflow_pages);
+    return mdb_stat(((struct lmdb_read *)read)->txn, ((struct lmdb *)read->backend)->tables[table], &stat) == 0 &&
+           stat.ms_leaf_pages + stat.ms_overflow_pages > FEW_PAGES &&
+           (!lengths || stat.ms_leaf_pages > stat.ms_overflow_pages);
 }
 
 static int row_length(struct lmdb *l, MDB_val k, MDB_val v, struct bytes *value)
@@ -238,7 +240,7 @@ static int scan(struct backend_read *read, enum backend_table table, struct byte
     struct lmdb_guard *before = lmdb_guard_enter(l->guard);
     struct lmdb_ahead nothing = {0};
     s.ahead = &nothing;
-    if (reads_most(read, table, lengths) && (read->view || s.whole)) {
+    if ((read->view || s.whole) && reads_most(read, table, lengths)) {
         s.ahead = &((struct lmdb_read *)read)->ahead;
         lmdb_ahead_begin(l, s.ahead);
     }
