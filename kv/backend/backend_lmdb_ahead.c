@@ -7,7 +7,7 @@
 #include <sys/mman.h>
 
 /* What is asked for ahead stands in the disk's queue before the log's next sync. */
-enum { WINDOW = 512 << 10, AHEAD = 2, WORTH_IT = 1 << 20 };
+enum { WINDOW = 128 << 10, AHEAD = 6, WORTH_IT = 1 << 20 };
 
 static bool set(uint8_t *bits, size_t i)
 {
