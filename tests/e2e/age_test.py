@@ -85,7 +85,8 @@ def taken(folder, target):
         expect("verified as far as that goes without a key", "Only its stored bytes were compared" in out, out)
         plain = os.path.join(folder, "plain.db")
         said(member, "snapshot", "save", plain)
-        said(member, "put", "/registry/secrets/later", f"{MARK} later")  # the backup reaches what was before
+        wait("a change that no backup has reached", lambda: said(member, "put", "/registry/secrets/later", f"{MARK} later") and
+             any("-log-" in name for name in eye.seen.copy()))
         last = json.loads(said(member, "get", "x", "-w", "json"))["header"]["revision"]
         wait("the log is there too", lambda: metric(member, "kedge_backup_log_revision") >= last)
         eye.end()

@@ -708,7 +708,7 @@ static size_t pages_in_memory(const char *path, size_t from, size_t to)
 static void test_a_view_reads_ahead(void **state)
 {
     struct fixture *f = *state;
-    enum { MIB = 1 << 20, SEEN = 100 };
+    enum { MIB = 1 << 20, AHEAD = MIB / 2 };
     struct backend_lmdb_config config = {.path = f->path, .map_bytes = 64 << 20, .unchecked = true};
     struct backend *b = must_open(f, 64 << 20);
     for (uint64_t first = 0; first < 5000; first += 1000) {
@@ -725,12 +725,13 @@ static void test_a_view_reads_ahead(void **state)
     unsigned seen = 0;
     assert_int_equal(backend_open_lmdb(&config, &b, NULL), 0);
     assert_int_equal(backend_view_open(b, &view), 0);
-    assert_int_equal(backend_scan(view, BACKEND_KEY, bytes_str("\0"), visit_few, &seen), 0); /* less than 1 MiB */
+    assert_int_equal(backend_scan(view, BACKEND_KEY, bytes_str("\0"), visit_few, &seen), 0); /* less than AHEAD */
     size_t in = 0;
-    for (int i = 0; i < 1000 && (in = pages_in_memory(f->path, 3 * MIB, 8 * MIB)) < 5 * MIB / 4096; i++) {
+    for (int i = 0; i < 1000 && (in = pages_in_memory(f->path, AHEAD, MIB)) < AHEAD / 4096; i++) {
         usleep(10000);
     }
-    assert_int_equal(in, 5 * MIB / 4096);
+    assert_int_equal(in, AHEAD / 4096);
+    assert_true(pages_in_memory(f->path, 3 * MIB, 8 * MIB) < 100); /* so much would stand before the log's syncs */
     backend_view_close(view);
     backend_close(b);
 }
