@@ -175,7 +175,7 @@ static const char *obstacle(struct audit_log *log, uint64_t safe)
 {
     uint64_t now_ms = loop_now_ms(log->loop), behind = log->audit.end - safe;
     int error = atomic_load(&log->error);
-    if (safe != log->safe_before || behind == 0) {
+    if (safe != log->safe_before || behind == 0 || log->safe_ms == 0) {
         log->safe_before = safe;
         log->safe_ms = now_ms;
     }

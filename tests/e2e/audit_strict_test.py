@@ -104,6 +104,21 @@ def test_whatever_changes_something_has_its_line_when_it_is_answered(folder):
         member.close()
 
 
+def test_the_first_line_has_as_much_time_as_others(folder):
+    path = os.path.join(folder, "pipe")
+    os.mkfifo(path)
+    pipe = os.open(path, os.O_RDWR | os.O_NONBLOCK)
+    os.write(pipe, bytes(4 << 20))  # as much as it takes
+    begun = time.monotonic()
+    member = Member(f"--audit-log={path}", "--audit-strict").start()
+    try:
+        wait_for("it gives up", lambda: "it takes lines too slowly" in member.output())
+        check(time.monotonic() - begun >= 5, "changes were refused before the log had had five seconds")
+    finally:
+        member.close()
+        os.close(pipe)
+
+
 def refuses(member, path, mend, why):
     """The log takes nothing: changes are refused, reads go on; after `mend` all is there that was ever made."""
     wait_for("changes are refused", lambda: "nothing is changed while the audit log" in str(put(member, "no")))
