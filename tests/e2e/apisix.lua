@@ -49,14 +49,17 @@ local function follow(store, from, last)
         if connection then
             store:watchcancel(connection)
         end
+        ngx.sleep(0.05)
     end
 end
 
+-- The library shuns a member for ten seconds after it has failed: the three must not die within that time.
 local function write(last)
     local store = client()
     for number = 1, last do
         local route = {number = number, uri = "/" .. number, upstream = {nodes = {["127.0.0.1:80"] = 1}, type = "roundrobin"}}
         insist(function() return store:set("/apisix/routes/" .. number % 50, route) end)
+        ngx.sleep(0.008)
     end
 end
 
@@ -65,10 +68,15 @@ local function keep_lease(others)
     local lease = insist(function() return store:grant(5) end).ID
     insist(function() return store:set("/server_info", {up = true}, {lease = lease}) end)
     while not others.done do
-        insist(function() return store:keepalive(lease) end)
+        local asked = ngx.now()
+        local answer = insist(function() return store:keepalive(lease) end)
+        local answered = ngx.now()
         ngx.sleep(0.5)
+        if ngx.now() - asked > 2 then
+            say({late_renewal = {took = answered - asked, slept = ngx.now() - answered, ttl = (answer.result or {}).TTL}})
+        end
     end
-    say({lease_keys = insist(function() return store:timetolive(lease, true) end).keys})
+    say({lease_keys = insist(function() return store:timetolive(lease, true) end).keys or "none"})
     insist(function() return store:revoke(lease) end)
     say({after_revoke = insist(function() return store:get("/server_info") end).count or "none"})
 end

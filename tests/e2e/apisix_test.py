@@ -57,6 +57,8 @@ class Gateway:
         """What apisix.lua has said so far, by its kind."""
         found = {}
         path = os.path.join(self.folder, "seen")
+        if os.path.exists(os.path.join(self.folder, "log")):
+            check("in main chunk" not in self.log(), "the library was not loaded")
         for line in open(path, encoding="utf-8").read().split("\n")[:-1] if os.path.exists(path) else ():
             told = json.loads(line)
             found.setdefault(next(iter(told.keys() - {"revision", "number"})), []).append(told)
@@ -79,7 +81,8 @@ def followed(gateway, events):
     check(revisions == sorted(set(revisions)), "a revision came twice, or late")
     check_equal("events", sorted(set(numbers)), list(range(1, EVENTS + 1)))
     check(numbers == sorted(numbers), "events out of order")
-    print(f"{len(numbers)} events by {len(gateway.seen()['watch_ended'])} watches, {len(gateway.seen().get('again', []))} calls sent again")
+    print(f"{len(numbers)} events by {len(gateway.seen()['watch_ended'])} watches, {len(gateway.seen().get('again', []))} calls sent again",
+          *gateway.seen().get("late_renewal", []))
 
 
 def test_apisix(program, keys):
