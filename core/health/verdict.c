@@ -358,10 +358,10 @@ static bool leader_changes(const struct look *look)
 static bool slow_writes(const struct look *look)
 {
     double ms = write_ms(look);
-    if (ms < SLOW_WRITE_MS) {
+    const struct verdict_member *disk = disk_to_blame(look);
+    if (ms < (disk != NULL ? SLOW_SYNC_MS : SLOW_WRITE_MS)) { /* what waits for a slow sync is not quick */
         return false;
     }
-    const struct verdict_member *disk = disk_to_blame(look);
     const Kedgepb__Flood *flood = busiest(look);
     bool flooded = flood != NULL && flood->writes_per_s >= 1000;
     if (disk == NULL && !flooded) { /* one alone of three would not do it: another has just become slow too */
