@@ -4,24 +4,19 @@
 #include "cmd/kedge/convert.h"
 #include "cmd/kedge/refuse.h"
 #include <errno.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define LOOK_MS 1000
 #define RETRY_MS 30000
 
-/* No rename: until there is an image, the store must keep a name that nobody takes for a leftover's. */
+/* No rename: until there is an image, the store must keep a name that nobody takes for a leftover's. A store
+ * that has the other name already stays: `db` may be an image whose head is damaged. */
 void readable_adopt(const struct member *member)
 {
-    struct stat db, own;
-    if (!member->config->etcd_readable || stat(member->db_path, &db) != 0 || convert_is_needed(member->db_path)) {
+    if (!member->config->etcd_readable || access(member->db_path, F_OK) != 0 || convert_is_needed(member->db_path)) {
         return;
     }
-    if (stat(member->store_path, &own) == 0 && own.st_ino == db.st_ino) {
-        return;
-    }
-    unlink(member->store_path);
-    if (link(member->db_path, member->store_path) != 0) {
+    if (link(member->db_path, member->store_path) != 0 && errno != EEXIST) {
         refuse_start(
             "cannot give the store a second name", member->store_path, strerror(errno),
             "a data directory that etcd can read needs a file system with hard links: move it to one, or start "

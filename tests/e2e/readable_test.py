@@ -149,6 +149,19 @@ def test_a_damaged_store_is_made_again(member):
     check_equal("after it", rows(member.start()), wanted)
 
 
+def test_a_damaged_image_does_not_cost_the_store(member):
+    member.flags.append(ON)
+    start(member)
+    put(member, "a", 30)
+    wanted = rows(member)
+    member.stop()
+    with open(snap(member, "db"), "r+b") as file:
+        file.write(bytes(8192))
+    start(member)
+    check_equal("after it", rows(member), wanted)
+    check(is_etcds(member), "the image was not made again")
+
+
 def a_follower_that_got_an_image(cluster):
     """The leader's log is cut, so checkpoints do follow the images."""
     late, leader = cluster.followers()[0], cluster.leader()
