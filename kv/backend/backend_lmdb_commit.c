@@ -3,8 +3,8 @@
  *
  * No space is the one failure that may be tried again: what LMDB wrote lies in pages that nothing refers to. LMDB tells
  * a write that the file system cut short as EIO, so an EIO is asked after: would the file system give room at this
- * moment? Any other failure ends the store for good (architecture.md, law 6): a sync that failed once must not be
- * believed later. */
+ * moment, or did it come just now? Any other failure ends the store for good (architecture.md, law 6): a sync that failed
+ * once must not be believed later. */
 #include "base/check.h"
 #include "base/error.h"
 #include "base/failpoint.h"
@@ -17,6 +17,7 @@
 #include <sys/stat.h>
 
 #define LARGE_BYTES ((size_t)4 << 20)
+#define MOST_CUT_SHORT 3 /* commits in a row, with room each time that it was looked for */
 
 /* Would a file of this size be refused? Asks for room behind the end of the file without making it longer. A file
  * system writes in steps of up to some megabytes, and cuts a write short before a step that it has not all of the room
@@ -42,6 +43,25 @@ static bool no_space(const struct lmdb *l)
     return errno == ENOSPC || errno == EDQUOT || errno == EFBIG;
 }
 
+/* LMDB takes no transaction once the write of a meta page has failed. */
+static bool has_given_up(const struct lmdb *l)
+{
+    MDB_txn *txn;
+    int rc = mdb_txn_begin(l->env, NULL, 0, &txn);
+    if (rc == 0) {
+        mdb_txn_abort(txn);
+    }
+    return rc != 0;
+}
+
+/* Of an EIO. One that the system did not say is LMDB's word for a write that was cut short, and somebody may have made room
+ * since. */
+static bool lacked_room(struct lmdb *l)
+{
+    bool cut_short = errno != EIO;
+    return no_space(l) || (cut_short && !has_given_up(l) && ++l->cut_short <= MOST_CUT_SHORT);
+}
+
 static void tell_map_full(struct lmdb *l)
 {
     if (!l->map_full) {
@@ -57,12 +77,19 @@ int lmdb_commit_failed(struct lmdb *l, int rc, const char *what)
     if (rc == MDB_MAP_FULL) {
         tell_map_full(l);
     }
-    int error = rc == EIO && no_space(l) ? ERR_DISK_FULL : lmdb_error(rc);
+    int error = rc == EIO && lacked_room(l) ? ERR_DISK_FULL : lmdb_error(rc);
     if (error == ERR_DISK_FULL) {
         return error; /* the caller tells, once: this may come every 100 ms */
     }
     l->failed = true;
     return lmdb_fail(l, rc, what);
+}
+
+int lmdb_txn_begin(struct lmdb *l, MDB_txn **txn, const char *what)
+{
+    errno = 0;
+    int rc = mdb_txn_begin(l->env, NULL, 0, txn);
+    return rc == 0 ? 0 : lmdb_commit_failed(l, rc, what);
 }
 
 int lmdb_txn_finish(struct lmdb *l, MDB_txn *txn)
@@ -73,6 +100,7 @@ int lmdb_txn_finish(struct lmdb *l, MDB_txn *txn)
         return lmdb_commit_failed(l, rc, "commit");
     }
     FAILPOINT(afterCommit);
+    l->cut_short = 0;
     return lmdb_measure(l);
 }
 
@@ -168,20 +196,16 @@ int lmdb_commit(struct backend *b, const struct backend_batch *batch)
     if (l->failed) {
         return ERR_IO;
     }
-    int unsound = lmdb_later_settle(l);
-    if (unsound != 0) {
-        return unsound;
-    }
-    int rc = mdb_txn_begin(l->env, NULL, 0, &w.txn);
-    if (rc != 0) {
-        return lmdb_commit_failed(l, rc, "commit");
+    int error = lmdb_later_settle(l);
+    error = error != 0 ? error : lmdb_txn_begin(l, &w.txn, "commit");
+    if (error != 0) {
+        return error;
     }
     if (batch->bytes > atomic_load(&l->largest)) {
         atomic_store(&l->largest, batch->bytes);
     }
     struct lmdb_guard *before = lmdb_guard_enter(l->guard);
-    int error;
-    rc = put_all(&w, batch);
+    int rc = put_all(&w, batch);
     if (rc != 0) {
         mdb_txn_abort(w.txn);
         error = lmdb_commit_failed(l, rc, "commit");

@@ -42,6 +42,7 @@ struct lmdb {
     bool read_only;
     bool failed;         /* a commit failed for another reason than space: none is tried again */
     bool map_full;       /* it was told that the address space is used up */
+    unsigned cut_short;  /* commits since the last good one whose writes were, though there was room a moment later */
     unsigned page_bytes; /* of this file */
     size_t map_bytes;
     const uint8_t *map; /* where LMDB mapped the file */
@@ -131,6 +132,8 @@ int lmdb_commit(struct backend *b, const struct backend_batch *batch);
 /* A commit failed with this result of LMDB's: the error for its caller. Any but ERR_DISK_FULL is the end of the
  * store. */
 int lmdb_commit_failed(struct lmdb *l, int rc, const char *what);
+/* A transaction for writing; what: as lmdb_commit_failed. */
+int lmdb_txn_begin(struct lmdb *l, MDB_txn **txn, const char *what);
 /* Commits an LMDB transaction whatever it holds: the one way to disk. On failure it is aborted. */
 int lmdb_txn_finish(struct lmdb *l, MDB_txn *txn);
 

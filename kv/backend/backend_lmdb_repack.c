@@ -193,11 +193,12 @@ static int move_rows(struct slice *s, MDB_txn *txn)
 static int rewrite(struct slice *s)
 {
     MDB_txn *txn;
-    int rc = mdb_txn_begin(s->l->env, NULL, 0, &txn);
-    if (rc != 0) {
-        return lmdb_commit_failed(s->l, rc, "repack");
+    int error = lmdb_txn_begin(s->l, &txn, "repack");
+    if (error != 0) {
+        return error;
     }
-    if ((rc = move_rows(s, txn)) != 0) {
+    int rc = move_rows(s, txn);
+    if (rc != 0) {
         mdb_txn_abort(txn);
         return lmdb_commit_failed(s->l, rc, "repack");
     }

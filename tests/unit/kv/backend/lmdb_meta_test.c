@@ -1,5 +1,6 @@
 /* LMDB's write of a meta page fails, in all the ways that a disk and LMDB's own repair leave something behind: the
- * store opens again with what was committed, and goes on. LMDB writes through this file's pwrite. */
+ * store opens again with what was committed, and goes on. And the write of another page is cut short. LMDB writes through this
+ * file's pwrite. */
 #include "base/error.h"
 #include "base/log.h"
 #include "kv/backend/backend.h"
@@ -13,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -23,6 +25,7 @@ enum { META_MOST = 152 };
 static enum { WORKS, FAILS_AND_WRITES, FAILS_BEFORE, CUT_SHORT } next_meta;
 static bool repair_fails; /* the write that follows, with which LMDB puts the page's number back */
 static bool repairing;
+static bool pages_cut_short; /* each write of other pages */
 
 ssize_t write_at(int fd, const void *data, size_t len, off_t at) __asm__("pwrite");
 
@@ -30,6 +33,9 @@ ssize_t write_at(int fd, const void *data, size_t len, off_t at)
 {
     size_t count = len;
     bool meta = len < META_MOST, failing = false;
+    if (!meta && pages_cut_short) {
+        return syscall(SYS_pwrite64, fd, data, len / 2, at);
+    }
     if (meta && next_meta != WORKS && (fcntl(fd, F_GETFL) & O_DSYNC) != 0) {
         count = next_meta == FAILS_AND_WRITES ? len : next_meta == CUT_SHORT ? len / 2 : 0;
         failing = repairing = true;
@@ -45,6 +51,14 @@ ssize_t write_at(int fd, const void *data, size_t len, off_t at)
         return -1;
     }
     return done;
+}
+
+/* Pages that lie side by side. */
+ssize_t write_many(int fd, const struct iovec *pages, int count) __asm__("writev");
+
+ssize_t write_many(int fd, const struct iovec *pages, int count)
+{
+    return syscall(SYS_writev, fd, pages, pages_cut_short ? count / 2 : count);
 }
 
 struct fixture {
@@ -68,7 +82,7 @@ static int teardown(void **state)
     struct fixture *f = *state;
     char command[128];
     next_meta = WORKS;
-    repair_fails = repairing = false;
+    repair_fails = repairing = pages_cut_short = false;
     snprintf(command, sizeof command, "rm -rf '%s'", f->folder);
     assert_int_equal(system(command), 0);
     free(f);
@@ -186,6 +200,36 @@ static void test_a_read_only_open_takes_it_as_it_is(void **state)
     buffer_free(&after);
 }
 
+/* The disk was full, and is not any more when the store looks. */
+static void test_a_write_that_was_cut_short_is_tried_again_though_there_is_room_by_now(void **state)
+{
+    struct backend *b = must_open(((struct fixture *)*state)->path);
+    uint64_t before = rows(b);
+    for (uint64_t i = 0; i < 10; i++) {
+        pages_cut_short = true;
+        errno = EIO; /* of something long ago */
+        assert_int_equal(put(b, i), ERR_DISK_FULL);
+        pages_cut_short = false;
+        assert_int_equal(put(b, i), 0);
+    }
+    assert_int_equal(rows(b), before + 10);
+    backend_close(b);
+}
+
+static void test_writes_that_are_always_cut_short_with_room_to_spare_end_the_store(void **state)
+{
+    struct backend *b = must_open(((struct fixture *)*state)->path);
+    int error = ERR_DISK_FULL;
+    pages_cut_short = true;
+    for (int i = 0; i < 10 && error == ERR_DISK_FULL; i++) {
+        error = put(b, 1);
+    }
+    pages_cut_short = false;
+    assert_int_equal(error, ERR_IO);
+    assert_int_equal(put(b, 1), ERR_IO); /* for good */
+    backend_close(b);
+}
+
 int main(void)
 {
     log_configure(LOG_FATAL, LOG_JSON);
@@ -194,6 +238,8 @@ int main(void)
         TEST(test_a_failed_write_of_a_meta_page_leaves_what_was_committed),
         TEST(test_the_first_commit_of_all_may_fail_so),
         TEST(test_a_read_only_open_takes_it_as_it_is),
+        TEST(test_a_write_that_was_cut_short_is_tried_again_though_there_is_room_by_now),
+        TEST(test_writes_that_are_always_cut_short_with_room_to_spare_end_the_store),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
