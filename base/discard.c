@@ -61,6 +61,7 @@ static void cut_down(int fd, const char *path)
 static void *run(void *arg)
 {
     struct list files, *node;
+    pthread_setname_np(pthread_self(), "discard");
     list_init(&files);
     while (mailbox_wait(&box, &files)) {
         while ((node = list_pop_front(&files)) != NULL) {

@@ -54,6 +54,7 @@ void backup_thread_start(struct backup_thread *thread, struct loop *loop)
     if (failed != 0) {
         log_fatal("failed to start a thread", log_str("error", strerror(failed)));
     }
+    pthread_setname_np(thread->thread, "backups");
 }
 
 void backup_thread_post(struct backup_thread *thread, struct backup_job *job)

@@ -411,13 +411,14 @@ static void wake_loop(void *loop)
     loop_wake(loop);
 }
 
-static void thread_start(struct engine_thread *thread, void *(*run)(void *), struct engine *engine)
+static void thread_start(struct engine_thread *thread, const char *name, void *(*run)(void *), struct engine *engine)
 {
     mailbox_init(&thread->box, NULL, NULL);
     int failed = pthread_create(&thread->thread, NULL, run, engine);
     if (failed != 0) {
         log_fatal("failed to start a thread", log_str("error", strerror(failed)));
     }
+    pthread_setname_np(thread->thread, name);
 }
 
 static void thread_stop(struct engine_thread *thread)
@@ -458,10 +459,10 @@ void engine_start(struct engine *engine, struct loop *loop, const struct log_job
     for (size_t i = 0; i < LOG_WORKS; i++) {
         engine->log_works[i].scale = &HISTOGRAM_DISK;
     }
-    thread_start(&engine->log, log_thread, engine);
-    thread_start(&engine->store, store_thread, engine);
-    thread_start(&engine->worker, worker_thread, engine);
-    thread_start(&engine->builder, builder_thread, engine);
+    thread_start(&engine->log, "log", log_thread, engine);
+    thread_start(&engine->store, "store", store_thread, engine);
+    thread_start(&engine->worker, "worker", worker_thread, engine);
+    thread_start(&engine->builder, "builder", builder_thread, engine);
 }
 
 void engine_attach(struct engine *engine, struct core *core)
