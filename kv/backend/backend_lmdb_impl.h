@@ -17,10 +17,12 @@ enum {
     LMDB_READERS = 256, /* slots of the lock file: read transactions at a time, idle ones in the pool too */
 };
 
-/* What a read in order has asked the kernel for: one bit for each window of the file. Zeroed = nothing is asked for. */
+/* What a read in order has asked the kernel for: a byte for each window of the file. Zeroed = nothing is asked for. */
 struct lmdb_ahead {
-    uint8_t *asked, *mapped;
+    uint8_t *windows;
     size_t count;
+    struct lmdb_loan *loans; /* oldest first; NULL = all that is read stays */
+    size_t loan_count;
 };
 
 struct lmdb_read {
@@ -170,8 +172,9 @@ int lmdb_later_check(struct backend *b, const struct backend_rows *rows); /* bac
 
 /* --- backend_lmdb_ahead.c ----------------------------------------------------------------------------------------- */
 
-/* From now on, until the end, what is touched is read ahead. No effect on a small file, or twice. */
-void lmdb_ahead_begin(const struct lmdb *l, struct lmdb_ahead *ahead);
+/* From now on, until the end, what is touched is read ahead. No effect on a small file. passes_by: what has to come
+ * from the disk from now on doesn't stay in memory. */
+void lmdb_ahead_begin(const struct lmdb *l, struct lmdb_ahead *ahead, bool passes_by);
 /* Before a page is looked at: its place in the file. */
 void lmdb_ahead_touch(const struct lmdb *l, struct lmdb_ahead *ahead, size_t offset);
 void lmdb_ahead_end(struct lmdb_ahead *ahead);

@@ -52,7 +52,7 @@ int lmdb_later_scan(struct lmdb *l, struct bytes from, bool (*visit)(void *arg, 
     while (error == 0 && (error = row_of(l, &look, &key, &value)) == 0 && visit(arg, key, value)) {
         bytes += value.len;
         if (bytes > LONG_SCAN_BYTES) {
-            lmdb_ahead_begin(l, &ahead);
+            lmdb_ahead_begin(l, &ahead, false);
             lmdb_ahead_touch(l, &ahead, (size_t)(value.data - l->map));
         }
         error = told(l, &check, lmdb_look_next(&look));

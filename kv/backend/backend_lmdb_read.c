@@ -242,7 +242,7 @@ static int scan(struct backend_read *read, enum backend_table table, struct byte
     s.ahead = &nothing;
     if ((read->view || s.whole) && reads_most(read, table, lengths)) {
         s.ahead = &((struct lmdb_read *)read)->ahead;
-        lmdb_ahead_begin(l, s.ahead);
+        lmdb_ahead_begin(l, s.ahead, read->view && !lengths); /* who asks for lengths comes again for the values */
     }
     int error = scan_rows(&s, from, visit, arg);
     lmdb_guard_leave(before);

@@ -705,10 +705,11 @@ static size_t pages_in_memory(const char *path, size_t from, size_t to)
     return count;
 }
 
-static void test_a_view_reads_ahead(void **state)
+enum { MIB = 1 << 20 };
+
+/* 20 MB, and none of them in memory. */
+static struct backend *open_cold(struct fixture *f)
 {
-    struct fixture *f = *state;
-    enum { MIB = 1 << 20, AHEAD = MIB / 2 };
     struct backend_lmdb_config config = {.path = f->path, .map_bytes = 64 << 20, .unchecked = true};
     struct backend *b = must_open(f, 64 << 20);
     for (uint64_t first = 0; first < 5000; first += 1000) {
@@ -721,9 +722,17 @@ static void test_a_view_reads_ahead(void **state)
     if (pages_in_memory(f->path, 3 * MIB, 8 * MIB) > 0) {
         skip(); /* a file system in memory */
     }
+    assert_int_equal(backend_open_lmdb(&config, &b, NULL), 0);
+    return b;
+}
+
+static void test_a_view_reads_ahead(void **state)
+{
+    struct fixture *f = *state;
+    enum { AHEAD = MIB / 2 };
+    struct backend *b = open_cold(f);
     struct backend_read *view;
     unsigned seen = 0;
-    assert_int_equal(backend_open_lmdb(&config, &b, NULL), 0);
     assert_int_equal(backend_view_open(b, &view), 0);
     assert_int_equal(backend_scan(view, BACKEND_KEY, bytes_str("\0"), visit_few, &seen), 0); /* less than AHEAD */
     size_t in = 0;
@@ -732,6 +741,35 @@ static void test_a_view_reads_ahead(void **state)
     }
     assert_int_equal(in, AHEAD / 4096);
     assert_true(pages_in_memory(f->path, 3 * MIB, 8 * MIB) < 100); /* so much would stand before the log's syncs */
+    backend_view_close(view);
+    backend_close(b);
+}
+
+static bool visit_all(void *arg, struct bytes key, struct bytes value)
+{
+    visit_few(arg, key, value);
+    return true;
+}
+
+static void test_a_view_leaves_in_memory_what_was_there_and_little_else(void **state)
+{
+    struct fixture *f = *state;
+    struct backend *b = open_cold(f);
+    struct backend_read *view;
+    unsigned seen = 0;
+    uint8_t page[4096];
+    int fd = open(f->path, O_RDONLY | O_CLOEXEC);
+    posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
+    const size_t from = 2 * MIB + 5 * sizeof page, to = 3 * MIB - 5 * sizeof page; /* in the midst of windows */
+    for (size_t at = from; at < to; at += sizeof page) {
+        assert_int_equal(pread(fd, page, sizeof page, (off_t)at), sizeof page);
+    }
+    close(fd);
+    assert_int_equal(backend_view_open(b, &view), 0);
+    assert_int_equal(backend_scan(view, BACKEND_KEY, (struct bytes){0}, visit_all, &seen), 0);
+    assert_int_equal(seen, 5000);
+    assert_int_equal(pages_in_memory(f->path, from, to), (to - from) / sizeof page);
+    assert_true(pages_in_memory(f->path, 4 * MIB, 12 * MIB) < 8 * MIB / sizeof page / 4);
     backend_view_close(view);
     backend_close(b);
 }
@@ -761,6 +799,7 @@ int main(void)
         TEST(test_repacking_leaves_rows_with_pages_of_their_own_alone),
         TEST(test_an_open_gives_each_row_once_and_in_order),
         TEST(test_a_view_reads_ahead),
+        TEST(test_a_view_leaves_in_memory_what_was_there_and_little_else),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
