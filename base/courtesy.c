@@ -4,7 +4,7 @@
 #include <sched.h>
 #include <stdbool.h>
 
-#define EACH_NS 100000
+#define EACH_NS 50000
 #define MOST_CREDIT_NS 20000000
 
 static _Thread_local struct {

@@ -1,13 +1,13 @@
 /* Threads whose work is long leave the processor to those whose work is short. A kernel lets a thread that was woken wait until
  * the one that runs has used up its slice, some milliseconds, and a put wakes three threads. So long work offers its place
- * every tenth of a millisecond.
+ * every twentieth of a millisecond.
  *
  * A low priority would do the same, but on a machine that is never idle a backup would never end, and a lock that its thread
  * holds would not be given back. Courtesy is bounded: it makes work take twice as long at most. */
 #ifndef BASE_COURTESY_H
 #define BASE_COURTESY_H
 
-enum { COURTESY_BYTES = 64 << 10 }; /* as much as is hashed or copied between two offers */
+enum { COURTESY_BYTES = 16 << 10 }; /* as much as is hashed or packed between two offers */
 
 /* The calling thread is such a one from now on. */
 void courtesy_begin(void);
