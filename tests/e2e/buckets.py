@@ -63,8 +63,8 @@ class Refused(Exception):
 
 
 class Store:
-    def __init__(self, region="us-east-1", tls=None):
-        """tls: an ssl.SSLContext."""
+    def __init__(self, region="us-east-1", tls=None, handler=None):
+        """tls: an ssl.SSLContext. handler: a class that answers otherwise than Handler."""
         self.region, self.port = region, free_port()
         self.endpoint = f"{'https' if tls else 'http'}://127.0.0.1:{self.port}"
         self.objects, self.uploads, self.secrets, self.tokens = {}, {}, {ID: SECRET}, {}
@@ -82,7 +82,7 @@ class Store:
             daemon_threads = True
             request_queue_size = 64
 
-        self.server = Server(("127.0.0.1", self.port), type("Asked", (Handler,), {"store": self}))
+        self.server = Server(("127.0.0.1", self.port), type("Asked", (handler or Handler,), {"store": self}))
         if tls is not None:
             self.server.socket = tls.wrap_socket(self.server.socket, server_side=True)
         threading.Thread(target=self.server.serve_forever, args=(0.05,), daemon=True).start()
@@ -375,6 +375,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.parts(query)[int(query["partNumber"])] = body
         return self.done(headers=[("ETag", f'"{hashlib.md5(body).hexdigest()}"')])
 
+    def join(self, parts):
+        return b"".join(parts)
+
     def do_complete(self, key, query, body):
         parts = self.parts(query)
         told = re.findall(r"<PartNumber>(\d+)</PartNumber><ETag>&?q?u?o?t?;?\"?([0-9a-f]+)", body.decode())
@@ -382,7 +385,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             raise Refused(400, "InvalidPart")
         if any(len(parts[n]) < 5 << 20 for n in sorted(parts)[:-1]):
             raise Refused(400, "EntityTooSmall")
-        self.store.objects[key] = b"".join(parts[n] for n in sorted(parts))
+        self.store.objects[key] = self.join([parts[n] for n in sorted(parts)])
         del self.store.uploads[query["uploadId"]]
         return self.done(body=b"<?xml version=\"1.0\"?>\n \n<CompleteMultipartUploadResult/>")
 
