@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #define CONTENT_TYPE "text/plain; version=0.0.4; charset=utf-8; escaping=underscores"
+#define PIECE ((size_t)32 << 10)
 
 void metrics_page_init(struct metrics_page *page)
 {
@@ -16,7 +17,7 @@ void metrics_page_add(struct metrics_page *page, struct metrics_source *source)
     list_push_back(&page->sources, &source->node);
 }
 
-/* What Prometheus' own handler tells of itself: a page is made at once and never fails. */
+/* What Prometheus' own handler tells of itself: a page never fails. */
 static void print_self(const struct metrics_page *page, struct buffer *out)
 {
     metrics_gauge(out, "promhttp_metric_handler_requests_in_flight", "Pages that are being made.", 1);
@@ -26,51 +27,78 @@ static void print_self(const struct metrics_page *page, struct buffer *out)
     metrics_row(out, "promhttp_metric_handler_requests_total", "code=\"503\"", 0);
 }
 
-/* --- packed ------------------------------------------------------------------------------------------------------- */
+/* --- one page ----------------------------------------------------------------------------------------------------- */
 
-/* Packing a page takes longer than making it, so another thread does it. */
-struct packing {
+/* A quarter of a megabyte is too much for one turn: a source prints in each, then a piece goes out in each. Packing takes longer
+ * than both, so another thread does it. */
+struct making {
+    struct metrics_page *page;
+    struct http1_request *request; /* NULL: it was lost while the page was packed */
+    bool names_keys, packing;
+    struct list *next; /* of the sources */
+    struct buffer text;
+    size_t sent;
+    struct loop_flush step;
     struct loop_work work;
-    struct http1_request *request; /* NULL: it was lost */
-    struct buffer plain, packed;
 };
 
-static void pack(struct loop_work *work)
+static void making_free(struct making *making)
 {
-    struct packing *packing = container_of(work, struct packing, work);
-    gzip_pack(buffer_bytes(&packing->plain), &packing->packed);
-}
-
-static void packed(struct loop_work *work)
-{
-    struct packing *packing = container_of(work, struct packing, work);
-    struct http1_request *request = packing->request;
-    if (request != NULL) {
-        request->on_abort = NULL;
-        http1_set(request, "Content-Encoding", "gzip");
-        http1_respond(request, 200, CONTENT_TYPE, buffer_bytes(&packing->packed));
-    }
-    buffer_free(&packing->plain);
-    buffer_free(&packing->packed);
-    free(packing);
+    loop_flush_cancel(&making->step);
+    buffer_free(&making->text);
+    free(making);
 }
 
 static void lost(struct http1_request *request)
 {
-    ((struct packing *)request->state)->request = NULL;
+    struct making *making = request->state;
+    making->request = NULL;
+    if (!making->packing) {
+        making_free(making);
+    }
 }
 
-/* Takes the page over. */
-static void respond_packed(struct http1_request *request, struct buffer page)
+static void send_piece(struct loop_flush *step)
 {
-    struct packing *packing = mem_zalloc(sizeof *packing);
-    packing->work.run = pack;
-    packing->work.done = packed;
-    packing->request = request;
-    packing->plain = page;
-    request->state = packing;
-    request->on_abort = lost;
-    loop_work_start(request->loop, &packing->work);
+    struct making *making = container_of(step, struct making, step);
+    struct http1_request *request = making->request;
+    struct bytes rest = bytes_skip(buffer_bytes(&making->text), making->sent);
+    http1_stream_write(request, bytes_of(rest.data, rest.len < PIECE ? rest.len : PIECE));
+    making->sent += PIECE;
+    if (rest.len > PIECE) {
+        loop_flush_ask(request->loop, step);
+    } else {
+        making_free(making);
+        http1_stream_end(request);
+    }
+}
+
+static void send_page(struct making *making)
+{
+    http1_stream_begin(making->request, 200, CONTENT_TYPE);
+    loop_flush_init(&making->step, send_piece);
+    loop_flush_ask(making->request->loop, &making->step);
+}
+
+static void pack(struct loop_work *work)
+{
+    struct making *making = container_of(work, struct making, work);
+    struct buffer plain = making->text;
+    making->text = (struct buffer){0};
+    gzip_pack(buffer_bytes(&plain), &making->text);
+    buffer_free(&plain);
+}
+
+static void packed(struct loop_work *work)
+{
+    struct making *making = container_of(work, struct making, work);
+    making->packing = false;
+    if (making->request == NULL) {
+        making_free(making);
+        return;
+    }
+    http1_set(making->request, "Content-Encoding", "gzip");
+    send_page(making);
 }
 
 static bool takes_gzip(const struct http1_request *request)
@@ -79,36 +107,55 @@ static bool takes_gzip(const struct http1_request *request)
     return codings.len >= 4 && memmem(codings.data, codings.len, "gzip", 4) != NULL;
 }
 
-/* --- the page ----------------------------------------------------------------------------------------------------- */
+static void printed(struct making *making)
+{
+    struct metrics_page *page = making->page;
+    print_self(page, &making->text);
+    page->served++;
+    page->longest = making->text.len > page->longest ? making->text.len : page->longest;
+    making->packing = takes_gzip(making->request);
+    if (making->packing) {
+        making->work = (struct loop_work){.run = pack, .done = packed};
+        loop_work_start(making->request->loop, &making->work);
+    } else {
+        send_page(making);
+    }
+}
+
+static void print_next(struct loop_flush *step)
+{
+    struct making *making = container_of(step, struct making, step);
+    if (making->next == &making->page->sources) {
+        printed(making);
+        return;
+    }
+    struct metrics_source *source = container_of(making->next, struct metrics_source, node);
+    if (making->names_keys || !source->names_keys) {
+        source->print(source, &making->text);
+    }
+    making->next = making->next->next;
+    loop_flush_ask(making->request->loop, step);
+}
 
 void metrics_page(struct metrics_page *page, struct http1_request *request, bool names_keys)
 {
-    struct buffer out = {0};
-    buffer_reserve(&out, page->longest + 4096);
-    list_each(node, &page->sources)
-    {
-        struct metrics_source *source = container_of(node, struct metrics_source, node);
-        if (names_keys || !source->names_keys) {
-            source->print(source, &out);
-        }
-    }
-    print_self(page, &out);
-    page->served++;
-    page->longest = out.len > page->longest ? out.len : page->longest;
-    if (takes_gzip(request)) {
-        respond_packed(request, out);
-        return;
-    }
-    http1_respond(request, 200, CONTENT_TYPE, buffer_bytes(&out));
-    buffer_free(&out);
+    struct making *making = mem_alloc(sizeof *making);
+    *making = (struct making){.page = page, .request = request, .names_keys = names_keys, .next = page->sources.next};
+    buffer_reserve(&making->text, page->longest + 4096);
+    request->state = making;
+    request->on_abort = lost;
+    loop_flush_init(&making->step, print_next);
+    loop_flush_ask(request->loop, &making->step);
 }
+
+/* --- rows --------------------------------------------------------------------------------------------------------- */
 
 void metrics_head(struct buffer *out, const char *name, const char *type, const char *help)
 {
     buffer_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
-/* A page has thousands of rows and is made in one turn, so they are put together without printf. */
+/* A page has thousands of rows, so they are put together without printf. */
 static void put(struct buffer *out, const char *text)
 {
     buffer_append(out, text, strlen(text));

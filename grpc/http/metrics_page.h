@@ -1,5 +1,5 @@
 /* /metrics on the client and the metrics ports: rows in Prometheus' text format, from whoever has some. A source is
- * registered once, before the ports open, and prints its rows at each request.
+ * registered once, before the ports open, and prints its rows at each request, in a turn of their own.
  *
  * Thread: the loop's. */
 #ifndef GRPC_HTTP_METRICS_PAGE_H
@@ -24,7 +24,7 @@ struct metrics_page {
 
 void metrics_page_init(struct metrics_page *page);
 void metrics_page_add(struct metrics_page *page, struct metrics_source *source);
-/* Answers. names_keys: may whoever asks see how keys begin? */
+/* Answers, some turns later. names_keys: may whoever asks see how keys begin? */
 void metrics_page(struct metrics_page *page, struct http1_request *request, bool names_keys);
 
 /* Of a metric with labels: its head once, then its rows. labels: `a="b",c="d"`, "" = none. */

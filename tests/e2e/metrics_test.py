@@ -3,6 +3,9 @@
 members of which one goes. Where there is an official etcd (build/interop/bin/etcd) all that it shows is there and looks the same, but
 for what tests/data/metrics-not-shown.tsv gives a reason for."""
 
+import gzip
+import socket
+import struct
 import urllib.request
 from pathlib import Path
 
@@ -45,6 +48,31 @@ def test_three_members_and_one_that_goes(_):
         wait_for("no leader", lambda: Page(left).value("etcd_server_has_leader") == 0)
     finally:
         cluster.close()
+
+
+def test_a_page_takes_some_turns_in_which_who_asked_may_go(_):
+    def ask(text, answered=True):
+        with socket.create_connection(member.endpoint.split(":"), timeout=20) as connection:
+            connection.sendall(text.encode())
+            if not answered:
+                connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                return None
+            connection.shutdown(socket.SHUT_WR)  # as nc does
+            return connection.makefile("rb").read()
+
+    member, last_row = Member(), b'promhttp_metric_handler_requests_total{code="503"} 0\n'
+    try:
+        member.start()
+        for i in range(60):
+            ask("GET /metrics HTTP/1.1\r\nHost: localhost\r\n" + "Accept-Encoding: gzip\r\n" * (i % 2) + "\r\n", answered=False)
+        check(ask("GET /metrics HTTP/1.0\r\n\r\n").endswith(last_row), "a whole page in HTTP/1.0")
+        packed = ask("GET /metrics HTTP/1.0\r\nAccept-Encoding: gzip\r\n\r\n").partition(b"\r\n\r\n")[2]
+        check(gzip.decompress(packed).endswith(last_row), "a whole packed page")
+        both = ask("HEAD /metrics HTTP/1.1\r\nHost: localhost\r\n\r\nGET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        check_equal("heads, pages", (both.count(b"HTTP/1.1 200"), both.count(b"# HELP etcd_server_has_leader")), (2, 1))
+        check(both.endswith(b"\r\n0\r\n\r\n"), "the last chunk")
+    finally:
+        member.close()
 
 
 def test_it_looks_like_etcds(etcd):
