@@ -5,11 +5,13 @@
 #include "base/check.h"
 #include "base/memory.h"
 
+#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 
 #define REGION_BLOCKS 512
+#define REGION_BYTES ((REGION_BLOCKS + 1) * SLABS_BLOCK) /* so that they can begin at a multiple of their size */
 
 /* Under AddressSanitizer everything is the heap's, which it watches. */
 #if defined(__SANITIZE_ADDRESS__)
@@ -29,16 +31,59 @@ struct slabs_block {
     uint32_t fresh;                    /* offset of what was never given out */
 };
 
-/* --- blocks ------------------------------------------------------------------------------------------------------- */
+/* A region that another thread is getting the pages of. */
+struct slabs_ahead {
+    pthread_t thread;
+    uint8_t *region;
+};
 
-/* Address space for many blocks, at a multiple of a block's size. */
+/* --- regions ------------------------------------------------------------------------------------------------------ */
+
+static uint8_t *region_map(void)
+{
+    uint8_t *at = mmap(NULL, REGION_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    CHECK(at != MAP_FAILED, "out of memory");
+    return at;
+}
+
+/* MADV_POPULATE_WRITE would keep all other threads from mapping anything meanwhile. */
+static void *touch(void *region)
+{
+    for (size_t at = 0; at < REGION_BYTES; at += 4096) {
+        ((volatile uint8_t *)region)[at] = 0;
+    }
+    return NULL;
+}
+
+static void ahead_begin(struct slabs *slabs)
+{
+    struct slabs_ahead *ahead = mem_alloc(sizeof *ahead);
+    ahead->region = region_map();
+    madvise(ahead->region, REGION_BYTES, MADV_HUGEPAGE);
+    if (pthread_create(&ahead->thread, NULL, touch, ahead->region) == 0) {
+        slabs->ahead = ahead;
+        return;
+    }
+    munmap(ahead->region, REGION_BYTES);
+    free(ahead);
+}
+
+static uint8_t *ahead_take(struct slabs *slabs)
+{
+    uint8_t *region = slabs->ahead->region;
+    pthread_join(slabs->ahead->thread, NULL);
+    free(slabs->ahead);
+    slabs->ahead = NULL;
+    return region;
+}
+
+/* Most indexes fit into the first one, and then nothing more is touched. */
 static void region_new(struct slabs *slabs)
 {
-    size_t size = (REGION_BLOCKS + 1) * SLABS_BLOCK;
-    uint8_t *at = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    CHECK(at != MAP_FAILED, "out of memory");
+    uint8_t *at = slabs->ahead != NULL ? ahead_take(slabs) : region_map();
     if (slabs->filling && slabs->region_count > 0) {
-        madvise(at, size, MADV_HUGEPAGE);
+        madvise(at, REGION_BYTES, MADV_HUGEPAGE);
+        ahead_begin(slabs);
     }
     if (slabs->region_count == slabs->region_capacity) {
         slabs->region_capacity = slabs->region_capacity * 2 + 4;
@@ -47,6 +92,15 @@ static void region_new(struct slabs *slabs)
     slabs->regions[slabs->region_count++] = at;
     slabs->region_used = 0;
 }
+
+static uint8_t *first_unused(const struct slabs *slabs)
+{
+    uintptr_t first =
+        ((uintptr_t)slabs->regions[slabs->region_count - 1] + SLABS_BLOCK - 1) & ~(uintptr_t)(SLABS_BLOCK - 1);
+    return (uint8_t *)(first + slabs->region_used * SLABS_BLOCK);
+}
+
+/* --- blocks ------------------------------------------------------------------------------------------------------- */
 
 static struct slabs_block *block_new(struct slabs *slabs)
 {
@@ -57,9 +111,9 @@ static struct slabs_block *block_new(struct slabs *slabs)
     if (slabs->region_count == 0 || slabs->region_used == REGION_BLOCKS) {
         region_new(slabs);
     }
-    uintptr_t first =
-        ((uintptr_t)slabs->regions[slabs->region_count - 1] + SLABS_BLOCK - 1) & ~(uintptr_t)(SLABS_BLOCK - 1);
-    return (struct slabs_block *)(first + slabs->region_used++ * SLABS_BLOCK);
+    void *block = first_unused(slabs);
+    slabs->region_used++;
+    return block;
 }
 
 static void block_give_back(struct slabs *slabs, struct slabs_block *block)
@@ -175,14 +229,21 @@ void slabs_filling(struct slabs *slabs, bool filling)
 {
     slabs->filling = filling;
     for (size_t i = 1; !filling && i < slabs->region_count; i++) {
-        madvise(slabs->regions[i], (REGION_BLOCKS + 1) * SLABS_BLOCK, MADV_NOHUGEPAGE);
+        madvise(slabs->regions[i], REGION_BYTES, MADV_NOHUGEPAGE);
+    }
+    if (!filling && slabs->ahead != NULL) {
+        munmap(ahead_take(slabs), REGION_BYTES);
+        memory_give_back(first_unused(slabs), (REGION_BLOCKS - slabs->region_used) * SLABS_BLOCK);
     }
 }
 
 void slabs_end(struct slabs *slabs)
 {
+    if (slabs->ahead != NULL) {
+        munmap(ahead_take(slabs), REGION_BYTES);
+    }
     for (size_t i = 0; i < slabs->region_count; i++) {
-        munmap(slabs->regions[i], (REGION_BLOCKS + 1) * SLABS_BLOCK);
+        munmap(slabs->regions[i], REGION_BYTES);
     }
     free(slabs->regions);
     free(slabs->spare);

@@ -4,7 +4,6 @@
 
 #include "base/check.h"
 
-#define KEEP_BUDGET 2000 /* keys a turn: about a quarter of a millisecond */
 #define KEEP_RETRY_MS (10 * 60 * 1000)
 
 static int keep_piece(void *arg)
@@ -45,7 +44,7 @@ bool keep_slice(struct core *core)
         buffer_free(&k->piece.bytes); /* of another state machine's */
         k->kv = core->kv;
     }
-    if (kv_leave_step(core->kv, KEEP_BUDGET, &k->piece)) {
+    if (kv_leave_step(core->kv, KV_BUDGET, &k->piece)) {
         give(core);
         return false;
     }

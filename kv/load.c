@@ -284,9 +284,7 @@ bool load_again(struct kv_rows *rows)
 struct index *load_index(struct kv_rows *rows)
 {
     if (rows->image != NULL) {
-        struct index *index = rows->image->index;
-        rows->image->index = NULL;
-        return index;
+        return index_image_take(rows->image);
     }
     CHECK(rows->loader != NULL);
     take_noted(rows);

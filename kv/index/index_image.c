@@ -215,7 +215,13 @@ static bool give(struct index_writing *w, struct buffer *piece)
         memset(buffer_reserve(&w->block, INDEX_IMAGE_FRAME), 0, INDEX_IMAGE_FRAME);
         w->block.len += INDEX_IMAGE_FRAME;
     }
-    buffer_append(piece, w->block.data, w->block.len);
+    if (piece->len == 0) { /* a copy would touch all pages of new memory in one turn */
+        const struct buffer empty = *piece;
+        *piece = w->block;
+        w->block = empty;
+    } else {
+        buffer_append(piece, w->block.data, w->block.len);
+    }
     w->block.len = 0;
     w->before = (struct bytes){0};
     return true;

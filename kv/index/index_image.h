@@ -99,6 +99,8 @@ struct index_image {
 /* Makes one of what read gives: exactly len bytes, or false. NULL: this is no whole image of this version. Any
  * thread. */
 struct index_image *index_image_read(bool (*read)(void *arg, uint8_t *to, size_t len), void *arg);
+/* Its index, the caller's, when that was brought up to date: until then it takes memory as a start does (slabs_filling). */
+struct index *index_image_take(struct index_image *image);
 void index_image_free(struct index_image *image); /* NULL is allowed. The index too, if it is still there */
 void index_image_lend(struct index_image *image, struct index_key *key, int64_t lease); /* by its newest change */
 /* Takes the first death off. False: there is none. */

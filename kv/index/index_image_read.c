@@ -12,32 +12,34 @@ struct reading {
     void *arg;
     struct index_image *image;
     struct buffer block;
-    struct bytes rest; /* of the block */
+    const uint8_t *at, *end; /* the rest of the block */
     bool wrong;
     struct buffer name; /* of the key that was read last */
-    struct index_key **keys;
-    size_t count, capacity;
+    struct tree_building building;
 };
+
+static size_t left_of(const struct reading *r)
+{
+    return (size_t)(r->end - r->at);
+}
 
 static uint64_t long_number(struct reading *r, uint64_t most)
 {
     uint64_t value = 0;
-    size_t len = varint_get(r->rest, &value);
-    if (len == 0 || r->rest.len == 0 || value > most) {
+    size_t len = varint_get(bytes_of(r->at, left_of(r)), &value);
+    if (len == 0 || value > most) {
         r->wrong = true;
         return 0;
     }
-    r->rest = bytes_skip(r->rest, len);
+    r->at += len;
     return value;
 }
 
 /* At most `most`, or it is all wrong. Nearly all have one byte. */
 static inline uint64_t number(struct reading *r, uint64_t most)
 {
-    if (r->rest.len > 0 && r->rest.data[0] < 0x80 && r->rest.data[0] <= most) {
-        uint64_t value = r->rest.data[0];
-        r->rest = bytes_skip(r->rest, 1);
-        return value;
+    if (r->at < r->end && *r->at < 0x80 && *r->at <= most) {
+        return *r->at++;
     }
     return long_number(r, most);
 }
@@ -46,15 +48,15 @@ static inline uint64_t number(struct reading *r, uint64_t most)
 
 static void read_name(struct reading *r, bool first_of_block)
 {
-    size_t shared = number(r, first_of_block ? 0 : r->name.len), len = number(r, r->rest.len);
-    if (r->wrong || len > r->rest.len) {
+    size_t shared = number(r, first_of_block ? 0 : r->name.len), len = number(r, left_of(r));
+    if (r->wrong || len > left_of(r)) {
         r->wrong = true;
         return;
     }
-    struct bytes more = bytes_of(r->rest.data, len);
+    struct bytes more = bytes_of(r->at, len);
     struct bytes replaced = bytes_of(r->name.data + shared, r->name.len - shared);
-    r->wrong = r->count > 0 && bytes_compare(more, replaced) <= 0; /* keys ascend */
-    r->rest = bytes_skip(r->rest, len);
+    r->wrong = r->building.leaf != NULL && bytes_compare(more, replaced) <= 0; /* keys ascend */
+    r->at += len;
     r->name.len = shared;
     buffer_append(&r->name, more.data, more.len);
 }
@@ -72,15 +74,6 @@ static struct index_change read_change(struct reading *r, const struct index_cha
     bool later = change.main > before->main || (change.main == before->main && change.sub > before->sub);
     r->wrong = r->wrong || !later || change.main > r->image->revision || (age > 0 && change.version == 0);
     return change;
-}
-
-static void keep_key(struct reading *r, struct index_key *key)
-{
-    if (r->count == r->capacity) {
-        r->capacity = r->capacity * 2 + 1024;
-        r->keys = mem_realloc(r->keys, r->capacity * sizeof r->keys[0]);
-    }
-    r->keys[r->count++] = key;
 }
 
 void index_image_lend(struct index_image *image, struct index_key *key, int64_t lease)
@@ -106,24 +99,26 @@ static void read_key(struct reading *r, bool first_of_block)
 {
     read_name(r, first_of_block);
     struct index *index = r->image->index;
-    uint64_t changes = number(r, r->rest.len), hash = index_hash(buffer_bytes(&r->name));
+    uint64_t changes = number(r, left_of(r)), hash = index_hash(buffer_bytes(&r->name));
     struct index_change change = {0};
     struct index_key *key = NULL;
     r->wrong = r->wrong || changes == 0;
     for (; changes > 0 && !r->wrong; changes--) {
         change = read_change(r, &change);
         if (r->wrong) {
-            return;
+            break;
         }
         index_tally_add(&r->image->tally, hash, &change);
         index->revisions++;
         index->ring_floor = change.main > index->ring_floor ? change.main : index->ring_floor;
         if (key == NULL) {
             key = index_key_new(index, buffer_bytes(&r->name), &change);
-            keep_key(r, key);
         } else {
             index_key_change(index, key, &change);
         }
+    }
+    if (key != NULL) { /* a wrong one too: the tree frees it */
+        tree_build_add(&r->building, key);
     }
     if (!r->wrong && index_change_live(&change)) {
         read_lease(r, key);
@@ -145,7 +140,8 @@ static bool next_block(struct reading *r)
         left -= piece;
     }
     r->wrong = r->wrong || crc32c(0, r->block.data, r->block.len) != (uint32_t)get_be64(frame);
-    r->rest = buffer_bytes(&r->block);
+    r->at = r->block.data;
+    r->end = r->block.len == 0 ? r->at : r->at + r->block.len;
     r->image->bytes += r->wrong ? 0 : sizeof frame + r->block.len;
     return !r->wrong && r->block.len > 0;
 }
@@ -165,19 +161,21 @@ static void read_head(struct reading *r)
 
 bool index_death_next(struct bytes *deaths, struct bytes *key, struct index_change *tombstone)
 {
-    struct index_image none = {0};
-    struct reading r = {.image = &none, .rest = *deaths};
+    if (deaths->len == 0) {
+        return false;
+    }
+    struct reading r = {.at = deaths->data, .end = deaths->data + deaths->len};
     size_t len = number(&r, deaths->len);
-    r.wrong = r.wrong || len > r.rest.len;
+    r.wrong = r.wrong || len > left_of(&r);
     if (!r.wrong) {
-        *key = bytes_of(r.rest.data, len);
-        r.rest = bytes_skip(r.rest, len);
+        *key = bytes_of(r.at, len);
+        r.at += len;
         tombstone->main = (int64_t)number(&r, INT64_MAX);
         tombstone->sub = (uint32_t)number(&r, UINT32_MAX);
         tombstone->len = (uint32_t)number(&r, UINT32_MAX);
         tombstone->created = tombstone->version = 0;
     }
-    *deaths = r.wrong ? (struct bytes){0} : r.rest;
+    *deaths = r.wrong ? (struct bytes){0} : bytes_of(r.at, left_of(&r));
     return !r.wrong;
 }
 
@@ -195,22 +193,21 @@ struct index_image *index_image_read(bool (*read)(void *arg, uint8_t *to, size_t
 {
     struct reading r = {.read = read, .arg = arg, .image = mem_zalloc(sizeof(struct index_image))};
     r.image->index = index_new();
+    r.building.tree = &r.image->index->tree;
     slabs_filling(&r.image->index->tree.slabs, true);
     buffer_reserve(&r.name, 1); /* not NULL, so that there is something to look behind */
     read_head(&r);
     while (next_block(&r)) {
-        for (bool first = true; r.rest.len > 0 && !r.wrong; first = false) {
+        for (bool first = true; left_of(&r) > 0 && !r.wrong; first = false) {
             read_key(&r, first);
         }
     }
-    tree_build(&r.image->index->tree, r.keys, r.count);
-    slabs_filling(&r.image->index->tree.slabs, false);
+    tree_build_end(&r.building);
     r.image->last_main = r.image->index->ring_floor;
     bool whole = !r.wrong;
     if (whole) {
         read_deaths(&r);
     }
-    free(r.keys);
     buffer_free(&r.block);
     buffer_free(&r.name);
     if (!whole) {
@@ -218,6 +215,14 @@ struct index_image *index_image_read(bool (*read)(void *arg, uint8_t *to, size_t
         return NULL;
     }
     return r.image;
+}
+
+struct index *index_image_take(struct index_image *image)
+{
+    struct index *index = image->index;
+    image->index = NULL;
+    slabs_filling(&index->tree.slabs, false);
+    return index;
 }
 
 void index_image_free(struct index_image *image)

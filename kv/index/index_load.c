@@ -48,9 +48,11 @@ uint64_t index_hash(struct bytes key)
     for (; key.len >= 8; key = bytes_skip(key, 8)) {
         state = index_hash_word(state, get_le64(key.data));
     }
-    uint8_t rest[8] = {0};
-    memcpy(rest, key.data, key.len);
-    return index_hash_word(state, get_le64(rest)) * 0xbf58476d1ce4e5b9ULL;
+    uint64_t rest = 0;
+    for (size_t i = 0; i < key.len; i++) {
+        rest |= (uint64_t)key.data[i] << 8 * i;
+    }
+    return index_hash_word(state, rest) * 0xbf58476d1ce4e5b9ULL;
 }
 
 /* What the table keeps. */
@@ -126,11 +128,25 @@ struct index_key *index_load_add(struct index_loader *loader, struct bytes key_b
     return key;
 }
 
+/* In their order keys lie anywhere in memory: those of the next leaf are fetched while this one is made. */
+static void build_tree(struct tree *tree, struct index_key *const *keys, size_t count)
+{
+    struct tree_building building = {.tree = tree};
+    for (size_t i = 0; i < count; i++) {
+        if (i + TREE_FANOUT < count) {
+            __builtin_prefetch(keys[i + TREE_FANOUT]);
+            __builtin_prefetch((const uint8_t *)keys[i + TREE_FANOUT] + 64);
+        }
+        tree_build_add(&building, keys[i]);
+    }
+    tree_build_end(&building);
+}
+
 struct index *index_load_end(struct index_loader *loader)
 {
     struct index *index = loader->index;
     index_sort(loader->keys, loader->count);
-    tree_build(&index->tree, loader->keys, loader->count);
+    build_tree(&index->tree, loader->keys, loader->count);
     slabs_filling(&index->tree.slabs, false);
     free(loader->keys);
     table_free(loader->table, loader->mask);

@@ -54,8 +54,16 @@ struct index_sum tree_sum_before(const struct tree *tree, struct bytes key);
 struct index_sum tree_sum_all(const struct tree *tree);
 struct index_sum tree_sum_first(const struct tree *tree, uint64_t keys);
 
-/* Builds from keys in ascending order, leaves filled to nine tenths. */
-void tree_build(struct tree *tree, struct index_key **keys, size_t count);
+/* Builds an empty tree from keys in ascending order, leaves filled to nine tenths. A key has all its changes when it is added,
+ * and is looked at while it is in the processor's cache. Begins as {.tree = tree}. */
+struct tree_building {
+    struct tree *tree;
+    struct tree_leaf *leaf; /* the last one */
+    struct tree_built *built;
+    size_t count, capacity; /* of the leaves that are complete */
+};
+void tree_build_add(struct tree_building *building, struct index_key *key);
+void tree_build_end(struct tree_building *building);
 
 static inline struct index_sum index_key_sum(const struct index_key *key)
 {

@@ -5,44 +5,44 @@
 
 #define BUILD_FILL (TREE_FANOUT * 9 / 10)
 
-struct built {
+struct tree_built {
     struct tree_node *node;
     struct tree_separator *separator; /* lower bound; NULL for the first */
     struct index_sum sum;             /* of the node, taken while its keys are in the cache */
 };
 
-/* In their order keys lie anywhere in memory: those of the next leaf are fetched while this one is made. */
-static void fetch_keys(struct index_key *const *keys, size_t count)
+static void leaf_end(struct tree_building *b)
 {
-    for (size_t i = 0; i < count && i < BUILD_FILL; i++) {
-        __builtin_prefetch(keys[i]);
-        __builtin_prefetch((const uint8_t *)keys[i] + 64);
+    struct tree_leaf *leaf = b->leaf, *before = leaf->prev;
+    if (b->count == b->capacity) {
+        b->capacity = b->capacity * 2 + 64;
+        b->built = mem_realloc(b->built, b->capacity * sizeof b->built[0]);
     }
+    tree_rehead(&leaf->node);
+    struct tree_separator *separator =
+        before == NULL
+            ? NULL
+            : tree_separator_between(index_key_bytes(before->keys[BUILD_FILL - 1]), index_key_bytes(leaf->keys[0]));
+    b->built[b->count++] = (struct tree_built){&leaf->node, separator, tree_node_sum(&leaf->node)};
 }
 
-static size_t build_leaves(struct tree *tree, struct index_key **keys, size_t count, struct built *out)
+void tree_build_add(struct tree_building *b, struct index_key *key)
 {
-    size_t n = 0;
-    struct tree_leaf *last = NULL;
-    for (size_t i = 0; i < count; i += last->node.count) {
-        size_t take = count - i < BUILD_FILL ? count - i : BUILD_FILL;
-        struct tree_leaf *leaf = tree_leaf_new(tree);
-        fetch_keys(&keys[i + take], count - i - take);
-        memcpy(leaf->keys, &keys[i], take * sizeof keys[0]);
-        leaf->node.count = (uint16_t)take;
-        tree_rehead(&leaf->node);
-        leaf->prev = last;
-        *(last == NULL ? &tree->first : &last->next) = leaf;
-        last = leaf;
-        out[n++] = (struct built){
-            &leaf->node, i == 0 ? NULL : tree_separator_between(index_key_bytes(keys[i - 1]), index_key_bytes(keys[i])),
-            tree_node_sum(&leaf->node)};
+    struct tree_leaf *last = b->leaf;
+    if (last == NULL || last->node.count == BUILD_FILL) {
+        if (last != NULL) {
+            leaf_end(b);
+        }
+        b->leaf = tree_leaf_new(b->tree);
+        b->leaf->prev = last;
+        *(last == NULL ? &b->tree->first : &last->next) = b->leaf;
     }
-    return n;
+    b->leaf->keys[b->leaf->node.count++] = key;
+    b->tree->keys++;
 }
 
 /* One level up, in place. */
-static size_t build_level(struct built *level, size_t count)
+static size_t build_level(struct tree_built *level, size_t count)
 {
     size_t n = 0;
     for (size_t i = 0; i < count;) {
@@ -58,23 +58,21 @@ static size_t build_level(struct built *level, size_t count)
         }
         inner->node.count = (uint16_t)take;
         tree_rehead(&inner->node);
-        level[n++] = (struct built){&inner->node, separator, sum};
+        level[n++] = (struct tree_built){&inner->node, separator, sum};
         i += take;
     }
     return n;
 }
 
-void tree_build(struct tree *tree, struct index_key **keys, size_t count)
+void tree_build_end(struct tree_building *b)
 {
-    tree->keys = count;
-    if (count == 0) {
+    if (b->leaf == NULL) {
         return;
     }
-    struct built *level = mem_alloc((count / BUILD_FILL + 1) * sizeof *level);
-    size_t n = build_leaves(tree, keys, count, level);
-    while (n > 1) {
-        n = build_level(level, n);
+    leaf_end(b);
+    while (b->count > 1) {
+        b->count = build_level(b->built, b->count);
     }
-    tree->root = level[0].node;
-    free(level);
+    b->tree->root = b->built[0].node;
+    free(b->built);
 }

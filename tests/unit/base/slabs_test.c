@@ -7,6 +7,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
 #include <cmocka.h>
 
@@ -89,11 +90,36 @@ static void test_what_is_free_is_given_back(void **state)
     slabs_end(&slabs);
 }
 
+static void test_what_was_got_ahead_while_filling_does_not_stay(void **state)
+{
+    (void)state;
+    enum { SIZE = 2000, THINGS = 70 << 20 >> 11, LOOKED_AT = 4 << 20 }; /* a little more than two regions */
+    struct slabs slabs = {0};
+    uint8_t *last = slabs_alloc(&slabs, SIZE), in[LOOKED_AT / 4096] = {0};
+    if (slabs.blocks == 0) {
+        slabs_free(&slabs, last, SIZE);
+        skip(); /* under a sanitizer all of it is the heap's */
+    }
+    slabs_filling(&slabs, true);
+    for (unsigned i = 0; i < THINGS; i++) {
+        last = memset(slabs_alloc(&slabs, SIZE), 7, SIZE);
+    }
+    slabs_filling(&slabs, false);
+    assert_int_equal(slabs.region_count, 3);
+    assert_int_equal(last[0] + last[SIZE - 1], 14);
+    assert_int_equal(mincore((void *)(((uintptr_t)last / SLABS_BLOCK + 1) * SLABS_BLOCK), LOOKED_AT, in), 0);
+    for (size_t i = 0; i < sizeof in; i++) {
+        assert_int_equal(in[i] & 1, 0);
+    }
+    slabs_end(&slabs);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_things_keep_what_is_in_them),
         cmocka_unit_test(test_what_is_free_is_given_back),
+        cmocka_unit_test(test_what_was_got_ahead_while_filling_does_not_stay),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
