@@ -189,14 +189,11 @@ static uint64_t entry_cost(const struct core *core, size_t pending_before)
            (pending > pending_before ? pending - pending_before : 0) / 1024;
 }
 
-bool apply_slice(struct core *core)
+/* As many as the turn has room for. False: one of them took all the steps of long work that a turn has. */
+static bool apply_entries(struct core *core)
 {
-    uint64_t before = core->applied;
     unsigned steps = 0;
-    if (core->applied < core->commit) {
-        core->clock_ns = core_clock_ns(core);
-    }
-    for (uint64_t cost = 0; cost < CORE_TURN_ENTRIES && steps < CORE_TURN_STEPS;) {
+    for (uint64_t cost = 0, looked = 0; cost < CORE_TURN_ENTRIES && steps < CORE_TURN_STEPS;) {
         size_t pending = kv_pending_bytes(core->kv);
         if (!core->apply.running && !begin(core)) {
             break;
@@ -206,12 +203,26 @@ bool apply_slice(struct core *core)
         int progress = kv_apply_step(core->kv, &core->apply.entry, KV_BUDGET);
         CHECK(progress >= 0, "entry %llu: %s", (unsigned long long)core->apply.entry.index, error_name(progress));
         if (progress == KV_MORE) {
-            steps++;
+            steps = core_late(core) ? CORE_TURN_STEPS : steps + 1;
             continue;
         }
         cost += entry_cost(core, pending);
         finish(core);
+        if (cost >= looked + CORE_LEAST_ENTRIES) {
+            looked = cost;
+            cost = core_late(core) ? CORE_TURN_ENTRIES : cost;
+        }
     }
+    return steps < CORE_TURN_STEPS;
+}
+
+bool apply_slice(struct core *core)
+{
+    uint64_t before = core->applied;
+    if (core->applied < core->commit) {
+        core->clock_ns = core_clock_ns(core);
+    }
+    bool room = apply_entries(core); /* else an entry may have waited for the end of a purge, and worked on it */
     if (core->applied > before) {
         raft_applied(core->raft, core->applied);
         forwarded_stand(core);
@@ -219,8 +230,7 @@ bool apply_slice(struct core *core)
         store_applied(core);
     }
     bool purging = kv_purging(core->kv);
-    bool room = steps < CORE_TURN_STEPS; /* else an entry may have waited for its end, and worked on it */
-    if (purging && room && kv_purge_step(core->kv, KV_BUDGET) == KV_DONE) {
+    if (purging && room && kv_purge_step(core->kv, core_budget(core)) == KV_DONE) {
         store_applied(core);
     }
     if (core->apply.spent.blocks != NULL) {

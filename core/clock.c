@@ -6,8 +6,8 @@
 #include "base/check.h"
 
 /* etcd has 16; each round waits for a quorum of disks, and a million leases may be due. */
-#define EXPIRIES_IN_FLIGHT 1024
-#define EXPIRIES_A_TURN 128
+#define EXPIRIES_IN_FLIGHT 512
+#define EXPIRIES_A_TURN 64
 
 struct expiry {
     struct core_request request;

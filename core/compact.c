@@ -90,7 +90,7 @@ bool compact_slice(struct core *core)
     case KV_COMPACT_RUN:
         if (!core->stopping) {
             uint64_t begun_ns = core_clock_ns(core);
-            int progress = kv_compact_step(core->kv, KV_BUDGET);
+            int progress = kv_compact_step(core->kv, core_budget(core));
             CHECK(progress >= 0, "%s", error_name(progress));
             histogram_observe(&core->times.compaction_slices, core_clock_ns(core) - begun_ns);
             store_applied(core);

@@ -16,6 +16,7 @@
  * millisecond of CPU together. */
 #define CORE_TURN_ENTRIES 256
 #define CORE_TURN_STEPS 2
+#define CORE_LEAST_ENTRIES 16 /* so many are applied between two looks whether the turn is late */
 #define CORE_WATCH_BUDGET 2000
 
 enum request_state {
@@ -88,6 +89,8 @@ struct core {
 /* facts.c */
 void core_job_start(struct core *core, struct core_job *job);
 uint64_t core_clock_ns(const struct core *core); /* for core/times.h */
+bool core_late(const struct core *core);         /* core_env.late */
+size_t core_budget(const struct core *core);     /* of a step: KV_BUDGET, or less in a turn that is late */
 
 /* propose.c */
 void propose_init(struct core *core);

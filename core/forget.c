@@ -3,7 +3,6 @@
 #include "core/core_impl.h"
 
 #define FORGET_MS 15000 /* after one to two of these */
-#define FORGOTTEN_A_TURN 1000
 #define WORTH_BYTES ((size_t)4 << 20)
 
 /* The heap has it then, between things that are in use. Where as much is written all the time it is left there. */
@@ -19,7 +18,7 @@ bool forget_slice(struct core *core)
 {
     struct forget *f = &core->forget;
     if (f->running) {
-        f->running = raft_forget(core->raft, f->index, FORGOTTEN_A_TURN);
+        f->running = raft_forget(core->raft, f->index, core_budget(core));
         if (!f->running) {
             forgotten(core);
         }

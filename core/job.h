@@ -142,6 +142,9 @@ struct core_env {
     /* A monotonic clock that is finer than the turn's milliseconds, to say how long things took: nothing is decided by
      * it. NULL = the turn's. */
     uint64_t (*clock_ns)(struct core_env *env);
+    /* Has this turn lasted for long, as on a slow processor? Then less of what is long is done in it; what comes of that work
+     * is the same. NULL = never. */
+    bool (*late)(struct core_env *env);
     /* Nobody uses this generation any more (another took its place, or it never came to be used): close it and its
      * backend, on whatever thread. Never the core's last one, which core_free closes. */
     void (*retire)(struct core_env *env, struct kv *kv);

@@ -1,4 +1,5 @@
 #include "kv/purge.h"
+#include "base/budget.h"
 #include "base/check.h"
 #include "kv/kv_impl.h"
 #include "kv/op.h"
@@ -143,6 +144,7 @@ void purge_step(struct kv *kv, size_t *budget)
             end(kv);
         } else if (index_change_live(&key->newest)) {
             kill_key(kv, key);
+            budget_spend(budget, 1); /* a row and a history are made */
         }
     }
     index_walk_pause(&p->walk);

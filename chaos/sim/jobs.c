@@ -206,9 +206,16 @@ static void queue_init(struct sim_queue *queue)
     queue->due_ms = SIM_NEVER;
 }
 
+/* One in four of the fresh seeds has slow processors. */
+static bool late(struct core_env *env)
+{
+    struct sim *sim = container_of(env, struct sim_member, env)->sim;
+    return (sim->config.seed >> 32 & 3) == 3 && random_below(&sim->random, 4) != 0;
+}
+
 void sim_jobs_init(struct sim_member *m)
 {
-    m->env = (struct core_env){.start = start, .space = space, .keep_piece = sim_index_keep};
+    m->env = (struct core_env){.start = start, .space = space, .late = late, .keep_piece = sim_index_keep};
     sim_net_env(&m->env);
     queue_init(&m->log_queue);
     queue_init(&m->store_queue);

@@ -387,6 +387,11 @@ static struct core_space space(struct core_env *env)
     return (struct core_space){.ordinary_bytes = space.ordinary_bytes, .total_bytes = space.total_bytes};
 }
 
+static bool late(struct core_env *env)
+{
+    return loop_late(container_of(env, struct engine, env)->loop, LOOP_WORK_NS);
+}
+
 static uint64_t clock_ns(struct core_env *env)
 {
     (void)env;
@@ -435,6 +440,7 @@ void engine_start(struct engine *engine, struct loop *loop, const struct log_job
         .env = {.start = start,
                 .space = space,
                 .clock_ns = clock_ns,
+                .late = late,
                 .retire = retire,
                 .close_store = close_store,
                 .heap_freed = heap_freed,

@@ -495,9 +495,10 @@ static void ready(void *arg)
 
 /* Blocks of 64 KiB and more (a batch's rows are in such) come from the system and go back to it one by one. The heap of
  * small ones is never cut: that comes in pieces of any size, and takes a millisecond for a few MiB, in the midst of a
- * turn. */
+ * turn. Nor are the smallest kept in lists of their own, all of which one later allocation would have to join. */
 static void settle_memory(void)
 {
+    mallopt(M_MXFAST, 0);
     mallopt(M_MMAP_THRESHOLD, 64 * 1024);
     mallopt(M_TRIM_THRESHOLD, -1);
 }

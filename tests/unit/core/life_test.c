@@ -126,7 +126,7 @@ static void test_many_leases_that_end_at_once_are_revoked_so_many_at_a_time(void
     core_bed_run(&bed);
     bed.log_held = true;
     assert_in_range(core_bed_advance(&bed, 6000), 0, 300);
-    assert_int_equal(core_stats(bed.core).proposals_pending, 1024);
+    assert_int_equal(core_stats(bed.core).proposals_pending, 512);
     bed.log_held = false;
     core_bed_advance(&bed, 10000);
     assert_int_equal(lease_count(kv_leases(bed.kv)), 0);
