@@ -183,7 +183,9 @@ void generation_remove_images(const struct generation_config *config, uint64_t i
         size_t len = strlen(entry->d_name), ending = strlen(IMAGE_ENDING);
         if (len > ending && strcmp(entry->d_name + len - ending, IMAGE_ENDING) == 0 &&
             strtoull(entry->d_name, NULL, 16) <= index) {
-            unlinkat(dirfd(stream), entry->d_name, 0);
+            char *image = mem_printf("%s/%s", config->snap_dir, entry->d_name);
+            discard_unlink(image);
+            free(image);
         }
     }
     closedir(stream);

@@ -1,6 +1,7 @@
 #include "cmd/kedge/log_file.h"
 
 #include "base/check.h"
+#include "base/discard.h"
 #include "cmd/kedge/yaml.h"
 #include <dirent.h>
 #include <errno.h>
@@ -94,7 +95,7 @@ static void compress_file(const char *path)
     if (from != NULL) {
         fclose(from);
     }
-    unlink(good ? path : packed);
+    discard_unlink(good ? path : packed);
     free(packed);
 }
 
@@ -133,7 +134,7 @@ static void remove_old(const struct log_file *file)
             bool aged = file->rotation.max_age_days > 0 && stat(path, &info) == 0 &&
                         (uint64_t)(time(NULL) - info.st_mtime) > file->rotation.max_age_days * DAY_S;
             if (aged || (file->rotation.max_backups > 0 && ++kept > file->rotation.max_backups)) {
-                unlink(path);
+                discard_unlink(path);
             }
             free(path);
         }
