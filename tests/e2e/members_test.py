@@ -295,6 +295,8 @@ def test_who_does_not_fit_cannot_join(cluster):
 
 
 def test_one_member_goes_on_alone_and_the_cluster_grows_again(cluster):
+    cluster.members[2].kill()  # or the first one may answer before its own log has it
+    cluster.leader()
     put(cluster.members[0], "kept", "yes")
     for member in cluster.members:
         member.kill()
