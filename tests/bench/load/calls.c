@@ -3,6 +3,7 @@
 #include "tests/bench/load/load.h"
 
 #include "base/check.h"
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -97,6 +98,9 @@ static void on_end(struct client_call *call, enum grpc_code code, const char *te
     } else {
         run->result->calls++;
         histogram_add(run->result->latency, now - caller->begun_ns);
+        if (run->options->times != NULL) {
+            fprintf(run->options->times, "%" PRIu64 " %" PRIu64 "\n", caller->begun_ns, now - caller->begun_ns);
+        }
     }
     if (over(run)) {
         if (run->finished == run->started) {

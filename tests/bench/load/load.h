@@ -7,6 +7,7 @@
 #include "base/net/tls.h"
 #include "base/random.h"
 #include "grpc/client.h"
+#include <stdio.h>
 
 enum bench_kind {
     BENCH_PUT,
@@ -37,6 +38,7 @@ struct bench_options {
     int64_t ttl_s;          /* of a lease */
     bool serializable;
     uint64_t seed;
+    FILE *times;       /* gets a line for each call; NULL = none */
     const char *token; /* that every call bears; NULL = none */
     const char *user;  /* "name:password": who logs in */
 };

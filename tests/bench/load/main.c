@@ -20,6 +20,7 @@ static const char usage[] =
     "  --streams=N            of the watchers (100) --seed=N\n"
     "  --batch=N              puts a txn, of a fill (1)\n"
     "  --ttl=S                of a lease (60)\n"
+    "  --times=FILE           a line a call: when it was due (the monotonic clock) and what it took, in ns\n"
     "  --token=TOKEN          of every call          --user=NAME:PASSWORD   who logs in\n"
     "  --cacert=F --cert=F --key=F   for endpoints as https://127.0.0.1:2379\n"
     "SIGTERM ends calls before their time. Prints one line of JSON: calls, errors, seconds, rate, latencies in "
@@ -135,6 +136,8 @@ static bool take_flag(struct bench_options *o, const char **endpoints, int flag)
     case 'r':
         o->rate = atof(optarg);
         return true;
+    case 'm':
+        return (o->times = fopen(optarg, "we")) != NULL;
     case 'z':
         return o->serializable = true;
     default:
@@ -145,17 +148,29 @@ static bool take_flag(struct bench_options *o, const char **endpoints, int flag)
 /* Flags, then the kind of work. */
 static bool take_arguments(int argc, char **argv, struct bench_options *o, const char **endpoints)
 {
-    static const struct option flags[] = {{"endpoint", 1, 0, 'e'}, {"connections", 1, 0, 'c'},
-                                          {"clients", 1, 0, 'n'},  {"keys", 1, 0, 'k'},
-                                          {"key-from", 1, 0, 'f'}, {"size", 1, 0, 's'},
-                                          {"limit", 1, 0, 'l'},    {"total", 1, 0, 't'},
-                                          {"seconds", 1, 0, 'T'},  {"rate", 1, 0, 'r'},
-                                          {"writes", 1, 0, 'w'},   {"serializable", 0, 0, 'z'},
-                                          {"streams", 1, 0, 'S'},  {"seed", 1, 0, 'x'},
-                                          {"batch", 1, 0, 'b'},    {"ttl", 1, 0, 'L'},
-                                          {"cacert", 1, 0, 'A'},   {"cert", 1, 0, 'C'},
-                                          {"key", 1, 0, 'K'},      {"token", 1, 0, 'o'},
-                                          {"user", 1, 0, 'u'},     {0}};
+    static const struct option flags[] = {{"endpoint", 1, 0, 'e'},
+                                          {"connections", 1, 0, 'c'},
+                                          {"clients", 1, 0, 'n'},
+                                          {"keys", 1, 0, 'k'},
+                                          {"key-from", 1, 0, 'f'},
+                                          {"size", 1, 0, 's'},
+                                          {"limit", 1, 0, 'l'},
+                                          {"total", 1, 0, 't'},
+                                          {"seconds", 1, 0, 'T'},
+                                          {"rate", 1, 0, 'r'},
+                                          {"writes", 1, 0, 'w'},
+                                          {"serializable", 0, 0, 'z'},
+                                          {"streams", 1, 0, 'S'},
+                                          {"seed", 1, 0, 'x'},
+                                          {"batch", 1, 0, 'b'},
+                                          {"ttl", 1, 0, 'L'},
+                                          {"cacert", 1, 0, 'A'},
+                                          {"cert", 1, 0, 'C'},
+                                          {"key", 1, 0, 'K'},
+                                          {"token", 1, 0, 'o'},
+                                          {"user", 1, 0, 'u'},
+                                          {"times", 1, 0, 'm'},
+                                          {0}};
     for (int c; (c = getopt_long(argc, argv, "", flags, NULL)) != -1;) {
         if (!take_flag(o, endpoints, c)) {
             return false;
