@@ -27,14 +27,15 @@ const struct cli_flag commands_diff_flags[] = {
     {0},
 };
 
-const char commands_diff_about[] =
-    "Tells what changed from one moment to another. Each is a backup, or a server of kedge or etcd by its URL, with "
-    "@REVISION\n"
-    "behind it for an earlier one than its last. A key has changed when its value has; values are shown only when "
-    "asked for.\n"
-    "\n"
-    "    kedgeutl diff backup.db http://127.0.0.1:2379 --prefix=/registry/configmaps/\n"
-    "    kedgeutl diff backup.db@918200 backup.db";
+const char commands_diff_about[] = "Tells what changed from one moment to another. Each is a backup, the folder or "
+                                   "bucket of --backup-dir, or a server of\n"
+                                   "kedge or etcd by its URL. @REVISION behind it names an earlier one than its last; "
+                                   "behind a backup or a folder @TIME does\n"
+                                   "too. A key has changed when its value has; values are shown only when asked for.\n"
+                                   "\n"
+                                   "    kedgeutl diff backup.db http://127.0.0.1:2379 --prefix=/registry/configmaps/\n"
+                                   "    kedgeutl diff backup.db@918200 backup.db\n"
+                                   "    kedgeutl diff /backups@2026-11-23T03:14:05Z http://127.0.0.1:2379";
 
 enum change { SAME, CREATED, CHANGED, DELETED };
 
@@ -190,8 +191,7 @@ int commands_diff(struct cli_call *call)
     struct bytes prefix = bytes_str(cli_string(call, "prefix"));
     bool values = cli_bool(call, "values");
     if (call->arg_count != 2) {
-        return cli_fail(CLI_BAD_ARGS,
-                        "diff takes two moments: each a backup or a server's URL, with @REVISION or without");
+        return cli_fail(CLI_BAD_ARGS, "diff takes two moments: each a backup, a folder of them or a server's URL");
     }
     int status = formats_find(call, &format);
     if (status == CLI_OK && format != PRINT_JSON && format != PRINT_SIMPLE) {

@@ -5,13 +5,11 @@
 #include "base/gotext.h"
 #include "base/hash128.h"
 #include "cmd/kedgeutl/formats.h"
-#include "cmd/kedgeutl/identity.h"
 #include "cmd/kedgeutl/past.h"
 #include "kv/content.h"
 #include "kv/row.h"
 #include "snapshot/input.h"
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define STEP_ROWS 100000
@@ -78,7 +76,8 @@ static int visit_row(struct snapshot_visitor *visitor, struct bytes name, struct
     if (row_revision_get(name, &at, &gone) != 0 || row_decode(value, &fields) != 0) {
         return ERR_CORRUPT_DATA;
     }
-    if (at.main > r->to || !bytes_begins(fields.key, r->prefix)) {
+    bool bump = fields.key.len == 0; /* the row that a restore has left to raise the revision */
+    if (bump || at.main > r->to || !bytes_begins(fields.key, r->prefix)) {
         return 0;
     }
     struct diff_key *key = key_of(r, fields.key);
@@ -130,9 +129,11 @@ static int by_name(const void *a, const void *b)
     return bytes_compare((*(struct diff_key *const *)a)->key, (*(struct diff_key *const *)b)->key);
 }
 
-static int read_backup(struct cli_call *call, const char *path, int64_t revision, struct bytes prefix, bool values,
+static int read_backup(struct cli_call *call, const struct past *past, struct bytes prefix, bool values,
                        struct diff_side *out)
 {
+    const char *path = past->file;
+    int64_t revision = past->at_revision;
     struct reading r = {.visitor = {.bucket = visit_bucket, .row = visit_row},
                         .call = call,
                         .content = kv_content_new(),
@@ -141,11 +142,9 @@ static int read_backup(struct cli_call *call, const char *path, int64_t revision
                         .to = revision == 0 ? INT64_MAX : revision,
                         .values = values,
                         .side = out};
-    const struct age_keys *identity;
     struct backup_note note;
     keymap_init(&r.keys, 0);
-    int status = identity_find(call, &identity);
-    status = status != CLI_OK ? status : read_rows(&r, path, revision, identity);
+    int status = read_rows(&r, path, revision, past->keys);
     keymap_free(&r.keys);
     kv_content_free(r.content);
     if (status == CLI_OK && past_note(&call->arena, path, &note) == NULL) {
@@ -170,12 +169,19 @@ static bool lacks_scheme(const char *name)
            colon[1 + strspn(colon + 1, "0123456789")] == '\0' && access(name, F_OK) != 0;
 }
 
-/* "backup.db@918269": a file of that very name is itself. */
-static const char *split(struct cli_call *call, const char *what, int64_t *revision)
+/* "backup.db@918269", "backups@2026-11-23T03:14:05Z": a file of that very name is itself. */
+static const char *split(struct cli_call *call, const char *what, struct backup_aim *aim)
 {
     const char *at = strrchr(what, '@');
-    *revision = 0;
-    if (at == NULL || access(what, F_OK) == 0 || gotext_int(&call->arena, at + 1, 10, 64, revision) != NULL) {
+    int64_t number;
+    if (at == NULL || access(what, F_OK) == 0) {
+        return what;
+    }
+    if (gotext_int(&call->arena, at + 1, 10, 64, &number) == NULL) {
+        aim->revision = number;
+    } else if (past_time(at + 1, &number)) {
+        aim->time_s = number;
+    } else {
         return what;
     }
     return arena_printf(&call->arena, "%.*s", (int)(at - what), what);
@@ -183,20 +189,21 @@ static const char *split(struct cli_call *call, const char *what, int64_t *revis
 
 int diff_side_read(struct cli_call *call, const char *what, struct bytes prefix, bool values, struct diff_side *out)
 {
-    int64_t revision;
-    const char *name = split(call, what, &revision);
+    struct past past = {0};
+    const char *name = split(call, what, &past.aim);
     *out = (struct diff_side){0};
-    struct stat about;
-    if (stat(name, &about) == 0 && S_ISDIR(about.st_mode)) {
-        return cli_fail(CLI_ERROR, "%s is a folder: diff takes a backup's file", name);
-    }
     if (lacks_scheme(name)) {
         return cli_fail(CLI_ERROR, "there is no file %s; a server is named by its URL: http://%s", name, name);
     }
     bool server =
         strncmp(name, "http://", 7) == 0 || strncmp(name, "https://", 8) == 0 || strncmp(name, "unix:", 5) == 0;
-    int status = server ? diff_server_read(call, name, revision, prefix, values, out)
-                        : read_backup(call, name, revision, prefix, values, out);
+    if (server && past.aim.time_s != 0) {
+        return cli_fail(CLI_ERROR, "a server's earlier moments are named by @REVISION, which kedgectl history tells");
+    }
+    int status = server ? diff_server_read(call, name, past.aim.revision, prefix, values, out)
+                        : past_reach(call, name, NULL, &past);
+    status = server || status != CLI_OK ? status : read_backup(call, &past, prefix, values, out);
+    past_end(&past);
     if (out->count > 0) {
         qsort(out->keys, out->count, sizeof *out->keys, by_name);
     }

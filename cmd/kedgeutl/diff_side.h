@@ -24,7 +24,8 @@ struct diff_side {
     size_t count;
 };
 
-/* what: "FILE", "FILE@REVISION", "http://host:port", "http://host:port@REVISION". prefix: only keys that begin so.
+/* what: a backup's file or a folder of them, alone, "@REVISION" or "@TIME"; "http://host:port", alone or "@REVISION". prefix: only
+ * keys that begin so.
  * Everything is in the call's arena. CLI_OK, or the exit status after a message. */
 int diff_side_read(struct cli_call *call, const char *what, struct bytes prefix, bool values, struct diff_side *out);
 

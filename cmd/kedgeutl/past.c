@@ -1,5 +1,6 @@
 #include "cmd/kedgeutl/past.h"
 
+#include "base/error.h"
 #include "base/gotext.h"
 #include "base/rfc3339.h"
 #include "cmd/kedgeutl/identity.h"
@@ -11,8 +12,7 @@
 
 /* --- what is asked for -------------------------------------------------------------------------------------------- */
 
-/* Parts of a second are cut off. */
-static bool take_time(const char *text, int64_t *time_s)
+bool past_time(const char *text, int64_t *time_s)
 {
     int64_t ignored;
     const char *rest = rfc3339_parse(text, time_s, &ignored);
@@ -32,7 +32,7 @@ static int find_aim(struct cli_call *call, struct backup_aim *aim)
     if (aim->revision != 0) {
         return cli_fail(CLI_BAD_ARGS, "--revision and --at name two moments: only one of them can be had");
     }
-    return take_time(at, &aim->time_s)
+    return past_time(at, &aim->time_s)
                ? CLI_OK
                : cli_fail(CLI_BAD_ARGS, "--at takes a time with its zone, such as 2026-11-23T03:14:05Z, not %s",
                           gotext_quoted(&call->arena, at));
@@ -55,7 +55,7 @@ static const char *folder_of(struct arena *arena, const char *path, const char *
     return slash == NULL ? "." : arena_printf(arena, "%.*s", slash == path ? 1 : (int)(slash - path), path);
 }
 
-/* In a bucket nothing but its name tells what is a folder. */
+/* In a bucket its name tells what is likely to be a folder. */
 static bool is_folder(struct arena *arena, const char *where)
 {
     struct stat about;
@@ -89,6 +89,7 @@ struct folder {
     struct backup_note *notes;
     struct backup_piece *pieces;
     struct backup_stock stock;
+    bool bare; /* no backup is to be seen in it */
 };
 
 static void folder_close(struct folder *f)
@@ -109,6 +110,7 @@ static const char *folder_open(struct arena *arena, const char *path, struct fol
         return wrong;
     }
     int error = backup_store_list(&f->store, &f->notes, &f->stock.note_count);
+    f->bare = error == ERR_PERMISSION_DENIED || (error == 0 && f->stock.note_count == 0);
     if (error == 0 && f->stock.note_count > 0) {
         size_t kept = 0;
         f->store.cluster_id = f->notes[0].cluster_id;
@@ -133,12 +135,35 @@ static const char *cut(struct arena *arena, const struct folder *f, const char *
     return out->at_revision != 0 ? NULL : backup_plan_refuse(arena, &f->stock, aim);
 }
 
+/* A backup that was saved by hand may have any name. */
+static bool is_object(struct arena *arena, const char *path)
+{
+    const char *name, *place = folder_of(arena, path, &name);
+    struct backup_target *target;
+    struct snapshot_source *source;
+    if (!object_url_is_one(path) || *name == '\0' || open_target(arena, place, &target) != NULL) {
+        return false;
+    }
+    bool there = target->ops->open(target, name, &source) == 0;
+    if (there) {
+        target->ops->close(target, source);
+    }
+    target->ops->free(target);
+    return there;
+}
+
+static const char *find_in_file(struct arena *arena, const char *path, struct backup_aim aim, struct past *out);
+
 static const char *find_in_folder(struct cli_call *call, const char *path, struct backup_aim aim, const char *parent,
                                   struct past *out)
 {
     struct folder f;
     struct backup_plan plan = {0};
     const char *error = folder_open(&call->arena, path, &f);
+    if (f.bare && is_object(&call->arena, path)) {
+        folder_close(&f);
+        return find_in_file(&call->arena, path, aim, out);
+    }
     if (error == NULL && f.stock.note_count == 0) {
         error = arena_printf(&call->arena, "%s has no good backup: name a file, or the folder of --backup-dir", path);
     }
@@ -205,9 +230,9 @@ const char *past_hint(struct cli_call *call, const struct past *past)
 {
     struct folder f;
     struct backup_plan plan;
-    struct backup_aim aim;
+    const struct backup_aim aim = past->aim;
     const char *name, *place = folder_of(&call->arena, past->file, &name), *hint = "";
-    if (find_aim(call, &aim) != CLI_OK || (aim.revision == 0 && aim.time_s == 0) || past->scratch.path != NULL) {
+    if ((aim.revision == 0 && aim.time_s == 0) || past->scratch.path != NULL) {
         return "";
     }
     if (folder_open(&call->arena, place, &f) == NULL && backup_plan_make(&call->arena, &f.stock, aim, &plan) == NULL &&
@@ -223,20 +248,23 @@ const char *past_hint(struct cli_call *call, const struct past *past)
 
 /* --- the face ----------------------------------------------------------------------------------------------------- */
 
-int past_find(struct cli_call *call, const char *store, const volatile sig_atomic_t *stop, struct past *out)
+int past_reach(struct cli_call *call, const char *where, const char *store, struct past *past)
 {
-    struct backup_aim aim;
-    const char *where = call->args[0];
-    *out = (struct past){.file = where, .stop = stop};
-    int status = find_aim(call, &aim);
-    status = status != CLI_OK ? status : identity_find(call, &out->keys);
+    int status = identity_find(call, &past->keys);
     if (status != CLI_OK) {
         return status;
     }
     bool folder = is_folder(&call->arena, where);
-    const char *error =
-        folder ? find_in_folder(call, where, aim, store, out) : find_in_file(&call->arena, where, aim, out);
-    return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s%s", error, folder ? "" : past_hint(call, out));
+    const char *error = folder ? find_in_folder(call, where, past->aim, store, past)
+                               : find_in_file(&call->arena, where, past->aim, past);
+    return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s%s", error, folder ? "" : past_hint(call, past));
+}
+
+int past_find(struct cli_call *call, const char *store, const volatile sig_atomic_t *stop, struct past *out)
+{
+    *out = (struct past){.stop = stop};
+    int status = find_aim(call, &out->aim);
+    return status != CLI_OK ? status : past_reach(call, call->args[0], store, out);
 }
 
 void past_end(struct past *past)

@@ -15,6 +15,7 @@
     }
 
 struct past {
+    struct backup_aim aim;
     const char *file;    /* a backup, or a store that was made of one and the log behind it */
     int64_t at_revision; /* it is to be cut there; 0 = it is as it ends */
     const struct age_keys *keys;
@@ -25,6 +26,10 @@ struct past {
 /* Of the first argument. store: a folder below which a store may be made; NULL = the one for temporary files. stop (may be
  * NULL): ends it when it is not 0 any more. CLI_OK, or the exit status after a message. past_end in any case. */
 int past_find(struct cli_call *call, const char *store, const volatile sig_atomic_t *stop, struct past *out);
+/* The same of any place, for a past that has its aim and is zeroed otherwise. */
+int past_reach(struct cli_call *call, const char *where, const char *store, struct past *past);
+/* Is it a time with its zone? Parts of a second are cut off. */
+bool past_time(const char *text, int64_t *time_s);
 /* After a restore of the file was refused: who has the moment, if another backup beside it does; or "". */
 const char *past_hint(struct cli_call *call, const struct past *past);
 void past_end(struct past *past);

@@ -15,7 +15,7 @@ import tally
 from archive import PUBLIC, live_hash, restored, revision_of, with_key, write
 from backup import metric
 from member import Member
-from programs import kedgeutl, said
+from programs import environment, kedgeutl, said
 from tally import equal, expect, wait
 
 
@@ -53,6 +53,10 @@ def each_revision_and_second(folder):
     for at, revision in seconds:
         found = restored(place, folder, f"--at={at.isoformat()}", f"--identity={identity}")
         equal(f"as it was at {at}", found[1], revision)
+    (early, since), (late, until) = seconds[0], seconds[-1]
+    told = [kedgeutl("diff", f"{place}@{a}", f"{place}@{b}", f"--identity={identity}", env=environment() | {"TMPDIR": folder})
+            for a, b in ((early.isoformat(), late.isoformat()), (since, until), (until, until))]
+    expect("diff takes a folder's seconds as its revisions", [t.status for t in told] == [0] * 3 and told[0].out == told[1].out != told[2].out, told)
     result = kedgeutl("snapshot", "restore", place, f"--revision={last + 100}", f"--identity={identity}", "--dry-run")
     expect("behind its end", result.status != 0 and f"can be had is revision {last}" in result.errors, result)
     equal("nothing is left of it", sorted(os.listdir(folder)), ["backups", "key.txt"])
@@ -87,6 +91,18 @@ def from_a_bucket(folder):
         wait("the log is in the bucket", lambda: metric(member, "kedge_backup_log_revision") >= last)
         equal("the latest, out of a bucket", restored(place, folder, f"--identity={identity}"), (wanted, last))
         equal("an earlier one", restored(place, folder, f"--identity={identity}", f"--revision={last - 3}")[1], last - 3)
+        by_hand = store.url("by-hand/friday")
+        said(member, "snapshot", "save", by_hand)
+        equal("a backup whose name could be a folder's", restored(by_hand, folder), (wanted, last))
+        result = kedgeutl("diff", by_hand, place, f"--identity={identity}")
+        expect("diff takes both", "0 created, 0 changed, 0 deleted" in result.out, result)
+        for nothing in (store.url("by-hand/monday"), store.url().rstrip("/")):
+            result = kedgeutl("diff", nothing, place)
+            expect("what is neither", "has no good backup" in result.errors, result)
+        bumped = kedgeutl("snapshot", "restore", by_hand, f"--data-dir={folder}/bumped", "--bump-revision=auto", "--mark-compacted")
+        result = kedgeutl("diff", by_hand, f"{folder}/bumped/member/snap/db")
+        expect("a raised revision is no key", "0 created, 0 changed, 0 deleted" in result.out, (bumped, result))
+        shutil.rmtree(f"{folder}/bumped")
     finally:
         member.close()
         store.close()

@@ -167,7 +167,7 @@ def test_refusals(backup, folder, compacted, last):
         result = kedgeutl("snapshot", "restore", f"{folder}/{name}", f"--data-dir={folder}/none")
         expect(f"{name} is told to be that", result.status == 1 and why in result.errors, result)
     result = kedgeutl("diff", folder, backup)
-    expect("a folder is no moment", "is a folder: diff takes a backup's file" in result.errors, result)
+    expect("a folder without backups is no moment", "has no good backup" in result.errors, result)
     for address in ("0.0.0.0:12379", "10.0.0.1:1", "localhost", "127.0.0.1:99999"):
         result = kedgeutl("open", backup, f"--listen={address}")
         expect(f"{address} is refused", result.status != 0 and "loopback" in result.errors, result.errors)
