@@ -77,7 +77,7 @@ def who_goes_on(folder):
             leader.start()
         last = revision_of(cluster.members[0])
         wanted = live_hash(cluster.members[0], last)
-        wait("the log is in the target", lambda: any(f"-r{last}-" in n for n in os.listdir(place)))
+        wait("the log is in the target", lambda: any(f"-r{last}-" in n and not n.endswith(".part") for n in os.listdir(place)))
     finally:
         cluster.close()
     equal("all of it comes back", restored(place, folder), (wanted, last))

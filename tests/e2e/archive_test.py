@@ -68,7 +68,7 @@ def official(place, identity, folder):
     if shutil.which("age") is None or shutil.which("zstd") is None:
         tally.skip("a piece with age and zstd: they are not installed")
         return
-    piece = sorted(n for n in os.listdir(place) if "-log-" in n)[0]
+    piece = max((n for n in os.listdir(place) if "-log-" in n), key=lambda n: os.path.getsize(os.path.join(place, n)))
     segment = os.path.join(folder, "0000000000000000-0000000000000000.wal")
     unpack = "zstd -q -d" if ".zst" in piece else "cat"  # what comes fast is not packed
     done = subprocess.run(f"age -d -i {identity} {place}/{piece} | {unpack} >{segment}", shell=True, check=False)

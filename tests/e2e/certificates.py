@@ -11,7 +11,7 @@ class Authority:
     def __init__(self, folder, name="ca", key=("ec", "-pkeyopt", "ec_paramgen_curve:P-256")):
         """key: of whoever is signed too, as openssl is told."""
         self.folder, self.name, self.serial, self.key = folder, name, 1, key
-        self._run("req", "-x509", "-newkey", *key, "-nodes", "-days", "2",
+        self._run("req", "-x509", "-newkey", *key, "-nodes", "-days", "2", "-addext", "keyUsage=critical,keyCertSign,cRLSign",
                   "-subj", f"/CN={name}", "-keyout", self.path(f"{name}.key"), "-out", self.path(f"{name}.crt"))
 
     def path(self, name):

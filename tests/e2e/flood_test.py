@@ -82,10 +82,10 @@ class Neighbour(threading.Thread):
 
 def screen(member, seconds):
     """What `top` draws on a terminal of 80 x 24 before q ends it, and how it ended."""
-    pid, terminal = pty.fork()
-    if pid == 0:
-        os.execve(programs.KEDGECTL, ["kedgectl", f"--endpoints={member.endpoint}", "top", "--interval=300ms"],
-                  {**programs.environment(), "TERM": "vt100"})
+    terminal, its_side = pty.openpty()  # a fork of this process may wait for ever for the threads of grpc
+    top = subprocess.Popen([programs.KEDGECTL, f"--endpoints={member.endpoint}", "top", "--interval=300ms"],
+                           stdin=its_side, stdout=its_side, stderr=its_side, env={**programs.environment(), "TERM": "vt100"})
+    os.close(its_side)
     drawn, end = b"", time.monotonic() + seconds
     while time.monotonic() < end:
         if select.select([terminal], [], [], 0.1)[0]:
@@ -103,7 +103,7 @@ def screen(member, seconds):
         if not more:
             break
         drawn += more
-    return drawn.decode(), os.waitpid(pid, 0)[1]
+    return drawn.decode(), top.wait()
 
 
 def test(cluster):

@@ -98,4 +98,4 @@ def skip_all(why):
 
 def end():
     print(f"{passed} passed, {failed} failed" + (f", {skipped} skipped" if skipped else ""))
-    sys.exit(failed > 0)
+    sys.exit(1 if failed else 77 if skipped and not passed else 0)
