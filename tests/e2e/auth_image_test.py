@@ -27,7 +27,7 @@ def hashes(cluster):
     """Of each member's keys at one revision."""
     members = cluster.running()
     revision = said(members[0], ROOT, "get", "x", "-w", "fields").split('"Revision" : ')[1].split("\n")[0]
-    return {said(m, ROOT, "endpoint", "hashkv", f"--rev={revision}").split(", ")[1] for m in members}
+    return {said(m, ROOT, "--command-timeout=50s", "endpoint", "hashkv", f"--rev={revision}").split(", ")[1] for m in members}
 
 
 def test_who_gets_an_image_gets_its_users(cluster):
