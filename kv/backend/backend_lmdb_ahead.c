@@ -6,6 +6,7 @@
  * A reader that only passes by gives back, some windows later, the pages that were not in memory before it came. Else the backup
  * of a large store would push out what clients read. A window that is needed again after that stays: where rows lie in no order,
  * the whole file is asked for twice at the most. */
+#include "base/courtesy.h"
 #include "kv/backend/backend_lmdb_impl.h"
 #include <fcntl.h>
 #include <stdlib.h>
@@ -14,7 +15,7 @@
 
 /* What is asked for ahead stands in the disk's queue before the log's next sync. */
 enum { WINDOW = 128 << 10, AHEAD = 6, WORTH_IT = 1 << 20 };
-enum { MOST_PAGES = WINDOW / 4096, LOANS = 32 };
+enum { MOST_PAGES = WINDOW / 4096, LOANS = 32, LOANS_AT_ONCE = 2 };
 enum { ASKED = 1, MAPPED = 2, LENT = 4 }; /* of a window */
 
 /* Bytes of the file, of one window, that are in memory for this reader alone. */
@@ -29,7 +30,7 @@ static void *place(const struct lmdb *l, size_t offset)
 
 /* --- what is given back ------------------------------------------------------------------------------------------- */
 
-/* The oldest ones. Each call stops the other processors for a moment, so neighbours go together. */
+/* The oldest ones. Each call stops the other processors for a moment, so neighbours go together; many would keep this one for long. */
 static void give_back(const struct lmdb *l, struct lmdb_ahead *a, size_t count)
 {
     for (size_t i = 0; i < count;) {
@@ -40,6 +41,7 @@ static void give_back(const struct lmdb *l, struct lmdb_ahead *a, size_t count)
         }
         madvise(place(l, at), end - at, MADV_DONTNEED);
         posix_fadvise(l->lock_fd, (off_t)at, (off_t)(end - at), POSIX_FADV_DONTNEED);
+        courtesy_offer();
     }
     a->loan_count -= count;
     memmove(a->loans, a->loans + count, a->loan_count * sizeof a->loans[0]);
@@ -70,7 +72,7 @@ static void borrow(const struct lmdb *l, struct lmdb_ahead *a, size_t window)
         return;
     }
     if (a->loan_count == LOANS) {
-        give_back(l, a, LOANS / 2);
+        give_back(l, a, LOANS_AT_ONCE);
     }
     a->loans[a->loan_count++] = loan;
 }
@@ -96,6 +98,7 @@ static void ask(const struct lmdb *l, struct lmdb_ahead *a, size_t window)
     }
     a->windows[window] |= ASKED;
     madvise(place(l, window * WINDOW), WINDOW, MADV_WILLNEED);
+    courtesy_offer();
 }
 
 void lmdb_ahead_touch(const struct lmdb *l, struct lmdb_ahead *a, size_t offset)
@@ -111,6 +114,7 @@ void lmdb_ahead_touch(const struct lmdb *l, struct lmdb_ahead *a, size_t offset)
     }
     a->windows[window] |= MAPPED;
     madvise(place(l, window * WINDOW), WINDOW, MADV_POPULATE_READ);
+    courtesy_offer();
 }
 
 /* The last few stay: it may be the core that ends a view. */
