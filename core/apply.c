@@ -193,7 +193,7 @@ static uint64_t entry_cost(const struct core *core, size_t pending_before)
 static bool apply_entries(struct core *core)
 {
     unsigned steps = 0;
-    for (uint64_t cost = 0, looked = 0; cost < CORE_TURN_ENTRIES && steps < CORE_TURN_STEPS;) {
+    for (uint64_t cost = 0, looked = 0; cost < CORE_TURN_ENTRIES;) {
         size_t pending = kv_pending_bytes(core->kv);
         if (!core->apply.running && !begin(core)) {
             break;
@@ -203,17 +203,21 @@ static bool apply_entries(struct core *core)
         int progress = kv_apply_step(core->kv, &core->apply.entry, KV_BUDGET);
         CHECK(progress >= 0, "entry %llu: %s", (unsigned long long)core->apply.entry.index, error_name(progress));
         if (progress == KV_MORE) {
-            steps = core_late(core) ? CORE_TURN_STEPS : steps + 1;
+            if (core_late(core) || ++steps == CORE_TURN_STEPS) {
+                return false;
+            }
             continue;
         }
         cost += entry_cost(core, pending);
         finish(core);
         if (cost >= looked + CORE_LEAST_ENTRIES) {
+            if (core_late(core)) {
+                break;
+            }
             looked = cost;
-            cost = core_late(core) ? CORE_TURN_ENTRIES : cost;
         }
     }
-    return steps < CORE_TURN_STEPS;
+    return true;
 }
 
 bool apply_slice(struct core *core)
