@@ -55,18 +55,6 @@ static const char *folder_of(struct arena *arena, const char *path, const char *
     return slash == NULL ? "." : arena_printf(arena, "%.*s", slash == path ? 1 : (int)(slash - path), path);
 }
 
-/* In a bucket its name tells what is likely to be a folder. */
-static bool is_folder(struct arena *arena, const char *where)
-{
-    struct stat about;
-    const char *name;
-    if (!object_url_is_one(where)) {
-        return stat(where, &about) == 0 && S_ISDIR(about.st_mode);
-    }
-    folder_of(arena, where, &name);
-    return strncmp(where, "s3://", 5) == 0 && strstr(name, ".db") == NULL;
-}
-
 /* NULL, or what is wrong with the URL. */
 static const char *open_target(struct arena *arena, const char *place, struct backup_target **out)
 {
@@ -135,53 +123,31 @@ static const char *cut(struct arena *arena, const struct folder *f, const char *
     return out->at_revision != 0 ? NULL : backup_plan_refuse(arena, &f->stock, aim);
 }
 
-/* A backup that was saved by hand may have any name. */
-static bool is_object(struct arena *arena, const char *path)
-{
-    const char *name, *place = folder_of(arena, path, &name);
-    struct backup_target *target;
-    struct snapshot_source *source;
-    if (!object_url_is_one(path) || *name == '\0' || open_target(arena, place, &target) != NULL) {
-        return false;
-    }
-    bool there = target->ops->open(target, name, &source) == 0;
-    if (there) {
-        target->ops->close(target, source);
-    }
-    target->ops->free(target);
-    return there;
-}
-
-static const char *find_in_file(struct arena *arena, const char *path, struct backup_aim aim, struct past *out);
-
-static const char *find_in_folder(struct cli_call *call, const char *path, struct backup_aim aim, const char *parent,
+static const char *find_in_folder(struct arena *arena, struct folder *f, const char *path, const char *parent,
                                   struct past *out)
 {
-    struct folder f;
     struct backup_plan plan = {0};
-    const char *error = folder_open(&call->arena, path, &f);
-    if (f.bare && is_object(&call->arena, path)) {
-        folder_close(&f);
-        return find_in_file(&call->arena, path, aim, out);
+    if (f->stock.note_count == 0) {
+        return arena_printf(arena, "%s has no good backup: name a file, or the folder of --backup-dir", path);
     }
-    if (error == NULL && f.stock.note_count == 0) {
-        error = arena_printf(&call->arena, "%s has no good backup: name a file, or the folder of --backup-dir", path);
+    const char *error = backup_plan_make(arena, &f->stock, out->aim, &plan);
+    if (error != NULL) {
+        return error;
     }
-    error = error != NULL ? error : backup_plan_make(&call->arena, &f.stock, aim, &plan);
-    if (error == NULL && plan.cut) {
-        error = cut(&call->arena, &f, path, plan.full, aim, out);
-    } else if (error == NULL && plan.piece_count == 0) {
-        out->file = inside(&call->arena, path, plan.full->name);
-    } else if (error == NULL) {
-        out->scratch = (struct scratch){.arena = &call->arena, .parent = parent};
-        error = scratch_make(&out->scratch);
-        if (error == NULL) {
-            out->file = arena_printf(&call->arena, "%s/db", out->scratch.path);
-            error = past_build(&call->arena, &f.store, &plan, aim, out);
-        }
+    if (plan.cut) {
+        return cut(arena, f, path, plan.full, out->aim, out);
     }
-    folder_close(&f);
-    return error;
+    if (plan.piece_count == 0) {
+        out->file = inside(arena, path, plan.full->name);
+        return NULL;
+    }
+    out->scratch = (struct scratch){.arena = arena, .parent = parent};
+    error = scratch_make(&out->scratch);
+    if (error != NULL) {
+        return error;
+    }
+    out->file = arena_printf(arena, "%s/db", out->scratch.path);
+    return past_build(arena, &f->store, &plan, out->aim, out);
 }
 
 /* --- a file ------------------------------------------------------------------------------------------------------- */
@@ -248,15 +214,52 @@ const char *past_hint(struct cli_call *call, const struct past *past)
 
 /* --- the face ----------------------------------------------------------------------------------------------------- */
 
+/* In a bucket only its name tells. */
+static bool looks_like_folder(struct arena *arena, const char *where)
+{
+    struct stat about;
+    const char *name;
+    if (!object_url_is_one(where)) {
+        return stat(where, &about) == 0 && S_ISDIR(about.st_mode);
+    }
+    folder_of(arena, where, &name);
+    return strncmp(where, "s3://", 5) == 0 && strstr(name, ".db") == NULL;
+}
+
+/* A backup that was saved by hand may have any name. */
+static bool is_object(struct arena *arena, const char *path)
+{
+    const char *name, *place = folder_of(arena, path, &name);
+    struct backup_target *target;
+    struct snapshot_source *source;
+    if (!object_url_is_one(path) || *name == '\0' || open_target(arena, place, &target) != NULL) {
+        return false;
+    }
+    bool there = target->ops->open(target, name, &source) == 0;
+    if (there) {
+        target->ops->close(target, source);
+    }
+    target->ops->free(target);
+    return there;
+}
+
 int past_reach(struct cli_call *call, const char *where, const char *store, struct past *past)
 {
     int status = identity_find(call, &past->keys);
     if (status != CLI_OK) {
         return status;
     }
-    bool folder = is_folder(&call->arena, where);
-    const char *error = folder ? find_in_folder(call, where, past->aim, store, past)
-                               : find_in_file(&call->arena, where, past->aim, past);
+    struct arena *arena = &call->arena;
+    struct folder f = {0};
+    bool folder = looks_like_folder(arena, where);
+    const char *error = folder ? folder_open(arena, where, &f) : NULL;
+    folder = folder && !(f.bare && is_object(arena, where));
+    if (!folder) {
+        error = find_in_file(arena, where, past->aim, past);
+    } else if (error == NULL) {
+        error = find_in_folder(arena, &f, where, store, past);
+    }
+    folder_close(&f);
     return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s%s", error, folder ? "" : past_hint(call, past));
 }
 
