@@ -39,10 +39,13 @@ struct slabs_ahead {
 
 /* --- regions ------------------------------------------------------------------------------------------------------ */
 
-static uint8_t *region_map(void)
+static uint8_t *region_map(bool huge)
 {
     uint8_t *at = mmap(NULL, REGION_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     CHECK(at != MAP_FAILED, "out of memory");
+    if (huge) {
+        madvise(at, REGION_BYTES, MADV_HUGEPAGE);
+    }
     return at;
 }
 
@@ -58,8 +61,7 @@ static void *touch(void *region)
 static void ahead_begin(struct slabs *slabs)
 {
     struct slabs_ahead *ahead = mem_alloc(sizeof *ahead);
-    ahead->region = region_map();
-    madvise(ahead->region, REGION_BYTES, MADV_HUGEPAGE);
+    ahead->region = region_map(true);
     if (pthread_create(&ahead->thread, NULL, touch, ahead->region) == 0) {
         slabs->ahead = ahead;
         return;
@@ -80,9 +82,9 @@ static uint8_t *ahead_take(struct slabs *slabs)
 /* Most indexes fit into the first one, and then nothing more is touched. */
 static void region_new(struct slabs *slabs)
 {
-    uint8_t *at = slabs->ahead != NULL ? ahead_take(slabs) : region_map();
-    if (slabs->filling && slabs->region_count > 0) {
-        madvise(at, REGION_BYTES, MADV_HUGEPAGE);
+    bool many = slabs->filling && slabs->region_count > 0;
+    uint8_t *at = slabs->ahead != NULL ? ahead_take(slabs) : region_map(many);
+    if (many) {
         ahead_begin(slabs);
     }
     if (slabs->region_count == slabs->region_capacity) {
@@ -239,9 +241,7 @@ void slabs_filling(struct slabs *slabs, bool filling)
 
 void slabs_end(struct slabs *slabs)
 {
-    if (slabs->ahead != NULL) {
-        munmap(ahead_take(slabs), REGION_BYTES);
-    }
+    slabs_filling(slabs, false);
     for (size_t i = 0; i < slabs->region_count; i++) {
         munmap(slabs->regions[i], REGION_BYTES);
     }
