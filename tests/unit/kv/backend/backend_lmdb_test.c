@@ -4,6 +4,7 @@
 #include "base/random.h"
 #include "kv/backend/backend.h"
 #include "kv/backend/lmdb_check.h"
+#include "tests/support/lmdb_bed.h"
 #include "tests/support/store_image.h"
 #include "tests/support/test_file.h"
 #include <fcntl.h>
@@ -12,7 +13,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -20,71 +20,6 @@
 #include <unistd.h>
 
 #include <cmocka.h>
-
-struct fixture {
-    char folder[64];
-    char path[80];
-};
-
-static int setup(void **state)
-{
-    struct fixture *f = mem_zalloc(sizeof *f);
-    snprintf(f->folder, sizeof f->folder, "/tmp/kedge-lmdb-XXXXXX");
-    assert_non_null(mkdtemp(f->folder));
-    snprintf(f->path, sizeof f->path, "%s/db", f->folder);
-    *state = f;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    struct fixture *f = *state;
-    char command[128];
-    snprintf(command, sizeof command, "rm -rf '%s'", f->folder);
-    assert_int_equal(system(command), 0);
-    free(f);
-    return 0;
-}
-
-static int open_sized(struct fixture *f, uint64_t map_bytes, struct backend **b, char **reason)
-{
-    struct backend_lmdb_config config = {.path = f->path, .map_bytes = map_bytes};
-    return backend_open_lmdb(&config, b, reason);
-}
-
-static struct backend *must_open(struct fixture *f, uint64_t map_bytes)
-{
-    struct backend *b = NULL;
-    char *reason = NULL;
-    int error = open_sized(f, map_bytes, &b, &reason);
-    if (error != 0) {
-        fail_msg("%s: %s", error_name(error), reason == NULL ? "" : reason);
-    }
-    return b;
-}
-
-/* Rows first … first + count - 1, each of `size` bytes that are its number's low byte. */
-static int put_rows(struct backend *b, uint64_t first, size_t count, size_t size)
-{
-    struct backend_op *ops = mem_zalloc(count * sizeof *ops);
-    uint8_t *keys = mem_alloc(count * 17), *value = mem_alloc(size * count);
-    for (size_t i = 0; i < count; i++) {
-        put_be64(keys + 17 * i, first + i);
-        keys[17 * i + 8] = '_';
-        put_be64(keys + 17 * i + 9, 0);
-        memset(value + size * i, (int)(first + i), size);
-        ops[i] = (struct backend_op){.kind = BACKEND_PUT,
-                                     .table = BACKEND_KEY,
-                                     .key = bytes_of(keys + 17 * i, 17),
-                                     .value = bytes_of(value + size * i, size)};
-    }
-    struct backend_batch batch = {.ops = ops, .count = count, .index = first + count, .term = 1};
-    int error = backend_commit(b, &batch);
-    free(ops);
-    free(keys);
-    free(value);
-    return error;
-}
 
 static int delete_rows(struct backend *b, uint64_t first, size_t count)
 {
@@ -116,22 +51,22 @@ static uint64_t count_rows(struct backend *b)
 
 static void test_a_second_open_is_refused_while_the_first_lasts(void **state)
 {
-    struct fixture *f = *state;
-    struct backend *b = must_open(f, 16 << 20), *second;
+    struct lmdb_bed *f = *state;
+    struct backend *b = lmdb_bed_open(f, 16 << 20), *second;
     char *reason;
-    assert_int_equal(open_sized(f, 16 << 20, &second, &reason), ERR_LOCKED);
+    assert_int_equal(lmdb_bed_try(f, 16 << 20, &second, &reason), ERR_LOCKED);
     assert_non_null(strstr(reason, f->path));
     free(reason);
     struct backend_lmdb_config reader = {.path = f->path, .map_bytes = 16 << 20, .read_only = true};
     assert_int_equal(backend_open_lmdb(&reader, &second, NULL), ERR_LOCKED);
     backend_close(b);
-    b = must_open(f, 16 << 20);
+    b = lmdb_bed_open(f, 16 << 20);
     backend_close(b);
 }
 
 static void test_a_second_process_is_refused(void **state)
 {
-    struct fixture *f = *state;
+    struct lmdb_bed *f = *state;
     int up[2], down[2], status;
     char byte = 0;
     assert_int_equal(pipe(up) + pipe(down), 0);
@@ -139,7 +74,7 @@ static void test_a_second_process_is_refused(void **state)
     if (child == 0) {
         struct backend *b;
         close(down[1]);
-        byte = (char)open_sized(f, 16 << 20, &b, NULL);
+        byte = (char)lmdb_bed_try(f, 16 << 20, &b, NULL);
         ssize_t n = write(up[1], &byte, 1);
         n += read(down[0], &byte, 1); /* until the parent is done; no close: the kernel drops the lock */
         _exit(n < 0);
@@ -148,25 +83,25 @@ static void test_a_second_process_is_refused(void **state)
     assert_int_equal(byte, 0);
     struct backend *b;
     char *reason;
-    assert_int_equal(open_sized(f, 16 << 20, &b, &reason), ERR_LOCKED);
+    assert_int_equal(lmdb_bed_try(f, 16 << 20, &b, &reason), ERR_LOCKED);
     free(reason);
     close(down[1]);
     assert_int_equal(waitpid(child, &status, 0), child);
-    b = must_open(f, 16 << 20);
+    b = lmdb_bed_open(f, 16 << 20);
     backend_close(b);
 }
 
 static void test_read_only_opens_may_share_and_never_create(void **state)
 {
-    struct fixture *f = *state;
+    struct lmdb_bed *f = *state;
     struct backend_lmdb_config config = {.path = f->path, .map_bytes = 16 << 20, .read_only = true};
     struct backend *one;
     char *reason;
     assert_int_equal(backend_open_lmdb(&config, &one, &reason), ERR_ABSENT);
     free(reason);
     assert_int_equal(access(f->path, F_OK), -1);
-    struct backend *b = must_open(f, 16 << 20);
-    assert_int_equal(put_rows(b, 0, 10, 100), 0);
+    struct backend *b = lmdb_bed_open(f, 16 << 20);
+    assert_int_equal(lmdb_bed_put(b, 0, 10, 100), 0);
     backend_close(b);
     assert_int_equal(backend_open_lmdb(&config, &one, NULL), 0);
     assert_int_equal(count_rows(one), 10);
@@ -176,12 +111,12 @@ static void test_read_only_opens_may_share_and_never_create(void **state)
 /* By a user who may write neither to the folder nor to the file. */
 static void test_a_read_only_open_writes_nothing_beside_the_file(void **state)
 {
-    struct fixture *f = *state;
+    struct lmdb_bed *f = *state;
     struct backend_lmdb_config config = {.path = f->path, .read_only = true};
     char lock[96];
     int status;
-    struct backend *b = must_open(f, 16 << 20);
-    assert_int_equal(put_rows(b, 0, 10, 100), 0);
+    struct backend *b = lmdb_bed_open(f, 16 << 20);
+    assert_int_equal(lmdb_bed_put(b, 0, 10, 100), 0);
     backend_close(b);
     snprintf(lock, sizeof lock, "%s-lock", f->path);
     assert_int_equal(unlink(lock), 0);
@@ -201,7 +136,7 @@ static void test_a_read_only_open_writes_nothing_beside_the_file(void **state)
 
 static void test_what_a_crash_left_of_a_creation_is_made_anew(void **state)
 {
-    struct fixture *f = *state;
+    struct lmdb_bed *f = *state;
     char path_new[96], lock_new[104];
     snprintf(path_new, sizeof path_new, "%s.new", f->path);
     snprintf(lock_new, sizeof lock_new, "%s-lock", path_new);
@@ -209,7 +144,7 @@ static void test_what_a_crash_left_of_a_creation_is_made_anew(void **state)
     assert_non_null(file);
     fputs("half of a store", file);
     fclose(file);
-    struct backend *b = must_open(f, 16 << 20);
+    struct backend *b = lmdb_bed_open(f, 16 << 20);
     assert_int_equal(count_rows(b), 0);
     assert_int_equal(access(path_new, F_OK), -1);
     assert_int_equal(access(lock_new, F_OK), -1);
@@ -218,14 +153,14 @@ static void test_what_a_crash_left_of_a_creation_is_made_anew(void **state)
 
 static void test_a_file_that_is_no_store_is_refused_and_left_alone(void **state)
 {
-    struct fixture *f = *state;
+    struct lmdb_bed *f = *state;
     struct backend *b;
     char *reason, text[20000];
     FILE *file = fopen(f->path, "w");
     memset(text, 'x', sizeof text);
     assert_int_equal(fwrite(text, 1, sizeof text, file), sizeof text);
     fclose(file);
-    assert_int_equal(open_sized(f, 16 << 20, &b, &reason), ERR_CORRUPT_DATA);
+    assert_int_equal(lmdb_bed_try(f, 16 << 20, &b, &reason), ERR_CORRUPT_DATA);
     assert_non_null(strstr(reason, "not an LMDB file"));
     free(reason);
     struct buffer after = test_file_read(f->path);
@@ -236,10 +171,10 @@ static void test_a_file_that_is_no_store_is_refused_and_left_alone(void **state)
 
 static void test_a_lock_file_full_of_rubbish_does_no_harm(void **state)
 {
-    struct fixture *f = *state;
+    struct lmdb_bed *f = *state;
     char lock[96];
-    struct backend *b = must_open(f, 16 << 20);
-    assert_int_equal(put_rows(b, 0, 10, 100), 0);
+    struct backend *b = lmdb_bed_open(f, 16 << 20);
+    assert_int_equal(lmdb_bed_put(b, 0, 10, 100), 0);
     backend_close(b);
     snprintf(lock, sizeof lock, "%s-lock", f->path);
     for (int i = 0; i < 3; i++) {
@@ -249,9 +184,9 @@ static void test_a_lock_file_full_of_rubbish_does_no_harm(void **state)
             fputc(0xa5 + i, file);
         }
         fclose(file);
-        b = must_open(f, 16 << 20);
+        b = lmdb_bed_open(f, 16 << 20);
         assert_int_equal(count_rows(b), 10);
-        assert_int_equal(put_rows(b, 0, 10, 100), 0);
+        assert_int_equal(lmdb_bed_put(b, 0, 10, 100), 0);
         backend_close(b);
     }
 }
@@ -263,17 +198,17 @@ static void fill_and_recover(struct backend *b)
 {
     uint64_t rows = 0;
     int error = 0;
-    while ((error = put_rows(b, rows, 100, 1000)) == 0) {
+    while ((error = lmdb_bed_put(b, rows, 100, 1000)) == 0) {
         rows += 100;
         assert_true(rows < 100000);
     }
     assert_int_equal(error, ERR_DISK_FULL);
     assert_true(rows > 0);
     assert_int_equal(count_rows(b), rows);
-    assert_int_equal(put_rows(b, rows, 100, 1000), ERR_DISK_FULL);
+    assert_int_equal(lmdb_bed_put(b, rows, 100, 1000), ERR_DISK_FULL);
     assert_int_equal(count_rows(b), rows);
     uint64_t deleted = 0;
-    while (put_rows(b, rows, 100, 1000) == ERR_DISK_FULL) {
+    while (lmdb_bed_put(b, rows, 100, 1000) == ERR_DISK_FULL) {
         assert_true(deleted < rows);
         error = delete_rows(b, deleted, 20);
         deleted += error == 0 ? 20 : 0;
@@ -287,50 +222,50 @@ static void fill_and_recover(struct backend *b)
 
 static void test_a_full_map_refuses_commits_and_takes_them_again_after_deletes_or_a_start(void **state)
 {
-    struct fixture *f = *state;
-    struct backend *b = must_open(f, 2 << 20);
+    struct lmdb_bed *f = *state;
+    struct backend *b = lmdb_bed_open(f, 2 << 20);
     fill_and_recover(b);
     assert_null(backend_fault(b));
     uint64_t limit = backend_stats(b).limit_bytes;
     assert_true(limit > 1 << 20 && limit < 2 << 20);
     backend_close(b);
-    b = must_open(f, 2 << 20); /* a start finds more room than the file has, whatever was asked for */
+    b = lmdb_bed_open(f, 2 << 20); /* a start finds more room than the file has, whatever was asked for */
     uint64_t rows = count_rows(b);
-    assert_int_equal(put_rows(b, 200000, 100, 1000), 0);
+    assert_int_equal(lmdb_bed_put(b, 200000, 100, 1000), 0);
     assert_int_equal(count_rows(b), rows + 100);
     backend_close(b);
 }
 
 static void test_a_file_size_limit_is_no_space_and_ends_when_it_is_lifted(void **state)
 {
-    struct fixture *f = *state;
+    struct lmdb_bed *f = *state;
     struct rlimit before, limit;
-    struct backend *b = must_open(f, 64 << 20);
+    struct backend *b = lmdb_bed_open(f, 64 << 20);
     signal(SIGXFSZ, SIG_IGN);
     assert_int_equal(getrlimit(RLIMIT_FSIZE, &before), 0);
     limit = (struct rlimit){.rlim_cur = 600001, .rlim_max = before.rlim_max};
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &limit), 0);
     uint64_t rows = 0;
     int error;
-    while ((error = put_rows(b, rows, 100, 1000)) == 0 && rows < 10000) {
+    while ((error = lmdb_bed_put(b, rows, 100, 1000)) == 0 && rows < 10000) {
         rows += 100;
     }
-    int again = put_rows(b, rows, 100, 1000);
+    int again = lmdb_bed_put(b, rows, 100, 1000);
     setrlimit(RLIMIT_FSIZE, &before); /* or cmocka could not write either */
     assert_int_equal(error, ERR_DISK_FULL);
     assert_int_equal(again, ERR_DISK_FULL);
     assert_int_equal(count_rows(b), rows);
-    assert_int_equal(put_rows(b, rows, 100, 1000), 0);
+    assert_int_equal(lmdb_bed_put(b, rows, 100, 1000), 0);
     assert_int_equal(count_rows(b), rows + 100);
     backend_close(b);
-    b = must_open(f, 64 << 20);
+    b = lmdb_bed_open(f, 64 << 20);
     assert_int_equal(count_rows(b), rows + 100);
     backend_close(b);
 }
 
 static void test_a_full_file_system_refuses_commits_and_they_go_on_when_there_is_space(void **state)
 {
-    struct fixture *f = *state;
+    struct lmdb_bed *f = *state;
     char ballast[80];
     if (mount("none", f->folder, "tmpfs", 0, "size=3m") != 0) {
         skip(); /* needs the right to mount */
@@ -339,15 +274,15 @@ static void test_a_full_file_system_refuses_commits_and_they_go_on_when_there_is
     int fd = open(ballast, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     assert_int_equal(fallocate(fd, 0, 0, 1 << 20), 0);
     close(fd);
-    struct backend *b = must_open(f, 64 << 20);
+    struct backend *b = lmdb_bed_open(f, 64 << 20);
     fill_and_recover(b);
     uint64_t rows = count_rows(b);
     assert_int_equal(unlink(ballast), 0);
-    assert_int_equal(put_rows(b, 300000, 100, 1000), 0);
+    assert_int_equal(lmdb_bed_put(b, 300000, 100, 1000), 0);
     assert_int_equal(count_rows(b), rows + 100);
     assert_null(backend_fault(b));
     backend_close(b);
-    b = must_open(f, 64 << 20);
+    b = lmdb_bed_open(f, 64 << 20);
     assert_int_equal(count_rows(b), rows + 100);
     backend_close(b);
     assert_int_equal(umount(f->folder), 0);
@@ -366,7 +301,7 @@ static void test_a_full_file_system_refuses_commits_and_they_go_on_when_there_is
 
 static void test_the_default_map_is_halved_where_address_space_is_limited(void **state)
 {
-    struct fixture *f = *state;
+    struct lmdb_bed *f = *state;
     int status;
     if (SANITIZED) {
         skip();
@@ -376,7 +311,7 @@ static void test_the_default_map_is_halved_where_address_space_is_limited(void *
         struct rlimit limit = {.rlim_cur = (rlim_t)6 << 30, .rlim_max = (rlim_t)6 << 30};
         struct backend *b;
         setrlimit(RLIMIT_AS, &limit);
-        _exit(open_sized(f, 0, &b, NULL) != 0 || put_rows(b, 0, 100, 1000) != 0);
+        _exit(lmdb_bed_try(f, 0, &b, NULL) != 0 || lmdb_bed_put(b, 0, 100, 1000) != 0);
     }
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_int_equal(status, 0);
@@ -384,12 +319,12 @@ static void test_the_default_map_is_halved_where_address_space_is_limited(void *
 
 static void test_pages_freed_by_deletes_are_used_again(void **state)
 {
-    struct fixture *f = *state;
-    struct backend *b = must_open(f, 64 << 20);
-    assert_int_equal(put_rows(b, 0, 2000, 300), 0);
+    struct lmdb_bed *f = *state;
+    struct backend *b = lmdb_bed_open(f, 64 << 20);
+    assert_int_equal(lmdb_bed_put(b, 0, 2000, 300), 0);
     uint64_t size = 0;
     for (uint64_t n = 1; n < 30; n++) {
-        assert_int_equal(put_rows(b, n * 2000, 2000, 300), 0);
+        assert_int_equal(lmdb_bed_put(b, n * 2000, 2000, 300), 0);
         assert_int_equal(delete_rows(b, (n - 1) * 2000, 2000), 0);
         if (n == 5) {
             size = backend_stats(b).size_bytes;
@@ -431,7 +366,7 @@ static size_t random_ops(struct random *random, uint64_t *next, struct backend_o
  * that find no room, and slices of repacking. KEDGE_TEST_COMMITS for more of it. */
 static void test_random_work_leaves_a_whole_file_and_the_rows_of_the_store_in_memory(void **state)
 {
-    struct fixture *f = *state;
+    struct lmdb_bed *f = *state;
     static struct backend_op ops[WORK_OPS];
     static uint8_t keys[WORK_OPS][17], value[WORK_VALUE + WORK_OPS];
     struct backend_lmdb_config config = {.path = f->path, .map_bytes = 1800 << 10, .unsafe_no_sync = true};
@@ -499,7 +434,7 @@ static void thin(struct backend *b, uint64_t rows)
     }
 }
 
-static void repack_all(struct fixture *f, struct backend *b, size_t budget)
+static void repack_all(struct lmdb_bed *f, struct backend *b, size_t budget)
 {
     struct buffer cursor = {0};
     struct lmdb_check check;
@@ -521,11 +456,11 @@ static void repack_all(struct fixture *f, struct backend *b, size_t budget)
 
 static void test_repacking_in_slices_frees_the_pages_of_sparse_leaves_and_changes_no_row(void **state)
 {
-    struct fixture *f = *state;
+    struct lmdb_bed *f = *state;
     struct backend_lmdb_config config = {.path = f->path, .map_bytes = 64 << 20, .unsafe_no_sync = true};
     struct backend *b;
     assert_int_equal(backend_open_lmdb(&config, &b, NULL), 0);
-    assert_int_equal(put_rows(b, 0, 8000, 280), 0);
+    assert_int_equal(lmdb_bed_put(b, 0, 8000, 280), 0);
     uint64_t full = backend_stats(b).size_in_use_bytes;
     thin(b, 8000);
     uint64_t sparse = backend_stats(b).size_in_use_bytes;
@@ -537,7 +472,7 @@ static void test_repacking_in_slices_frees_the_pages_of_sparse_leaves_and_change
     assert_true(packed < full / 10 * 4);
     /* And what was freed is used again: the file doesn't grow. */
     uint64_t size = backend_stats(b).size_bytes;
-    assert_int_equal(put_rows(b, 10000, 4000, 280), 0);
+    assert_int_equal(lmdb_bed_put(b, 10000, 4000, 280), 0);
     assert_true(backend_stats(b).size_bytes <= size);
     backend_close(b);
 }
@@ -546,12 +481,12 @@ static void test_repacking_in_slices_frees_the_pages_of_sparse_leaves_and_change
 
 static void test_a_copy_has_all_rows_and_no_free_pages_and_takes_the_stores_name(void **state)
 {
-    struct fixture *f = *state;
-    struct fixture copy = *f;
-    struct backend *b = must_open(f, 64 << 20);
+    struct lmdb_bed *f = *state;
+    struct lmdb_bed copy = *f;
+    struct backend *b = lmdb_bed_open(f, 64 << 20);
     snprintf(copy.path, sizeof copy.path, "%.70s.copy", f->path);
-    assert_int_equal(put_rows(b, 0, 3000, 280), 0);
-    assert_int_equal(put_rows(b, 5000, 40, 20000), 0); /* in pages of their own */
+    assert_int_equal(lmdb_bed_put(b, 0, 3000, 280), 0);
+    assert_int_equal(lmdb_bed_put(b, 5000, 40, 20000), 0); /* in pages of their own */
     assert_int_equal(delete_rows(b, 0, 2500), 0);
     assert_int_equal(delete_rows(b, 5000, 30), 0);
     uint64_t before, after;
@@ -559,30 +494,30 @@ static void test_a_copy_has_all_rows_and_no_free_pages_and_takes_the_stores_name
     struct backend_read *read;
     assert_int_equal(backend_read_begin(b, &read), 0); /* goes on in the old file */
     assert_int_equal(backend_lmdb_copy(b, copy.path, NULL), 0);
-    struct backend *smaller = must_open(&copy, 64 << 20);
+    struct backend *smaller = lmdb_bed_open(&copy, 64 << 20);
     assert_int_equal(backend_lmdb_rename(smaller, f->path), 0);
     assert_int_equal(store_image_sum(smaller, &after), 0);
     assert_true(before == after);
     struct backend_stats full = backend_stats(b), packed = backend_stats(smaller);
     assert_true(packed.size_bytes < full.size_bytes / 2);
     assert_true(packed.size_bytes == packed.size_in_use_bytes);
-    assert_int_equal(put_rows(smaller, 9000, 100, 280), 0);
+    assert_int_equal(lmdb_bed_put(smaller, 9000, 100, 280), 0);
     assert_int_equal(backend_count(read, BACKEND_KEY), 510);
     backend_read_end(read);
     backend_close(b);
     backend_close(smaller);
-    b = must_open(f, 64 << 20);
+    b = lmdb_bed_open(f, 64 << 20);
     assert_int_equal(count_rows(b), 610);
     backend_close(b);
 }
 
 static void test_a_copy_that_finds_no_room_leaves_nothing(void **state)
 {
-    struct fixture *f = *state;
-    struct backend *b = must_open(f, 64 << 20);
+    struct lmdb_bed *f = *state;
+    struct backend *b = lmdb_bed_open(f, 64 << 20);
     struct rlimit before, limit;
     char path[160];
-    assert_int_equal(put_rows(b, 0, 3000, 280), 0);
+    assert_int_equal(lmdb_bed_put(b, 0, 3000, 280), 0);
     snprintf(path, sizeof path, "%s/copy", f->folder);
     signal(SIGXFSZ, SIG_IGN);
     assert_int_equal(getrlimit(RLIMIT_FSIZE, &before), 0);
@@ -594,20 +529,20 @@ static void test_a_copy_that_finds_no_room_leaves_nothing(void **state)
     assert_int_not_equal(access(path, F_OK), 0);
     snprintf(path, sizeof path, "%s/nowhere/copy", f->folder);
     assert_int_equal(backend_lmdb_copy(b, path, NULL), ERR_IO);
-    assert_int_equal(put_rows(b, 9000, 1, 280), 0); /* the store itself is well */
+    assert_int_equal(lmdb_bed_put(b, 9000, 1, 280), 0); /* the store itself is well */
     assert_int_equal(count_rows(b), 3001);
     backend_close(b);
 }
 
 static void test_repacking_a_store_without_sparse_leaves_commits_nothing(void **state)
 {
-    struct fixture *f = *state;
-    struct backend *b = must_open(f, 64 << 20);
+    struct lmdb_bed *f = *state;
+    struct backend *b = lmdb_bed_open(f, 64 << 20);
     struct buffer cursor = {0};
     struct lmdb_check before, after;
     assert_int_equal(backend_repack(b, 1 << 20, &cursor), 0);
     assert_int_equal(cursor.len, 0);
-    assert_int_equal(put_rows(b, 0, 3000, 280), 0);
+    assert_int_equal(lmdb_bed_put(b, 0, 3000, 280), 0);
     assert_int_equal(backend_check_file(f->path, &before), 0);
     repack_all(f, b, 1 << 20);
     assert_int_equal(backend_check_file(f->path, &after), 0);
@@ -617,12 +552,12 @@ static void test_repacking_a_store_without_sparse_leaves_commits_nothing(void **
 
 static void test_repacking_leaves_rows_with_pages_of_their_own_alone(void **state)
 {
-    struct fixture *f = *state;
+    struct lmdb_bed *f = *state;
     struct backend_lmdb_config config = {.path = f->path, .map_bytes = 64 << 20, .unsafe_no_sync = true};
     struct backend *b;
     struct lmdb_check before, after;
     assert_int_equal(backend_open_lmdb(&config, &b, NULL), 0);
-    assert_int_equal(put_rows(b, 0, 800, 5000), 0);
+    assert_int_equal(lmdb_bed_put(b, 0, 800, 5000), 0);
     thin(b, 800);
     assert_int_equal(backend_check_file(f->path, &before), 0);
     repack_all(f, b, 1 << 20);
@@ -662,11 +597,11 @@ static void take_notes(void *arg, const void *notes, size_t count)
 
 static void test_an_open_gives_each_row_once_and_in_order(void **state)
 {
-    struct fixture *f = *state;
+    struct lmdb_bed *f = *state;
     enum { ROWS = 20000 }; /* more than are on their way at a time */
-    struct backend *b = must_open(f, 64 << 20);
+    struct backend *b = lmdb_bed_open(f, 64 << 20);
     for (uint64_t first = 0; first < ROWS; first += 1000) {
-        assert_int_equal(put_rows(b, first, 1000, 300), 0);
+        assert_int_equal(lmdb_bed_put(b, first, 1000, 300), 0);
     }
     backend_close(b);
     struct given given = {.ordered = true};
@@ -682,103 +617,11 @@ static void test_an_open_gives_each_row_once_and_in_order(void **state)
     buffer_free(&given.last);
 }
 
-static bool visit_few(void *arg, struct bytes key, struct bytes value)
-{
-    (void)key;
-    (void)value;
-    return ++*(unsigned *)arg < 100;
-}
-
-/* Of the pages in [from, to) of a file: how many are in memory. */
-static size_t pages_in_memory(const char *path, size_t from, size_t to)
-{
-    uint8_t in[4096] = {0};
-    size_t len = to - from, count = 0;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    void *map = mmap(NULL, len, PROT_READ, MAP_SHARED, fd, (off_t)from);
-    assert_true(map != MAP_FAILED && len / 4096 <= sizeof in && mincore(map, len, in) == 0);
-    for (size_t i = 0; i < len / 4096; i++) {
-        count += in[i] & 1;
-    }
-    munmap(map, len);
-    close(fd);
-    return count;
-}
-
-enum { MIB = 1 << 20 };
-
-/* 20 MB, and none of them in memory. */
-static struct backend *open_cold(struct fixture *f)
-{
-    struct backend_lmdb_config config = {.path = f->path, .map_bytes = 64 << 20, .unchecked = true};
-    struct backend *b = must_open(f, 64 << 20);
-    for (uint64_t first = 0; first < 5000; first += 1000) {
-        assert_int_equal(put_rows(b, first, 1000, 4000), 0);
-    }
-    backend_close(b);
-    int fd = open(f->path, O_RDONLY | O_CLOEXEC);
-    posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-    close(fd);
-    if (pages_in_memory(f->path, 3 * MIB, 8 * MIB) > 0) {
-        skip(); /* a file system in memory */
-    }
-    assert_int_equal(backend_open_lmdb(&config, &b, NULL), 0);
-    return b;
-}
-
-static void test_a_view_reads_ahead(void **state)
-{
-    struct fixture *f = *state;
-    enum { AHEAD = MIB / 2 };
-    struct backend *b = open_cold(f);
-    struct backend_read *view;
-    unsigned seen = 0;
-    assert_int_equal(backend_view_open(b, &view), 0);
-    assert_int_equal(backend_scan(view, BACKEND_KEY, bytes_str("\0"), visit_few, &seen), 0); /* less than AHEAD */
-    size_t in = 0;
-    for (int i = 0; i < 1000 && (in = pages_in_memory(f->path, AHEAD, MIB)) < AHEAD / 4096; i++) {
-        usleep(10000);
-    }
-    assert_int_equal(in, AHEAD / 4096);
-    assert_true(pages_in_memory(f->path, 3 * MIB, 8 * MIB) < 100); /* so much would stand before the log's syncs */
-    backend_view_close(view);
-    backend_close(b);
-}
-
-static bool visit_all(void *arg, struct bytes key, struct bytes value)
-{
-    visit_few(arg, key, value);
-    return true;
-}
-
-static void test_a_view_leaves_in_memory_what_was_there_and_little_else(void **state)
-{
-    struct fixture *f = *state;
-    struct backend *b = open_cold(f);
-    struct backend_read *view;
-    unsigned seen = 0;
-    uint8_t page[4096];
-    int fd = open(f->path, O_RDONLY | O_CLOEXEC);
-    posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
-    const size_t from = 2 * MIB + 5 * sizeof page, to = 3 * MIB - 5 * sizeof page; /* in the midst of windows */
-    for (size_t at = from; at < to; at += sizeof page) {
-        assert_int_equal(pread(fd, page, sizeof page, (off_t)at), sizeof page);
-    }
-    close(fd);
-    assert_int_equal(backend_view_open(b, &view), 0);
-    assert_int_equal(backend_scan(view, BACKEND_KEY, (struct bytes){0}, visit_all, &seen), 0);
-    assert_int_equal(seen, 5000);
-    assert_int_equal(pages_in_memory(f->path, from, to), (to - from) / sizeof page);
-    assert_true(pages_in_memory(f->path, 4 * MIB, 12 * MIB) < 8 * MIB / sizeof page / 4);
-    backend_view_close(view);
-    backend_close(b);
-}
-
 int main(void)
 {
     log_configure(LOG_FATAL, LOG_JSON);
     const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, lmdb_bed_setup, lmdb_bed_teardown)
         TEST(test_a_second_open_is_refused_while_the_first_lasts),
         TEST(test_a_second_process_is_refused),
         TEST(test_read_only_opens_may_share_and_never_create),
@@ -798,8 +641,6 @@ int main(void)
         TEST(test_repacking_a_store_without_sparse_leaves_commits_nothing),
         TEST(test_repacking_leaves_rows_with_pages_of_their_own_alone),
         TEST(test_an_open_gives_each_row_once_and_in_order),
-        TEST(test_a_view_reads_ahead),
-        TEST(test_a_view_leaves_in_memory_what_was_there_and_little_else),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

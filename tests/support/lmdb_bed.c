@@ -1,0 +1,68 @@
+#include "tests/support/lmdb_bed.h"
+
+#include "base/error.h"
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+int lmdb_bed_setup(void **state)
+{
+    struct lmdb_bed *f = mem_zalloc(sizeof *f);
+    snprintf(f->folder, sizeof f->folder, "/tmp/kedge-lmdb-XXXXXX");
+    assert_non_null(mkdtemp(f->folder));
+    snprintf(f->path, sizeof f->path, "%s/db", f->folder);
+    *state = f;
+    return 0;
+}
+
+int lmdb_bed_teardown(void **state)
+{
+    struct lmdb_bed *f = *state;
+    char command[128];
+    snprintf(command, sizeof command, "rm -rf '%s'", f->folder);
+    assert_int_equal(system(command), 0);
+    free(f);
+    return 0;
+}
+
+int lmdb_bed_try(struct lmdb_bed *f, uint64_t map_bytes, struct backend **b, char **reason)
+{
+    struct backend_lmdb_config config = {.path = f->path, .map_bytes = map_bytes};
+    return backend_open_lmdb(&config, b, reason);
+}
+
+struct backend *lmdb_bed_open(struct lmdb_bed *f, uint64_t map_bytes)
+{
+    struct backend *b = NULL;
+    char *reason = NULL;
+    int error = lmdb_bed_try(f, map_bytes, &b, &reason);
+    if (error != 0) {
+        fail_msg("%s: %s", error_name(error), reason == NULL ? "" : reason);
+    }
+    return b;
+}
+
+int lmdb_bed_put(struct backend *b, uint64_t first, size_t count, size_t size)
+{
+    struct backend_op *ops = mem_zalloc(count * sizeof *ops);
+    uint8_t *keys = mem_alloc(count * 17), *value = mem_alloc(size * count);
+    for (size_t i = 0; i < count; i++) {
+        put_be64(keys + 17 * i, first + i);
+        keys[17 * i + 8] = '_';
+        put_be64(keys + 17 * i + 9, 0);
+        memset(value + size * i, (int)(first + i), size);
+        ops[i] = (struct backend_op){.kind = BACKEND_PUT,
+                                     .table = BACKEND_KEY,
+                                     .key = bytes_of(keys + 17 * i, 17),
+                                     .value = bytes_of(value + size * i, size)};
+    }
+    struct backend_batch batch = {.ops = ops, .count = count, .index = first + count, .term = 1};
+    int error = backend_commit(b, &batch);
+    free(ops);
+    free(keys);
+    free(value);
+    return error;
+}

@@ -1,0 +1,20 @@
+/* A store on disk in a folder of its own, as the state of a test. */
+#ifndef SUPPORT_LMDB_BED_H
+#define SUPPORT_LMDB_BED_H
+
+#include "kv/backend/backend.h"
+
+struct lmdb_bed {
+    char folder[64];
+    char path[80];
+};
+
+int lmdb_bed_setup(void **state);
+int lmdb_bed_teardown(void **state);
+
+int lmdb_bed_try(struct lmdb_bed *f, uint64_t map_bytes, struct backend **b, char **reason);
+struct backend *lmdb_bed_open(struct lmdb_bed *f, uint64_t map_bytes); /* or the test fails */
+/* Rows first … first + count - 1, each of `size` bytes that are its number's low byte. */
+int lmdb_bed_put(struct backend *b, uint64_t first, size_t count, size_t size);
+
+#endif

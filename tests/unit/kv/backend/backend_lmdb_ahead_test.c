@@ -1,0 +1,115 @@
+/* What a view of a store that is not in memory fetches ahead, and what it leaves there. */
+#include "base/log.h"
+#include "tests/support/lmdb_bed.h"
+#include <fcntl.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+static bool visit_few(void *arg, struct bytes key, struct bytes value)
+{
+    (void)key;
+    (void)value;
+    return ++*(unsigned *)arg < 100;
+}
+
+/* Of the pages in [from, to) of a file: how many are in memory. */
+static size_t pages_in_memory(const char *path, size_t from, size_t to)
+{
+    uint8_t in[4096] = {0};
+    size_t len = to - from, count = 0;
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    void *map = mmap(NULL, len, PROT_READ, MAP_SHARED, fd, (off_t)from);
+    assert_true(map != MAP_FAILED && len / 4096 <= sizeof in && mincore(map, len, in) == 0);
+    for (size_t i = 0; i < len / 4096; i++) {
+        count += in[i] & 1;
+    }
+    munmap(map, len);
+    close(fd);
+    return count;
+}
+
+enum { MIB = 1 << 20 };
+
+/* 20 MB, and none of them in memory. */
+static struct backend *open_cold(struct lmdb_bed *f)
+{
+    struct backend_lmdb_config config = {.path = f->path, .map_bytes = 64 << 20, .unchecked = true};
+    struct backend *b = lmdb_bed_open(f, 64 << 20);
+    for (uint64_t first = 0; first < 5000; first += 1000) {
+        assert_int_equal(lmdb_bed_put(b, first, 1000, 4000), 0);
+    }
+    backend_close(b);
+    int fd = open(f->path, O_RDONLY | O_CLOEXEC);
+    posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    close(fd);
+    if (pages_in_memory(f->path, 3 * MIB, 8 * MIB) > 0) {
+        skip(); /* a file system in memory */
+    }
+    assert_int_equal(backend_open_lmdb(&config, &b, NULL), 0);
+    return b;
+}
+
+static void test_a_view_reads_ahead(void **state)
+{
+    struct lmdb_bed *f = *state;
+    enum { AHEAD = MIB / 2 };
+    struct backend *b = open_cold(f);
+    struct backend_read *view;
+    unsigned seen = 0;
+    assert_int_equal(backend_view_open(b, &view), 0);
+    assert_int_equal(backend_scan(view, BACKEND_KEY, bytes_str("\0"), visit_few, &seen), 0); /* less than AHEAD */
+    size_t in = 0;
+    for (int i = 0; i < 1000 && (in = pages_in_memory(f->path, AHEAD, MIB)) < AHEAD / 4096; i++) {
+        usleep(10000);
+    }
+    assert_int_equal(in, AHEAD / 4096);
+    assert_true(pages_in_memory(f->path, 3 * MIB, 8 * MIB) < 100); /* so much would stand before the log's syncs */
+    backend_view_close(view);
+    backend_close(b);
+}
+
+static bool visit_all(void *arg, struct bytes key, struct bytes value)
+{
+    visit_few(arg, key, value);
+    return true;
+}
+
+static void test_a_view_leaves_in_memory_what_was_there_and_little_else(void **state)
+{
+    struct lmdb_bed *f = *state;
+    struct backend *b = open_cold(f);
+    struct backend_read *view;
+    unsigned seen = 0;
+    uint8_t page[4096];
+    int fd = open(f->path, O_RDONLY | O_CLOEXEC);
+    posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
+    const size_t from = 2 * MIB + 5 * sizeof page, to = 3 * MIB - 5 * sizeof page; /* in the midst of windows */
+    for (size_t at = from; at < to; at += sizeof page) {
+        assert_int_equal(pread(fd, page, sizeof page, (off_t)at), sizeof page);
+    }
+    close(fd);
+    assert_int_equal(backend_view_open(b, &view), 0);
+    assert_int_equal(backend_scan(view, BACKEND_KEY, (struct bytes){0}, visit_all, &seen), 0);
+    assert_int_equal(seen, 5000);
+    assert_int_equal(pages_in_memory(f->path, from, to), (to - from) / sizeof page);
+    assert_true(pages_in_memory(f->path, 4 * MIB, 12 * MIB) < 8 * MIB / sizeof page / 4);
+    backend_view_close(view);
+    backend_close(b);
+}
+
+int main(void)
+{
+    log_configure(LOG_FATAL, LOG_JSON);
+    const struct CMUnitTest tests[] = {
+#define TEST(name) cmocka_unit_test_setup_teardown(name, lmdb_bed_setup, lmdb_bed_teardown)
+        TEST(test_a_view_reads_ahead),
+        TEST(test_a_view_leaves_in_memory_what_was_there_and_little_else),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
