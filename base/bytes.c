@@ -155,24 +155,6 @@ size_t varint_put(uint8_t *p, uint64_t v)
     return n;
 }
 
-size_t varint_get(struct bytes in, uint64_t *out)
-{
-    uint64_t v = 0;
-    size_t limit = in.len < 10 ? in.len : 10;
-    for (size_t i = 0; i < limit; i++) {
-        uint8_t byte = in.data[i];
-        if (i == 9 && byte > 1) {
-            return 0; /* more than 64 bits */
-        }
-        v |= (uint64_t)(byte & 0x7f) << (7 * i);
-        if (byte < 0x80) {
-            *out = v;
-            return i + 1;
-        }
-    }
-    return 0;
-}
-
 void buffer_prefix_end(struct buffer *b, struct bytes prefix)
 {
     b->len = 0;

@@ -154,7 +154,28 @@ static inline uint64_t get_le64(const uint8_t *p)
 /* Protobuf varints. varint_put writes at most 10 bytes and returns how many. varint_get returns the number of bytes
  * read, or 0 when `in` ends too early or the varint is longer than 10 bytes or overflows 64 bits. */
 size_t varint_put(uint8_t *p, uint64_t v);
-size_t varint_get(struct bytes in, uint64_t *out);
+
+static inline size_t varint_get(struct bytes in, uint64_t *out)
+{
+    if (in.len > 0 && in.data[0] < 0x80) { /* tags, and most lengths */
+        *out = in.data[0];
+        return 1;
+    }
+    uint64_t v = 0;
+    size_t limit = in.len < 10 ? in.len : 10;
+    for (size_t i = 0; i < limit; i++) {
+        uint8_t byte = in.data[i];
+        v |= (uint64_t)(byte & 0x7f) << (7 * i);
+        if (byte < 0x80) {
+            if (i == 9 && byte > 1) {
+                return 0; /* more than 64 bits */
+            }
+            *out = v;
+            return i + 1;
+        }
+    }
+    return 0;
+}
 
 static inline size_t varint_size(uint64_t v)
 {

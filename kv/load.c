@@ -105,10 +105,10 @@ static void attachment_add(struct kv_rows *rows, const struct index_key *key, in
     rows->attachments[rows->attachment_count++] = (struct attachment){key, main, lease};
 }
 
-static void take_note(struct kv_rows *rows, const struct note *note)
+static void take_note(struct kv_rows *rows, struct index_loader *loader, const struct note *note)
 {
     struct bytes name = bytes_of(note->long_key != NULL ? note->long_key : note->key, note->key_len);
-    const struct index_key *key = index_load_add(rows->loader, name, note->hash, &note->change);
+    const struct index_key *key = index_load_add(loader, name, note->hash, &note->change);
     if (note->lease != 0 && index_change_live(&note->change)) {
         attachment_add(rows, key, note->change.main, note->lease);
     }
@@ -117,15 +117,16 @@ static void take_note(struct kv_rows *rows, const struct note *note)
 static void take_notes(void *arg, const void *notes, size_t count)
 {
     struct kv_rows *rows = arg;
+    struct index_loader *loader = rows->loader; /* once: the other thread writes beside it with each row */
     const struct note *note = notes;
     for (size_t i = 0; i < count && i < AHEAD; i++) {
-        index_load_expect(rows->loader, note[i].hash);
+        index_load_expect(loader, note[i].hash);
     }
     for (size_t i = 0; i < count; i++) {
         if (i + AHEAD < count) {
-            index_load_expect(rows->loader, note[i + AHEAD].hash);
+            index_load_expect(loader, note[i + AHEAD].hash);
         }
-        take_note(rows, &note[i]);
+        take_note(rows, loader, &note[i]);
     }
 }
 

@@ -85,7 +85,7 @@ size_t row_encode(uint8_t *out, const struct row_fields *fields)
 }
 
 /* Takes one varint off the front; false when there is none. */
-static bool take_varint(struct bytes *in, uint64_t *v)
+static inline bool take_varint(struct bytes *in, uint64_t *v)
 {
     size_t n = varint_get(*in, v);
     in->data += n;
@@ -93,7 +93,7 @@ static bool take_varint(struct bytes *in, uint64_t *v)
     return n != 0;
 }
 
-static bool take_bytes(struct bytes *in, struct bytes *out)
+static inline bool take_bytes(struct bytes *in, struct bytes *out)
 {
     uint64_t len;
     if (!take_varint(in, &len) || len > in->len) {

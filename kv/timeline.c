@@ -31,7 +31,7 @@ static void append(struct buffer *row, const struct moment *before, const struct
 
 static bool take_number(struct bytes *row, uint64_t *number)
 {
-    uint64_t more;
+    uint64_t more = 0;
     size_t len = varint_get(*row, &more);
     *row = bytes_skip(*row, len);
     *number += more;

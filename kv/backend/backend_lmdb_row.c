@@ -17,12 +17,10 @@ static uint32_t table_crc(enum backend_table table)
 
 uint32_t lmdb_row_crc(enum backend_table table, struct bytes key, struct bytes value)
 {
-    uint8_t head[2 + BACKEND_KEY_MAX];
-    size_t len = key.len <= BACKEND_KEY_MAX ? key.len : BACKEND_KEY_MAX;
-    head[0] = (uint8_t)key.len;
-    head[1] = (uint8_t)(key.len >> 8);
-    memcpy(head + 2, key.data, len);
-    return crc32c(crc32c(table_crc(table), head, len + 2), value.data, value.len);
+    const uint8_t key_len[2] = {(uint8_t)key.len, (uint8_t)(key.len >> 8)};
+    uint32_t crc = crc32c(table_crc(table), key_len, sizeof key_len);
+    crc = crc32c(crc, key.data, key.len <= BACKEND_KEY_MAX ? key.len : BACKEND_KEY_MAX);
+    return crc32c(crc, value.data, value.len);
 }
 
 bool lmdb_row_open(enum backend_table table, struct bytes key, struct bytes stored, struct bytes *value)

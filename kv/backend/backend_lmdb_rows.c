@@ -6,7 +6,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-enum { PACK_ROWS = 256, PACKS = 8 };
+enum { PACK_ROWS = 1024, PACKS = 16 };
 
 struct pack {
     size_t count;

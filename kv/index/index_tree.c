@@ -10,6 +10,9 @@ uint64_t tree_head(struct bytes key, unsigned skip)
     if (key.len >= skip + 8) {
         return get_be64(key.data + skip);
     }
+    if (key.len >= 8 && key.len > skip) { /* neighbours often differ in their last bytes alone */
+        return get_be64(key.data + key.len - 8) << 8 * (skip + 8 - key.len);
+    }
     for (size_t i = skip; i < skip + 8; i++) {
         v = v << 8 | (i < key.len ? key.data[i] : 0);
     }
