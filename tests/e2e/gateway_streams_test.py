@@ -61,11 +61,15 @@ def watch_story(member):
     lines += [one.line(), one.line()]
     one.close()
     several = Stream(member, "watch", create("a", range_end=b64("c"), start_revision="2", filters=["NODELETE"]), create("w", watch_id=7),
-                     {"cancel_request": {"watch_id": "7"}}, {"progress_request": {}})
+                     {"cancel_request": {"watch_id": "7"}})
     lines += [several.line() for _ in range(3)]
     post(member, "kv/txn", {"success": [{"request_put": {"key": b64(k), "value": b64("x" * 100000)}} for k in ("a", "b", "d")]})
     lines += [several.line()]
     several.close()
+    # On a stream of its own: whether a watcher that is still catching up gets an answer is a matter of timing.
+    asking = Stream(member, "watch", create("w"), {"progress_request": {}})
+    lines += sorted([asking.line(), asking.line()], key=str)
+    asking.close()
     post(member, "kv/compaction", {"revision": "4"})
     old = Stream(member, "watch", create("w", start_revision=2))
     lines += [old.line(), old.line()]
