@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
@@ -13,18 +14,45 @@
 #define FOLDER "kedge-open."
 #define LOCK "lock"
 
-static const char *remove_tree(const struct scratch *s, const char *path)
+/* A signal's handler calls it too, so it takes no lock, as fork would. */
+static bool remove_tree(const char *path)
 {
     char *const arguments[] = {"rm", "-rf", "--", (char *)(uintptr_t)path, NULL};
-    pid_t child = fork();
+    pid_t child = _Fork();
     if (child == 0) {
         execvp("rm", arguments);
         _exit(127);
     }
     int status = 0;
-    bool done = child > 0 && waitpid(child, &status, 0) == child && status == 0;
-    return done ? NULL : arena_printf(s->arena, "%s could not be removed", path);
+    return child > 0 && waitpid(child, &status, 0) == child && status == 0;
 }
+
+/* --- a command that is ended by a signal -------------------------------------------------------------------------- */
+
+static const int endings[] = {SIGINT, SIGTERM, SIGHUP};
+static const char *_Atomic in_use;
+
+static void on_ending(int number)
+{
+    remove_tree(in_use);
+    signal(number, SIG_DFL);
+    raise(number);
+}
+
+/* A signal that is ignored, or that the command handles itself, stays so. */
+static void hand_endings(void (*from)(int), void (*to)(int))
+{
+    for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) {
+        struct sigaction action;
+        if (sigaction(endings[i], NULL, &action) == 0 && action.sa_handler == from) {
+            action.sa_handler = to;
+            sigfillset(&action.sa_mask); /* rm inherits it: a second Ctrl-C does not stop that half way */
+            sigaction(endings[i], &action, NULL);
+        }
+    }
+}
+
+/* --- the folder --------------------------------------------------------------------------------------------------- */
 
 /* What commands left that were killed: nobody has its lock. */
 static void sweep(const struct scratch *s)
@@ -41,7 +69,7 @@ static void sweep(const struct scratch *s)
         }
         int lock = open(arena_printf(s->arena, "%s/" LOCK, path), O_RDWR | O_CLOEXEC);
         if (lock >= 0 && flock(lock, LOCK_EX | LOCK_NB) == 0) {
-            remove_tree(s, path);
+            remove_tree(path);
         }
         if (lock >= 0) {
             close(lock);
@@ -61,7 +89,8 @@ const char *scratch_make(struct scratch *s)
     if (mkdtemp(path) == NULL) {
         return arena_printf(s->arena, "no folder can be made in %s: %s", s->parent, strerror(errno));
     }
-    s->path = path;
+    in_use = s->path = path;
+    hand_endings(SIG_DFL, on_ending);
     s->lock = open(arena_printf(s->arena, "%s/" LOCK, path), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     return s->lock >= 0 && flock(s->lock, LOCK_EX | LOCK_NB) == 0
                ? NULL
@@ -70,10 +99,12 @@ const char *scratch_make(struct scratch *s)
 
 const char *scratch_remove(struct scratch *s)
 {
-    const char *error = s->path == NULL ? NULL : remove_tree(s, s->path);
-    if (s->path != NULL) {
-        close(s->lock);
+    if (s->path == NULL) {
+        return NULL;
     }
+    const char *error = remove_tree(s->path) ? NULL : arena_printf(s->arena, "%s could not be removed", s->path);
+    hand_endings(on_ending, SIG_DFL);
+    close(s->lock);
     s->path = NULL;
     return error;
 }

@@ -1,4 +1,6 @@
-/* A folder for as long as a command runs. One that was killed leaves its own; the next one removes it. */
+/* A folder for as long as a command runs. What is in it may have been encrypted before, so SIGINT, SIGTERM and SIGHUP remove it
+ * too; a command that handles these itself, as one with two folders must, sees to that. One that was killed leaves its own; the
+ * next one removes it. */
 #ifndef CMD_KEDGEUTL_SCRATCH_H
 #define CMD_KEDGEUTL_SCRATCH_H
 

@@ -2,10 +2,12 @@
 """The log between backups: any revision and any second comes back from the folder alone, as the live member had it."""
 
 import datetime
+import glob
 import json
 import os
 import random
 import shutil
+import signal
 import subprocess
 import tempfile
 import time
@@ -15,7 +17,7 @@ import tally
 from archive import PUBLIC, live_hash, restored, revision_of, with_key, write
 from backup import metric
 from member import Member
-from programs import environment, kedgeutl, said
+from programs import KEDGEUTL, environment, kedgeutl, said
 from tally import equal, expect, wait
 
 
@@ -76,6 +78,24 @@ def official(place, identity, folder):
         expect("age and zstd give the segment", done.returncode == 0 and b"/registry/" in file.read())
 
 
+def interrupted(store, place, identity, folder):
+    """The store that a tool makes of a backup and its log is not encrypted."""
+    def made():
+        return glob.glob(f"{folder}/kedge-open.*/db")
+
+    for ending, *command in ((signal.SIGINT, "diff", place, place),
+                             (signal.SIGTERM, "snapshot", "restore", place, f"--data-dir={folder}/ended"),
+                             (signal.SIGHUP, "snapshot", "restore", place, "--dry-run")):
+        faults = []
+        store.fault = lambda kind: faults.append(kind) or "hang" if kind == "read" and made() else None
+        tool = subprocess.Popen([KEDGEUTL, *command, f"--identity={identity}"], env=environment() | {"TMPDIR": folder},
+                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, preexec_fn=lambda: signal.signal(ending, signal.SIG_DFL))
+        wait("a tool waits for the log", lambda: faults)
+        tool.send_signal(ending)
+        equal(f"{command[0]} ends by {ending.name}, and nothing is left", (tool.wait(), glob.glob(f"{folder}/kedge-open.*")), (-ending, []))
+    store.plan([])
+
+
 def from_a_bucket(folder):
     store = buckets.Store()
     buckets.keep_to(store, **buckets.keys())
@@ -103,6 +123,7 @@ def from_a_bucket(folder):
         result = kedgeutl("diff", by_hand, f"{folder}/bumped/member/snap/db")
         expect("a raised revision is no key", "0 created, 0 changed, 0 deleted" in result.out, (bumped, result))
         shutil.rmtree(f"{folder}/bumped")
+        interrupted(store, place, identity, folder)
     finally:
         member.close()
         store.close()
