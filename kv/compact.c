@@ -9,6 +9,9 @@
 
 /* Deletes wait while more than this is on its way to the store. */
 #define PENDING_BYTES (32u << 20)
+/* Repacking reads all rows, from the disk if need be. It is worth so many for each that went, and a few more. */
+#define REPACK_READS 16
+#define REPACK_FEW_ROWS 16384
 
 void compact_init(struct kv *kv)
 {
@@ -132,8 +135,9 @@ uint64_t kv_compact_rows(const struct kv *kv)
 
 bool kv_repack_wanted(struct kv *kv)
 {
-    bool wanted = kv->compactions.repack_wanted;
-    kv->compactions.repack_wanted = false;
+    struct compactions *c = &kv->compactions;
+    bool wanted = c->gone_rows > 0 && index_revisions(kv->index) <= REPACK_FEW_ROWS + c->gone_rows * REPACK_READS;
+    c->gone_rows = wanted ? 0 : c->gone_rows;
     return wanted;
 }
 
@@ -172,7 +176,7 @@ static void finish(struct kv *kv)
     c->dropped = (struct index_tally){0};
     c->finished = done.revision;
     c->finished_rows = c->drops.end;
-    c->repack_wanted = c->repack_wanted || c->drops.end > 0;
+    c->gone_rows += c->drops.end;
     drops_free(&c->drops);
     c->phase = COMPACTION_MARK;
     c->count--;

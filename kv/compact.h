@@ -37,7 +37,7 @@ struct compactions {
     struct index_tally dropped; /* by the first one, so far */
     bool hash_ok;
     uint32_t hash;
-    bool repack_wanted;
+    uint64_t gone_rows;      /* since the store was repacked, or opened */
     size_t finished_rows;    /* that the last one deleted */
     int64_t finished;        /* finishedCompactRev, also if not stored yet; INT64_MIN = never */
     int64_t finished_stored; /* the same, durable */

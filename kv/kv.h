@@ -373,7 +373,7 @@ bool kv_compact_stored(const struct kv *kv);
 /* Has the compaction at `revision` finished and been stored? (For CompactionRequest.physical.) */
 bool kv_compact_finished(const struct kv *kv, int64_t revision);
 uint64_t kv_compact_rows(const struct kv *kv); /* that the last one to finish has deleted */
-/* True once after a compaction finished that may have left leaves half empty: run backend_repack on the store
+/* True once when compactions have deleted enough to look for leaves that are half empty: run backend_repack on the store
  * thread. */
 bool kv_repack_wanted(struct kv *kv);
 
