@@ -79,6 +79,13 @@ static uint8_t *ahead_take(struct slabs *slabs)
     return region;
 }
 
+static void ahead_drop(struct slabs *slabs)
+{
+    if (slabs->ahead != NULL) {
+        munmap(ahead_take(slabs), REGION_BYTES);
+    }
+}
+
 /* Most indexes fit into the first one, and then nothing more is touched. */
 static void region_new(struct slabs *slabs)
 {
@@ -234,14 +241,14 @@ void slabs_filling(struct slabs *slabs, bool filling)
         madvise(slabs->regions[i], REGION_BYTES, MADV_NOHUGEPAGE);
     }
     if (!filling && slabs->ahead != NULL) {
-        munmap(ahead_take(slabs), REGION_BYTES);
+        ahead_drop(slabs);
         memory_give_back(first_unused(slabs), (REGION_BLOCKS - slabs->region_used) * SLABS_BLOCK);
     }
 }
 
 void slabs_end(struct slabs *slabs)
 {
-    slabs_filling(slabs, false);
+    ahead_drop(slabs);
     for (size_t i = 0; i < slabs->region_count; i++) {
         munmap(slabs->regions[i], REGION_BYTES);
     }

@@ -23,7 +23,8 @@ static size_t left_of(const struct reading *r)
     return (size_t)(r->end - r->at);
 }
 
-static uint64_t long_number(struct reading *r, uint64_t most)
+/* At most `most`, or it is all wrong. */
+static inline uint64_t number(struct reading *r, uint64_t most)
 {
     uint64_t value = 0;
     size_t len = varint_get(bytes_of(r->at, left_of(r)), &value);
@@ -33,15 +34,6 @@ static uint64_t long_number(struct reading *r, uint64_t most)
     }
     r->at += len;
     return value;
-}
-
-/* At most `most`, or it is all wrong. Nearly all have one byte. */
-static inline uint64_t number(struct reading *r, uint64_t most)
-{
-    if (r->at < r->end && *r->at < 0x80 && *r->at <= most) {
-        return *r->at++;
-    }
-    return long_number(r, most);
 }
 
 /* --- keys --------------------------------------------------------------------------------------------------------- */

@@ -14,6 +14,7 @@ int lmdb_bed_setup(void **state)
     snprintf(f->folder, sizeof f->folder, "/tmp/kedge-lmdb-XXXXXX");
     assert_non_null(mkdtemp(f->folder));
     snprintf(f->path, sizeof f->path, "%s/db", f->folder);
+    snprintf(f->copy, sizeof f->copy, "%s/copy", f->folder);
     *state = f;
     return 0;
 }
@@ -34,15 +35,21 @@ int lmdb_bed_try(struct lmdb_bed *f, uint64_t map_bytes, struct backend **b, cha
     return backend_open_lmdb(&config, b, reason);
 }
 
-struct backend *lmdb_bed_open(struct lmdb_bed *f, uint64_t map_bytes)
+struct backend *lmdb_bed_open_at(const char *path, uint64_t map_bytes)
 {
+    struct backend_lmdb_config config = {.path = path, .map_bytes = map_bytes};
     struct backend *b = NULL;
     char *reason = NULL;
-    int error = lmdb_bed_try(f, map_bytes, &b, &reason);
+    int error = backend_open_lmdb(&config, &b, &reason);
     if (error != 0) {
         fail_msg("%s: %s", error_name(error), reason == NULL ? "" : reason);
     }
     return b;
+}
+
+struct backend *lmdb_bed_open(struct lmdb_bed *f, uint64_t map_bytes)
+{
+    return lmdb_bed_open_at(f->path, map_bytes);
 }
 
 int lmdb_bed_put(struct backend *b, uint64_t first, size_t count, size_t size)

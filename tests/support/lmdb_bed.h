@@ -7,6 +7,7 @@
 struct lmdb_bed {
     char folder[64];
     char path[80];
+    char copy[80]; /* a name for a second store */
 };
 
 int lmdb_bed_setup(void **state);
@@ -14,6 +15,7 @@ int lmdb_bed_teardown(void **state);
 
 int lmdb_bed_try(struct lmdb_bed *f, uint64_t map_bytes, struct backend **b, char **reason);
 struct backend *lmdb_bed_open(struct lmdb_bed *f, uint64_t map_bytes); /* or the test fails */
+struct backend *lmdb_bed_open_at(const char *path, uint64_t map_bytes);
 /* Rows first … first + count - 1, each of `size` bytes that are its number's low byte. */
 int lmdb_bed_put(struct backend *b, uint64_t first, size_t count, size_t size);
 

@@ -598,7 +598,7 @@ static void take_notes(void *arg, const void *notes, size_t count)
 static void test_an_open_gives_each_row_once_and_in_order(void **state)
 {
     struct lmdb_bed *f = *state;
-    enum { ROWS = 20000 }; /* more than are on their way at a time */
+    enum { ROWS = 60000 }; /* several times as many as are on their way at a time */
     struct backend *b = lmdb_bed_open(f, 64 << 20);
     for (uint64_t first = 0; first < ROWS; first += 1000) {
         assert_int_equal(lmdb_bed_put(b, first, 1000, 300), 0);

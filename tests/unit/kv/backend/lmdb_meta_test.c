@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "kv/backend/backend.h"
 #include "kv/backend/lmdb_check.h"
+#include "tests/support/lmdb_bed.h"
 #include "tests/support/store_image.h"
 #include "tests/support/test_file.h"
 #include <errno.h>
@@ -19,7 +20,7 @@
 
 #include <cmocka.h>
 
-enum { META_MOST = 152 };
+enum { META_MOST = 152, MAP_BYTES = 64 << 20 };
 
 /* What the next write of a meta page does. */
 static enum { WORKS, FAILS_AND_WRITES, FAILS_BEFORE, CUT_SHORT } next_meta;
@@ -61,43 +62,18 @@ ssize_t write_many(int fd, const struct iovec *pages, int count)
     return syscall(SYS_writev, fd, pages, pages_cut_short ? count / 2 : count);
 }
 
-struct fixture {
-    char folder[64];
-    char path[80];
-};
-
 static int setup(void **state)
 {
-    struct fixture *f = mem_zalloc(sizeof *f);
-    snprintf(f->folder, sizeof f->folder, "/tmp/kedge-meta-XXXXXX");
-    assert_non_null(mkdtemp(f->folder));
-    snprintf(f->path, sizeof f->path, "%s/db", f->folder);
-    store_image_create(f->path);
-    *state = f;
+    lmdb_bed_setup(state);
+    store_image_create(((struct lmdb_bed *)*state)->path);
     return 0;
 }
 
 static int teardown(void **state)
 {
-    struct fixture *f = *state;
-    char command[128];
     next_meta = WORKS;
     repair_fails = repairing = pages_cut_short = false;
-    snprintf(command, sizeof command, "rm -rf '%s'", f->folder);
-    assert_int_equal(system(command), 0);
-    free(f);
-    return 0;
-}
-
-static struct backend *must_open(const char *path)
-{
-    struct backend_lmdb_config config = {.path = path, .map_bytes = 64 << 20};
-    struct backend *b = NULL;
-    char *reason = NULL;
-    if (backend_open_lmdb(&config, &b, &reason) != 0) {
-        fail_msg("%s", reason);
-    }
-    return b;
+    return lmdb_bed_teardown(state);
 }
 
 static int put(struct backend *b, uint64_t number)
@@ -125,9 +101,9 @@ static uint64_t rows(struct backend *b)
 }
 
 /* Fails the commit of row 1 and opens the store again, `more` commits after the one that the image ends with. */
-static void fail_once(struct fixture *f, int how, bool repair, uint64_t more)
+static void fail_once(struct lmdb_bed *f, int how, bool repair, uint64_t more)
 {
-    struct backend *b = must_open(f->path);
+    struct backend *b = lmdb_bed_open(f, MAP_BYTES);
     uint64_t before = rows(b);
     for (uint64_t i = 0; i < more; i++) {
         assert_int_equal(put(b, 10 + i), 0);
@@ -138,7 +114,7 @@ static void fail_once(struct fixture *f, int how, bool repair, uint64_t more)
     assert_int_equal(next_meta, WORKS);
     assert_int_equal(put(b, 2), ERR_IO); /* for good */
     backend_close(b);
-    b = must_open(f->path);
+    b = lmdb_bed_open(f, MAP_BYTES);
     uint64_t after = rows(b) - before - more;
     /* What was written whole stands if LMDB could not take it back. */
     assert_int_equal(after, how == FAILS_AND_WRITES && !repair ? 1 : 0);
@@ -146,7 +122,7 @@ static void fail_once(struct fixture *f, int how, bool repair, uint64_t more)
         assert_int_equal(put(b, 20 + i), 0);
     }
     backend_close(b);
-    b = must_open(f->path);
+    b = lmdb_bed_open(f, MAP_BYTES);
     assert_int_equal(rows(b), before + more + after + 3);
     backend_close(b);
 }
@@ -166,14 +142,14 @@ static void test_a_failed_write_of_a_meta_page_leaves_what_was_committed(void **
 
 static void test_the_first_commit_of_all_may_fail_so(void **state)
 {
-    struct fixture *f = *state;
+    struct lmdb_bed *f = *state;
     char path[100];
     snprintf(path, sizeof path, "%s/new", f->folder);
-    struct backend *b = must_open(path);
+    struct backend *b = lmdb_bed_open_at(path, MAP_BYTES);
     next_meta = FAILS_AND_WRITES;
     assert_int_equal(put(b, 1), ERR_IO);
     backend_close(b);
-    b = must_open(path);
+    b = lmdb_bed_open_at(path, MAP_BYTES);
     assert_int_equal(rows(b), 0);
     assert_int_equal(put(b, 1), 0);
     backend_close(b);
@@ -181,8 +157,8 @@ static void test_the_first_commit_of_all_may_fail_so(void **state)
 
 static void test_a_read_only_open_takes_it_as_it_is(void **state)
 {
-    struct fixture *f = *state;
-    struct backend *b = must_open(f->path);
+    struct lmdb_bed *f = *state;
+    struct backend *b = lmdb_bed_open(f, MAP_BYTES);
     struct lmdb_check check;
     next_meta = FAILS_AND_WRITES;
     assert_int_equal(put(b, 1), ERR_IO);
@@ -203,7 +179,7 @@ static void test_a_read_only_open_takes_it_as_it_is(void **state)
 /* The disk was full, and is not any more when the store looks. */
 static void test_a_write_that_was_cut_short_is_tried_again_though_there_is_room_by_now(void **state)
 {
-    struct backend *b = must_open(((struct fixture *)*state)->path);
+    struct backend *b = lmdb_bed_open(*state, MAP_BYTES);
     uint64_t before = rows(b);
     for (uint64_t i = 0; i < 10; i++) {
         pages_cut_short = true;
@@ -218,7 +194,7 @@ static void test_a_write_that_was_cut_short_is_tried_again_though_there_is_room_
 
 static void test_writes_that_are_always_cut_short_with_room_to_spare_end_the_store(void **state)
 {
-    struct backend *b = must_open(((struct fixture *)*state)->path);
+    struct backend *b = lmdb_bed_open(*state, MAP_BYTES);
     int error = ERR_DISK_FULL;
     pages_cut_short = true;
     for (int i = 0; i < 10 && error == ERR_DISK_FULL; i++) {

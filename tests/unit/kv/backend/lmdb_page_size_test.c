@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "kv/backend/backend.h"
 #include "kv/backend/lmdb_check.h"
+#include "tests/support/lmdb_bed.h"
 #include "tests/support/store_image.h"
 #include <dlfcn.h>
 #include <setjmp.h>
@@ -13,6 +14,8 @@
 #include <unistd.h>
 
 #include <cmocka.h>
+
+enum { MAP_BYTES = 64 << 20 };
 
 static long machine_page;
 
@@ -28,42 +31,10 @@ long ask_system(int name)
     return name == _SC_PAGESIZE && machine_page != 0 ? machine_page : real(name);
 }
 
-struct fixture {
-    char folder[64];
-    char path[80], copy[80];
-};
-
-static int setup(void **state)
-{
-    struct fixture *f = mem_zalloc(sizeof *f);
-    snprintf(f->folder, sizeof f->folder, "/tmp/kedge-pages-XXXXXX");
-    assert_non_null(mkdtemp(f->folder));
-    snprintf(f->path, sizeof f->path, "%s/db", f->folder);
-    snprintf(f->copy, sizeof f->copy, "%s/copy", f->folder);
-    *state = f;
-    return 0;
-}
-
 static int teardown(void **state)
 {
-    struct fixture *f = *state;
-    char command[128];
     machine_page = 0;
-    snprintf(command, sizeof command, "rm -rf '%s'", f->folder);
-    assert_int_equal(system(command), 0);
-    free(f);
-    return 0;
-}
-
-static struct backend *must_open(const char *path)
-{
-    struct backend_lmdb_config config = {.path = path, .map_bytes = 64 << 20};
-    struct backend *b = NULL;
-    char *reason = NULL;
-    if (backend_open_lmdb(&config, &b, &reason) != 0) {
-        fail_msg("%s", reason);
-    }
-    return b;
+    return lmdb_bed_teardown(state);
 }
 
 static uint64_t sum_of(struct backend *b)
@@ -105,25 +76,25 @@ static void repack(struct backend *b)
 }
 
 /* All that is done to a store, under each of the two. */
-static void use(struct fixture *f, long made_on, long used_on, uint32_t pages)
+static void use(struct lmdb_bed *f, long made_on, long used_on, uint32_t pages)
 {
     struct lmdb_check check;
     machine_page = made_on;
     store_image_create(f->path);
-    struct backend *b = must_open(f->path);
+    struct backend *b = lmdb_bed_open(f, MAP_BYTES);
     uint64_t sum = sum_of(b);
     backend_close(b);
     machine_page = used_on;
     assert_int_equal(backend_check_file(f->path, &check), 0);
     assert_int_equal(check.page_bytes, pages);
-    b = must_open(f->path);
+    b = lmdb_bed_open(f, MAP_BYTES);
     assert_true(sum_of(b) == sum);
     work(b, 1 << 20);
     repack(b);
     sum = sum_of(b);
     assert_int_equal(backend_lmdb_copy(b, f->copy, NULL), 0);
     backend_close(b);
-    b = must_open(f->copy);
+    b = lmdb_bed_open_at(f->copy, MAP_BYTES);
     assert_true(sum_of(b) == sum);
     work(b, 1 << 24);
     backend_close(b);
@@ -139,7 +110,7 @@ static void test_a_store_opens_on_a_machine_with_other_pages(void **state)
                  {16384, 0, 16384},     {0, 65536, 4096},  {0, 16384, 4096}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         teardown(state);
-        setup(state);
+        lmdb_bed_setup(state);
         use(*state, cases[i].made_on, cases[i].used_on, cases[i].pages);
     }
 }
@@ -148,7 +119,7 @@ int main(void)
 {
     log_configure(LOG_FATAL, LOG_JSON);
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_a_store_opens_on_a_machine_with_other_pages, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_store_opens_on_a_machine_with_other_pages, lmdb_bed_setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
