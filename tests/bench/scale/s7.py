@@ -2,16 +2,23 @@
 
 import time
 
-from lab import cpu_s, fill, revision, start, start_warm
+from lab import cpu_s, fail, fill, metric, revision, start, start_warm
 
 USUAL, UNIT, BAR_S = 500000, "keys", 5
 
 
 def begin_compaction(server, size):
-    """A quarter of the keys has a past; the deletes are on their way when this returns."""
+    """A quarter of the keys has a past; some of the deletes are stored when this returns."""
     fill(server, size // 4)
     server.post("/v3/kv/compaction", {"revision": str(revision(server))})
-    time.sleep(0.5 + size / 5e6)
+    most = 0
+    for _ in range(6000):
+        in_use = metric(server, "etcd_mvcc_db_total_size_in_use_in_bytes")
+        most = max(most, in_use)
+        if in_use < 0.98 * most:
+            return
+        time.sleep(0.05)
+    fail("the compaction has deleted nothing in five minutes")
 
 
 def measure(kind, folder, size):
