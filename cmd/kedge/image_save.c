@@ -1,6 +1,7 @@
 #include "cmd/kedge/image_save.h"
 
 #include "base/check.h"
+#include "base/discard.h"
 #include "base/error.h"
 #include "base/folder.h"
 #include "base/write_all.h"
@@ -61,7 +62,7 @@ static void clean_up(uv_work_t *work)
     if (in->file >= 0) {
         close(in->file);
     }
-    unlink(in->temporary);
+    discard_unlink(in->temporary);
 }
 
 static void cleaned_up(uv_work_t *work, int status)

@@ -93,7 +93,7 @@ void saved_index_end(struct saved_index *saved, struct kv_rows *rows)
 void saved_index_settle(const char *snap_dir, const struct kv *kv)
 {
     char *path = path_of(snap_dir, "");
-    if (!kv_is_left(kv) && unlink(path) == 0) {
+    if (!kv_is_left(kv) && discard_unlink(path) == 0) {
         log_info("the index that was left is not this store's; it is built anew");
     }
     free(path);
@@ -152,7 +152,7 @@ static int write_behind(const struct saved_index_file *file, struct bytes piece)
         close(fd);
     }
     if (error != 0) {
-        unlink(path);
+        discard_unlink(path);
     }
     free(path);
     return error;
@@ -188,7 +188,7 @@ void saved_index_close(struct saved_index_file *file)
     if (file->open) {
         char *path = path_of(file->snap_dir, ".new");
         close(file->fd);
-        unlink(path);
+        discard_unlink(path);
         file->open = false;
         free(path);
     }
@@ -214,6 +214,6 @@ void saved_index_write(const char *snap_dir, struct kv *kv)
 void saved_index_remove(const char *snap_dir)
 {
     char *path = path_of(snap_dir, "");
-    unlink(path);
+    discard_unlink(path);
     free(path);
 }

@@ -2,6 +2,7 @@
  * into a pipe; rows keep their checksums. From there they go to the file a piece at a time, and each piece to the disk
  * before the next one is taken (base/settle.h). */
 #include "base/check.h"
+#include "base/discard.h"
 #include "base/error.h"
 #include "base/folder.h"
 #include "base/log.h"
@@ -93,7 +94,7 @@ int backend_lmdb_copy(struct backend *b, const char *path, const atomic_bool *gi
     if (rc == 0) {
         return 0;
     }
-    unlink(path);
+    discard_unlink(path);
     if (rc == ECANCELED) {
         return ERR_STOPPED;
     }

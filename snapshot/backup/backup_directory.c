@@ -1,8 +1,12 @@
 /* A directory as a target. What is being written is called .NAME.part, is locked (flock) by who writes it, and gets its
- * name when it is durable: link() refuses a name that is taken already. */
+ * name when it is durable: link() refuses a name that is taken already.
+ *
+ * A backup passes through the page cache and does not stay there: it would take the place of the store's pages, and
+ * what is read back from memory says nothing about the disk. */
 #include "snapshot/backup/backup_target.h"
 
 #include "base/check.h"
+#include "base/discard.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/folder.h"
@@ -19,14 +23,16 @@
 #include <unistd.h>
 
 #define PART ".part"
+#define STRIDE ((uint64_t)8 << 20) /* so much of what was read leaves memory at a time */
 
 struct directory {
     struct backup_target target; /* first */
     char *path;
     char *part, *name; /* what is written, and what it will be called; NULL = nothing is */
     int fd;
-    off_t written, settled;    /* bytes; those that are on the disk */
-    struct snapshot_file file; /* opened to read */
+    off_t written, settled;         /* bytes; those that are on the disk */
+    struct snapshot_file file;      /* opened to read */
+    struct snapshot_source passing; /* the same, as it is given out */
 };
 
 static struct directory *of(struct backup_target *target)
@@ -114,6 +120,18 @@ static int get(struct backup_target *target, const char *name, size_t max, struc
     return error;
 }
 
+/* Whoever begins a stride lets those before the last one go: readers look back a little. Several threads may read. */
+static int read_passing(struct snapshot_source *source, uint64_t offset, uint8_t *to, size_t len, int *error_number)
+{
+    struct snapshot_file *file = &container_of(source, struct directory, passing)->file;
+    uint64_t stride = (offset + len) / STRIDE;
+    if (stride > offset / STRIDE && stride >= 2) {
+        uint64_t first = stride < 4 ? 0 : stride - 4;
+        posix_fadvise(file->fd, (off_t)(first * STRIDE), (off_t)((stride - 1 - first) * STRIDE), POSIX_FADV_DONTNEED);
+    }
+    return file->source.read(&file->source, offset, to, len, error_number);
+}
+
 static int open_source(struct backup_target *target, const char *name, struct snapshot_source **out)
 {
     struct directory *d = of(target);
@@ -124,15 +142,15 @@ static int open_source(struct backup_target *target, const char *name, struct sn
         errno = -error;
         return failed(d, "open", name != NULL ? name : d->part);
     }
-    *out = &d->file.source;
+    d->passing = (struct snapshot_source){.size = d->file.source.size, .read = read_passing};
+    *out = &d->passing;
     return 0;
 }
 
 static void close_source(struct backup_target *target, struct snapshot_source *source)
 {
     struct directory *d = of(target);
-    CHECK(source == &d->file.source);
-    /* Nobody reads it again soon; the store's own pages stay in memory in its place. */
+    CHECK(source == &d->passing);
     posix_fadvise(d->file.fd, 0, 0, POSIX_FADV_DONTNEED);
     snapshot_file_close(&d->file);
 }
@@ -161,6 +179,8 @@ static void abort_writing(struct backup_target *target)
     if (d->part != NULL) {
         char *path = inside(d, d->part);
         unlink(path);
+        discard_close(d->fd, path);
+        d->fd = -1;
         free(path);
         drop(d);
     }
@@ -208,8 +228,12 @@ static int settle(struct directory *d)
         return 0;
     }
     errno = settle_file(d->fd, d->settled, d->written);
+    if (errno != 0) {
+        return failed(d, "write", d->part);
+    }
     d->settled = d->written;
-    return errno == 0 ? 0 : failed(d, "write", d->part);
+    posix_fadvise(d->fd, 0, d->settled, POSIX_FADV_DONTNEED);
+    return 0;
 }
 
 static int write_part(struct backup_target *target, struct bytes part)
@@ -223,7 +247,11 @@ static int write_part(struct backup_target *target, struct bytes part)
 static int finish(struct backup_target *target)
 {
     struct directory *d = of(target);
-    return fsync(d->fd) != 0 ? failed(d, "sync", d->part) : 0;
+    if (fsync(d->fd) != 0) {
+        return failed(d, "sync", d->part);
+    }
+    posix_fadvise(d->fd, 0, 0, POSIX_FADV_DONTNEED);
+    return 0;
 }
 
 /* False with errno: also if there is a file of the new name. */
@@ -290,7 +318,7 @@ static int remove_item(struct backup_target *target, const char *name)
 {
     struct directory *d = of(target);
     char *path = inside(d, name);
-    int error = unlink(path) != 0 && errno != ENOENT ? failed(d, "remove", name) : 0;
+    int error = discard_unlink(path) != 0 && errno != ENOENT ? failed(d, "remove", name) : 0;
     free(path);
     return error;
 }

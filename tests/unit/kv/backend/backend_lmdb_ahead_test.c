@@ -1,12 +1,12 @@
 /* What a view of a store that is not in memory fetches ahead, and what it leaves there. */
 #include "base/log.h"
 #include "tests/support/lmdb_bed.h"
+#include "tests/support/test_file.h"
 #include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -16,22 +16,6 @@ static bool visit_few(void *arg, struct bytes key, struct bytes value)
     (void)key;
     (void)value;
     return ++*(unsigned *)arg < 100;
-}
-
-/* Of the pages in [from, to) of a file: how many are in memory. */
-static size_t pages_in_memory(const char *path, size_t from, size_t to)
-{
-    uint8_t in[4096] = {0};
-    size_t len = to - from, count = 0;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    void *map = mmap(NULL, len, PROT_READ, MAP_SHARED, fd, (off_t)from);
-    assert_true(map != MAP_FAILED && len / 4096 <= sizeof in && mincore(map, len, in) == 0);
-    for (size_t i = 0; i < len / 4096; i++) {
-        count += in[i] & 1;
-    }
-    munmap(map, len);
-    close(fd);
-    return count;
 }
 
 enum { MIB = 1 << 20 };
@@ -45,11 +29,8 @@ static struct backend *open_cold(struct lmdb_bed *f)
         assert_int_equal(lmdb_bed_put(b, first, 1000, 4000), 0);
     }
     backend_close(b);
-    int fd = open(f->path, O_RDONLY | O_CLOEXEC);
-    posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-    close(fd);
-    if (pages_in_memory(f->path, 3 * MIB, 8 * MIB) > 0) {
-        skip(); /* a file system in memory */
+    if (!test_file_cool(f->path)) {
+        skip();
     }
     assert_int_equal(backend_open_lmdb(&config, &b, NULL), 0);
     return b;
@@ -65,11 +46,12 @@ static void test_a_view_reads_ahead(void **state)
     assert_int_equal(backend_view_open(b, &view), 0);
     assert_int_equal(backend_scan(view, BACKEND_KEY, bytes_str("\0"), visit_few, &seen), 0); /* less than AHEAD */
     size_t in = 0;
-    for (int i = 0; i < 1000 && (in = pages_in_memory(f->path, AHEAD, MIB)) < AHEAD / 4096; i++) {
+    for (int i = 0; i < 1000 && (in = test_file_in_memory(f->path, AHEAD, MIB)) < AHEAD; i++) {
         usleep(10000);
     }
-    assert_int_equal(in, AHEAD / 4096);
-    assert_true(pages_in_memory(f->path, 3 * MIB, 8 * MIB) < 100); /* so much would stand before the log's syncs */
+    assert_int_equal(in, AHEAD);
+    /* So much would stand before the log's syncs. */
+    assert_true(test_file_in_memory(f->path, 3 * MIB, 8 * MIB) < 400000);
     backend_view_close(view);
     backend_close(b);
 }
@@ -97,8 +79,8 @@ static void test_a_view_leaves_in_memory_what_was_there_and_little_else(void **s
     assert_int_equal(backend_view_open(b, &view), 0);
     assert_int_equal(backend_scan(view, BACKEND_KEY, (struct bytes){0}, visit_all, &seen), 0);
     assert_int_equal(seen, 5000);
-    assert_int_equal(pages_in_memory(f->path, from, to), (to - from) / sizeof page);
-    assert_true(pages_in_memory(f->path, 4 * MIB, 12 * MIB) < 8 * MIB / sizeof page / 4);
+    assert_int_equal(test_file_in_memory(f->path, from, to), to - from);
+    assert_true(test_file_in_memory(f->path, 4 * MIB, 12 * MIB) < 8 * MIB / 4);
     backend_view_close(view);
     backend_close(b);
 }
