@@ -56,6 +56,11 @@ def each_in_its_own_folder(folder):
         cluster.close()
 
 
+def last_backup(member):
+    with urllib.request.urlopen(f"http://{member.endpoint}/status?format=json", timeout=5) as answer:
+        return int(json.load(answer)["members"][0]["said"].get("last_backup", 0))
+
+
 def interrupted(folder):
     """The server goes on with what a client no longer waits for."""
     cluster = Cluster(1, f"--backup-dir={folder}")
@@ -66,9 +71,8 @@ def interrupted(folder):
         client.kill()
         client.wait()
         wait("it is finished", lambda: len(backups(folder)) == 1)
-        with urllib.request.urlopen(f"http://{cluster.members[0].endpoint}/status?format=json", timeout=5) as answer:
-            said = json.load(answer)["members"][0]["said"]
-        expect("the status page knows of it", abs(int(said.get("last_backup", 0)) - time.time()) < 60, said.get("last_backup"))
+        # The note is there before its folder is synced, and only then the backup counts.
+        wait("the status page knows of it", lambda: abs(last_backup(cluster.members[0]) - time.time()) < 60)
     finally:
         cluster.close()
 
