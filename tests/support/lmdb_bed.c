@@ -29,18 +29,17 @@ int lmdb_bed_teardown(void **state)
     return 0;
 }
 
-int lmdb_bed_try(struct lmdb_bed *f, uint64_t map_bytes, struct backend **b, char **reason)
+int lmdb_bed_try(const char *path, uint64_t map_bytes, struct backend **b, char **reason)
 {
-    struct backend_lmdb_config config = {.path = f->path, .map_bytes = map_bytes};
+    struct backend_lmdb_config config = {.path = path, .map_bytes = map_bytes};
     return backend_open_lmdb(&config, b, reason);
 }
 
 struct backend *lmdb_bed_open_at(const char *path, uint64_t map_bytes)
 {
-    struct backend_lmdb_config config = {.path = path, .map_bytes = map_bytes};
     struct backend *b = NULL;
     char *reason = NULL;
-    int error = backend_open_lmdb(&config, &b, &reason);
+    int error = lmdb_bed_try(path, map_bytes, &b, &reason);
     if (error != 0) {
         fail_msg("%s: %s", error_name(error), reason == NULL ? "" : reason);
     }

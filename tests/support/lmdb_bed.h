@@ -13,7 +13,7 @@ struct lmdb_bed {
 int lmdb_bed_setup(void **state);
 int lmdb_bed_teardown(void **state);
 
-int lmdb_bed_try(struct lmdb_bed *f, uint64_t map_bytes, struct backend **b, char **reason);
+int lmdb_bed_try(const char *path, uint64_t map_bytes, struct backend **b, char **reason);
 struct backend *lmdb_bed_open(struct lmdb_bed *f, uint64_t map_bytes); /* or the test fails */
 struct backend *lmdb_bed_open_at(const char *path, uint64_t map_bytes);
 /* Rows first … first + count - 1, each of `size` bytes that are its number's low byte. */

@@ -54,7 +54,7 @@ static void test_a_second_open_is_refused_while_the_first_lasts(void **state)
     struct lmdb_bed *f = *state;
     struct backend *b = lmdb_bed_open(f, 16 << 20), *second;
     char *reason;
-    assert_int_equal(lmdb_bed_try(f, 16 << 20, &second, &reason), ERR_LOCKED);
+    assert_int_equal(lmdb_bed_try(f->path, 16 << 20, &second, &reason), ERR_LOCKED);
     assert_non_null(strstr(reason, f->path));
     free(reason);
     struct backend_lmdb_config reader = {.path = f->path, .map_bytes = 16 << 20, .read_only = true};
@@ -74,7 +74,7 @@ static void test_a_second_process_is_refused(void **state)
     if (child == 0) {
         struct backend *b;
         close(down[1]);
-        byte = (char)lmdb_bed_try(f, 16 << 20, &b, NULL);
+        byte = (char)lmdb_bed_try(f->path, 16 << 20, &b, NULL);
         ssize_t n = write(up[1], &byte, 1);
         n += read(down[0], &byte, 1); /* until the parent is done; no close: the kernel drops the lock */
         _exit(n < 0);
@@ -83,7 +83,7 @@ static void test_a_second_process_is_refused(void **state)
     assert_int_equal(byte, 0);
     struct backend *b;
     char *reason;
-    assert_int_equal(lmdb_bed_try(f, 16 << 20, &b, &reason), ERR_LOCKED);
+    assert_int_equal(lmdb_bed_try(f->path, 16 << 20, &b, &reason), ERR_LOCKED);
     free(reason);
     close(down[1]);
     assert_int_equal(waitpid(child, &status, 0), child);
@@ -160,7 +160,7 @@ static void test_a_file_that_is_no_store_is_refused_and_left_alone(void **state)
     memset(text, 'x', sizeof text);
     assert_int_equal(fwrite(text, 1, sizeof text, file), sizeof text);
     fclose(file);
-    assert_int_equal(lmdb_bed_try(f, 16 << 20, &b, &reason), ERR_CORRUPT_DATA);
+    assert_int_equal(lmdb_bed_try(f->path, 16 << 20, &b, &reason), ERR_CORRUPT_DATA);
     assert_non_null(strstr(reason, "not an LMDB file"));
     free(reason);
     struct buffer after = test_file_read(f->path);
@@ -311,7 +311,7 @@ static void test_the_default_map_is_halved_where_address_space_is_limited(void *
         struct rlimit limit = {.rlim_cur = (rlim_t)6 << 30, .rlim_max = (rlim_t)6 << 30};
         struct backend *b;
         setrlimit(RLIMIT_AS, &limit);
-        _exit(lmdb_bed_try(f, 0, &b, NULL) != 0 || lmdb_bed_put(b, 0, 100, 1000) != 0);
+        _exit(lmdb_bed_try(f->path, 0, &b, NULL) != 0 || lmdb_bed_put(b, 0, 100, 1000) != 0);
     }
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_int_equal(status, 0);
