@@ -4,10 +4,11 @@
 #include "base/error.h"
 #include "base/gojson.h"
 #include "base/gotext.h"
+#include "base/json_field.h"
+#include "base/json_scan.h"
+#include "base/json_value.h"
 #include "base/log.h"
 #include "cmd/kedge/token_key.h"
-#include "grpc/http/json_scan.h"
-#include "grpc/http/json_value.h"
 #include <inttypes.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
@@ -63,56 +64,6 @@ static bool from_base64(struct bytes text, struct arena *arena, struct bytes *ou
 
 /* --- what a token says -------------------------------------------------------------------------------------------- */
 
-static struct bytes skip(struct bytes text, const char *signs)
-{
-    while (text.len > 0 && text.data[0] != '\0' && strchr(signs, text.data[0]) != NULL) {
-        text = bytes_skip(text, 1);
-    }
-    return text;
-}
-
-/* The next value of a text that is JSON; *text goes on behind it. */
-static struct bytes take_value(struct bytes *text, struct arena *arena)
-{
-    size_t len = 0;
-    const char *reason = NULL;
-    struct bytes rest = skip(*text, " \t\r\n,:");
-    if (json_scan(rest, arena, &len, &reason) != 0) {
-        len = 0;
-    }
-    *text = bytes_skip(rest, len);
-    return bytes_of(rest.data, len);
-}
-
-/* A field of an object as it is written; the last one counts. len 0 = there is none. */
-static struct bytes field(struct bytes object, const char *quoted, struct arena *arena)
-{
-    struct bytes rest = skip(object, " \t\r\n"), found = {0};
-    rest = rest.len > 0 && rest.data[0] == '{' ? bytes_skip(rest, 1) : (struct bytes){0};
-    while (rest.len > 0) {
-        struct bytes name = take_value(&rest, arena), value = take_value(&rest, arena);
-        if (value.len == 0) {
-            break;
-        }
-        found = bytes_equal(name, bytes_str(quoted)) ? value : found;
-    }
-    return found;
-}
-
-/* NULL: it is no text, or one with a NUL in it, where a name would end. */
-static char *text_of(struct bytes value, struct arena *arena)
-{
-    struct buffer text = {0};
-    struct bytes escape;
-    char *out = NULL;
-    if (value.len >= 2 && value.data[0] == '"' && json_value_string(value, &text, &escape) == JSON_STRING_OK &&
-        (text.len == 0 || memchr(text.data, '\0', text.len) == NULL)) {
-        out = arena_printf(arena, "%.*s", (int)text.len, text.data == NULL ? "" : (const char *)text.data);
-    }
-    buffer_free(&text);
-    return out;
-}
-
 /* False: it is there, and no number. */
 static bool number_of(struct bytes value, struct arena *arena, double *out)
 {
@@ -131,12 +82,11 @@ static bool read_claims(struct bytes claims, struct arena *arena, struct remembe
     size_t len;
     double revision;
     const char *reason;
-    struct bytes written = field(claims, "\"revision\"", arena);
-    out->user =
-        json_scan(claims, arena, &len, &reason) == 0 ? text_of(field(claims, "\"username\"", arena), arena) : NULL;
+    struct bytes written = json_field(claims, "revision", arena);
+    out->user = json_scan(claims, arena, &len, &reason) == 0 ? json_field_string(claims, "username", arena) : NULL;
     if (out->user == NULL || written.len == 0 || !number_of(written, arena, &revision) || revision < 0 ||
-        revision >= 0x1p63 || !number_of(field(claims, "\"exp\"", arena), arena, &out->until_s) ||
-        !number_of(field(claims, "\"nbf\"", arena), arena, &out->from_s)) {
+        revision >= 0x1p63 || !number_of(json_field(claims, "exp", arena), arena, &out->until_s) ||
+        !number_of(json_field(claims, "nbf", arena), arena, &out->from_s)) {
         return false;
     }
     out->revision = (uint64_t)revision;
@@ -159,7 +109,7 @@ static bool read_token(const struct token_signer *signer, struct bytes token, st
         !from_base64(bytes_of(last + 1, (size_t)(end - last - 1)), arena, &signature)) {
         return false;
     }
-    const char *method = text_of(field(header, "\"alg\"", arena), arena);
+    const char *method = json_field_string(header, "alg", arena);
     return method != NULL && strcmp(method, token_key_method(signer->key)) == 0 &&
            token_key_check(signer->key, bytes_of(token.data, (size_t)(last - token.data)), signature) &&
            read_claims(claims, arena, out);

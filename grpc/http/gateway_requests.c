@@ -1,9 +1,9 @@
 #include "grpc/http/gateway_requests.h"
 
+#include "base/json_scan.h"
 #include "base/pb.h"
 #include "grpc/call_counts.h"
 #include "grpc/http/json.h"
-#include "grpc/http/json_scan.h"
 
 #define AHEAD_BYTES ((size_t)64 * 1024) /* what may have been said before the service takes it */
 

@@ -6,9 +6,9 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/json_scan.h"
+#include "base/json_value.h"
 #include "base/pb.h"
-#include "grpc/http/json_scan.h"
-#include "grpc/http/json_value.h"
 #include "grpc/text.h"
 
 #define PROTO "proto:\xc2\xa0" /* with the no-break space of the official program */

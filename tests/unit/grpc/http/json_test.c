@@ -1,9 +1,9 @@
 /* JSON of the gateway: what is accepted, what is refused and in which words, and that printing and reading agree. The
  * texts are etcd 3.7.1's. */
 #include "base/error.h"
+#include "base/json_scan.h"
 #include "base/pb.h"
 #include "grpc/http/json.h"
-#include "grpc/http/json_scan.h"
 #include "kv/rpc.pb-c.h"
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,12 +1,12 @@
 /* JSON's scalars as protobuf reads them. */
-#ifndef GRPC_HTTP_JSON_VALUE_H
-#define GRPC_HTTP_JSON_VALUE_H
+#ifndef BASE_JSON_VALUE_H
+#define BASE_JSON_VALUE_H
 
 #include "base/bytes.h"
 
 enum json_string { JSON_STRING_OK, JSON_STRING_NOT_UTF8, JSON_STRING_SURROGATE, JSON_STRING_SHORT };
 
-/* Appends what stands between the quotes, escapes resolved. `quoted` was scanned (grpc/http/json_scan.h). A \u escape
+/* Appends what stands between the quotes, escapes resolved. `quoted` was scanned (base/json_scan.h). A \u escape
  * must be no surrogate, or a pair: else *escape is where it begins; SHORT = fewer than six bytes are left for the
  * pair. */
 enum json_string json_value_string(struct bytes quoted, struct buffer *out, struct bytes *escape);

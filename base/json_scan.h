@@ -1,7 +1,7 @@
 /* Where does a JSON value end, and is it one? With the words of Go's encoding/json for what is wrong, which the gateway
  * reads a body with before anything else looks at it. */
-#ifndef GRPC_HTTP_JSON_SCAN_H
-#define GRPC_HTTP_JSON_SCAN_H
+#ifndef BASE_JSON_SCAN_H
+#define BASE_JSON_SCAN_H
 
 #include "base/arena.h"
 #include "base/bytes.h"

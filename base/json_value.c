@@ -1,4 +1,4 @@
-#include "grpc/http/json_value.h"
+#include "base/json_value.h"
 
 #include "base/base64.h"
 #include "base/pb.h"

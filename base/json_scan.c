@@ -1,4 +1,4 @@
-#include "grpc/http/json_scan.h"
+#include "base/json_scan.h"
 
 #include "base/error.h"
 
