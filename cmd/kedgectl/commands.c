@@ -1,6 +1,8 @@
 /* The commands and flags of kedgectl: those of etcdctl 3.7.1 (facts: etcdctl.tsv). */
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgectl/verbs.h"
+#include "cmd/kedgeutl/identity.h"
+#include "cmd/kedgeutl/past.h"
 
 #define KV "Key-value commands"
 #define MAINTENANCE "Cluster maintenance commands"
@@ -182,6 +184,15 @@ static const struct cli_flag history_flags[] = {
     {"cluster", 0, CLI_BOOL, "true", NULL, false, "ask all members: each knows whom it answered"},
     END,
 };
+static const struct cli_flag undelete_flags[] = {
+    BOOL("prefix", "all keys that start with <key>"),
+    {"from", 0, CLI_STRING, "", NULL, false, "read the keys from a snapshot file, a backup directory or s3://BUCKET/PREFIX"},
+    PAST_FLAGS,
+    IDENTITY_FLAG,
+    BOOL("dry-run", "print what would be restored, and write nothing"),
+    BOOL("force", "allow keys under /registry/, which belong to Kubernetes"),
+    END,
+};
 static const struct cli_flag quota_set_flags[] = {
     {"keys", 0, CLI_STRING, "", NULL, false, "most keys that may begin with the prefix"},
     {"bytes", 0, CLI_STRING, "", NULL, false, "most bytes that these may take, such as 1GiB"},
@@ -206,6 +217,14 @@ static const char history_about[] =
     "Each change since the last compaction: its revision, when it was made, and by whom: the user or the name in the\n"
     "certificate, the client's program and address. Members know whom they answered since they were started, a quarter of\n"
     "a million changes at most, and the times of a week. A key that went with its lease was deleted by nobody.";
+
+static const char undelete_about[] =
+    "Restores the keys of the latest deletion in the range, byte for byte. With --revision or --at, it restores every key\n"
+    "that existed then and is missing now. It never overwrites a key, so it is safe to run again after an interruption.\n"
+    "A key gets its lease back if the lease still exists. Otherwise it is restored without one, and reported.\n"
+    "\n"
+    "The values come from the server's history. After a compaction, use --from to read them from a backup. The command\n"
+    "also works against etcd, where --at needs --from.";
 
 static const char quota_about[] =
     "A controller that makes objects without end fills the store until nobody can write. A quota stops it before: it\n"
@@ -350,6 +369,8 @@ static const struct cli_command commands[] = {
     TOP("get", KV, "<key> [range_end]", "Print a key or a range of keys", NULL, get_flags, verb_get),
     TOP("put", KV, "<key> <value>", "Store a key", put_about, put_flags, verb_put),
     TOP("del", KV, "<key> [range_end]", "Delete a key or a range of keys", NULL, del_flags, verb_del),
+    TOP("undelete", KV, "<key>", "Restore deleted keys from the history or from a backup", undelete_about, undelete_flags,
+        verb_undelete),
     TOP("txn", KV, "", "Do several operations as one, if compares hold", txn_about, txn_flags, verb_txn),
     TOP("watch", KV, "[key] [range_end] [-- command ...]", "Print changes of a key or a range of keys", watch_about,
         watch_flags, verb_watch),

@@ -4,7 +4,7 @@
 
 #include "cmd/cli.h"
 
-cli_run verb_get, verb_put, verb_del, verb_txn, verb_watch, verb_compaction;
+cli_run verb_get, verb_put, verb_del, verb_undelete, verb_txn, verb_watch, verb_compaction;
 cli_run verb_lease_grant, verb_lease_revoke, verb_lease_timetolive, verb_lease_list, verb_lease_keep_alive;
 cli_run verb_endpoint_health, verb_endpoint_status, verb_endpoint_hashkv;
 cli_run verb_member_list, verb_member_add, verb_member_remove, verb_member_update, verb_member_promote,

@@ -6,22 +6,25 @@
 #include "base/hash128.h"
 #include "cmd/kedgeutl/formats.h"
 #include "cmd/kedgeutl/past.h"
-#include "kv/content.h"
-#include "kv/row.h"
 #include "snapshot/input.h"
 #include <stdlib.h>
 #include <unistd.h>
 
 #define STEP_ROWS 100000
 
-struct reading {
+struct scan {
     struct snapshot_visitor visitor; /* first */
-    struct cli_call *call;
     struct kv_content *content;
     enum backend_table table; /* BACKEND_TABLES: none of etcd's */
+    int64_t to;
+    diff_side_visitor *visit;
+    void *arg;
+};
+
+struct reading {
+    struct cli_call *call;
     struct keymap keys;
     struct bytes prefix;
-    int64_t to;
     bool values;
     struct diff_side *side;
 };
@@ -40,7 +43,7 @@ void diff_side_add(struct cli_call *call, struct diff_side *side, struct diff_ke
 
 static int visit_bucket(struct snapshot_visitor *visitor, struct bytes name)
 {
-    struct reading *r = (struct reading *)visitor;
+    struct scan *r = (struct scan *)visitor;
     r->table = BACKEND_TABLES;
     for (unsigned k = 0; k < SNAPSHOT_TABLES; k++) {
         if (bytes_equal(name, bytes_str(backend_table_name(snapshot_tables[k])))) {
@@ -65,7 +68,7 @@ static struct diff_key *key_of(struct reading *r, struct bytes name)
 
 static int visit_row(struct snapshot_visitor *visitor, struct bytes name, struct bytes value)
 {
-    struct reading *r = (struct reading *)visitor;
+    struct scan *r = (struct scan *)visitor;
     struct revision at;
     struct row_fields fields;
     bool gone;
@@ -77,19 +80,27 @@ static int visit_row(struct snapshot_visitor *visitor, struct bytes name, struct
         return ERR_CORRUPT_DATA;
     }
     bool bump = fields.key.len == 0; /* the row that a restore has left to raise the revision */
-    if (bump || at.main > r->to || !bytes_begins(fields.key, r->prefix)) {
-        return 0;
-    }
-    struct diff_key *key = key_of(r, fields.key);
-    key->deleted = gone ? at.main : 0;
-    if (!gone) {
-        key->created = fields.create_revision;
-        key->changed = fields.mod_revision;
-        key->version = fields.version;
-        hash128(fields.value, key->hash);
-        key->value = r->values ? arena_copy(&r->call->arena, fields.value) : (struct bytes){0};
+    if (!bump && at.main <= r->to) {
+        r->visit(r->arg, at.main, gone, &fields);
     }
     return 0;
+}
+
+static void take_change(void *arg, int64_t revision, bool tombstone, const struct row_fields *row)
+{
+    struct reading *r = arg;
+    if (!bytes_begins(row->key, r->prefix)) {
+        return;
+    }
+    struct diff_key *key = key_of(r, row->key);
+    key->deleted = tombstone ? revision : 0;
+    if (!tombstone) {
+        key->created = row->create_revision;
+        key->changed = row->mod_revision;
+        key->version = row->version;
+        hash128(row->value, key->hash);
+        key->value = r->values ? arena_copy(&r->call->arena, row->value) : (struct bytes){0};
+    }
 }
 
 static int check_reach(const char *path, int64_t revision, const struct kv_content_facts *facts)
@@ -101,26 +112,30 @@ static int check_reach(const char *path, int64_t revision, const struct kv_conte
                           (long long)from, (long long)facts->revision);
 }
 
-static int read_rows(struct reading *r, const char *path, int64_t revision, const struct age_keys *identity)
+int diff_side_scan(struct cli_call *call, const struct past *past, diff_side_visitor *visit, void *arg,
+                   struct kv_content_facts *facts)
 {
+    struct scan scan = {.visitor = {.bucket = visit_bucket, .row = visit_row},
+                        .content = kv_content_new(),
+                        .table = BACKEND_TABLES,
+                        .to = past->at_revision == 0 ? INT64_MAX : past->at_revision,
+                        .visit = visit,
+                        .arg = arg};
     struct snapshot_input *input;
-    struct kv_content_facts facts;
-    int result = snapshot_input_open(path, NULL, identity, true, &input);
+    int result = snapshot_input_open(past->file, NULL, past->keys, true, &input);
     snapshot_input_map(input);
     result = result == 0 ? SNAPSHOT_MORE : result;
     while (result == SNAPSHOT_MORE) {
-        result = snapshot_input_step(input, &r->visitor, STEP_ROWS);
+        result = snapshot_input_step(input, &scan.visitor, STEP_ROWS);
     }
-    kv_content_facts(r->content, &facts);
-    r->side->revision = revision == 0 ? facts.revision : revision;
+    kv_content_facts(scan.content, facts);
     const char *reason = snapshot_input_reason(input);
-    int status =
-        result >= 0
-            ? check_reach(path, revision, &facts)
-            : cli_fail(CLI_ERROR, "%s",
-                       *reason != '\0' ? reason
-                                       : arena_printf(&r->call->arena, "%s: %s", path, kv_content_reason(r->content)));
+    if (result < 0 && *reason == '\0') {
+        reason = arena_printf(&call->arena, "%s: %s", past->file, kv_content_reason(scan.content));
+    }
+    int status = result >= 0 ? CLI_OK : cli_fail(CLI_ERROR, "%s", reason);
     snapshot_input_close(input);
+    kv_content_free(scan.content);
     return status;
 }
 
@@ -134,19 +149,14 @@ static int read_backup(struct cli_call *call, const struct past *past, struct by
 {
     const char *path = past->file;
     int64_t revision = past->at_revision;
-    struct reading r = {.visitor = {.bucket = visit_bucket, .row = visit_row},
-                        .call = call,
-                        .content = kv_content_new(),
-                        .table = BACKEND_TABLES,
-                        .prefix = prefix,
-                        .to = revision == 0 ? INT64_MAX : revision,
-                        .values = values,
-                        .side = out};
+    struct reading r = {.call = call, .prefix = prefix, .values = values, .side = out};
+    struct kv_content_facts facts;
     struct backup_note note;
     keymap_init(&r.keys, 0);
-    int status = read_rows(&r, path, revision, past->keys);
+    int status = diff_side_scan(call, past, take_change, &r, &facts);
     keymap_free(&r.keys);
-    kv_content_free(r.content);
+    out->revision = revision == 0 ? facts.revision : revision;
+    status = status != CLI_OK ? status : check_reach(path, revision, &facts);
     if (status == CLI_OK && past_note(&call->arena, path, &note) == NULL) {
         struct backup_note *copy = arena_alloc(&call->arena, sizeof *copy);
         *copy = note;

@@ -5,6 +5,8 @@
 
 #include "base/keymap.h"
 #include "cmd/cli.h"
+#include "kv/content.h"
+#include "kv/row.h"
 
 struct diff_key {
     struct keymap_node node;
@@ -16,6 +18,7 @@ struct diff_key {
 };
 
 struct backup_note;
+struct past;
 
 struct diff_side {
     int64_t revision;
@@ -31,6 +34,12 @@ int diff_side_read(struct cli_call *call, const char *what, struct bytes prefix,
 
 /* When its last change was: seconds since 1970, 0 = not known. */
 int64_t diff_side_time(const struct diff_side *side, const struct diff_key *key);
+
+/* Calls `visit` for each change in a backup, oldest first, up to past->at_revision. The caller checks in *facts that the
+ * backup has that revision. CLI_OK, or the exit status after a message. */
+typedef void diff_side_visitor(void *arg, int64_t revision, bool tombstone, const struct row_fields *row);
+int diff_side_scan(struct cli_call *call, const struct past *past, diff_side_visitor *visit, void *arg,
+                   struct kv_content_facts *facts);
 
 /* diff_server.c */
 int diff_server_read(struct cli_call *call, const char *url, int64_t revision, struct bytes prefix, bool values,
