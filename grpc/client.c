@@ -204,6 +204,11 @@ struct loop *client_loop(struct client *c)
     return c->loop;
 }
 
+void client_outlast_outages(struct client *c)
+{
+    c->options.connect_wait_ms = 0;
+}
+
 /* --- giving calls to connections ---------------------------------------------------------------------------------- */
 
 static struct client_link *ready_link(struct client *c)
@@ -226,6 +231,21 @@ static void dial_idle(struct client *c)
     }
 }
 
+/* A call without a deadline may take any time once it has a connection, because keepalive pings detect a server that stops
+ * answering. Until then its deadline timer limits the wait for the connection. */
+static void limit_wait(struct client_call *call, bool connected)
+{
+    struct client *c = call->client;
+    if (call->deadline_ms != 0) {
+        return;
+    }
+    if (connected) {
+        loop_timer_stop(c->loop, &call->deadline);
+    } else if (c->options.connect_wait_ms != 0) {
+        loop_timer_set(c->loop, &call->deadline, clock_monotonic_ns() / 1000000 + c->options.connect_wait_ms);
+    }
+}
+
 void client_begin(struct client_call *call)
 {
     struct client *c = call->client;
@@ -233,6 +253,7 @@ void client_begin(struct client_call *call)
         return;
     }
     struct client_link *link = ready_link(c);
+    limit_wait(call, link != NULL);
     if (link != NULL) {
         client_wire_start(link, call);
     } else {

@@ -54,6 +54,7 @@ struct client_options {
     const struct client_tokens *tokens; /* NULL = none; outlives the client */
     const char *token;                  /* known already, of another client; NULL = not */
     uint64_t dial_timeout_ms;           /* one attempt to connect; 0 = 20 s */
+    uint64_t connect_wait_ms;           /* a call without a timeout ends with 4 after so long unconnected; 0 = never */
     uint64_t keepalive_time_ms;         /* PING after so long without a byte, while there are calls; 0 = never */
     uint64_t keepalive_timeout_ms;      /* for its answer; 0 = 6 s */
     size_t max_receive_bytes;           /* 0 = 2^31 - 1 */
@@ -89,6 +90,8 @@ void client_lack_token(struct client *client, enum grpc_code code, const char *t
 /* The next call gets a new one. */
 void client_drop_token(struct client *client);
 struct loop *client_loop(struct client *client);
+/* From now on connect_wait_ms is 0: for commands that run until they are stopped and must outlast a server's restart. */
+void client_outlast_outages(struct client *client);
 
 /* An endpoint that is connected ("127.0.0.1:2379", "unix:///path"); NULL = none. */
 const char *client_connected(const struct client *client);

@@ -48,7 +48,7 @@ struct client_link {
     uint64_t last_read_ms, pinged_ms, backoff_ms;
     bool ping_sent, draining;
     bool settled; /* the server's SETTINGS came */
-    bool silent;  /* they did not within their time */
+    bool silent;  /* they did not within their time, or a ping got no answer */
     bool asked_tls, said_hello, tls;
     uint8_t first[64]; /* what the server said first */
     size_t first_len;

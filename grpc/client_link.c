@@ -63,7 +63,8 @@ static void keep_alive(struct client_link *link)
 {
     const struct client_options *o = &link->client->options;
     uint64_t now = now_ms(link);
-    if (is_over(link) || (link->ping_sent && now >= link->pinged_ms + o->keepalive_timeout_ms)) {
+    link->silent = link->ping_sent && now >= link->pinged_ms + o->keepalive_timeout_ms;
+    if (is_over(link) || link->silent) {
         connection_close(link->connection);
         return;
     }
@@ -154,6 +155,8 @@ static void end_calls(struct client_link *link)
         call->link = NULL;
         if (link->client->freeing) {
             client_end(call, GRPC_CANCELLED, "context canceled");
+        } else if (link->silent) {
+            client_end(call, GRPC_UNAVAILABLE, "keepalive ping failed to receive ACK within timeout");
         } else {
             client_end(call, GRPC_UNAVAILABLE, "error reading from server: EOF");
         }

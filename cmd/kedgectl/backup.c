@@ -145,8 +145,7 @@ static int print_list(struct printer *p, const Kedgepb__BackupListResponse *r)
 static const char *ask(struct session *s, const char *path, bool takes_long, const ProtobufCMessage *request,
                        const ProtobufCMessageDescriptor *type, ProtobufCMessage **response)
 {
-    uint64_t timeout_ms = takes_long && !cli_given(s->call, "command-timeout") ? 0 : s->timeout_ms;
-    struct session_call what = {path, !takes_long, timeout_ms};
+    struct session_call what = {path, !takes_long, takes_long ? session_long_timeout_ms(s) : s->timeout_ms};
     return session_unary(s, &what, request, type, response);
 }
 

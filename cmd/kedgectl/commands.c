@@ -31,7 +31,7 @@
 static const struct cli_flag globals[] = {
     {"endpoints", 0, CLI_STRINGS, "127.0.0.1:2379", NULL, false, "servers to talk to, separated by commas"},
     TIME("dial-timeout", "2s", "longest time of one attempt to connect; more follow until the command's time is over"),
-    TIME("command-timeout", "5s", "longest time of a command, connecting included"),
+    TIME("command-timeout", "5s", "longest time of a command; backups and defrag have no default limit"),
     TIME("keepalive-time", "2s", "silence after which the server is pinged; less than 10s counts as 10s"),
     TIME("keepalive-timeout", "6s", "further silence after which the connection is given up"),
     {"write-out", 'w', CLI_STRING, "simple", "fields|json|protobuf|simple|table", false, "output format"},

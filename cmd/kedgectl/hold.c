@@ -62,6 +62,12 @@ static void on_answered(struct client_call *call, enum grpc_code code, const cha
     r->status.endpoint = client_call_endpoint(call);
 }
 
+/* The lease of the queued key has expired during an outage, so the key's place in the queue is lost. */
+static bool outage_too_long(const struct hold *h)
+{
+    return h->expired && h->revision != 0 && client_connected(h->session->client) == NULL;
+}
+
 static void send_once(struct hold *h, const struct session_call *what, bool undo, const ProtobufCMessage *message,
                       struct request *r)
 {
@@ -75,6 +81,11 @@ static void send_once(struct hold *h, const struct session_call *what, bool undo
     while (!r->done) {
         if (!undo && interrupted) {
             client_cancel(call);
+            return;
+        }
+        if (!undo && outage_too_long(h)) {
+            client_cancel(call);
+            r->status.code = GRPC_DEADLINE_EXCEEDED;
             return;
         }
         loop_step(h->loop, -1);
@@ -267,6 +278,7 @@ void hold_watch(struct hold *h, ProtobufCBinaryData key, const ProtobufCBinaryDa
     create.start_revision = from;
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &create;
+    client_outlast_outages(h->session->client);
     h->changed = false;
     h->on_watch = on_watch;
     h->watch = client_open(h->session->client, WATCH_WATCH, &handler, &options);
@@ -334,7 +346,7 @@ const char *hold_wait_turn(struct hold *h)
             return error;
         }
         hold_watch(h, found->kvs[0]->key, NULL, found->header->revision + 1, on_predecessor);
-        while (!h->changed && !interrupted) {
+        while (!h->changed && !interrupted && !outage_too_long(h)) {
             hold_step(h);
         }
         bool lost = h->watch == NULL;

@@ -105,7 +105,7 @@ static int keep_alive(struct session *s, struct client_stream *stream, int64_t i
     int got = client_stream_receive(stream, wait_ms, &etcdserverpb__lease_keep_alive_response__descriptor, arena,
                                     (ProtobufCMessage **)response, &status);
     if (got < 0) {
-        *error = session_error(&s->call->arena, status.code, status.text, false);
+        *error = session_failure(s, s->client, &s->call->arena, &status, false);
     }
     return got > 0;
 }
@@ -168,6 +168,7 @@ static int keep_alive_long(struct session *s, int64_t id)
 {
     int64_t over_ms = now_ms() + cli_number(s->call, "dial-timeout") / 1000000 + 1000;
     int status = 0;
+    client_outlast_outages(s->client); /* the lease's TTL limits the wait */
     while (status == 0 && now_ms() < over_ms) {
         struct client_stream *stream = client_stream_open(s->client, LEASE_KEEP_ALIVE, 0);
         status = keep_alive_stream(s, stream, id, &over_ms);

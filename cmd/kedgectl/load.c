@@ -92,6 +92,7 @@ static void on_end(struct client_call *call, enum grpc_code code, const char *te
         note_good(l, clock_monotonic_ns() - w->begun_ns);
     } else {
         note_error(l, code, text);
+        l->closed = l->closed || (code == GRPC_DEADLINE_EXCEEDED && client_call_endpoint(call) == NULL); /* no server */
     }
 }
 

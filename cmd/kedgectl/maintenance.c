@@ -11,7 +11,7 @@
 static bool defragment(const struct session *s, const char *endpoint)
 {
     Etcdserverpb__DefragmentRequest request = ETCDSERVERPB__DEFRAGMENT_REQUEST__INIT;
-    struct session_call what = {MAINTENANCE_DEFRAGMENT, false, s->timeout_ms};
+    struct session_call what = {MAINTENANCE_DEFRAGMENT, false, session_long_timeout_ms(s)};
     struct client *client = endpoints_client(s, endpoint);
     ProtobufCMessage *response;
     struct buffer took = {0};

@@ -44,6 +44,7 @@ struct client *mirror_client(struct mirror *m, struct loop *loop, const char *co
     options.tls = &tls->options;
     options.tls_always = tls->always;
     login_apply(login, &options);
+    options.connect_wait_ms = 0; /* a mirror runs until it is stopped, and reports each outage */
     options.on_waiting = on_waiting;
     options.owner = m;
     return client_new(loop, &options);

@@ -123,18 +123,25 @@ static int check_files(const struct cli_call *call)
 
 struct client_options session_options(const struct session *s, const char *const *endpoints)
 {
+    uint64_t dial_ms = milliseconds(s->call, "dial-timeout");
     struct client_options options = {
         .endpoints = endpoints,
         .user_agent = "kedgectl",
         .tls = &s->tls.options,
         .tls_always = s->tls.always,
-        .dial_timeout_ms = milliseconds(s->call, "dial-timeout"),
+        .dial_timeout_ms = dial_ms,
+        .connect_wait_ms = dial_ms > s->timeout_ms ? dial_ms : s->timeout_ms,
         .keepalive_time_ms = client_ping_ms(milliseconds(s->call, "keepalive-time")),
         .keepalive_timeout_ms = milliseconds(s->call, "keepalive-timeout"),
         .max_receive_bytes = (size_t)cli_number(s->call, "max-recv-bytes"),
     };
     login_apply(&s->login, &options);
     return options;
+}
+
+uint64_t session_long_timeout_ms(const struct session *s)
+{
+    return cli_given(s->call, "command-timeout") ? s->timeout_ms : 0;
 }
 
 static uint64_t now_ms(void)
@@ -351,6 +358,7 @@ const char *session_failure(const struct session *s, struct client *client, stru
     if (status->code == GRPC_UNAVAILABLE && client_hopeless(client)) {
         return client_trouble(client, arena);
     }
+    timed = timed || status->endpoint == NULL; /* the wait for a connection always has a limit */
     if (status->code == GRPC_DEADLINE_EXCEEDED && timed) {
         explain(s, client, arena, status->endpoint);
     }

@@ -43,6 +43,9 @@ int session_settle_tls(struct cli_call *call, const char *prefix, struct session
 int session_check_endpoints(const char *const *endpoints);
 /* Options for a client like the session's own, for these endpoints. */
 struct client_options session_options(const struct session *s, const char *const *endpoints);
+/* The timeout of work that grows with the store: none, unless --command-timeout was given. Such a call still fails if it gets
+ * no connection in time, or if the server stops answering keepalive pings. */
+uint64_t session_long_timeout_ms(const struct session *s);
 
 /* What may go wrong with a call, as etcd's client words it. */
 struct session_call {

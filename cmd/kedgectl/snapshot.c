@@ -134,9 +134,7 @@ static void fetch(struct save *s)
     enum { DRAW_MS = 100 };
     static const struct client_handler handler = {.on_headers = on_headers, .on_message = on_message, .on_end = on_end};
     const struct session *session = s->session;
-    /* Without --command-timeout on the command line a backup takes the time that it takes. */
-    const struct client_call_options options = {
-        .state = s, .timeout_ms = cli_given(session->call, "command-timeout") ? session->timeout_ms : 0};
+    const struct client_call_options options = {.state = s, .timeout_ms = session_long_timeout_ms(session)};
     struct client_call *call = client_open(session->client, MAINTENANCE_SNAPSHOT, &handler, &options);
     client_send(call, bytes_of("", 0));
     client_half_close(call);

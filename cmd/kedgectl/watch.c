@@ -280,6 +280,7 @@ static void on_message(struct client_call *stream, struct bytes message)
 {
     struct watching *w = client_call_state(stream);
     struct arena arena = {0};
+    client_outlast_outages(w->session->client);
     ProtobufCMessage *response = pb_unpack(&etcdserverpb__watch_response__descriptor, message, &arena, NULL);
     if (response == NULL && !w->done) {
         end(w, cli_fail(CLI_ERROR, "the server sent what is no response of a watch"));
@@ -330,9 +331,10 @@ static void on_end(struct client_call *stream, enum grpc_code code, const char *
     if (w->done) {
         return;
     }
-    if (client_hopeless(w->session->client)) {
-        struct arena *arena = &w->session->call->arena;
-        end(w, cli_fail(CLI_BAD_CONNECTION, "%s", client_trouble(w->session->client, arena)));
+    const struct client_status status = {code, text, client_call_endpoint(stream)};
+    if (client_hopeless(w->session->client) || (code == GRPC_DEADLINE_EXCEEDED && status.endpoint == NULL)) {
+        struct session *s = w->session;
+        end(w, cli_fail(CLI_BAD_CONNECTION, "%s", session_failure(s, s->client, &s->call->arena, &status, false)));
         return;
     }
     if (is_final(code)) {
