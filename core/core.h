@@ -254,8 +254,8 @@ uint64_t core_checkpoint_wanted(const struct core *core); /* the last entry that
 /* Owned by the caller, embedded in a struct of its own that lives until `closed` is called. Zeroed before the open. Any
  * callback may close the view, and may start other requests. */
 struct core_view {
-    /* 0: open, and all of `out` is filled. Else (ERR_STOPPED) nothing is, and core_view_close has still to be
-     * called. */
+    /* 0: open, and all of `out` is filled. Else nothing is, and core_view_close has still to be called: ERR_STOPPED,
+     * or ERR_TIMEOUT if the store did not reach the position within 5 minutes. */
     void (*opened)(struct core_view *view, int error);
     /* The view has to be given up: ERR_TIMEOUT after 30 s without progress, ERR_STOPPED. The owner closes it, soon.
      * NULL = it is never cut (work that waits for nobody). */
@@ -263,6 +263,9 @@ struct core_view {
     void (*closed)(struct core_view *view); /* the last one: nobody uses the struct any more. NULL = nothing */
     void *owner;
     bool for_client; /* of these only one is open at a time, so that clients cannot keep images from members */
+    /* If the store cannot commit, the view includes entries that are applied but not stored. Its position is then no
+     * checkpoint. */
+    bool may_be_unstored;
 
     /* out, until it is closed */
     struct backend_read *read;   /* for `run` of core_view_work; on the core's thread only a few rows */
@@ -276,6 +279,7 @@ struct core_view {
     struct list node;
     struct core_job job;
     struct arena arena;
+    struct backend_overlay *unstored; /* until the view is open */
     uint64_t index;
     uint64_t progress_ms, opened_ns;
     void (*work_done)(struct core_view *view, int result);

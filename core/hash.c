@@ -51,6 +51,8 @@ static void view_closed(struct core_view *view)
     }
     if (hash->cancelled) {
         free(hash);
+    } else if (hash->kind == KV_HASH_COMPACTION && hash->error == ERR_TIMEOUT) {
+        hash_start(hash->core, hash); /* the compaction needs it: it also sorts the rows to delete */
     } else {
         hash->done(hash, hash->error);
     }
@@ -82,7 +84,8 @@ void hash_start(struct core *core, struct core_hash *hash)
     hash->begun_ns = core_clock_ns(core);
     hash->state = HASH_VIEWING;
     list_push_back(&core->hashes.open, &hash->node);
-    hash->view = (struct core_view){.opened = view_opened, .closed = view_closed, .owner = hash};
+    hash->view =
+        (struct core_view){.opened = view_opened, .closed = view_closed, .owner = hash, .may_be_unstored = true};
     CHECK(core_view_open(core, &hash->view, hash->index) == 0);
 }
 

@@ -1,16 +1,22 @@
 /* Views: the store is brought up to a position of the log, then the store's thread opens a read transaction between two
  * commits and hands it over. What position it is at is read inside it. A view holds pages of the store back from reuse,
- * so there are at most two, and one that nobody makes progress with is cut. */
+ * so there are at most two, and one that nobody makes progress with is cut.
+ *
+ * A store on a full disk never reaches the position. The view is then opened where the store is, with a copy of the
+ * uncommitted batches laid over it. */
 #include "core/core_impl.h"
 
 #include "base/check.h"
+#include "kv/backend/backend_overlay.h"
 #include "kv/view.h"
 
 #define MAX_VIEWS 2
 #define MAX_CLIENT_VIEWS 1
 #define STALL_MS 30000
+#define COMMIT_WAIT_MS 1000  /* then the view no longer counts on a commit that has not started */
+#define STORE_WAIT_MS 300000 /* long, because the first commit may wait for the check of the whole store */
 
-/* WAITING: in view_waits. OPENING, WORKING: a job has it. */
+/* WAITING: in view_waits; for the store since progress_ms. OPENING, WORKING: a job has it. */
 enum view_state { VIEW_NONE, VIEW_WAITING, VIEW_OPENING, VIEW_OPEN, VIEW_WORKING };
 
 void view_init(struct core *core)
@@ -81,6 +87,10 @@ static void opened(struct core_job *job)
     struct core_view *view = job->owner;
     CHECK(job->error == 0);
     view->read = job->view;
+    if (view->unstored != NULL) {
+        backend_view_overlay(view->read, view->unstored);
+        view->unstored = NULL;
+    }
     view->opened_ns = core_clock_ns(view->core);
     view->state = VIEW_OPEN;
     if (view->closing) {
@@ -104,10 +114,33 @@ int core_view_open(struct core *core, struct core_view *view, uint64_t index)
     view->core = core;
     view->index = index == 0 ? core->applied : index;
     view->state = VIEW_WAITING;
+    view->progress_ms = core->now_ms;
     view->closing = false;
     list_init(&view->job.node);
     list_push_back(&core->views.waiting, &view->node);
     return 0;
+}
+
+static bool has_place(const struct core_view *view)
+{
+    const struct core *core = view->core;
+    return core->views.out < MAX_VIEWS && !(view->for_client && core->views.client_out >= MAX_CLIENT_VIEWS);
+}
+
+static bool is_stored(const struct core_view *view)
+{
+    return kv_stats(view->core->kv).stored_index >= view->index;
+}
+
+/* The store runs its jobs in order, so the view that is opened next has nothing newer than this copy. */
+static bool copy_unstored(struct core_view *view)
+{
+    struct core *core = view->core;
+    bool stuck = core->space.disk_full || core->now_ms >= view->progress_ms + COMMIT_WAIT_MS;
+    if (view->may_be_unstored && stuck && !core->commits.out && !install_holds(core)) {
+        view->unstored = kv_unstored(core->kv);
+    }
+    return view->unstored != NULL;
 }
 
 static void open_waiting(struct core *core)
@@ -115,13 +148,11 @@ static void open_waiting(struct core *core)
     list_each(node, &core->views.waiting)
     {
         struct core_view *view = container_of(node, struct core_view, node);
-        if (core->views.out >= MAX_VIEWS) {
-            return;
-        }
-        if (view->for_client && core->views.client_out >= MAX_CLIENT_VIEWS) {
+        if (!has_place(view)) {
+            view->progress_ms = core->now_ms; /* no limit here: the open views make progress, or they are cut */
             continue;
         }
-        if (kv_stats(core->kv).stored_index < view->index) {
+        if (!is_stored(view) && !copy_unstored(view)) {
             store_hurry(core);
             continue;
         }
@@ -207,15 +238,29 @@ static void cut_stalled(struct core *core)
     }
 }
 
+static void fail_overdue(struct core *core)
+{
+    list_each(node, &core->views.waiting)
+    {
+        struct core_view *view = container_of(node, struct core_view, node);
+        if (core->now_ms >= view->progress_ms + STORE_WAIT_MS) {
+            list_remove(&view->node);
+            view->opened(view, ERR_TIMEOUT);
+            return; /* the callback may have changed the list */
+        }
+    }
+}
+
 void view_slice(struct core *core)
 {
     cut_stalled(core);
     open_waiting(core);
+    fail_overdue(core);
 }
 
 uint64_t view_deadline(const struct core *core)
 {
-    uint64_t at = UINT64_MAX;
+    uint64_t at = list_empty(&core->views.waiting) ? UINT64_MAX : core->now_ms + COMMIT_WAIT_MS;
     for (const struct list *node = core->views.open.next; node != &core->views.open; node = node->next) {
         uint64_t stalls = stalls_at(container_of((struct list *)(uintptr_t)node, struct core_view, node));
         at = stalls < at ? stalls : at;

@@ -1,7 +1,9 @@
 #include "kv/batch.h"
 #include "base/check.h"
+#include "kv/backend/backend_overlay.h"
 #include "kv/kv_impl.h"
 #include "kv/left.h"
+#include "kv/view.h"
 
 #include <stdlib.h>
 
@@ -251,6 +253,17 @@ bool kv_batch_full(const struct kv *kv)
     return kv_batch_wanted(kv) && kv->batches.queue.next != kv->batches.queue.prev;
 }
 
+static struct backend_batch for_backend(const struct batch *batch)
+{
+    return (struct backend_batch){
+        .ops = batch->ops,
+        .count = batch->count,
+        .index = batch->index,
+        .term = batch->term,
+        .bytes = batch->bytes,
+    };
+}
+
 bool kv_batch_close(struct kv *kv, struct backend_batch *out)
 {
     if (!kv_batch_wanted(kv)) {
@@ -260,14 +273,21 @@ bool kv_batch_close(struct kv *kv, struct backend_batch *out)
     add_mark(kv, batch);
     add_tally(kv, batch);
     kv->batches.out = batch;
-    *out = (struct backend_batch){
-        .ops = batch->ops,
-        .count = batch->count,
-        .index = batch->index,
-        .term = batch->term,
-        .bytes = batch->bytes,
-    };
+    *out = for_backend(batch);
     return true;
+}
+
+struct backend_overlay *kv_unstored(const struct kv *kv)
+{
+    if (kv->applying || kv_purging(kv)) {
+        return NULL;
+    }
+    struct backend_overlay *overlay = backend_overlay_new();
+    for (struct list *node = kv->batches.queue.next; node != &kv->batches.queue; node = node->next) {
+        const struct backend_batch batch = for_backend(container_of(node, struct batch, node));
+        backend_overlay_add(overlay, &batch);
+    }
+    return overlay;
 }
 
 void kv_batch_done(struct kv *kv, int error)

@@ -14,6 +14,10 @@ struct kv_view_facts {
     const char *storage_version; /* "3.7.0"; "" if not set yet; arena */
 };
 
+/* A copy of everything that was applied and is not stored yet, for backend_view_overlay. NULL while an entry is only partly
+ * applied. Unlike the rest of this file: the state machine's thread. */
+struct backend_overlay *kv_unstored(const struct kv *kv);
+
 /* 0 or ERR_CORRUPT_DATA. */
 int kv_view_facts(struct backend_read *view, struct arena *arena, struct kv_view_facts *out);
 

@@ -108,7 +108,8 @@ static void opened(struct core_view *view, int error)
 int image_feed_open(struct image_feed *feed, struct core *core)
 {
     struct core_view *view = feed->view = mem_zalloc(sizeof *view);
-    *view = (struct core_view){.opened = opened, .cut = cut, .closed = closed, .owner = feed, .for_client = true};
+    *view = (struct core_view){
+        .opened = opened, .cut = cut, .closed = closed, .owner = feed, .for_client = true, .may_be_unstored = true};
     int error = core_view_open(core, view, 0);
     if (error != 0) {
         free(view);

@@ -34,7 +34,7 @@ struct image_target {
     void (*opened)(struct image_feed *feed);
     /* There is a piece: the first one, or one that was asked for in vain. */
     void (*ready)(struct image_feed *feed);
-    /* No more will come: ERR_TIMEOUT (the target took nothing for 30 s), ERR_STOPPED, ERR_CORRUPT_DATA. The target
+    /* No more will come: ERR_TIMEOUT (the target took nothing for 30 s, or the view did not open), ERR_STOPPED, ERR_CORRUPT_DATA. The target
      * closes the feed, soon. */
     void (*failed)(struct image_feed *feed, int error);
     /* After image_feed_close: nobody uses the feed any more. */

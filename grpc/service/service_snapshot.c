@@ -118,7 +118,10 @@ static struct call *break_off(struct snapshot_call *s, const char *why)
 
 static void failed(struct image_feed *feed, int error)
 {
-    if (error == ERR_TIMEOUT) {
+    if (error == ERR_TIMEOUT && !of_feed(feed)->begun) {
+        const char *why = "the member's disk does not respond: take the snapshot from another member";
+        call_fail_text(break_off(of_feed(feed), why), GRPC_UNAVAILABLE, "%s", why);
+    } else if (error == ERR_TIMEOUT) {
         const char *why = "the client took nothing of the snapshot for 30 s";
         call_fail_text(break_off(of_feed(feed), why), GRPC_CANCELLED, "%s", why);
     } else {

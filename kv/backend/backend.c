@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "kv/backend/backend_long.h"
+#include "kv/backend/backend_overlay.h"
 
 const char *backend_table_name(enum backend_table table)
 {
@@ -50,6 +51,7 @@ int backend_read_begin(struct backend *b, struct backend_read **out)
         atomic_fetch_add(&b->reads, 1);
         (*out)->backend = b;
         (*out)->view = false;
+        (*out)->overlay = NULL;
     }
     return error;
 }
@@ -62,10 +64,16 @@ void backend_read_end(struct backend_read *r)
     atomic_fetch_sub(&b->reads, 1); /* last: another thread may close a store that is not read any more */
 }
 
-int backend_get(struct backend_read *r, enum backend_table table, struct bytes key, struct bytes *value)
+static int get_stored(struct backend_read *r, enum backend_table table, struct bytes key, struct bytes *value)
 {
     return backend_long_table(table) ? backend_long_get(r, table, key, value)
                                      : r->backend->driver->get(r, table, key, value);
+}
+
+int backend_get(struct backend_read *r, enum backend_table table, struct bytes key, struct bytes *value)
+{
+    return r->overlay != NULL ? backend_overlay_get(r, get_stored, table, key, value)
+                              : get_stored(r, table, key, value);
 }
 
 int backend_get_known(struct backend_read *r, enum backend_table table, struct bytes key, struct bytes *value)
@@ -84,18 +92,32 @@ bool backend_fetch(struct backend_read *r, const struct bytes *keys, size_t coun
     return r->backend->driver->fetch(r, keys, count);
 }
 
-int backend_scan(struct backend_read *r, enum backend_table table, struct bytes from,
-                 bool (*visit)(void *arg, struct bytes key, struct bytes value), void *arg)
+static int scan_stored(struct backend_read *r, enum backend_table table, struct bytes from,
+                       bool (*visit)(void *arg, struct bytes key, struct bytes value), void *arg)
 {
     return backend_long_table(table) ? backend_long_scan(r, table, from, visit, arg)
                                      : r->backend->driver->scan(r, table, from, visit, arg);
 }
 
-int backend_scan_lengths(struct backend_read *r, enum backend_table table, struct bytes from,
-                         bool (*visit)(void *arg, struct bytes key, struct bytes value), void *arg)
+static int scan_stored_lengths(struct backend_read *r, enum backend_table table, struct bytes from,
+                               bool (*visit)(void *arg, struct bytes key, struct bytes value), void *arg)
 {
     return backend_long_table(table) ? backend_long_scan(r, table, from, visit, arg)
                                      : r->backend->driver->scan_lengths(r, table, from, visit, arg);
+}
+
+int backend_scan(struct backend_read *r, enum backend_table table, struct bytes from,
+                 bool (*visit)(void *arg, struct bytes key, struct bytes value), void *arg)
+{
+    return r->overlay != NULL ? backend_overlay_scan(r, scan_stored, table, from, visit, arg)
+                              : scan_stored(r, table, from, visit, arg);
+}
+
+int backend_scan_lengths(struct backend_read *r, enum backend_table table, struct bytes from,
+                         bool (*visit)(void *arg, struct bytes key, struct bytes value), void *arg)
+{
+    return r->overlay != NULL ? backend_overlay_scan(r, scan_stored_lengths, table, from, visit, arg)
+                              : scan_stored_lengths(r, table, from, visit, arg);
 }
 
 int backend_check(struct backend *b, const struct backend_rows *rows)
@@ -105,7 +127,8 @@ int backend_check(struct backend *b, const struct backend_rows *rows)
 
 uint64_t backend_count(struct backend_read *r, enum backend_table table)
 {
-    return r->backend->driver->count(r, table);
+    uint64_t stored = r->backend->driver->count(r, table);
+    return r->overlay != NULL ? backend_overlay_count(r, get_stored, table, stored) : stored;
 }
 
 int backend_view_open(struct backend *b, struct backend_read **out)
@@ -127,6 +150,7 @@ void backend_view_close(struct backend_read *r)
 {
     CHECK(r->view);
     r->view = false;
+    backend_overlay_free(r->overlay);
     atomic_fetch_sub(&r->backend->views, 1);
     backend_read_end(r);
 }

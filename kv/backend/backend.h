@@ -64,6 +64,7 @@ struct backend_stats {
 };
 
 struct backend;
+struct backend_overlay; /* kv/backend/backend_overlay.h */
 
 /* Makes the batch durable, all of it or nothing. Retrying after ERR_DISK_FULL is allowed (nothing of the batch was
  * kept); after any other error the member must end. Returns 0, ERR_DISK_FULL, ERR_IO, ERR_CORRUPT_DATA. */

@@ -35,6 +35,7 @@ struct backend {
 struct backend_read {
     struct backend *backend;
     bool view;
+    struct backend_overlay *overlay; /* only in a view; NULL = none */
 };
 
 enum { BACKEND_VIEWS = 2 };

@@ -12,6 +12,7 @@ from etcd3.etcdrpc import rpc_pb2 as pb
 from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 
 import filler
+import programs
 import tally
 from member import Member
 from tally import expect
@@ -38,6 +39,23 @@ def fill(path):
                 pass
         except OSError:
             pass
+
+
+def expect_in_snapshot(member, acknowledged):
+    restored = Member()
+    try:
+        file = os.path.join(restored.folder, "full.db")
+        programs.said(member, "snapshot", "save", file)
+        result = programs.kedgeutl("snapshot", "restore", file, "--data-dir", restored.data, "--name", "m1",
+                                   "--initial-cluster", restored.initial, "--initial-advertise-peer-urls", restored.peer_url)
+        expect("the snapshot of a full disk restores", result.status == 0, result.errors)
+        with grpc.insecure_channel(restored.start().endpoint) as channel:
+            kv = stubs.KVStub(channel)
+            lost = [k for k, v in acknowledged.items()
+                    if [r.value for r in kv.Range(pb.RangeRequest(key=k), timeout=10).kvs] != [v]]
+        expect("the snapshot has every acknowledged write", not lost, str(lost[:5]))
+    finally:
+        restored.close()
 
 
 member = Member()
@@ -67,6 +85,7 @@ try:
     expect("leases go on", next(iter(lease.LeaseKeepAlive(iter([pb.LeaseKeepAliveRequest(ID=5)]), timeout=10))).TTL == 600)
     alarms = maintenance.Alarm(pb.AlarmRequest(action=pb.AlarmRequest.GET), timeout=10).alarms
     expect("the alarm is on", [a.alarm for a in alarms] == [pb.NOSPACE], str(alarms))
+    expect_in_snapshot(member, acknowledged)
     os.unlink(os.path.join(folder, "filler"))
     end = time.monotonic() + 30
     while time.monotonic() < end and put(kv, b"again", b"1") != grpc.StatusCode.OK:

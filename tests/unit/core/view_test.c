@@ -6,6 +6,8 @@
 
 #include <cmocka.h>
 
+#include "kv/backend/backend_overlay.h"
+#include "kv/view.h"
 #include "tests/support/core_bed.h"
 
 struct bed_view {
@@ -43,8 +45,9 @@ static void closed(struct core_view *view)
 
 static int open_view(struct core_bed *bed, struct bed_view *v)
 {
-    bool for_client = v->view.for_client;
+    bool for_client = v->view.for_client, may_be_unstored = v->view.may_be_unstored;
     v->view = (struct core_view){.opened = opened, .cut = cut, .closed = closed, .owner = v, .for_client = for_client};
+    v->view.may_be_unstored = may_be_unstored;
     v->close_at_cut = true;
     return core_view_open(bed->core, &v->view, 0);
 }
@@ -195,6 +198,95 @@ static void test_a_stop_ends_views_that_wait_and_cuts_open_ones(void **state)
     core_bed_close(&bed);
 }
 
+static void assert_ok(struct core_bed *bed, int error, const struct bed_request *request)
+{
+    assert_int_equal(error, 0);
+    core_bed_run(bed);
+    assert_true(request->ended > 0);
+    assert_int_equal(request->error, 0);
+}
+
+static void export_now(struct core_bed *bed, struct buffer *out)
+{
+    struct bed_view v = {.view.may_be_unstored = true};
+    assert_int_equal(open_view(bed, &v), 0);
+    core_bed_advance(bed, 2000);
+    assert_int_equal(v.opened, 1);
+    assert_int_equal(v.error, 0);
+    assert_int_equal(v.view.at.index, kv_applied_index(bed->kv));
+    core_bed_export(v.view.read, out);
+    core_view_close(&v.view);
+}
+
+static void test_a_view_on_a_full_disk_equals_the_view_after_the_commit(void **state)
+{
+    (void)state;
+    struct core_bed bed = {0};
+    struct bed_request r[8] = {0};
+    struct bed_hash full = {0}, stored = {0};
+    struct buffer before = {0}, after = {0};
+    setup_bed(&bed);
+    assert_ok(&bed, core_bed_put(&bed, &r[0], "a", "1", 0), &r[0]);
+    assert_ok(&bed, core_bed_put(&bed, &r[1], "a", "2", 0), &r[1]);
+    assert_ok(&bed, core_bed_put(&bed, &r[2], "b", "1", 0), &r[2]);
+    core_bed_advance(&bed, 500);
+    bed.commits_full = true;
+    assert_ok(&bed, core_bed_put(&bed, &r[3], "c", "1", 0), &r[3]);
+    assert_ok(&bed, core_bed_grant(&bed, &r[4], 7, 600), &r[4]);
+    assert_ok(&bed, core_bed_put(&bed, &r[5], "c", "2", 7), &r[5]);
+    assert_ok(&bed, core_bed_delete(&bed, &r[6], "b"), &r[6]);
+    assert_ok(&bed, core_bed_compact(&bed, &r[7], 6), &r[7]); /* deletes stored and unstored rows */
+    core_bed_advance(&bed, 3000);
+    assert_true(kv_stats(bed.kv).stored_index < kv_applied_index(bed.kv));
+    export_now(&bed, &before);
+    assert_int_equal(core_bed_hash(&bed, &full, KV_HASH_KV, 0), 0);
+    core_bed_advance(&bed, 2000);
+    assert_int_equal(full.ended, 1);
+    assert_int_equal(full.error, 0);
+
+    struct backend_overlay *batches = kv_unstored(bed.kv);
+    bed.commits_full = false;
+    size_t commits = bed.commits;
+    while (bed.commits == commits) { /* one commit: the end of the alarm comes in a later one */
+        core_bed_advance(&bed, 1);
+    }
+    struct backend_read *view;
+    assert_int_equal(backend_view_open(bed.backend, &view), 0);
+    core_bed_export(view, &after);
+    assert_true(bytes_equal(buffer_bytes(&before), buffer_bytes(&after)));
+    after.len = 0;
+    backend_view_overlay(view, batches); /* changes nothing where the batches are committed already */
+    core_bed_export(view, &after);
+    assert_true(bytes_equal(buffer_bytes(&before), buffer_bytes(&after)));
+    backend_view_close(view);
+    assert_int_equal(core_bed_hash(&bed, &stored, KV_HASH_KV, 0), 0);
+    core_bed_advance(&bed, 2000);
+    assert_int_equal(stored.ended, 1);
+    assert_int_equal(stored.result.hash, full.result.hash);
+    buffer_free(&before);
+    buffer_free(&after);
+    core_bed_close(&bed);
+}
+
+static void test_a_view_that_the_store_never_reaches_fails(void **state)
+{
+    (void)state;
+    struct core_bed bed = {0};
+    struct bed_request put = {0};
+    struct bed_view v = {0};
+    setup_bed(&bed);
+    bed.commits_full = true;
+    assert_ok(&bed, core_bed_put(&bed, &put, "a", "1", 0), &put);
+    assert_int_equal(open_view(&bed, &v), 0);
+    core_bed_advance(&bed, 299000);
+    assert_int_equal(v.opened, 0);
+    core_bed_advance(&bed, 3000);
+    assert_int_equal(v.opened, 1);
+    assert_int_equal(v.error, ERR_TIMEOUT);
+    assert_int_equal(v.closed, 1);
+    core_bed_close(&bed);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -203,6 +295,8 @@ int main(void)
         cmocka_unit_test(test_a_view_without_progress_is_cut_after_thirty_seconds),
         cmocka_unit_test(test_a_view_closed_while_a_job_has_it_ends_with_the_job),
         cmocka_unit_test(test_a_stop_ends_views_that_wait_and_cuts_open_ones),
+        cmocka_unit_test(test_a_view_on_a_full_disk_equals_the_view_after_the_commit),
+        cmocka_unit_test(test_a_view_that_the_store_never_reaches_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
