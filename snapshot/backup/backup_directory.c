@@ -44,8 +44,9 @@ static struct directory *of(struct backup_target *target)
 static int failed(struct directory *d, const char *what, const char *name)
 {
     int number = errno;
-    snprintf(d->target.reason, sizeof d->target.reason, "could not %s %s%s%s: %s", what, d->path,
-             name == NULL ? "" : "/", name == NULL ? "" : name, strerror(number));
+    snprintf(d->target.reason, sizeof d->target.reason, "could not %s %.200s%s%s: %s", what, d->path,
+             name == NULL ? "" : "/", name == NULL ? "" : name,
+             number == EACCES ? "permission denied" : strerror(number));
     switch (number) {
     case ENOSPC:
     case EDQUOT:
@@ -65,6 +66,41 @@ static char *inside(const struct directory *d, const char *name)
 
 /* --- reading ------------------------------------------------------------------------------------------------------ */
 
+/* As failed(), for a file that cannot be opened. ENOENT also comes from a dangling link, and from a directory that is gone
+ * because its file system is not mounted. Neither means that the file does not exist. */
+static int open_failed(struct directory *d, const char *name)
+{
+    struct stat st;
+    int number = errno, error = failed(d, "open", name);
+    if (number != ENOENT) {
+        return number == EACCES ? ERR_PERMISSION_DENIED : error;
+    }
+    if (stat(d->path, &st) != 0) {
+        failed(d, "read", NULL);
+        return ERR_IO;
+    }
+    char *path = inside(d, name);
+    bool absent = lstat(path, &st) != 0 && errno == ENOENT;
+    free(path);
+    return absent ? ERR_ABSENT : ERR_IO;
+}
+
+/* A link is listed even if it is dangling, so that reading it reports the cause. */
+static int add_entry(struct directory *d, int directory_fd, const char *name, struct backup_listing *out)
+{
+    struct stat st;
+    if (fstatat(directory_fd, name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+        /* It was just removed, or it is not kedge's file. */
+        return errno == ENOENT || strncmp(name, "kedge-", 6) != 0 ? 0 : failed(d, "read", name);
+    }
+    if (S_ISLNK(st.st_mode) && fstatat(directory_fd, name, &st, 0) != 0) {
+        backup_listing_add(out, name, 0);
+    } else if (S_ISREG(st.st_mode)) {
+        backup_listing_add(out, name, (uint64_t)st.st_size);
+    }
+    return 0;
+}
+
 static int list(struct backup_target *target, struct backup_listing *out)
 {
     struct directory *d = of(target);
@@ -72,15 +108,16 @@ static int list(struct backup_target *target, struct backup_listing *out)
     if (stream == NULL) {
         return failed(d, "read", NULL);
     }
-    struct dirent *entry;
-    for (errno = 0; (entry = readdir(stream)) != NULL; errno = 0) {
-        struct stat st;
-        if (entry->d_name[0] != '.' && fstatat(dirfd(stream), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
-            S_ISREG(st.st_mode)) {
-            backup_listing_add(out, entry->d_name, (uint64_t)st.st_size);
+    int error = 0;
+    while (error == 0) {
+        errno = 0;
+        const struct dirent *entry = readdir(stream);
+        if (entry == NULL) {
+            error = errno == 0 ? 0 : failed(d, "read", NULL);
+            break;
         }
+        error = entry->d_name[0] == '.' ? 0 : add_entry(d, dirfd(stream), entry->d_name, out);
     }
-    int error = errno == 0 ? 0 : failed(d, "read", NULL);
     closedir(stream);
     backup_listing_sort(out);
     return error;
@@ -110,10 +147,10 @@ static int get(struct backup_target *target, const char *name, size_t max, struc
 {
     struct directory *d = of(target);
     char *path = inside(d, name);
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     free(path);
     if (fd < 0) {
-        return failed(d, "open", name);
+        return open_failed(d, name);
     }
     int error = read_all(d, fd, name, max, out);
     close(fd);
@@ -132,15 +169,29 @@ static int read_passing(struct snapshot_source *source, uint64_t offset, uint8_t
     return file->source.read(&file->source, offset, to, len, error_number);
 }
 
+static int open_file(struct directory *d, const char *name)
+{
+    char *path = inside(d, name);
+    int error = snapshot_file_open(&d->file, path);
+    free(path);
+    errno = -error;
+    return error == 0 ? 0 : open_failed(d, name);
+}
+
+/* On SMB a lock is mandatory: only the descriptor that holds it can read the file (flock(2), "CIFS details"). */
+static int open_written(struct directory *d)
+{
+    int fd = fcntl(d->fd, F_DUPFD_CLOEXEC, 0);
+    errno = fd < 0 ? errno : -snapshot_file_take(&d->file, fd);
+    return errno == 0 ? 0 : failed(d, "open", d->part);
+}
+
 static int open_source(struct backup_target *target, const char *name, struct snapshot_source **out)
 {
     struct directory *d = of(target);
-    char *path = inside(d, name != NULL ? name : d->part);
-    int error = snapshot_file_open(&d->file, path);
-    free(path);
+    int error = name != NULL ? open_file(d, name) : open_written(d);
     if (error != 0) {
-        errno = -error;
-        return failed(d, "open", name != NULL ? name : d->part);
+        return error;
     }
     d->passing = (struct snapshot_source){.size = d->file.source.size, .read = read_passing};
     *out = &d->passing;
@@ -186,17 +237,26 @@ static void abort_writing(struct backup_target *target)
     }
 }
 
-/* Opens what is to be written, locked; -1 with errno. Who sweeps may have had the lock first, and removed it. */
+static bool has_name(int fd, const char *path)
+{
+    struct stat is, named;
+    if (lstat(path, &named) != 0) {
+        return errno != ENOENT;
+    }
+    return fstat(fd, &is) != 0 || (is.st_ino == named.st_ino && is.st_dev == named.st_dev);
+}
+
+/* Opens and locks the temporary file; -1 with errno. Whoever held the lock before may have removed the file (sweep) or
+ * given it its final name (another writer). Then it must not be written to. */
 static int open_part(const char *path, int flags)
 {
     for (;;) {
-        struct stat st;
-        int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW | flags, 0600);
+        int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW | flags, 0600);
         if (fd < 0) {
             return -1;
         }
         /* a file system without locks: sweep leaves what it cannot lock */
-        if (flock(fd, LOCK_EX) != 0 || fstat(fd, &st) != 0 || st.st_nlink > 0) {
+        if (flock(fd, LOCK_EX) != 0 || has_name(fd, path)) {
             return fd;
         }
         close(fd);
@@ -292,21 +352,21 @@ static int put(struct backup_target *target, const char *name, struct bytes cont
     char *part = mem_printf(".%s" PART, name), *from = inside(d, part), *to = inside(d, name);
     struct directory writer = {.path = d->path, .part = part};
     int error = 0;
-    writer.fd = open_part(from, O_TRUNC);
+    writer.fd = open_part(from, 0); /* truncated only under the lock: another member may be writing it */
     if (writer.fd < 0) {
         error = failed(d, "create", part);
     } else {
-        errno = settle_write(writer.fd, content.data, content.len);
+        errno = ftruncate(writer.fd, 0) != 0 ? errno : settle_write(writer.fd, content.data, content.len);
         error = errno != 0 ? failed(&writer, "write", part) : finish(&writer.target);
         if (error != 0) {
             memcpy(d->target.reason, writer.target.reason, sizeof d->target.reason);
         } else if (rename(from, to) != 0) {
             error = failed(d, "rename", part);
         }
-        close(writer.fd);
         if (error != 0) {
             unlink(from);
         }
+        close(writer.fd);
     }
     free(part);
     free(from);
