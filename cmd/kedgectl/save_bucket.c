@@ -1,5 +1,6 @@
 #include "cmd/kedgectl/save_bucket.h"
 
+#include "snapshot/backup/backup_bucket.h"
 #include "snapshot/object/object_credentials.h"
 #include "snapshot/object/object_url.h"
 
@@ -22,8 +23,9 @@ const char *save_bucket_open(struct save_bucket *b, struct arena *arena, const c
     if (error != NULL) {
         return error;
     }
-    b->target = backup_bucket_new(folder, credentials);
-    return result(b, b->target->ops->begin(b->target, name));
+    b->target = backup_bucket_new_interactive(folder, credentials);
+    bool is_new;
+    return result(b, backup_bucket_begin_replacing(b->target, name, &is_new));
 }
 
 const char *save_bucket_write(struct save_bucket *b, struct bytes data)

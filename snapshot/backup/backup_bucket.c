@@ -1,13 +1,14 @@
-/* A folder of a bucket as a target. What is being written is an upload in parts under its final name, which nobody sees
- * before it is complete; from then on it is an object without a note, which is no backup either. So commit has nothing to
- * do. What stays of writers that died is an upload, or an object without a note. */
-#include "snapshot/backup/backup_target.h"
+/* A prefix in a bucket as a target. A large object is a multipart upload under its final name, invisible until it is
+ * complete. It counts as a backup only once its manifest exists, so commit has nothing to do. A writer that dies leaves an
+ * upload or an object without a manifest. */
+#include "snapshot/backup/backup_bucket.h"
 
 #include "base/check.h"
 #include "base/error.h"
 #include "base/list.h"
 #include "base/log.h"
 #include "base/rfc3339.h"
+#include "snapshot/object/object_list.h"
 #include "snapshot/object/object_read.h"
 #include "snapshot/object/object_xml.h"
 #include <inttypes.h>
@@ -21,8 +22,8 @@ enum {
     PART_BYTES = 16 << 20,
     PARTS = 10000, /* that an upload may have */
     LIST_MAX = 16 << 20,
-    PAGES = 10000, /* of a list, a thousand names each */
-    KEY_BYTES = 1024 + 1,
+    PAGES = 10000,   /* of a list, a thousand names each */
+    TAIL_BYTES = 32, /* a snapshot ends in its SHA-256 */
     UPLOAD_BYTES = 2048,
     COMPLETE_S = 900, /* a store may put the parts together before it answers */
     OLD_S = 86400,    /* nobody writes for so long */
@@ -38,6 +39,8 @@ struct bucket {
     struct buffer part, parts; /* not sent yet; the list of those that are, as XML */
     unsigned part_count;
     uint64_t written;
+    uint8_t tail[TAIL_BYTES]; /* the last bytes written, right-aligned */
+    bool is_new;              /* no object had this name before, so abort may delete it */
     struct object_reader reader;
     bool told_versions, told_uploads;
 };
@@ -112,34 +115,52 @@ static char *own_prefix(const struct bucket *b)
     return mem_printf("%s%s" OURS, path, *path == '\0' ? "" : "/");
 }
 
-static void take_contents(const struct bucket *b, struct bytes xml, struct backup_listing *out)
+struct lister {
+    const struct bucket *bucket;
+    struct backup_listing *out;
+};
+
+static void add_object(void *owner, const char *key, uint64_t size)
 {
-    struct bytes item;
-    while (object_xml_next(&xml, "Contents", &item)) {
-        char key[KEY_BYTES], size[TIME_BYTES];
-        const char *name = object_xml_text(item, "Key", key, sizeof key) ? name_in(b, key) : NULL;
-        if (name != NULL && object_xml_text(item, "Size", size, sizeof size)) {
-            backup_listing_add(out, name, strtoull(size, NULL, 10));
-        }
+    const struct lister *lister = owner;
+    const char *name = name_in(lister->bucket, key);
+    if (name != NULL) {
+        backup_listing_add(lister->out, name, size);
     }
+}
+
+static int request_page(struct bucket *b, const char *prefix, const struct object_cursor *cursor)
+{
+    struct object_pair query[3] = {{"prefix", prefix}};
+    size_t count = 1;
+    if (!cursor->is_marker) {
+        query[count++] = (struct object_pair){"list-type", "2"};
+    }
+    if (cursor->more) {
+        query[count++] = (struct object_pair){cursor->is_marker ? "marker" : "continuation-token", cursor->next};
+    }
+    const struct object_request request = {
+        .method = "GET", .query = query, .query_count = count, .result = "ListBucketResult", .most = LIST_MAX};
+    return ask(b, &request);
 }
 
 static int list(struct backup_target *target, struct backup_listing *out)
 {
     struct bucket *b = of(target);
-    char next[UPLOAD_BYTES] = "";
+    struct lister lister = {.bucket = b, .out = out};
+    struct object_cursor cursor = {0};
     char *prefix = own_prefix(b);
     int error = 0;
-    for (unsigned page = 0; error == 0 && (page == 0 || next[0] != '\0'); page++) {
-        struct object_pair query[] = {{"list-type", "2"}, {"prefix", prefix}, {"continuation-token", next}};
-        const struct object_request request = {
-            .method = "GET", .query = query, .query_count = page == 0 ? 2 : 3, .most = LIST_MAX};
-        error = ask(b, &request);
-        struct bytes xml = error == 0 ? object_store_body(b->store) : (struct bytes){0};
-        take_contents(b, xml, out);
-        bool whole = object_xml_text(xml, "NextContinuationToken", next, sizeof next) || next[0] == '\0';
-        if (!whole || page == PAGES) {
-            snprintf(target->reason, sizeof target->reason, "the bucket's list has no end");
+    for (unsigned page = 0; error == 0 && (page == 0 || cursor.more); page++) {
+        error = request_page(b, prefix, &cursor);
+        const char *wrong = error != 0 ? NULL
+                            : page == PAGES
+                                ? "it has too many pages"
+                                : object_list_page(object_store_body(b->store), &cursor, add_object, &lister);
+        if (wrong != NULL) {
+            const struct object_url *url = object_store_url(b->store);
+            snprintf(target->reason, sizeof target->reason, "the listing of s3://%s/%.200s is incomplete: %s",
+                     url->bucket, url->path, wrong);
             error = ERR_IO;
         }
     }
@@ -164,15 +185,44 @@ static int get(struct backup_target *target, const char *name, size_t max, struc
     return error;
 }
 
+static int open_reader(struct bucket *b, const char *name)
+{
+    int error = object_reader_open(&b->reader, b->store, name);
+    if (error != 0) {
+        snprintf(b->target.reason, sizeof b->target.reason, "%s", object_store_reason(b->store));
+    }
+    return error;
+}
+
+/* Opens the object that was just uploaded, and makes sure that it is not an older one of the same name. The size alone
+ * cannot tell: successive snapshots often have the same size. */
+static int open_written(struct bucket *b)
+{
+    struct snapshot_source *source = &b->reader.blocks.source;
+    uint8_t tail[TAIL_BYTES];
+    size_t len = b->written < TAIL_BYTES ? (size_t)b->written : TAIL_BYTES;
+    int ignored, error = open_reader(b, b->name);
+    if (error != 0) {
+        return error;
+    }
+    error = source->size == b->written ? source->read(source, b->written - len, tail, len, &ignored) : ERR_IO;
+    if (error == 0 && memcmp(tail, b->tail + TAIL_BYTES - len, len) == 0) {
+        return 0;
+    }
+    if (*object_store_reason(b->store) != '\0') {
+        snprintf(b->target.reason, sizeof b->target.reason, "%s", object_store_reason(b->store));
+    } else {
+        snprintf(b->target.reason, sizeof b->target.reason, "the object %s differs from what was uploaded", b->name);
+    }
+    object_reader_close(&b->reader);
+    return ERR_IO;
+}
+
 static int open_source(struct backup_target *target, const char *name, struct snapshot_source **out)
 {
     struct bucket *b = of(target);
-    int error = object_reader_open(&b->reader, b->store, name != NULL ? name : b->name);
-    if (error != 0) {
-        snprintf(target->reason, sizeof target->reason, "%s", object_store_reason(b->store));
-    }
     *out = &b->reader.blocks.source;
-    return error;
+    return name != NULL ? open_reader(b, name) : open_written(b);
 }
 
 static void close_source(struct backup_target *target, struct snapshot_source *source)
@@ -200,7 +250,7 @@ static int remove_item(struct backup_target *target, const char *name)
 {
     const struct object_request request = {.method = "DELETE", .name = name};
     int error = ask(of(target), &request);
-    return error == ERR_ABSENT && strcmp(object_store_code(of(target)->store), "NoSuchBucket") != 0 ? 0 : error;
+    return error == ERR_ABSENT ? 0 : error;
 }
 
 /* --- a large thing ------------------------------------------------------------------------------------------------ */
@@ -214,9 +264,9 @@ static void drop(struct bucket *b)
     buffer_free(&b->parts);
 }
 
-static int begin(struct backup_target *target, const char *name)
+static int create_upload(struct bucket *b, const char *name)
 {
-    struct bucket *b = of(target);
+    struct backup_target *target = &b->target;
     struct object_pair headers[OWN_HEADERS], query = {"uploads", ""};
     char until[TIME_BYTES];
     CHECK(b->name == NULL);
@@ -233,7 +283,7 @@ static int begin(struct backup_target *target, const char *name)
     if (!object_xml_text(object_store_body(b->store), "UploadId", b->upload, sizeof b->upload) ||
         b->upload[0] == '\0') {
         b->upload[0] = '\0';
-        snprintf(target->reason, sizeof target->reason, "the store has begun an upload and gives no UploadId for it");
+        snprintf(target->reason, sizeof target->reason, "the server started an upload but returned no UploadId");
         return ERR_IO;
     }
     b->name = mem_strdup(name);
@@ -241,6 +291,35 @@ static int begin(struct backup_target *target, const char *name)
     b->written = 0;
     buffer_reserve(&b->part, PART_BYTES); /* once: it doesn't grow */
     return 0;
+}
+
+/* Sets b->is_new. If the server refuses to tell (it does without s3:ListBucket), the name is neither new nor taken. */
+static int look_up(struct bucket *b, const char *name, bool *taken)
+{
+    const struct object_request request = {.method = "HEAD", .name = name};
+    int error = ask(b, &request);
+    *taken = error == 0;
+    b->is_new = error == ERR_ABSENT;
+    return error != ERR_STOPPED && object_store_was_rejected(b->store) ? 0 : error;
+}
+
+static int begin(struct backup_target *target, const char *name)
+{
+    bool taken;
+    int error = look_up(of(target), name, &taken);
+    if (taken) {
+        snprintf(target->reason, sizeof target->reason, "the object %s already exists", name);
+        return ERR_IO;
+    }
+    return error != 0 ? error : create_upload(of(target), name);
+}
+
+int backup_bucket_begin_replacing(struct backup_target *target, const char *name, bool *is_new)
+{
+    bool taken;
+    int error = look_up(of(target), name, &taken);
+    *is_new = of(target)->is_new;
+    return error != 0 ? error : create_upload(of(target), name);
 }
 
 static int send_part(struct bucket *b)
@@ -268,10 +347,20 @@ static int send_part(struct bucket *b)
     return 0;
 }
 
+static void remember_tail(struct bucket *b, struct bytes piece)
+{
+    size_t len = piece.len < TAIL_BYTES ? piece.len : TAIL_BYTES;
+    if (len > 0) {
+        memmove(b->tail, b->tail + len, TAIL_BYTES - len);
+        memcpy(b->tail + TAIL_BYTES - len, piece.data + piece.len - len, len);
+    }
+}
+
 static int write_part(struct backup_target *target, struct bytes piece)
 {
     struct bucket *b = of(target);
     int error = 0;
+    remember_tail(b, piece);
     while (piece.len > 0 && error == 0) {
         size_t room = PART_BYTES - b->part.len, n = piece.len < room ? piece.len : room;
         buffer_append(&b->part, piece.data, n);
@@ -281,17 +370,17 @@ static int write_part(struct backup_target *target, struct bytes piece)
     return error;
 }
 
-/* The upload is not known any more. An earlier try may have been through, whose answer was lost. */
-static bool is_there(struct bucket *b)
+/* After NoSuchUpload: an earlier attempt may have completed the upload, and only its response was lost. */
+static bool was_completed(struct bucket *b)
 {
-    const struct object_request request = {.method = "HEAD", .name = b->name};
-    char length[TIME_BYTES];
-    if (object_store_ask(b->store, &request) != 0) {
+    char reason[sizeof b->target.reason];
+    memcpy(reason, b->target.reason, sizeof reason);
+    if (open_written(b) != 0) {
+        memcpy(b->target.reason, reason, sizeof reason);
         return false;
     }
-    struct bytes header = object_store_header(b->store, "content-length");
-    snprintf(length, sizeof length, "%.*s", (int)header.len, (const char *)header.data);
-    return strtoull(length, NULL, 10) == b->written;
+    object_reader_close(&b->reader);
+    return true;
 }
 
 static int finish(struct backup_target *target)
@@ -312,13 +401,14 @@ static int finish(struct backup_target *target)
                                            .query = &query,
                                            .query_count = 1,
                                            .body = buffer_bytes(&body),
+                                           .result = "CompleteMultipartUploadResult",
                                            .patient_s = COMPLETE_S};
     error = ask(b, &request);
     buffer_free(&body);
     if (error == 0) {
         look_for_versions(b);
-    } else if (strcmp(object_store_code(b->store), "NoSuchUpload") != 0 || !is_there(b)) {
-        return error;
+    } else if (strcmp(object_store_code(b->store), "NoSuchUpload") != 0 || !was_completed(b)) {
+        return error == ERR_ABSENT ? ERR_IO : error;
     }
     b->upload[0] = '\0';
     buffer_free(&b->part); /* reading it back takes memory too */
@@ -348,7 +438,8 @@ static void abort_writing(struct backup_target *target)
         return;
     }
     atomic_store(&target->stop, false); /* what was to be stopped has ended */
-    int error = give_up(b, b->name, b->upload[0] != '\0' ? b->upload : NULL);
+    bool complete = b->upload[0] == '\0';
+    int error = complete && !b->is_new ? 0 : give_up(b, b->name, complete ? NULL : b->upload);
     if (error != 0 && error != ERR_ABSENT) {
         log_warn("what is left of a backup that failed stays in the bucket for now",
                  log_str("error", object_store_reason(b->store)));
@@ -378,7 +469,7 @@ static int sweep(struct backup_target *target)
     struct bytes body = object_store_body(b->store), item;
     buffer_append(&xml, body.data, body.len);
     for (struct bytes rest = buffer_bytes(&xml); error == 0 && object_xml_next(&rest, "Upload", &item);) {
-        char key[KEY_BYTES], upload[UPLOAD_BYTES];
+        char key[OBJECT_NAME_BYTES], upload[UPLOAD_BYTES];
         const char *name = object_xml_text(item, "Key", key, sizeof key) ? name_in(b, key) : NULL;
         if (name != NULL && is_old(item) && object_xml_text(item, "UploadId", upload, sizeof upload)) {
             error = give_up(b, name, upload);
@@ -402,7 +493,7 @@ static void free_bucket(struct backup_target *target)
     free(b);
 }
 
-struct backup_target *backup_bucket_new(const char *url, const char *credentials)
+static struct backup_target *bucket_new(const char *url, const char *credentials, bool awaited)
 {
     static const struct backup_target_ops ops = {
         .list = list,
@@ -423,7 +514,17 @@ struct backup_target *backup_bucket_new(const char *url, const char *credentials
     b->target.ops = &ops;
     b->target.overwrites = b->target.patient = true;
     const struct object_store_config config = {
-        .url = url, .credentials = credentials, .stop = &b->target.stop, .moved = &b->target.moved};
+        .url = url, .credentials = credentials, .stop = &b->target.stop, .moved = &b->target.moved, .awaited = awaited};
     b->store = object_store_new(&config);
     return &b->target;
+}
+
+struct backup_target *backup_bucket_new(const char *url, const char *credentials)
+{
+    return bucket_new(url, credentials, false);
+}
+
+struct backup_target *backup_bucket_new_interactive(const char *url, const char *credentials)
+{
+    return bucket_new(url, credentials, true);
 }

@@ -64,11 +64,19 @@ static void on_data(struct http1_client *client, struct bytes data)
 static void on_done(struct http1_client *client, const char *failure)
 {
     struct object_http *http = client->owner;
-    if (failure != NULL) {
-        fail(http, failure);
-        http->refused = strstr(failure, "x509: ") != NULL; /* its certificate */
-    }
     http->done = true;
+    if (failure == NULL) {
+        return;
+    }
+    bool plain = strstr(failure, "does not look like a TLS handshake") != NULL;
+    bool untrusted = strstr(failure, "unknown authority") != NULL;
+    snprintf(http->failure, sizeof http->failure, "%s%s", failure,
+             plain       ? " (if the server speaks plain HTTP, use http:// in its endpoint)"
+             : untrusted ? " (set AWS_CA_BUNDLE to the file with the server's CA certificate)"
+                         : "");
+    bool proxy_refused =
+        strncmp(failure, "proxy: ", 7) == 0 && (strstr(failure, " 407") != NULL || strstr(failure, " 403") != NULL);
+    http->refused = plain || proxy_refused || strstr(failure, "x509: ") != NULL;
 }
 
 /* --- the question ------------------------------------------------------------------------------------------------- */
@@ -178,6 +186,7 @@ const char *object_http_ask(struct object_http *http, const struct object_http_q
     if (error != NULL && error != http->failure) {
         fail(http, error);
     }
+    http->refused = http->refused || error != NULL; /* a bad proxy URL or CA bundle stays bad */
     wait(http);
     arena_reset(&http->arena);
     http->question = NULL;

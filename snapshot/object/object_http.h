@@ -33,7 +33,7 @@ void object_http_free(struct object_http *http); /* NULL is allowed */
 /* NULL: an answer has come, whole. Otherwise why none has; valid until the next question. */
 const char *object_http_ask(struct object_http *http, const struct object_http_question *question);
 
-/* It was this side that wanted no more: the same again would end in the same way. */
+/* The failure is permanent (a wrong setting, an untrusted certificate, an oversized response): a retry cannot help. */
 bool object_http_refused(const struct object_http *http);
 
 /* Of the last answer. */

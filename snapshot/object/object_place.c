@@ -1,6 +1,7 @@
 #include "snapshot/object/object_place.h"
 
 #include "base/gotext.h"
+#include "base/net/http1_parse.h"
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -70,27 +71,48 @@ bool object_place_is_loopback(const struct object_place *place)
 
 /* --- proxies ------------------------------------------------------------------------------------------------------ */
 
+/* network: an IPv4 or IPv6 address, with or without a prefix length. */
 static bool in_network(const char *host, const char *network)
 {
-    enum { BITS = 32 };
-    struct in_addr address, of;
-    char text[INET_ADDRSTRLEN];
-    const char *slash = strchr(network, '/');
-    int bits = slash == NULL ? -1 : atoi(slash + 1);
-    if (bits < 0 || bits > BITS || slash - network >= (ptrdiff_t)sizeof text) {
+    uint8_t address[16], of[16];
+    char text[INET6_ADDRSTRLEN];
+    size_t len = strcspn(network, "/");
+    int family = strchr(host, ':') != NULL ? AF_INET6 : AF_INET, all = family == AF_INET6 ? 128 : 32;
+    int bits = network[len] == '/' ? atoi(network + len + 1) : all;
+    if (bits < 0 || bits > all || len >= sizeof text) {
         return false;
     }
-    snprintf(text, sizeof text, "%.*s", (int)(slash - network), network);
-    return inet_pton(AF_INET, host, &address) == 1 && inet_pton(AF_INET, text, &of) == 1 &&
-           (bits == 0 || (ntohl(address.s_addr) ^ ntohl(of.s_addr)) >> (BITS - bits) == 0);
+    snprintf(text, sizeof text, "%.*s", (int)len, network);
+    return inet_pton(family, host, address) == 1 && inet_pton(family, text, of) == 1 &&
+           memcmp(address, of, (size_t)bits / 8) == 0 &&
+           (bits % 8 == 0 || (address[bits / 8] ^ of[bits / 8]) >> (8 - bits % 8) == 0);
 }
 
-/* "example.com" and ".example.com" are for its subdomains, the first for itself too. */
+/* As in Go: "example.com" matches itself and its subdomains; ".example.com" and "*.example.com" only the subdomains. */
 static bool in_domain(const char *host, const char *domain)
 {
+    domain += strncmp(domain, "*.", 2) == 0;
     size_t host_len = strlen(host), len = strlen(domain);
     const char *end = host_len >= len ? host + host_len - len : NULL;
     return end != NULL && len > 0 && strcasecmp(end, domain) == 0 && (end == host || *domain == '.' || end[-1] == '.');
+}
+
+/* One entry of NO_PROXY, which is modified. */
+static bool matches(const struct object_place *to, char *entry)
+{
+    char *bracket = *entry == '[' ? strchr(entry, ']') : NULL;
+    char *colon = strchr(bracket != NULL ? bracket : entry, ':');
+    if (colon != NULL && strchr(colon + 1, ':') == NULL) { /* with two colons it is an IPv6 address */
+        *colon = '\0';
+        if (atoi(colon + 1) != to->port) {
+            return false;
+        }
+    }
+    if (bracket != NULL) {
+        *bracket = '\0';
+        entry++;
+    }
+    return strcmp(entry, "*") == 0 || in_domain(to->host, entry) || in_network(to->host, entry);
 }
 
 static bool is_excepted(struct arena *arena, const struct object_place *to, const char *list)
@@ -98,16 +120,21 @@ static bool is_excepted(struct arena *arena, const struct object_place *to, cons
     bool found = false;
     while (*list != '\0' && !found) {
         size_t len = strcspn(list, ", ");
-        char *item = arena_printf(arena, "%.*s", (int)len, list), *colon = strrchr(item, ':');
-        bool other_port = colon != NULL && strchr(item, ':') == colon && atoi(colon + 1) != to->port;
-        if (colon != NULL && strchr(item, ':') == colon) {
-            *colon = '\0';
-        }
-        found = !other_port && (strcmp(item, "*") == 0 || in_domain(to->host, item) || in_network(to->host, item));
+        found = matches(to, arena_printf(arena, "%.*s", (int)len, list));
         list += len;
         list += strspn(list, ", ");
     }
     return found;
+}
+
+/* A % that starts no escape stands for itself, as in curl. */
+static const char *decode_login(struct arena *arena, struct bytes written)
+{
+    struct bytes login;
+    if (!http1_unescape(written, false, arena, &login)) {
+        login = written;
+    }
+    return arena_printf(arena, "%.*s", (int)login.len, (const char *)login.data);
 }
 
 static const char *variable(const char *small, const char *large)
@@ -128,12 +155,12 @@ bool object_proxy_find(struct arena *arena, const struct object_place *to, struc
     }
     const char *scheme = strstr(text, "://"), *host = scheme == NULL ? text : scheme + 3, *at = strrchr(host, '@');
     if (at != NULL) {
-        out->login = arena_printf(arena, "%.*s", (int)(at - host), host);
+        out->login = decode_login(arena, bytes_of(host, (size_t)(at - host)));
         host = at + 1;
     }
     const char *plain = arena_printf(arena, "http://%s", host);
     if (scheme != NULL && strncmp(text, "http://", 7) != 0) {
-        *error = arena_printf(arena, "a proxy is spoken to by http://, not by %.*s", (int)(scheme + 3 - text), text);
+        *error = arena_printf(arena, "HTTPS_PROXY must start with http://, not %.*s", (int)(scheme + 3 - text), text);
     } else {
         *error = object_place_parse(arena, plain, &out->place, &rest);
     }

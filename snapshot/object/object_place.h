@@ -23,11 +23,11 @@ bool object_place_is_loopback(const struct object_place *place);
 
 struct object_proxy {
     struct object_place place;
-    const char *login; /* "user:password", or NULL */
+    const char *login; /* "user:password" after percent-decoding, or NULL */
 };
 
 /* Who is asked for a way to an https:// place: HTTPS_PROXY (or https_proxy), unless NO_PROXY names the host, a domain of it
- * ("example.com", ".example.com"), its address's network ("10.0.0.0/8") or "*". Loopback is always reached directly. True
+ * ("example.com", ".example.com", "*.example.com"), its address's network ("10.0.0.0/8") or "*". Loopback is always reached directly. True
  * if there is somebody; *error: a proxy that cannot be used. */
 bool object_proxy_find(struct arena *arena, const struct object_place *to, struct object_proxy *out,
                        const char **error);

@@ -21,6 +21,9 @@ enum object_remedy object_remedy(int status, const char *code)
         {"ExpiredToken", OBJECT_KEYS},
         {"InvalidToken", OBJECT_KEYS},
         {"InvalidAccessKeyId", OBJECT_KEYS},
+        {"TokenRefreshRequired", OBJECT_KEYS},
+        {"SignatureDoesNotMatch", OBJECT_KEYS},
+        {"IllegalLocationConstraintException", OBJECT_ELSEWHERE},
         {"AuthorizationHeaderMalformed", OBJECT_ELSEWHERE},
         {"PermanentRedirect", OBJECT_ELSEWHERE},
         {"TemporaryRedirect", OBJECT_ELSEWHERE},
@@ -37,6 +40,8 @@ enum object_remedy object_remedy(int status, const char *code)
     case 307:
     case 308:
         return OBJECT_ELSEWHERE;
+    case 400: /* the response to a HEAD has no code, and may name the right region in a header */
+        return *code == '\0' ? OBJECT_ELSEWHERE : OBJECT_FINAL;
     case 408:
     case 429:
         return OBJECT_WAIT;

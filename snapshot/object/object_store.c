@@ -169,20 +169,39 @@ static bool is_good(const struct object_store *store, const struct object_reques
     return store->status / 100 == 2 && !hidden;
 }
 
+/* A server can fail after it has sent the status line, and a proxy can respond in its place. */
+static bool lacks_result(const struct object_store *store, const struct object_request *r)
+{
+    struct bytes rest = object_http_body(store->http), inner;
+    return r->result != NULL && !object_xml_next(&rest, r->result, &inner);
+}
+
+/* A 404 without an S3 error code may come from a proxy or a wrong endpoint, and says nothing about the object. */
+static bool is_absent(const struct object_store *store, const struct object_request *r)
+{
+    if (store->status != 404 || r->name == NULL) {
+        return false;
+    }
+    if (store->code[0] != '\0') {
+        return strcmp(store->code, "NoSuchKey") == 0 || strcmp(store->code, "NoSuchUpload") == 0;
+    }
+    return store->url.bucket == NULL || strcmp(r->method, "HEAD") == 0 || strcmp(r->method, "DELETE") == 0;
+}
+
 static void read_error(struct object_store *store, const struct object_request *r)
 {
     struct bytes body = object_http_body(store->http), id = object_http_header(store->http, "x-amz-request-id");
     int status = store->status;
-    char message[256], text[400], size[64] = "";
+    char message[256], text[512], size[64] = "";
     object_xml_text(body, "Code", store->code, sizeof store->code);
     object_xml_text(body, "Message", message, sizeof message);
     if (status == 413 && store->code[0] == '\0') {
-        snprintf(size, sizeof size, "something before the store does not let %zu bytes pass", r->body.len);
+        snprintf(size, sizeof size, "a proxy rejected a request body of %zu bytes", r->body.len);
     }
-    snprintf(text, sizeof text, "%d%s%s%s%s%s%.*s%s", status, store->code[0] != '\0' ? " " : "", store->code,
-             message[0] != '\0' || size[0] != '\0' ? ": " : "", size[0] != '\0' ? size : message,
-             id.len > 0 ? " (request " : "", (int)(id.len < 64 ? id.len : 64), id.len > 0 ? (const char *)id.data : "",
-             id.len > 0 ? ")" : "");
+    snprintf(text, sizeof text, "%s%d%s%s%s%s%s%.*s%s", status == 403 ? "permission denied: " : "", status,
+             store->code[0] != '\0' ? " " : "", store->code, message[0] != '\0' || size[0] != '\0' ? ": " : "",
+             size[0] != '\0' ? size : message, id.len > 0 ? " (request " : "", (int)(id.len < 64 ? id.len : 64),
+             id.len > 0 ? (const char *)id.data : "", id.len > 0 ? ")" : "");
     say(store, r, text);
 }
 
@@ -198,7 +217,7 @@ static bool take_clock(struct object_store *store)
         return false;
     }
     store->ahead_s = (int64_t)timegm(&tm) - time(NULL);
-    log_warn("this machine's clock is not the store's, which does not take such signatures: its time is used",
+    log_warn("clock skew with the object store; signing requests with the server's time",
              log_int("seconds-behind", store->ahead_s));
     return true;
 }
@@ -218,7 +237,7 @@ static bool take_region(struct object_store *store)
         return false;
     }
     store->region = arena_printf(&store->arena, "%s", region);
-    log_warn("the bucket is in another region: region=… in its URL says so at once",
+    log_warn("the bucket is in another region; add region=REGION to its URL to save a request",
              log_str("bucket", store->url.bucket), log_str("region", region));
     return true;
 }
@@ -229,6 +248,9 @@ static bool take_location(struct object_store *store)
     struct bytes header = object_http_header(store->http, "location");
     const char *text = arena_printf(&store->arena, "%.*s", (int)header.len, (const char *)header.data);
     struct object_url url;
+    if (store->status / 100 != 3) {
+        return false;
+    }
     if (*text == '/') {
         store->target = text;
         return true;
@@ -299,12 +321,16 @@ static bool attempt(struct object_store *store, const struct object_request *r, 
         if (failure != NULL) {
             say(store, r, failure);
             *remedy = object_http_refused(store->http) ? OBJECT_FINAL : OBJECT_WAIT;
-        } else if (is_good(store, r)) {
-            *remedy = OBJECT_FINAL;
-            store->reason[0] = '\0';
-        } else {
+        } else if (!is_good(store, r)) {
             read_error(store, r);
             *remedy = object_remedy(store->status, store->code);
+        } else if (lacks_result(store, r)) {
+            say(store, r,
+                arena_printf(&ready.arena, "%d, but the response contains no complete %s", store->status, r->result));
+            *remedy = OBJECT_CARRY;
+        } else {
+            *remedy = OBJECT_FINAL;
+            store->reason[0] = '\0';
         }
     }
     buffer_free(&ready.target);
@@ -320,12 +346,17 @@ int object_store_ask(struct object_store *store, const struct object_request *re
     while (!attempt(store, request, &remedy)) {
         if (request->brief || !remedied(store, remedy, &tries)) {
             return object_http_stopped(store->http) ? ERR_STOPPED
-                   : store->status == 404           ? ERR_ABSENT
+                   : is_absent(store, request)      ? ERR_ABSENT
                    : store->status == 403           ? ERR_PERMISSION_DENIED
                                                     : ERR_IO;
         }
     }
     return 0;
+}
+
+bool object_store_was_rejected(const struct object_store *store)
+{
+    return store->status / 100 == 4;
 }
 
 /* --- what is known ------------------------------------------------------------------------------------------------ */

@@ -32,6 +32,7 @@ struct object_request {
     const struct object_pair *headers;
     size_t header_count;
     struct bytes body;
+    const char *result; /* the XML element that a successful response must contain; NULL = any body will do */
     size_t most;        /* bytes of the answer */
     unsigned patient_s; /* see object_http_question, as what follows */
     bool brief;         /* and there is one try */
@@ -39,8 +40,11 @@ struct object_request {
     void *owner;
 };
 
-/* 0; ERR_ABSENT (404), ERR_PERMISSION_DENIED (403), ERR_STOPPED, or ERR_IO: then see object_store_reason. */
+/* 0; ERR_ABSENT (the object or upload does not exist; a missing bucket is ERR_IO), ERR_PERMISSION_DENIED (403), ERR_STOPPED, or ERR_IO: then see object_store_reason. */
 int object_store_ask(struct object_store *store, const struct object_request *request);
+
+/* After an error: the server responded with a 4xx status, as opposed to being unreachable or failing. */
+bool object_store_was_rejected(const struct object_store *store);
 
 const char *object_store_reason(const struct object_store *store);
 /* Of the last error: the store's name for it, "" = none. */

@@ -1,8 +1,12 @@
-/* Keys from services: what stands in a file that the platform renews is exchanged for them. */
+/* Temporary credentials from STS, the container credentials endpoint and the instance metadata service. */
 #include "base/error.h"
+#include "base/json_field.h"
+#include "base/json_scan.h"
 #include "base/rfc3339.h"
 #include "snapshot/object/object_credentials_impl.h"
+#include "snapshot/object/object_url.h"
 #include "snapshot/object/object_xml.h"
+#include <arpa/inet.h>
 #include <stdio.h>
 
 enum { ANSWER_MAX = 1 << 18, PATIENT_S = 10 };
@@ -16,37 +20,41 @@ static int64_t time_of(const char *text)
     return rfc3339_parse(text, &time_s, &ignored) == NULL ? 0 : time_s;
 }
 
-/* The text behind "name" : in a JSON object of texts; false if it is not there, or has no room. */
-static bool json_text(struct bytes json, const char *name, char *out, size_t size)
+/* Token and Expiration are missing when the service hands out permanent keys. */
+bool credentials_parse_json(struct bytes json, struct credentials_keys *out)
 {
-    char quoted[64];
-    size_t len = (size_t)snprintf(quoted, sizeof quoted, "\"%s\"", name), used = 0;
-    const uint8_t *end = json.data + json.len, *p = json.len == 0 ? NULL : memmem(json.data, json.len, quoted, len);
-    for (p = p == NULL ? end : p + len; p < end && strchr(" \t\r\n:", *p) != NULL && *p != '\0';) {
-        p++;
-    }
-    if (p == end || *p++ != '"') {
-        return false;
-    }
-    for (; p < end && *p != '"' && used + 1 < size; p++) {
-        p += *p == '\\' && p + 1 < end; /* of what stands in keys and times only a slash is ever escaped */
-        out[used++] = (char)*p;
-    }
-    out[used] = '\0';
-    return p < end && *p == '"';
+    struct arena arena = {0};
+    size_t len;
+    const char *reason;
+    json = json_scan(json, &arena, &len, &reason) == 0 ? json : (struct bytes){0};
+    const char *id = json_field_string(json, "AccessKeyId", &arena);
+    const char *secret = json_field_string(json, "SecretAccessKey", &arena);
+    const char *token = json_field_string(json, "Token", &arena);
+    const char *expires = json_field_string(json, "Expiration", &arena);
+    out->expires_s = expires == NULL ? INT64_MAX : time_of(expires);
+    bool complete = id != NULL && *id != '\0' && secret != NULL && *secret != '\0' && out->expires_s > 0 &&
+                    credentials_copy(out->id, sizeof out->id, id) &&
+                    credentials_copy(out->secret, sizeof out->secret, secret) &&
+                    credentials_copy(out->token, sizeof out->token, token == NULL ? "" : token);
+    arena_free(&arena);
+    return complete;
 }
 
-typedef bool read_text(struct bytes answer, const char *name, char *out, size_t cap);
-
-static int take_keys(struct object_credentials *c, read_text *read, const char *token_name, const char *from)
+static bool parse_sts(struct bytes xml, struct credentials_keys *out)
 {
-    struct bytes body = object_http_body(c->http);
-    char ends[64];
-    bool whole = read(body, "AccessKeyId", c->id, sizeof c->id) &&
-                 read(body, "SecretAccessKey", c->secret, sizeof c->secret) &&
-                 read(body, token_name, c->token, sizeof c->token) && read(body, "Expiration", ends, sizeof ends);
-    c->ends_s = whole ? time_of(ends) : 0;
-    return c->ends_s != 0 ? 0 : credentials_refuse(c, ERR_INVALID, "%s gives no whole set of keys", from);
+    char expires[64];
+    out->expires_s = object_xml_text(xml, "Expiration", expires, sizeof expires) ? time_of(expires) : 0;
+    return out->expires_s > 0 && object_xml_text(xml, "AccessKeyId", out->id, sizeof out->id) &&
+           object_xml_text(xml, "SecretAccessKey", out->secret, sizeof out->secret) &&
+           object_xml_text(xml, "SessionToken", out->token, sizeof out->token);
+}
+
+static int take_keys(struct object_credentials *c, bool (*parse)(struct bytes, struct credentials_keys *),
+                     const char *from, struct credentials_keys *out)
+{
+    return parse(object_http_body(c->http), out)
+               ? 0
+               : credentials_refuse(c, ERR_INVALID, "%s: the response contains no valid credentials", from);
 }
 
 /* --- questions ---------------------------------------------------------------------------------------------------- */
@@ -57,7 +65,7 @@ static int ask(struct object_credentials *c, const struct object_http_question *
     const char *failure = object_http_ask(c->http, question);
     int status = object_http_status(c->http);
     if (failure != NULL) {
-        return credentials_refuse(c, ERR_AGAIN, "%s: %s", from, failure);
+        return credentials_refuse(c, object_http_refused(c->http) ? ERR_INVALID : ERR_AGAIN, "%s: %s", from, failure);
     }
     if (status == 200) {
         return 0;
@@ -66,8 +74,9 @@ static int ask(struct object_credentials *c, const struct object_http_question *
     struct bytes body = object_http_body(c->http);
     object_xml_text(body, "Code", code, sizeof code);
     object_xml_text(body, "Message", message, sizeof message);
-    return credentials_refuse(c, status >= 500 || status == 429 ? ERR_AGAIN : ERR_INVALID, "%s: %d %s: %s", from,
-                              status, code, message);
+    bool transient =
+        status >= 500 || status == 429 || strcmp(code, "Throttling") == 0 || strcmp(code, "IDPCommunicationError") == 0;
+    return credentials_refuse(c, transient ? ERR_AGAIN : ERR_INVALID, "%s: %d %s: %s", from, status, code, message);
 }
 
 static int bad_url(struct object_credentials *c, struct arena *arena, const char *error)
@@ -92,17 +101,24 @@ static void print_exchange(struct buffer *out, const char *role, struct bytes to
     object_escape(out, token, false);
 }
 
-int credentials_web_identity(struct object_credentials *c, const char *region)
+const char *credentials_sts_url(struct arena *arena, const char *region)
+{
+    const char *url = credentials_variable("AWS_ENDPOINT_URL_STS");
+    url = *url != '\0' ? url : credentials_variable("AWS_ENDPOINT_URL");
+    return *url != '\0' ? url : object_url_of_service(arena, "sts", region);
+}
+
+int credentials_web_identity(struct object_credentials *c, const char *region, struct credentials_keys *out)
 {
     struct arena arena = {0};
     struct buffer token = {0}, body = {0};
     struct object_place place;
-    const char *rest, *url = credentials_variable("AWS_ENDPOINT_URL_STS");
+    const char *rest;
     const char *path = credentials_variable("AWS_WEB_IDENTITY_TOKEN_FILE");
     if (*path == '\0') {
         return credentials_refuse(c, ERR_INVALID, "AWS_WEB_IDENTITY_TOKEN_FILE is not set");
     }
-    url = *url != '\0' ? url : arena_printf(&arena, "https://sts.%s.amazonaws.com", region);
+    const char *url = credentials_sts_url(&arena, region);
     const char *wrong = object_place_parse(&arena, url, &place, &rest);
     if (wrong != NULL) {
         return bad_url(c, &arena, wrong);
@@ -121,7 +137,7 @@ int credentials_web_identity(struct object_credentials *c, const char *region)
         error = ask(c, &question, url);
     }
     if (error == 0) {
-        error = take_keys(c, object_xml_text, "SessionToken", url);
+        error = take_keys(c, parse_sts, url, out);
     }
     buffer_free(&token);
     buffer_free(&body);
@@ -131,32 +147,62 @@ int credentials_web_identity(struct object_credentials *c, const char *region)
 
 /* --- container ---------------------------------------------------------------------------------------------------- */
 
-/* Without TLS a token goes to this machine only, or to what the platform has put beside it (EKS: 169.254.170.23 and
- * fd00:ec2::23). */
-static bool is_near(const struct object_place *place)
+/* Without TLS the token may go only to this machine or to the platform's agent (EKS: 169.254.170.23 and fd00:ec2::23). */
+static bool is_local(const struct object_place *place)
 {
-    return object_place_is_loopback(place) || strncmp(place->host, "169.254.", 8) == 0 ||
-           strncasecmp(place->host, "fd00:ec2::", 10) == 0;
+    struct in_addr four;
+    return object_place_is_loopback(place) || strncasecmp(place->host, "fd00:ec2::", 10) == 0 ||
+           (inet_pton(AF_INET, place->host, &four) == 1 && strncmp(place->host, "169.254.", 8) == 0);
 }
 
-int credentials_container(struct object_credentials *c)
+const char *credentials_container_url(struct arena *arena, const char **url)
+{
+    struct object_place place;
+    const char *rest, *relative = credentials_variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
+    if (*relative != '\0') {
+        *url = arena_printf(arena, "http://169.254.170.2%s", relative); /* the ECS agent */
+        return *relative == '/' ? NULL : "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI must start with /";
+    }
+    *url = credentials_variable("AWS_CONTAINER_CREDENTIALS_FULL_URI");
+    if (**url == '\0') {
+        return "neither AWS_CONTAINER_CREDENTIALS_RELATIVE_URI nor AWS_CONTAINER_CREDENTIALS_FULL_URI is set";
+    }
+    const char *wrong = object_place_parse(arena, *url, &place, &rest);
+    if (wrong == NULL && !place.tls && !is_local(&place)) {
+        wrong = "use https:// for a host that is not loopback or link-local";
+    }
+    return wrong == NULL ? NULL : arena_printf(arena, "AWS_CONTAINER_CREDENTIALS_FULL_URI: %s", wrong);
+}
+
+static int print_authorization(struct object_credentials *c, struct buffer *headers)
+{
+    struct buffer file = {0};
+    const char *path = credentials_variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
+    int error = *path == '\0' || credentials_read(c, path, &file) ? 0 : ERR_INVALID;
+    buffer_append(&file, "", 1);
+    const char *token =
+        *path != '\0' ? (const char *)file.data : credentials_variable("AWS_CONTAINER_AUTHORIZATION_TOKEN");
+    if (error == 0 && strpbrk(token, "\r\n") != NULL) {
+        error = credentials_refuse(c, ERR_INVALID, "the container authorization token contains a line break");
+    }
+    if (error == 0 && *token != '\0') {
+        buffer_printf(headers, "Authorization: %s\r\n", token);
+    }
+    buffer_free(&file);
+    return error;
+}
+
+int credentials_container(struct object_credentials *c, struct credentials_keys *out)
 {
     struct arena arena = {0};
-    struct buffer headers = {0}, token = {0};
+    struct buffer headers = {0};
     struct object_place place;
-    const char *rest, *url = credentials_variable("AWS_CONTAINER_CREDENTIALS_FULL_URI");
-    const char *path = credentials_variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
-    const char *wrong = object_place_parse(&arena, url, &place, &rest);
+    const char *rest, *url, *wrong = credentials_container_url(&arena, &url);
+    wrong = wrong != NULL ? wrong : object_place_parse(&arena, url, &place, &rest);
     if (wrong != NULL) {
-        return bad_url(c, &arena, arena_printf(&arena, "AWS_CONTAINER_CREDENTIALS_FULL_URI: %s", wrong));
+        return bad_url(c, &arena, wrong);
     }
-    if (!place.tls && !is_near(&place)) {
-        return bad_url(c, &arena, "AWS_CONTAINER_CREDENTIALS_FULL_URI: another machine is asked by https:// only");
-    }
-    int error = *path == '\0' || credentials_read(c, path, &token) ? 0 : ERR_INVALID;
-    if (token.len > 0) {
-        buffer_printf(&headers, "Authorization: %.*s\r\n", (int)token.len, (const char *)token.data);
-    }
+    int error = print_authorization(c, &headers);
     const struct object_http_question question = {.place = &place,
                                                   .method = "GET",
                                                   .target = *rest == '\0' ? "/" : rest,
@@ -165,9 +211,8 @@ int credentials_container(struct object_credentials *c)
                                                   .direct = true,
                                                   .patient_s = PATIENT_S};
     error = error != 0 ? error : ask(c, &question, url);
-    error = error != 0 ? error : take_keys(c, json_text, "Token", url);
+    error = error != 0 ? error : take_keys(c, credentials_parse_json, url, out);
     buffer_free(&headers);
-    buffer_free(&token);
     arena_free(&arena);
     return error;
 }
@@ -176,7 +221,7 @@ int credentials_container(struct object_credentials *c)
 
 #define ROLES "/latest/meta-data/iam/security-credentials/"
 
-int credentials_imds(struct object_credentials *c)
+int credentials_imds(struct object_credentials *c, struct credentials_keys *out)
 {
     struct arena arena = {0};
     struct object_place place;
@@ -211,7 +256,7 @@ int credentials_imds(struct object_credentials *c)
         question.target = arena_printf(&arena, ROLES "%.*s", (int)len, (const char *)roles.data);
         error = ask(c, &question, url);
     }
-    error = error != 0 ? error : take_keys(c, json_text, "Token", url);
+    error = error != 0 ? error : take_keys(c, credentials_parse_json, url, out);
     arena_free(&arena);
     return error;
 }

@@ -143,12 +143,23 @@ const char *object_url_parse(struct arena *arena, const char *text, struct objec
     return error == NULL ? NULL : arena_printf(arena, "%s: %s", text, error);
 }
 
+const char *object_url_of_service(struct arena *arena, const char *service, const char *region)
+{
+    static const struct {
+        const char *region_prefix, *domain;
+    } partitions[] = {{"cn-", "amazonaws.com.cn"},   {"eusc-", "amazonaws.eu"},      {"us-iso-", "c2s.ic.gov"},
+                      {"us-isob-", "sc2s.sgov.gov"}, {"eu-isoe-", "cloud.adc-e.uk"}, {"us-isof-", "csp.hci.ic.gov"}};
+    const char *domain = "amazonaws.com";
+    for (size_t i = 0; i < sizeof partitions / sizeof partitions[0]; i++) {
+        domain = begins(region, partitions[i].region_prefix) ? partitions[i].domain : domain;
+    }
+    return arena_printf(arena, "https://%s.%s.%s", service, region, domain);
+}
+
 const char *object_url_place(struct arena *arena, const struct object_url *url, const char *region,
                              struct object_place *out, const char **before)
 {
-    const char *rest, *china = begins(region, "cn-") ? ".cn" : "";
-    const char *endpoint =
-        *url->endpoint != '\0' ? url->endpoint : arena_printf(arena, "https://s3.%s.amazonaws.com%s", region, china);
+    const char *rest, *endpoint = *url->endpoint != '\0' ? url->endpoint : object_url_of_service(arena, "s3", region);
     const char *error = object_place_parse(arena, endpoint, out, &rest);
     if (error == NULL && *rest != '\0' && strcmp(rest, "/") != 0) {
         error = arena_printf(arena, "the endpoint %s has more than a host and a port", endpoint);

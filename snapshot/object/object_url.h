@@ -28,6 +28,8 @@ const char *object_url_parse(struct arena *arena, const char *text, struct objec
 const char *object_url_folder(struct arena *arena, const char *url, const char **name);
 /* The URL of an object in a folder. */
 const char *object_url_inside(struct arena *arena, const char *folder, const char *name);
+/* AWS's endpoint for a service ("s3", "sts") in a region. The domain depends on the region's partition. */
+const char *object_url_of_service(struct arena *arena, const char *service, const char *region);
 /* Where requests for the bucket go in this region, and what comes before an object's name in their path: "/" or "/BUCKET/".
  */
 const char *object_url_place(struct arena *arena, const struct object_url *url, const char *region,

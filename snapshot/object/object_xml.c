@@ -62,14 +62,28 @@ bool object_xml_next(struct bytes *rest, const char *name, struct bytes *inner)
     }
 }
 
+/* "&#61;" or "&#x3D;" of an ASCII character. Returns 0 if the text starts with neither. */
+static char numeric_entity(struct bytes in, size_t *len)
+{
+    char text[12] = "", *end;
+    memcpy(text, in.data, in.len < sizeof text - 1 ? in.len : sizeof text - 1);
+    bool hex = text[2] == 'x';
+    long code = strtol(text + 2 + hex, &end, hex ? 16 : 10);
+    *len = (size_t)(end + 1 - text);
+    return *end == ';' && code > 0 && code < 0x80 ? (char)code : '\0';
+}
+
 /* One character of the text; *len: how long it was. What is no entity that is known here stands for itself. */
 static char take(struct bytes in, size_t *len)
 {
     static const struct {
         const char *text;
         char is;
-    } entities[] = {{"&amp;", '&'}, {"&lt;", '<'},   {"&gt;", '>'},   {"&quot;", '"'}, {"&apos;", '\''},
-                    {"&#34;", '"'}, {"&#39;", '\''}, {"&#x2F;", '/'}, {"&#43;", '+'}};
+    } entities[] = {{"&amp;", '&'}, {"&lt;", '<'}, {"&gt;", '>'}, {"&quot;", '"'}, {"&apos;", '\''}};
+    char numeric = bytes_begins(in, bytes_of("&#", 2)) ? numeric_entity(in, len) : '\0';
+    if (numeric != '\0') {
+        return numeric;
+    }
     for (size_t i = 0; in.data[0] == '&' && i < sizeof entities / sizeof entities[0]; i++) {
         *len = strlen(entities[i].text);
         if (bytes_begins(in, bytes_of(entities[i].text, *len))) {

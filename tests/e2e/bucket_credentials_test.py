@@ -64,6 +64,8 @@ def status(store, **environment):
 
 
 def test_other_sources(store, folder):
+    """HTTPS_PROXY keeps the token on loopback even if AWS_ENDPOINT_URL is ignored."""
+    store.secrets["minio"] = "two words ü"
     store.web_token = "of the container"
     path = write(folder, "container-token", store.web_token)
     container = {"AWS_CONTAINER_CREDENTIALS_FULL_URI": store.endpoint + "/container/keys"}
@@ -71,6 +73,13 @@ def test_other_sources(store, folder):
                  f"aws_access_key_id={buckets.ID}\naws_secret_access_key = {buckets.SECRET}\n")
     for what, environment in {
             "container": container | {"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": path},
+            "container, token in a variable": container | {"AWS_CONTAINER_AUTHORIZATION_TOKEN": store.web_token},
+            "container, the file comes first": container | {"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": path,
+                                                            "AWS_CONTAINER_AUTHORIZATION_TOKEN": "stale"},
+            "STS at AWS_ENDPOINT_URL": {"AWS_WEB_IDENTITY_TOKEN_FILE": path, "AWS_ENDPOINT_URL_STS": "",
+                                        "AWS_ENDPOINT_URL": store.endpoint + "/sts", "HTTPS_PROXY": store.endpoint, "NO_PROXY": ""},
+            "a password as the secret": buckets.keys("minio", "two words ü"),
+            "shared credentials file": {"AWS_SHARED_CREDENTIALS_FILE": file},
             "file": {"KEDGE_BACKUP_CREDENTIALS": f"file:{file}"},
             "metadata": {"KEDGE_BACKUP_CREDENTIALS": "imds"}}.items():
         result = status(store, **environment)
@@ -84,6 +93,7 @@ def test_what_is_wrong_with_them_is_said(store, folder):
             ({"AWS_WEB_IDENTITY_TOKEN_FILE": f"{folder}/old"}, "InvalidIdentityToken: another token"),
             ({"AWS_WEB_IDENTITY_TOKEN_FILE": f"{folder}/none"}, "none: No such file"),
             (buckets.keys(secret="wrong"), "SignatureDoesNotMatch"),
+            (buckets.keys(secret=buckets.SECRET + "\n"), "line break"),
             (buckets.keys(key_id="unknown"), "InvalidAccessKeyId"),
             ({"KEDGE_BACKUP_CREDENTIALS": f"file:{folder}/credentials", "AWS_PROFILE": "nobody"}, "in [nobody]"),
             ({"KEDGE_BACKUP_CREDENTIALS": "magic"}, "none of env, file:PATH")):

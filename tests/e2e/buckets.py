@@ -42,7 +42,8 @@ def environment(store, **more):
     """Of a program that is to talk to this store alone."""
     kept = {k: v for k, v in os.environ.items() if not k.startswith(("KEDGE_", "ETCD", "AWS_")) and not k.lower().endswith("_proxy")}
     return kept | {"AWS_ENDPOINT_URL_S3": store.endpoint, "AWS_ENDPOINT_URL_STS": store.endpoint + "/sts",
-                   "AWS_EC2_METADATA_SERVICE_ENDPOINT": store.endpoint, "NO_PROXY": "*"} | more
+                   "AWS_EC2_METADATA_SERVICE_ENDPOINT": store.endpoint, "NO_PROXY": "*",
+                   "AWS_SHARED_CREDENTIALS_FILE": os.devnull} | more
 
 
 def keys(key_id=ID, secret=SECRET):
@@ -123,7 +124,7 @@ class Store:
 
     def new_key(self, seconds=3600):
         """One that STS and the others give."""
-        key, secret, token = "ASIA" + uuid.uuid4().hex[:12].upper(), uuid.uuid4().hex, uuid.uuid4().hex * 20
+        key, secret, token = "ASIA" + uuid.uuid4().hex[:12].upper(), uuid.uuid4().hex, uuid.uuid4().hex * 20 + "+="
         self.secrets[key], self.tokens[key] = secret, token
         ends = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(seconds=seconds)
         return key, secret, token, ends.strftime("%Y-%m-%dT%H:%M:%SZ")
@@ -350,6 +351,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         begin = int(query.get("continuation-token", "0"))
         page = names[begin:begin + PAGE]
         more = f"<NextContinuationToken>{begin + PAGE}</NextContinuationToken>" if begin + PAGE < len(names) else ""
+        more += f"<IsTruncated>{'true' if more else 'false'}</IsTruncated>"
         return self.done(body=("<ListBucketResult>" + more + "".join(
             f"<Contents><Key>{escape(name)}</Key><Size>{len(self.store.objects[name])}</Size></Contents>"
             for name in page) + "</ListBucketResult>").encode())
@@ -452,4 +454,4 @@ class Handler(http.server.BaseHTTPRequestHandler):
         else:
             key, secret, token, ends = store.new_key()
             self.answer(200, json.dumps({"Code": "Success", "AccessKeyId": key, "SecretAccessKey": secret, "Token": token,
-                                         "Expiration": ends}, indent=1).encode())
+                                         "Expiration": ends}, indent=1).replace("+", "\\u002B").encode())  # as .NET does

@@ -1,11 +1,35 @@
-/* What a store of objects answers (XML), and the URL that leads to it. The first byte chooses. Each text that is found lies
+/* What a store of objects answers (XML), credentials, and the URL that leads to it. The first byte chooses. Each text that is found lies
  * in the answer, and a list comes to an end. */
 #include "base/check.h"
+#include "snapshot/object/object_credentials_impl.h"
+#include "snapshot/object/object_list.h"
 #include "snapshot/object/object_url.h"
 #include "snapshot/object/object_xml.h"
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void visit(void *owner, const char *key, uint64_t size)
+{
+    (void)owner;
+    (void)size;
+    CHECK(strlen(key) < OBJECT_NAME_BYTES);
+}
+
+static void try_listing(struct bytes xml)
+{
+    struct object_cursor cursor = {0};
+    if (object_list_page(xml, &cursor, visit, NULL) == NULL && cursor.more) {
+        CHECK(object_list_page(xml, &cursor, visit, NULL) != NULL); /* a repeated page never loops */
+    }
+}
+
+static void try_credentials(struct bytes text)
+{
+    struct credentials_keys file = {0}, json = {0};
+    CHECK(!credentials_parse_file(text, "default", &file) || file.secret[0] != '\0');
+    CHECK(!credentials_parse_json(text, &json) || json.secret[0] != '\0');
+}
 
 static void try_xml(struct bytes xml)
 {
@@ -34,7 +58,9 @@ static void try_url(struct bytes text)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size > 0) {
-        (data[0] % 2 == 0 ? try_xml : try_url)(bytes_of(data + 1, size - 1));
+        struct bytes input = bytes_of(data + 1, size - 1);
+        (data[0] % 2 == 0 ? try_xml : try_url)(input);
+        (data[0] % 2 == 0 ? try_listing : try_credentials)(input);
     }
     return 0;
 }

@@ -54,6 +54,8 @@ static void test_where_a_bucket_is(void **state)
                         "https://s3.eu-west-1.amazonaws.com/my.backups/|x");
     assert_string_equal(place_of(a, "s3://backups/x?region=cn-north-1"),
                         "https://backups.s3.cn-north-1.amazonaws.com.cn/|x");
+    assert_string_equal(place_of(a, "s3://backups/x?region=eusc-de-east-1"),
+                        "https://backups.s3.eusc-de-east-1.amazonaws.eu/|x");
     assert_string_equal(place_of(a, "s3://backups/x?endpoint=https://minio:9000"), "https://minio:9000/backups/|x");
     assert_string_equal(place_of(a, "s3://backups/x?endpoint=https%3A%2F%2Fstore.example:443/&path-style=0"),
                         "https://backups.store.example/|x");
@@ -144,6 +146,16 @@ static void test_who_is_reached_through_a_proxy(void **state)
     assert_false(proxied(*state, "https://port.example:8443"));
     assert_false(proxied(*state, "https://127.0.0.1:9000"));
     assert_false(proxied(*state, "https://localhost"));
+    setenv("HTTPS_PROXY", "http://m%65:secr%65t@proxy:3128", 1);
+    setenv("NO_PROXY", "*.corp.example,192.0.2.128/25,2001:db8::/33,[2001:db9::1]:443", 1);
+    assert_true(proxied(*state, "https://corp.example"));
+    assert_true(proxied(*state, "https://192.0.2.127"));
+    assert_true(proxied(*state, "https://[2001:db8:8000::1]"));
+    assert_true(proxied(*state, "https://[2001:db9::1]:9000"));
+    assert_false(proxied(*state, "https://s3.corp.example"));
+    assert_false(proxied(*state, "https://192.0.2.129"));
+    assert_false(proxied(*state, "https://[2001:db8::1]"));
+    assert_false(proxied(*state, "https://[2001:db9::1]"));
     setenv("NO_PROXY", "*", 1);
     assert_false(proxied(*state, "https://store.example"));
 }
