@@ -115,6 +115,36 @@ static void test_a_store_may_know_no_ranges(void **state)
     free(content);
 }
 
+static void expect_error(const char *status, const char *body, int expected, const char *says)
+{
+    pthread_t thread;
+    struct object_reader reader;
+    char response[256], url[128];
+    const char *const texts[] = {response, NULL};
+    struct answers a = {.texts = texts};
+    a.fd = loopback_listen(&a.port);
+    snprintf(response, sizeof response, "HTTP/1.1 %s\r\n" HEAD "%zu\r\n\r\n%s", status, strlen(body), body);
+    snprintf(url, sizeof url, "s3://bucket/name?endpoint=http://127.0.0.1:%d", a.port);
+    assert_int_equal(pthread_create(&thread, NULL, serve, &a), 0);
+    struct object_store *store = object_store_new(&(struct object_store_config){.url = url, .credentials = "env"});
+    int error = object_reader_open(&reader, store, "");
+    pthread_join(thread, NULL);
+    assert_int_equal(error, expected);
+    assert_non_null(strstr(object_store_reason(store), says));
+    object_store_free(store);
+    close(a.fd);
+}
+
+static void test_only_a_missing_object_is_absent(void **state)
+{
+    (void)state;
+    expect_error("404 Not Found", "<Error><Code>NoSuchKey</Code></Error>", ERR_ABSENT, "NoSuchKey");
+    expect_error("404 Not Found", "<Error><Code>NoSuchBucket</Code></Error>", ERR_IO, "NoSuchBucket");
+    expect_error("404 Not Found", "default backend", ERR_IO, "404");
+    expect_error("403 Forbidden", "<Error><Code>AccessDenied</Code></Error>", ERR_PERMISSION_DENIED,
+                 "permission denied");
+}
+
 /* Whatever stands there outside: nobody else is asked for keys or anything. */
 static int set_up(void **state)
 {
@@ -136,6 +166,7 @@ int main(void)
         cmocka_unit_test(test_a_range_may_be_answered_with_less),
         cmocka_unit_test(test_all_of_it_may_come_in_the_middle),
         cmocka_unit_test(test_a_store_may_know_no_ranges),
+        cmocka_unit_test(test_only_a_missing_object_is_absent),
     };
     return cmocka_run_group_tests(tests, set_up, NULL);
 }
