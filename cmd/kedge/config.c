@@ -394,6 +394,7 @@ static const char *check(struct config *c, const struct flags_given *given)
     error = error != NULL ? error : check_tracing(c);
     error = error != NULL ? error : check_partial(c);
     error = error != NULL ? error : check_backups(c);
+    error = error != NULL ? error : flags_check_encryption(c, given);
     error = error != NULL ? error : check_audit(c);
     if (error == NULL && strcmp(c->name, "default") == 0) {
         log_warn("it isn't recommended to use default name, please set a value for --name. Note that etcd might run "
@@ -484,7 +485,8 @@ int config_load(struct config *c, int argc, char **argv, char **env)
     }
     if (error == NULL) {
         const char *file = flags_file(c, env);
-        error = take_file(c, file, &given);
+        error = flags_from_backup_aliases(c, env, &given);
+        error = error != NULL ? error : take_file(c, file, &given);
         error = error != NULL ? error : flags_from_environment(c, env, &given, &conflict);
         if (conflict) {
             return 1;

@@ -227,14 +227,33 @@ static const char *refused(struct arena *arena, const struct flag_info *flag, co
                                              : arena_printf(arena, "%s: %s", path, error);
 }
 
+/* No etcd reads kedge's own keys, so they also take what the command line takes: 30s for a duration, 7 for a text. NULL = the
+ * value is not of that kind. */
+static const char *own_text(const struct flag_info *flag, const struct yaml_value *value)
+{
+    if (flag->state != FLAG_OWN) {
+        return NULL;
+    }
+    if (value->kind == YAML_NUMBER && flag->type == FLAG_STRING) {
+        return (const char *)value->node->data.scalar.value; /* as it was written: 010 is not 8 */
+    }
+    return value->kind == YAML_TEXT ? value->text : NULL;
+}
+
 static const char *take(struct reading *r, const char *path, const struct flag_info *flag,
                         const struct yaml_value *value)
 {
     struct arena *arena = &r->config->arena;
     struct yaml_value wrong = *value;
     bool given = flag->state == FLAG_OWN && r->given->set[flag - flag_table];
+    r->given->empty_encryption |= flag->field == offsetof(struct config, backup_encrypt) && *value->text == '\0';
     if (value->kind == YAML_NULL || given) {
         return NULL;
+    }
+    const char *own = own_text(flag, value);
+    if (own != NULL) {
+        const char *error = flags_set(r->config, flag, own);
+        return error == NULL ? NULL : arena_printf(arena, "%s: %s", path, error);
     }
     bool whole = value->text[strspn(value->text, "-0123456789")] == '\0';
     const char *text = value->kind != type_of(flag).kind || (value->kind == YAML_NUMBER && !whole) ? NULL
@@ -259,6 +278,7 @@ static const char *take_old(struct reading *r, const char *path, const struct ya
     const struct flag_info *flag = plain ? flags_find_old(path, strlen(path), &prefix) : NULL;
     if (flag == NULL) {
         log_warn("unknown key in the configuration file", log_str("key", path));
+        flags_note_unknown_key(r->config, r->given, path);
         return NULL;
     }
     const char *unit = flag->type == FLAG_DURATION && value->kind == YAML_NUMBER ? "ns" : "";
@@ -335,6 +355,7 @@ const char *flags_from_text(struct config *c, const char *path, struct bytes tex
                              kind_name(&r.file.root));
     }
     yaml_close(&r.file);
+    flags_note_file(c, given, text);
     if (error != NULL) { /* a line of its own: the one with the error is etcd's */
         log_warn("there is a mistake in the configuration file", log_str("path", path), log_uint("line", r.line));
     }

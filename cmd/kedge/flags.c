@@ -103,6 +103,7 @@ static int parse_one(struct config *c, int argc, char **argv, int *at, struct fl
         return parse_old(c, full_name, value, given);
     }
     given->set[flag - flag_table] = true;
+    given->empty_encryption |= flag->field == offsetof(struct config, backup_encrypt) && *value == '\0';
     return set_given(c, flag, value);
 }
 
@@ -214,14 +215,59 @@ static size_t place_of_variable(struct arena *arena, const char *entry)
     return NONE;
 }
 
+/* The backup flag that a variable "ETCD_BACKUP_NAME=value" stands for; NULL = none. */
+static const struct flag_info *flag_of_alias(struct arena *arena, const char *entry)
+{
+    static const char prefix[] = "ETCD_BACKUP_";
+    if (strncmp(entry, prefix, sizeof prefix - 1) != 0 || strchr(entry, '=') == NULL) {
+        return NULL;
+    }
+    size_t place = place_of_variable(arena, arena_printf(arena, "KEDGE_BACKUP_%s", entry + sizeof prefix - 1));
+    return place == NONE ? NULL : &flag_table[place];
+}
+
+const char *flags_from_backup_aliases(struct config *c, char **env, struct flags_given *given)
+{
+    const char *error = NULL;
+    for (char **entry = env; *entry != NULL && error == NULL; entry++) {
+        const struct flag_info *flag = flag_of_alias(&c->arena, *entry);
+        if (flag == NULL) {
+            continue;
+        }
+        const char *value = strchr(*entry, '=') + 1, *own = lookup(env, flags_variable(&c->arena, flag));
+        const char *variable = arena_printf(&c->arena, "%.*s", (int)(value - 1 - *entry), *entry);
+        if (flag->field == offsetof(struct config, backup_encrypt)) {
+            given->empty_encryption |= *value == '\0';
+            flags_note_unused_variable(c, given, *entry); /* an empty flag or key may override it */
+        }
+        if (*value == '\0') {
+            continue;
+        }
+        if (given->set[flag - flag_table] || (own != NULL && *own != '\0')) {
+            log_warn("ignored an environment variable that another setting overrides",
+                     log_str("variable-name", variable));
+        } else {
+            error = take_variable(c, flag, variable, value);
+        }
+    }
+    return error;
+}
+
 static void warn_of_others(struct config *c, char **env, struct flags_given *given, bool *conflict, const char **error)
 {
     for (; *env != NULL; env++) {
         bool foreign = (given->file || strncmp(*env, "ETCD_", 5) != 0) && strncmp(*env, "KEDGE_", 6) != 0;
+        if (flag_of_alias(&c->arena, *env) != NULL) {
+            continue;
+        }
+        size_t place = foreign ? NONE : place_of_variable(&c->arena, *env);
+        if (place == NONE) {
+            flags_note_unused_variable(c, given, *env);
+        }
         if (foreign || strncmp(*env, "ETCD_VERSION=", 13) == 0) {
             continue;
         }
-        size_t place = place_of_variable(&c->arena, *env);
+        given->empty_encryption |= strcmp(*env, "KEDGE_BACKUP_ENCRYPT=") == 0;
         const char *variable = arena_printf(&c->arena, "%.*s", (int)strcspn(*env, "="), *env);
         if (place != NONE && given->set[place]) {
             *conflict = true;

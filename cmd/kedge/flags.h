@@ -64,8 +64,10 @@ void flags_set_defaults(struct config *c, bool own);
 struct flags_given {
     bool *set; /* flag_count long, in the config's arena */
     bool help;
-    bool file;              /* a configuration file counts in place of etcd's flags and variables */
-    struct string_list old; /* warnings about former names */
+    bool file;                    /* a configuration file counts in place of etcd's flags and variables */
+    struct string_list old;       /* warnings about former names */
+    const char *maybe_encryption; /* the first setting that must not be ignored if backups are in plain text */
+    bool empty_encryption;        /* --backup-encrypt was set to "" somewhere */
 };
 
 /* "experimental-NAME", as flags were called until etcd 3.6: the flag that it is now, and in *prefix what its value has
@@ -78,6 +80,10 @@ const char *flags_set_old(struct config *c, struct flags_given *given, const cha
  * is no flag (message in *error). */
 int flags_parse(struct config *c, int argc, char **argv, struct flags_given *given, const char **error);
 
+/* Takes ETCD_BACKUP_* as defaults of the backup flags: the flag, its KEDGE_ variable and the configuration file all override
+ * them. Call it after flags_parse and before the others. NULL, or the error. */
+const char *flags_from_backup_aliases(struct config *c, char **env, struct flags_given *given);
+
 /* Takes the variables of flags that argv did not set. NULL, or the error; conflicts and unknown variables are logged,
  * *conflict is set for the former. */
 const char *flags_from_environment(struct config *c, char **env, struct flags_given *given, bool *conflict);
@@ -89,6 +95,13 @@ const char *flags_from_file(struct config *c, const char *path, struct flags_giv
 const char *flags_from_text(struct config *c, const char *path, struct bytes text, struct flags_given *given);
 /* --config-file, or its variable; "" = neither. */
 const char *flags_file(const struct config *c, char **env);
+
+/* flags_encryption.c: each notes a setting that may have been meant to encrypt backups. entry is "NAME=value". */
+void flags_note_unused_variable(struct config *c, struct flags_given *given, const char *entry);
+void flags_note_unknown_key(struct config *c, struct flags_given *given, const char *path);
+void flags_note_file(struct config *c, struct flags_given *given, struct bytes text);
+/* The error if one was noted and the member would write unencrypted backups; otherwise NULL. */
+const char *flags_check_encryption(struct config *c, const struct flags_given *given);
 
 void flags_print_usage(struct buffer *out);    /* the short form, for stderr */
 void flags_print_help(struct buffer *out);     /* every flag */

@@ -63,7 +63,22 @@ static void print_file(struct buffer *out)
         "```\n\n"
         "A key has its flag's name, but for those in the sections `client-transport-security`,\n"
         "`peer-transport-security`, `socket-options` and `discovery-config`. Unknown keys are ignored with a "
-        "warning.\n");
+        "warning.\n"
+        "kedge's own keys also take values as the command line does: `backup-log: 30s`, `backup-keep: 7`.\n");
+}
+
+static void print_backup_settings(struct buffer *out)
+{
+    buffer_printf(
+        out, "\n## Misspelled backup settings\n\n"
+             "`ETCD_BACKUP_*` variables work like `KEDGE_BACKUP_*`, also with `--config-file`. The flag, the `KEDGE_`\n"
+             "variable and the key in the file all override them.\n\n"
+             "A member that has `--backup-dir` but no `--backup-encrypt` refuses to start if it finds one of these:\n\n"
+             "- an unknown `KEDGE_` or `ETCD_` variable, or an unknown key, with `backup` or `crypt` in its name;\n"
+             "- an age public key in such a variable of any name, or anywhere in the configuration file outside of "
+             "comments.\n\n"
+             "An empty `--backup-encrypt` turns encryption off and logs a warning. In a script, write\n"
+             "`--backup-encrypt=\"${KEY:?}\"` so that an unset variable is an error.\n");
 }
 
 static void print_moot(struct buffer *out)
@@ -90,6 +105,7 @@ void flags_print_markdown(struct buffer *out)
     print_sections(out);
     print_gates(out);
     print_file(out);
+    print_backup_settings(out);
     print_moot(out);
     cli_print_markdown_commands(&proxy_commands, out);
 }

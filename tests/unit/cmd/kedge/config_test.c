@@ -235,6 +235,88 @@ static void write_file(const char *path, const char *text)
     fclose(file);
 }
 
+#define AGE_KEY "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
+
+/* A member with a backup directory. Each of the three may be NULL. */
+static int load_backups(const char *file, char *variable, char *flag)
+{
+    char path[] = "/tmp/kedge-config.XXXXXX", file_flag[64];
+    close(mkstemp(path));
+    write_file(path, file == NULL ? "" : file);
+    snprintf(file_flag, sizeof file_flag, "--config-file=%s", file == NULL ? "" : path);
+    int status = load((char *[]){"kedge", "--backup-dir=b", file_flag, flag, NULL}, (char *[]){variable, NULL});
+    unlink(path);
+    return status;
+}
+
+static void test_etcd_backup_variables_are_used(void **state)
+{
+    (void)state;
+    assert_int_equal(load_backups(NULL, "ETCD_BACKUP_ENCRYPT=" AGE_KEY, NULL), CONFIG_SERVE);
+    assert_string_equal(config.backup_encrypt, AGE_KEY);
+    assert_int_equal(load_backups("name: a", "ETCD_BACKUP_ENCRYPT=" AGE_KEY, NULL), CONFIG_SERVE);
+    assert_string_equal(config.backup_encrypt, AGE_KEY);
+    assert_int_equal(load_backups(NULL, "ETCD_BACKUP_DIR=other", NULL), CONFIG_SERVE);
+    assert_string_equal(config.backup_dir, "b");
+    assert_int_equal(load_backups("backup-keep: 3", "ETCD_BACKUP_KEEP=1", NULL), CONFIG_SERVE);
+    assert_string_equal(config.backup_keep, "3");
+}
+
+static void test_a_misspelled_encryption_setting_is_refused(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *file;
+        char *variable, *flag;
+        const char *named;
+    } cases[] = {
+        {NULL, "KEDGE_BACKUP_ENCRYPTION=/keys", NULL, "KEDGE_BACKUP_ENCRYPTION"},
+        {NULL, "ETCD_BACKUP_ENCYRPT=/keys", NULL, "ETCD_BACKUP_ENCYRPT"},
+        {NULL, "KEDGE_BAKUP_KEY=" AGE_KEY, NULL, "KEDGE_BAKUP_KEY"},
+        {NULL, "KEGDE_BACKUP_ENCRYPT=" AGE_KEY, NULL, "KEGDE_BACKUP_ENCRYPT"},
+        {NULL, "ETCD_BACKUP_ENCRYPT=" AGE_KEY, "--backup-encrypt=", "ETCD_BACKUP_ENCRYPT"},
+        {"name: a", "ETCD_BACKUP_ENCRYPTION=/keys", NULL, "ETCD_BACKUP_ENCRYPTION"},
+        {"backup_encrypt: /keys", NULL, NULL, "the key backup_encrypt"},
+        {"backup: {encrypt: /keys}", NULL, NULL, "the key backup"},
+        {"peer-transport-security: {backup-encrypt: /keys}", NULL, NULL, "security.backup-encrypt"},
+        {"kedge:\n  backup-encrypt: " AGE_KEY, NULL, NULL, "line 2"},
+        {"backup-encrypt: " AGE_KEY, NULL, "--backup-encrypt=", "line 1"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        assert_int_equal(load_backups(cases[i].file, cases[i].variable, cases[i].flag), 1);
+        assert_says("backups would not be encrypted");
+        assert_says(cases[i].named);
+    }
+}
+
+static void test_settings_that_cannot_expose_a_backup_still_start(void **state)
+{
+    (void)state;
+    assert_int_equal(LOAD_ENV("ETCD_BACKUP_RETENTION=7", "--name=a"), CONFIG_SERVE);
+    assert_int_equal(load_backups(NULL, "ETCD_BACKUP_RETENTION=7", "--backup-encrypt=" AGE_KEY), CONFIG_SERVE);
+    assert_int_equal(load_backups(NULL, "KEDGE_BACKUP_SERVICE_HOST=10.0.0.1", NULL), CONFIG_SERVE);
+    assert_int_equal(load_backups("name: a\n# backup-encrypt: " AGE_KEY, NULL, NULL), CONFIG_SERVE);
+    assert_int_equal(load_backups(NULL, NULL, "--backup-encrypt="), CONFIG_SERVE);
+    assert_says("backups are not encrypted");
+    assert_int_equal(load_backups(NULL, "KEDGE_BACKUP_ENCRYPT=", NULL), CONFIG_SERVE);
+    assert_says("backups are not encrypted");
+    assert_int_equal(load_backups("backup-encrypt:", NULL, NULL), CONFIG_SERVE);
+    assert_says("backups are not encrypted");
+}
+
+static void test_own_keys_take_values_as_the_command_line_does(void **state)
+{
+    (void)state;
+    assert_int_equal(load_backups("backup-log: 30s\nbackup-keep: 7\naudit-log-max: 0", NULL, NULL), CONFIG_SERVE);
+    assert_int_equal(config.backup_log_ns, INT64_C(30000000000));
+    assert_string_equal(config.backup_keep, "7");
+    assert_int_equal(load_backups("backup-log: 2000000000", NULL, NULL), CONFIG_SERVE);
+    assert_int_equal(config.backup_log_ns, 2000000000);
+    assert_int_equal(load_backups("backup-log: soon", NULL, NULL), 1);
+    assert_says("backup-log: parse error");
+    assert_int_equal(load_backups("corrupt-check-time: 30s", NULL, NULL), 1); /* as in etcd */
+}
+
 static void test_a_configuration_file_takes_the_place_of_flags_and_variables(void **state)
 {
     (void)state;
@@ -544,6 +626,10 @@ int main(void)
         cmocka_unit_test(test_feature_gates_add_up),
         cmocka_unit_test(test_former_names_work_with_a_warning),
         cmocka_unit_test(test_a_configuration_file_takes_the_place_of_flags_and_variables),
+        cmocka_unit_test(test_etcd_backup_variables_are_used),
+        cmocka_unit_test(test_a_misspelled_encryption_setting_is_refused),
+        cmocka_unit_test(test_settings_that_cannot_expose_a_backup_still_start),
+        cmocka_unit_test(test_own_keys_take_values_as_the_command_line_does),
         cmocka_unit_test(test_mistakes_in_a_configuration_file_are_named),
         cmocka_unit_test(test_flags_about_certificates_must_fit_together),
         cmocka_unit_test(test_what_etcd_ignores_is_ignored),
