@@ -203,6 +203,20 @@ static void test_into_an_empty_directory_with_a_log_elsewhere_and_bumped(void **
     free(moved);
 }
 
+static void test_into_the_root_of_a_new_volume(void **state)
+{
+    struct bed *bed = *state;
+    struct snapshot_restore_config config = settings(bed);
+    struct snapshot_restore_result result;
+    char *lost = mem_printf("%s/lost+found", bed->dir);
+    assert_int_equal(mkdir(bed->dir, 0700), 0);
+    assert_int_equal(mkdir(lost, 0700), 0);
+    assert_int_equal(run(&config, &result), SNAPSHOT_DONE);
+    assert_int_equal(rmdir(lost), 0);
+    check_directory(bed, &result);
+    free(lost);
+}
+
 static void test_the_log_may_be_told_to_stand_where_it_does_anyway(void **state)
 {
     struct bed *bed = *state;
@@ -455,6 +469,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_directory_of_a_member_of_two, open_bed, close_bed),
+        cmocka_unit_test_setup_teardown(test_into_the_root_of_a_new_volume, open_bed, close_bed),
         cmocka_unit_test_setup_teardown(test_into_an_empty_directory_with_a_log_elsewhere_and_bumped, open_bed,
                                         close_bed),
         cmocka_unit_test_setup_teardown(test_the_log_may_be_told_to_stand_where_it_does_anyway, open_bed, close_bed),
