@@ -129,3 +129,94 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: kedge}
             exp_annotations: {summary: the last good backup of kedge is 2d 1h 0m 0s old}
+
+  - name: an idle cluster with one backup, an earlier failure and an earlier gap
+    interval: 5m
+    input_series:
+      - {series: 'kedge_backup_configured{job="kedge", instance="a"}', values: '1x320'}
+      - {series: 'kedge_backup_configured{job="kedge", instance="b"}', values: '0x320'}
+      - {series: 'kedge_backup_last_success_timestamp_seconds{job="kedge", instance="a"}', values: '200x320'}
+      - {series: 'kedge_backup_last_failure_timestamp_seconds{job="kedge", instance="a"}', values: '100x320'}
+      - {series: 'kedge_backup_log_lag_seconds{job="kedge", instance="a"}', values: '0x320'}
+      - {series: 'kedge_backup_log_interval_seconds{job="kedge", instance="a"}', values: '30x320'}
+      - {series: 'kedge_backup_log_holes_total{job="kedge", instance="a"}', values: '1x320'}
+    alert_rule_test:
+      - {eval_time: 26h, alertname: BackupOverdue, exp_alerts: []}
+      - {eval_time: 26h, alertname: BackupNeverTaken, exp_alerts: []}
+      - {eval_time: 26h, alertname: BackupFailing, exp_alerts: []}
+      - {eval_time: 26h, alertname: WALArchiveStalled, exp_alerts: []}
+      - {eval_time: 26h, alertname: WALArchiveGap, exp_alerts: []}
+      - {eval_time: 26h, alertname: NoBackups, exp_alerts: []}
+
+  - name: every backup fails from the start
+    interval: 1m
+    input_series:
+      - {series: 'kedge_backup_configured{job="kedge", instance="a"}', values: '1x70'}
+      - {series: 'kedge_backup_last_success_timestamp_seconds{job="kedge", instance="a"}', values: '0x70'}
+      - {series: 'kedge_backup_last_failure_timestamp_seconds{job="kedge", instance="a"}', values: '0x9 600x60'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: BackupFailing, exp_alerts: []}
+      - eval_time: 26m
+        alertname: BackupFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kedge}
+            exp_annotations:
+              summary: the latest backup of kedge failed, or old backups could not be removed
+              description: "`kedgectl backup status` shows the error."
+      - {eval_time: 59m, alertname: BackupNeverTaken, exp_alerts: []}
+      - eval_time: 61m
+        alertname: BackupNeverTaken
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kedge}
+            exp_annotations:
+              summary: kedge has --backup-dir but no backup
+              description: Run `kedgectl backup now`, and check --backup-schedule.
+
+  - name: the archive stalls after 20 minutes and gets a gap; member b learns late, member c is partitioned
+    interval: 1m
+    input_series:
+      - {series: 'kedge_backup_log_lag_seconds{job="kedge", instance="a"}', values: '20x20 60+60x20'}
+      - {series: 'kedge_backup_log_lag_seconds{job="kedge", instance="b"}', values: '170x20 230+60x20'}
+      - {series: 'kedge_backup_log_lag_seconds{job="kedge", instance="c"}', values: '170x20 0x20'}
+      - {series: 'etcd_server_has_leader{job="kedge", instance="c"}', values: '1x20 0x20'}
+      - {series: 'kedge_backup_log_interval_seconds{job="kedge", instance="a"}', values: '30x40'}
+      - {series: 'kedge_backup_log_holes_total{job="kedge", instance="a"}', values: '0x35 1x5'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: WALArchiveStalled, exp_alerts: []}
+      - eval_time: 30m
+        alertname: WALArchiveStalled
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kedge}
+            exp_annotations:
+              summary: the WAL archive of kedge is 10m 0s behind
+              description: A restore would lose the writes of that time. `kedgectl backup status` shows the error.
+      - {eval_time: 30m, alertname: WALArchiveGap, exp_alerts: []}
+      - eval_time: 38m
+        alertname: WALArchiveGap
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kedge}
+            exp_annotations:
+              summary: the WAL archive of kedge has a gap
+              description: You cannot restore to a time inside the gap. `kedgectl backup list` shows it.
+
+  - name: two clusters without --backup-dir; one has a CronJob, which fails after 25 hours
+    interval: 5m
+    input_series:
+      - {series: 'kedge_backup_configured{job="with", namespace="one", instance="a"}', values: '0x360'}
+      - {series: 'kedge_backup_configured{job="without", namespace="two", instance="b"}', values: '0x360'}
+      - {series: 'kube_cronjob_status_last_successful_time{namespace="one", cronjob="kedge-backup"}', values: '0+300x300 90000x60'}
+    alert_rule_test:
+      - {eval_time: 25h, alertname: BackupNeverTaken, exp_alerts: []}
+      - {eval_time: 25h, alertname: BackupCronJobOverdue, exp_alerts: []}
+      - eval_time: 25h
+        alertname: NoBackups
+        exp_alerts:
+          - exp_labels: {severity: warning, job: without, namespace: two}
+            exp_annotations:
+              summary: no backup of without is known
+              description: No member has --backup-dir, and no backup CronJob in its namespace has succeeded.
+      - eval_time: 29h
+        alertname: BackupCronJobOverdue
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: one, cronjob: kedge-backup}
+            exp_annotations: {summary: the hourly CronJob kedge-backup last succeeded 4h 0m 0s ago}

@@ -70,3 +70,49 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: the last good backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old
+      - alert: BackupNeverTaken
+        expr: max by (job) (kedge_backup_configured) == 1 unless max by (job) (kedge_backup_last_success_timestamp_seconds) > 0
+        for: 1h
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has --backup-dir but no backup"
+          description: Run `kedgectl backup now`, and check --backup-schedule.
+      - alert: BackupFailing
+        expr: max by (job) (kedge_backup_last_failure_timestamp_seconds) > max by (job) (kedge_backup_last_success_timestamp_seconds)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: the latest backup of {{ $labels.job }} failed, or old backups could not be removed
+          description: "`kedgectl backup status` shows the error."
+      # Followers learn late what is archived, so the smallest lag counts. A member without a leader sees no new entries.
+      - alert: WALArchiveStalled
+        expr: >-
+          min by (job) (kedge_backup_log_lag_seconds unless on (job, instance) etcd_server_has_leader == 0)
+          > 3 * max by (job) (kedge_backup_log_interval_seconds) + 60
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: the WAL archive of {{ $labels.job }} is {{ $value | humanizeDuration }} behind
+          description: A restore would lose the writes of that time. `kedgectl backup status` shows the error.
+      - alert: WALArchiveGap
+        expr: sum by (job) (increase(kedge_backup_log_holes_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: the WAL archive of {{ $labels.job }} has a gap
+          description: You cannot restore to a time inside the gap. `kedgectl backup list` shows it.
+      # The next two know the CronJobs of deploy/kubernetes from kube-state-metrics. Remove NoBackups if something else backs up
+      # the cluster.
+      - alert: NoBackups
+        expr: >-
+          max by (job, namespace) (kedge_backup_configured) == 0
+          unless on (namespace) kube_cronjob_status_last_successful_time{cronjob=~"kedge-(bucket-)?backup"}
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: no backup of {{ $labels.job }} is known
+          description: No member has --backup-dir, and no backup CronJob in its namespace has succeeded.
+      - alert: BackupCronJobOverdue
+        expr: time() - max by (namespace, cronjob) (kube_cronjob_status_last_successful_time{cronjob=~"kedge-(bucket-)?backup"}) > 3 * 3600
+        labels: {severity: critical}
+        annotations:
+          summary: the hourly CronJob {{ $labels.cronjob }} last succeeded {{ $value | humanizeDuration }} ago
