@@ -69,7 +69,7 @@ spec:
                   new=.new.db
                   rm -f "$new"*
 
-                  # The save itself would wait for a member that doesn't answer, and ask one that is cut off from the others.
+                  # snapshot save would also accept a member that is cut off from the others.
                   kedgectl endpoint health
                   kedgectl snapshot save "$new"
 
@@ -86,6 +86,13 @@ spec:
                   # The oldest go, when the new one is there: whatever fails above, no good backup is lost by it.
                   ls | grep '^kedge-[0-9]*T[0-9]*Z-r[0-9]*\.db$' | sort | head -n "-$BACKUP_KEEP" |
                       while read -r old; do
+                          # A higher revision means that the cluster lost its data or was replaced: that backup may be the last
+                          # good one. The new backup sorts first only if a clock is wrong.
+                          old_revision=${old##*-r}
+                          if [ "$old" = "$name" ] || [ "${old_revision%.db}" -gt "$revision" ]; then
+                              echo "kept: $old is not older than revision $revision; remove it by hand when you no longer need it"
+                              continue
+                          fi
                           rm -f "$old"
                           echo "removed: $old"
                       done

@@ -142,7 +142,8 @@ def test_revisions_go_on_far_above_those_before_a_restore(c):
     before = int(c.ctl(0, "get", "kept", "-w", "fields").split('"Revision" : ')[1].split()[0])
     file = c.saved("for-revisions")
     c.stop_members()
-    c.restore(file, "revisions")
+    c.sh("""kubectl patch configmap kedge -p '{"data":{"ETCD_INITIAL_CLUSTER_STATE":"new"}}'""")
+    assert all("Set ETCD_INITIAL_CLUSTER_STATE to existing" in log for log in c.restore(file, "revisions"))
     c.start_members()
     for member in range(3):
         after = int(c.ctl(member, "get", "kept", "-w", "fields").split('"Revision" : ')[1].split()[0])
@@ -166,6 +167,14 @@ def test_backups_are_pruned_to_the_number_wanted_oldest_first(c):
     assert c.backups() == sorted([*names[1:], "notes.txt", "kedge-before-upgrade.db"]), c.backups()
     for name in names[1:]:
         assert os.stat(c.claim("kedge-backup", name)).st_mode & 0o777 == 0o600
+
+
+def test_backups_of_a_cluster_that_was_further_are_not_pruned(c):
+    name = "kedge-20200101T000000Z-r900000000000000.db"
+    with open(c.claim("kedge-backup", name), "w", encoding="utf-8") as f:
+        f.write("from before the data was lost")
+    assert f"kept: {name}" in c.backup("reborn")
+    os.unlink(c.claim("kedge-backup", name))
 
 
 def test_a_number_that_is_none_removes_nothing(c):
@@ -235,6 +244,9 @@ def test_a_restore_done_twice_is_done_once(c):
     c.ctl(0, "put", "after", "restore")
     c.stop_members()
     assert all("already" in log for log in c.restore(good, "twice"))
+    assert all("choose a new TOKEN" in log for log in c.restore("another.db", "twice", good=False))
+    for file, token in (good, ""), ("", "no-file"):
+        assert all("must not be empty" in log for log in c.restore(file, token, good=False))
     c.start_members()
     assert c.ctl(1, "get", "after", "--print-value-only") == "restore\n"
 

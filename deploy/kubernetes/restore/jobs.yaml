@@ -5,6 +5,8 @@
 # names the file, and a token that no cluster had before: with the old one, ids would be the old ones too, and a member that
 # was forgotten somewhere could talk to the new cluster. A Job that runs again with the same token changes nothing.
 #
+# Each Job reads FILE by itself. Name one snapshot that nobody overwrites, so that all three restore the same data.
+#
 # FILE may be in a bucket: s3://my-bucket/kedge/snapshot-20260101T004700Z.db. Then the volume "backup" below is the token that opens
 # it, and the Secret kedge-bucket says the rest (bucket/backup.yaml).
 #
@@ -62,7 +64,16 @@ items:
                 - |
                   umask 077
                   cd "$VOLUME"
+                  if [ -z "$FILE" ] || [ -z "$TOKEN" ]; then
+                      echo "FILE and TOKEN in the ConfigMap kedge-restore must not be empty" >&2
+                      exit 2
+                  fi
                   if [ "$(cat data/restored-as 2>/dev/null)" = "$TOKEN" ]; then
+                      # Otherwise a second attempt with another file would give the members different data.
+                      if [ -e data/restored-from ] && [ "$(cat data/restored-from)" != "$FILE" ]; then
+                          echo "$MEMBER was restored as $TOKEN from $(cat data/restored-from): choose a new TOKEN for $FILE" >&2
+                          exit 1
+                      fi
                       echo "$MEMBER has been restored as $TOKEN already"
                       exit 0
                   fi
@@ -84,13 +95,18 @@ items:
                       --initial-advertise-peer-urls "$PEER_URL" \
                       --bump-revision=auto --mark-compacted
                   echo "$TOKEN" >restoring/restored-as
-                  sync restoring/restored-as restoring
+                  echo "$FILE" >restoring/restored-from
+                  sync restoring/restored-as restoring/restored-from restoring
 
                   # The old data stays, for whoever wants a second look, until it is removed by hand.
                   [ ! -e data ] || mv -T data "data.before-$TOKEN"
                   mv -T restoring data
                   sync .
                   echo "$MEMBER restored from $FILE as $TOKEN"
+                  if [ "${CLUSTER_STATE-}" != existing ]; then
+                      echo "Set ETCD_INITIAL_CLUSTER_STATE to existing in the ConfigMap kedge before you start the members." \
+                          "Otherwise a member that loses its volume starts a separate cluster with the old token." >&2
+                  fi
               env:
                 - {name: VOLUME, value: /var/lib/kedge}
                 - {name: BACKUP_DIR, value: /backup}
@@ -103,6 +119,8 @@ items:
                   valueFrom: {configMapKeyRef: {name: kedge-restore, key: FILE}}
                 - name: TOKEN
                   valueFrom: {configMapKeyRef: {name: kedge-restore, key: TOKEN}}
+                - name: CLUSTER_STATE
+                  valueFrom: {configMapKeyRef: {name: kedge, key: ETCD_INITIAL_CLUSTER_STATE, optional: true}}
                 # As in statefulset.yaml. These names needn't resolve while no member runs.
                 - name: PEER_URL
                   value: http://$(MEMBER).kedge-peers.$(POD_NAMESPACE).svc:2380
