@@ -154,6 +154,11 @@ void service_snapshot(void *service, struct call *call, const ProtobufCMessage *
     static const struct image_target target = {.ready = ready, .failed = failed, .closed = closed};
     (void)message;
     struct services *services = service;
+    /* The others go on without this member, so its snapshot would lack their writes. Without a leader it may be all that is left. */
+    if (core_aside(services->core) && core_raft_status(services->core).leader != RAFT_NONE) {
+        call_fail(call, ERR_MEMBER_FULL);
+        return;
+    }
     struct snapshot_call *s = mem_zalloc(sizeof *s);
     s->call = call;
     s->begun_ns = clock_monotonic_ns();

@@ -112,6 +112,7 @@ try:
         kv, maintenance = stubs.KVStub(channel), stubs.MaintenanceStub(channel)
         expect("a start on a full disk serves reads",
                kv.Range(pb.RangeRequest(key=b"early/1"), timeout=10).kvs[0].value == b"v")
+        expect_in_snapshot(member, acknowledged)
         os.unlink(os.path.join(folder, "filler"))
         end = time.monotonic() + 90  # a request that was lost on the full disk is given up first
         while time.monotonic() < end and (put(kv, b"again", b"2") != grpc.StatusCode.OK or

@@ -11,6 +11,7 @@ import grpc
 from etcd3.etcdrpc import rpc_pb2 as pb
 
 import filler
+import programs
 import tally
 from cluster import Cluster, Stubs
 from tally import check, check_equal, until, wait_for
@@ -77,6 +78,11 @@ def test_a_follower_with_a_full_disk_stops_nobody(cluster, small, others):
         check(False, "it takes a write")
     except grpc.RpcError as error:
         check_equal("the answer to a write there", error.code(), grpc.StatusCode.UNAVAILABLE)
+    file = os.path.join(others[0].folder, "snapshot.db")
+    stale = programs.kedgectl("snapshot", "save", file, endpoints=small.endpoint)
+    check(stale.status != 0 and "ask another member" in stale.errors, f"a snapshot without the latest writes: {stale}")
+    fresh = programs.kedgectl("snapshot", "save", file, endpoints=f"{small.endpoint},{others[0].endpoint}")
+    check(fresh.status == 0, f"no snapshot from the member that has space: {fresh}")
     comes_back(cluster, small)
 
 
@@ -99,12 +105,23 @@ def test_a_leader_with_a_full_disk_hands_over(cluster, small, others):
     comes_back(cluster, small)
 
 
+def test_the_last_member_gives_a_snapshot_from_a_full_disk(cluster, small, others):
+    lead(cluster, others[0])
+    filler.leave(folder, 0)
+    wait_for("its own status", lambda: put(others[0], b"k", bytes(1000000)) and b"this member's disk" in errors(small), 30)
+    for member in others:
+        member.kill()
+    wait_for("the loss of the leader", lambda: status(small).leader == 0)
+    programs.said(small, "snapshot", "save", os.path.join(small.folder, "last.db"))
+
+
 cluster = Cluster(3)
 small = cluster.members[2]
 small.data = os.path.join(folder, "data")
 try:
     cluster.start()
-    tally.in_turn([test_a_follower_with_a_full_disk_stops_nobody, test_a_leader_with_a_full_disk_hands_over], cluster, small,
+    tally.in_turn([test_a_follower_with_a_full_disk_stops_nobody, test_a_leader_with_a_full_disk_hands_over,
+                   test_the_last_member_gives_a_snapshot_from_a_full_disk], cluster, small,
                   cluster.members[:2], state=cluster.last_words)
 finally:
     cluster.close()
