@@ -1,12 +1,36 @@
 #include "cmd/kedgectl/save_bucket.h"
 
+#include "base/error.h"
+#include "base/log.h"
 #include "snapshot/backup/backup_bucket.h"
 #include "snapshot/object/object_credentials.h"
 #include "snapshot/object/object_url.h"
 
-static const char *result(struct save_bucket *b, int error)
+static const char *result(struct save_bucket *b, const struct backup_target *target, int error)
 {
-    return error == 0 ? NULL : arena_printf(b->arena, "%s", b->target->reason);
+    return error == 0 ? NULL : arena_printf(b->arena, "%s", target->reason);
+}
+
+static void release(struct backup_target **target)
+{
+    if (*target != NULL) {
+        (*target)->ops->free(*target);
+        *target = NULL;
+    }
+}
+
+static const char *begin_copy(struct save_bucket *b, const char *folder, const char *name, const char *credentials)
+{
+    b->copy = backup_bucket_new_interactive(folder, credentials);
+    int error = backup_bucket_begin_temporary(b->copy, arena_printf(b->arena, "%s.part", name));
+    if (error != ERR_PERMISSION_DENIED) {
+        return result(b, b->copy, error);
+    }
+    /* A policy may allow just the one name. */
+    log_warn("cannot upload a temporary copy; the snapshot will replace the existing object before it is verified",
+             log_str("error", b->copy->reason));
+    release(&b->copy);
+    return NULL;
 }
 
 const char *save_bucket_open(struct save_bucket *b, struct arena *arena, const char *url)
@@ -25,35 +49,43 @@ const char *save_bucket_open(struct save_bucket *b, struct arena *arena, const c
     }
     b->target = backup_bucket_new_interactive(folder, credentials);
     bool is_new;
-    return result(b, backup_bucket_begin_replacing(b->target, name, &is_new));
+    error = result(b, b->target, backup_bucket_begin_replacing(b->target, name, &is_new));
+    return error != NULL || is_new ? error : begin_copy(b, folder, name, credentials);
 }
 
 const char *save_bucket_write(struct save_bucket *b, struct bytes data)
 {
-    return result(b, b->target->ops->write(b->target, data));
+    const char *error = result(b, b->target, b->target->ops->write(b->target, data));
+    return error != NULL || b->copy == NULL ? error : result(b, b->copy, b->copy->ops->write(b->copy, data));
+}
+
+static struct backup_target *to_verify(const struct save_bucket *b)
+{
+    return b->copy != NULL ? b->copy : b->target;
 }
 
 const char *save_bucket_read(struct save_bucket *b, struct snapshot_source **out)
 {
-    int error = b->target->ops->finish(b->target);
-    return result(b, error != 0 ? error : b->target->ops->open(b->target, NULL, out));
+    struct backup_target *target = to_verify(b);
+    int error = target->ops->finish(target);
+    return result(b, target, error != 0 ? error : target->ops->open(target, NULL, out));
 }
 
 void save_bucket_read_end(struct save_bucket *b, struct snapshot_source *source)
 {
-    b->target->ops->close(b->target, source);
+    to_verify(b)->ops->close(to_verify(b), source);
 }
 
-void save_bucket_commit(struct save_bucket *b)
+const char *save_bucket_commit(struct save_bucket *b)
 {
-    b->target->ops->commit(b->target);
+    int error = b->copy != NULL ? b->target->ops->finish(b->target) : 0;
+    const char *text = result(b, b->target, error != 0 ? error : b->target->ops->commit(b->target));
     save_bucket_discard(b);
+    return text;
 }
 
 void save_bucket_discard(struct save_bucket *b)
 {
-    if (b->target != NULL) {
-        b->target->ops->free(b->target);
-        b->target = NULL;
-    }
+    release(&b->target);
+    release(&b->copy);
 }

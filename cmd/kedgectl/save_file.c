@@ -158,6 +158,13 @@ static void sync_end(struct save_file *f)
     }
 }
 
+/* On SMB a lock is mandatory: only the descriptor that holds it can read the file (flock(2), "CIFS details"). */
+const char *save_file_read(struct save_file *f, struct snapshot_file *out)
+{
+    int fd = fcntl(f->fd, F_DUPFD_CLOEXEC, 0), error = fd < 0 ? errno : -snapshot_file_take(out, fd);
+    return error == 0 ? NULL : failed(f, "could not read the snapshot back", error);
+}
+
 /* --- the end ------------------------------------------------------------------------------------------------------ */
 
 static const char *sync_folder(const struct save_file *f)

@@ -14,6 +14,7 @@
 
 #include "base/arena.h"
 #include "base/bytes.h"
+#include "snapshot/source.h"
 #include <pthread.h>
 #include <sys/types.h>
 
@@ -36,6 +37,8 @@ const char *save_file_open(struct save_file *f, struct arena *arena, const char 
 const char *save_file_write(struct save_file *f, struct bytes data);
 /* Nothing more is written: the disk may take its time while the file is looked at. */
 void save_file_sync_begin(struct save_file *f);
+/* Opens FILE.part for reading. The caller closes *out. */
+const char *save_file_read(struct save_file *f, struct snapshot_file *out);
 /* The disk has it and it has its name. Closes. After an error as save_file_discard. */
 const char *save_file_commit(struct save_file *f);
 /* Removes what was written, and closes. */

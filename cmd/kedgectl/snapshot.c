@@ -190,8 +190,8 @@ static void check_file(struct save *s)
 {
     struct snapshot_file file;
     save_file_sync_begin(&s->file); /* the disk writes while this reads */
-    if (snapshot_file_open(&file, s->file.part) != 0) {
-        s->error = arena_printf(s->arena, "could not read %s again", s->file.part);
+    s->error = save_file_read(&s->file, &file);
+    if (s->error != NULL) {
         return;
     }
     check_pages(s, &file.source);
@@ -211,7 +211,7 @@ static void check_object(struct save *s)
 static void end(struct save *s)
 {
     if (s->to_bucket && s->error == NULL) {
-        save_bucket_commit(&s->bucket);
+        s->error = save_bucket_commit(&s->bucket);
     } else if (s->to_bucket) {
         save_bucket_discard(&s->bucket);
     } else if (s->error == NULL) {

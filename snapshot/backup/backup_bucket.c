@@ -40,7 +40,7 @@ struct bucket {
     unsigned part_count;
     uint64_t written;
     uint8_t tail[TAIL_BYTES]; /* the last bytes written, right-aligned */
-    bool is_new;              /* no object had this name before, so abort may delete it */
+    bool may_delete;          /* abort deletes the completed object: its name was free, or it is temporary */
     struct object_reader reader;
     bool told_versions, told_uploads;
 };
@@ -293,13 +293,13 @@ static int create_upload(struct bucket *b, const char *name)
     return 0;
 }
 
-/* Sets b->is_new. If the server refuses to tell (it does without s3:ListBucket), the name is neither new nor taken. */
+/* Sets b->may_delete. If the server refuses to tell (it does without s3:ListBucket), the name is neither free nor taken. */
 static int look_up(struct bucket *b, const char *name, bool *taken)
 {
     const struct object_request request = {.method = "HEAD", .name = name};
     int error = ask(b, &request);
     *taken = error == 0;
-    b->is_new = error == ERR_ABSENT;
+    b->may_delete = error == ERR_ABSENT;
     return error != ERR_STOPPED && object_store_was_rejected(b->store) ? 0 : error;
 }
 
@@ -318,8 +318,14 @@ int backup_bucket_begin_replacing(struct backup_target *target, const char *name
 {
     bool taken;
     int error = look_up(of(target), name, &taken);
-    *is_new = of(target)->is_new;
+    *is_new = of(target)->may_delete;
     return error != 0 ? error : create_upload(of(target), name);
+}
+
+int backup_bucket_begin_temporary(struct backup_target *target, const char *name)
+{
+    of(target)->may_delete = true;
+    return create_upload(of(target), name);
 }
 
 static int send_part(struct bucket *b)
@@ -439,9 +445,9 @@ static void abort_writing(struct backup_target *target)
     }
     atomic_store(&target->stop, false); /* what was to be stopped has ended */
     bool complete = b->upload[0] == '\0';
-    int error = complete && !b->is_new ? 0 : give_up(b, b->name, complete ? NULL : b->upload);
+    int error = complete && !b->may_delete ? 0 : give_up(b, b->name, complete ? NULL : b->upload);
     if (error != 0 && error != ERR_ABSENT) {
-        log_warn("what is left of a backup that failed stays in the bucket for now",
+        log_warn("failed to remove an unfinished or temporary upload from the bucket",
                  log_str("error", object_store_reason(b->store)));
     }
     drop(b);

@@ -11,4 +11,7 @@ struct backup_target *backup_bucket_new_interactive(const char *url, const char 
  * deletes it. *is_new: the server confirmed that no object has this name. */
 int backup_bucket_begin_replacing(struct backup_target *target, const char *name, bool *is_new);
 
+/* As ops->begin, for an object that is never committed: it replaces a leftover of that name, and ops->abort deletes it. */
+int backup_bucket_begin_temporary(struct backup_target *target, const char *name);
+
 #endif

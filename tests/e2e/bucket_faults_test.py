@@ -22,6 +22,14 @@ class Handler(buckets.Handler):
         named = [("x-amz-bucket-region", self.store.region)] if self.store.quirk == "opt-in region" else []
         super().answer(status, body, [*headers, *named], length)
 
+    def join(self, parts):
+        return super().join(parts)[4096 if self.store.quirk == "drops a page" else 0:]
+
+    def do_create(self, key, query, body):
+        if key != LATEST and self.store.quirk == "one name":
+            raise buckets.Refused(403, "AccessDenied")
+        return super().do_create(key, query, body)
+
     def do_complete(self, key, query, body):
         if key == LATEST and self.store.quirk in ("no result", "no result once"):
             self.store.quirk = self.store.quirk if self.store.quirk == "no result" else None
@@ -57,14 +65,21 @@ def test_a_failed_save_keeps_the_previous_object(member, store):
     previous = store.content(LATEST)
     for how, cause in (({"faults": {"part": "AccessDenied"}}, "permission denied: 403 AccessDenied"),
                        ({"faults": {"complete": "InvalidPart"}}, "InvalidPart"),
+                       ({"faults": {"read": "AccessDenied"}}, "AccessDenied"),
+                       ({"faults": {"head": "AccessDenied", "read": "AccessDenied"}}, "AccessDenied"),
+                       ({"quirk": "drops a page"}, "differs from what was uploaded"),
                        ({"quirk": "no result"}, "no complete CompleteMultipartUploadResult"),
                        ({"quirk": "forgotten upload"}, "NoSuchUpload")):
         result = save(member, store, **how)
         check(result.status != 0 and cause in result.errors, f"{how}: {result}")
         check(store.content(LATEST) == previous, f"{how}: the previous object changed")
         check_equal(f"{how}: leftovers", (store.names("saved"), store.uploads_there()), (["latest.db"], []))
-    result = save(member, store, faults={"read": "AccessDenied"})
-    check(result.status != 0 and store.content(LATEST), result)
+
+
+def test_a_policy_for_one_name_still_allows_saving(member, store):
+    previous = store.content(LATEST)
+    result = save(member, store, quirk="one name")
+    check(result.status == 0 and "before it is verified" in result.errors and store.content(LATEST) != previous, result)
 
 
 def test_a_failed_save_to_a_new_name_leaves_nothing(member, store):

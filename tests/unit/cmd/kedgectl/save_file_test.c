@@ -299,10 +299,29 @@ static void test_sigkill_leaves_the_part_and_the_next_save_takes_it_over(void **
     expect_content(path, "whole");
 }
 
+/* SMB lets only the locking descriptor read. Without its name, the file is readable in just that way here too. */
+static void test_the_locked_file_is_not_opened_again(void **state)
+{
+    struct save_file f;
+    struct snapshot_file file;
+    uint8_t content[3];
+    int number;
+    (void)state;
+    assert_null(save_file_open(&f, &arena, path));
+    assert_null(save_file_write(&f, bytes_str("new")));
+    assert_int_equal(unlink(part), 0);
+    assert_null(save_file_read(&f, &file));
+    assert_int_equal(file.source.read(&file.source, 0, content, 3, &number), 0);
+    assert_memory_equal(content, "new", 3);
+    snapshot_file_close(&file);
+    save_file_discard(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_the_name_comes_last, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_locked_file_is_not_opened_again, setup, teardown),
         cmocka_unit_test_setup_teardown(test_an_older_file_stays_until_then, setup, teardown),
         cmocka_unit_test_setup_teardown(test_what_a_killed_save_left_is_written_over, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_second_save_to_the_name_is_refused_while_one_is_under_way, setup,
