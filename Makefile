@@ -51,13 +51,13 @@ LDLIBS   := -luv -lprotobuf-c -lnghttp2 -llmdb -lssl -lcrypto -lcrypt -lz -lzstd
 
 # --- generated code -------------------------------------------------------------------------------------------------
 GEN    := build/gen
-PROTOS := $(sort $(wildcard kv/*.proto raft/*.proto raft/wal/*.proto core/health/*.proto grpc/*.proto cmd/proxy/*.proto))
+PROTOS := $(sort $(wildcard kv/*.proto raft/*.proto raft/wal/*.proto core/health/*.proto core/backup/*.proto grpc/*.proto cmd/proxy/*.proto))
 GEN_C  := $(PROTOS:%.proto=$(GEN)/%.pb-c.c)
 GEN_H  := $(PROTOS:%.proto=$(GEN)/%.pb-c.h)
 
 # --- sources --------------------------------------------------------------------------------------------------------
 LIB_DIRS := base base/net raft raft/wal raft/peer kv kv/auth kv/index kv/lease kv/watch kv/backend core core/health core/member \
-            grpc grpc/service grpc/http snapshot snapshot/object snapshot/backup
+            core/backup grpc grpc/service grpc/http snapshot snapshot/object snapshot/backup
 LIB_C    := $(sort $(foreach d,$(LIB_DIRS),$(wildcard $(d)/*.c)))
 CMD_C    := $(sort $(filter-out %/main.c,$(wildcard cmd/*.c cmd/*/*.c)))
 SIM_C    := $(sort $(filter-out %/main.c,$(wildcard chaos/sim/*.c)))

@@ -30,7 +30,11 @@
     X(IMAGE_OF_TWO_MOMENTS, "the members told beside an image are newer than it")                                      \
     X(REPLACED_ENTRIES_RETURN, "entries that an image replaced are read back from the log")                            \
     X(REVOKED_YET_ALLOWED, "a read is judged by what its member knew of permissions when it came")                     \
-    X(NESTED_UNJUDGED, "operations of a nested txn ask for no permission")
+    X(NESTED_UNJUDGED, "operations of a nested txn ask for no permission")                                             \
+    X(LINEAGE_IS_CLUSTER_ID, "a history is identified by its cluster id, which repeats after a restore")               \
+    X(RESTORES_MIX, "members that were restored from different data form one cluster")                                 \
+    X(NEWEST_LINEAGE_WINS, "a restore takes the lineage with the newest timestamp")                                    \
+    X(BACKUP_WITHOUT_BARRIER, "a member that is behind takes a backup")
 
 #ifdef KEDGE_CANARIES
 

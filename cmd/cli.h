@@ -57,6 +57,8 @@ struct cli_program {
     const struct cli_flag *globals;
     const struct cli_command *commands;
     size_t command_count;
+    const char *const
+        *unabbreviated;  /* commands that must be spelled out, or an abbreviation of an older one would break */
     bool repeats_errors; /* what is wrong with the command line is told once more at the end, as etcdutl does */
 };
 

@@ -39,6 +39,16 @@ const struct cli_command *cli_parent(const struct cli_program *program, const st
     return NULL;
 }
 
+static bool may_abbreviate(const struct cli_program *program, const struct cli_command *command)
+{
+    for (const char *const *path = program->unabbreviated; path != NULL && *path != NULL; path++) {
+        if (strcmp(*path, command->path) == 0) {
+            return false;
+        }
+    }
+    return !command->hidden;
+}
+
 const struct cli_command *cli_child(const struct cli_program *program, const struct cli_command *parent,
                                     const char *word)
 {
@@ -52,7 +62,7 @@ const struct cli_command *cli_child(const struct cli_program *program, const str
         if (strcmp(cli_name(c), word) == 0) {
             return c;
         }
-        if (!c->hidden && len > 0 && strncmp(cli_name(c), word, len) == 0) {
+        if (may_abbreviate(program, c) && len > 0 && strncmp(cli_name(c), word, len) == 0) {
             found = c;
             matches++;
         }

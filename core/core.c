@@ -123,6 +123,7 @@ struct core *core_new(const struct core_config *config, struct raft *raft, struc
     propose_init(core);
     forwarded_init(core);
     members_init(core);
+    publish_init(core, checkpoint_index);
     promote_init(core);
     read_init(core);
     lease_call_init(core);

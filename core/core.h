@@ -18,6 +18,7 @@
 #include "core/times.h"
 #include "kv/kv.h"
 #include "kv/lease/lease.h"
+#include "kv/lineage.h"
 #include <stdatomic.h>
 
 struct core;
@@ -38,6 +39,7 @@ struct core_config {
     bool initial_corrupt_check;         /* clients wait until the data was compared with the others' */
     uint64_t corrupt_check_ms;          /* the leader compares all members' data so often; 0 = never */
     uint64_t compact_hash_check_ms;     /* or the hashes of compactions; 0 = never */
+    uint64_t lineage_seed;              /* random; makes the ids of new lineages unique */
     const char *name;                   /* published through the log at start; must outlive the core */
     const char *const *client_urls;
     size_t client_url_count;
@@ -80,6 +82,12 @@ bool core_stopped(const struct core *core);
 bool core_ready(const struct core *core);
 /* Called once when core_ready becomes true. */
 void core_on_ready(struct core *core, void (*ready)(void *arg), void *arg);
+
+/* The cluster's lineage as far as this member knows. Its id is 0 until the member has learned it, which is at the latest
+ * when core_ready becomes true. A restored member knows the fingerprint from the start. */
+const struct kv_lineage *core_lineage(const struct core *core);
+/* Another copy of this cluster has written backups under the current lineage: asks the cluster to start a new one. */
+void core_lineage_diverged(struct core *core);
 
 /* --- requests ----------------------------------------------------------------------------------------------------- */
 struct core_request {

@@ -301,6 +301,7 @@ static inline void alarm_over_quota(struct core *core)
 }
 
 /* publish.c */
+void publish_init(struct core *core, uint64_t checkpoint_index);
 void publish_slice(struct core *core);
 uint64_t publish_deadline(const struct core *core);
 

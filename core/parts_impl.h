@@ -316,6 +316,8 @@ struct publish {
     void (*on_ready)(void *arg);
     void *on_ready_arg;
     uint64_t version_check_ms;
+    struct kv_lineage lineage; /* outlives the store, which a Raft snapshot replaces with one that has none */
+    uint64_t diverged;         /* the lineage that this member asks the cluster to leave; 0 = none */
 };
 
 /* cluster_version.c: the cluster's version, decided by the leader */

@@ -1,24 +1,91 @@
-/* What a member says of itself through the log at each start: its name and client addresses. Clients are served after
- * that was applied and the cluster's version is known (grpc.md, "Ports"). */
+/* At each start a member publishes its name and client URLs through the log. It serves clients once that entry is applied
+ * and the cluster's version is known (grpc.md, "Ports"). The same entry carries the lineage (kv/lineage.h), so a member
+ * publishes again whenever it has something to say about that. */
 #include "core/core_impl.h"
 
+#include "base/canary.h"
 #include "base/check.h"
+#include "base/hash128.h"
 
 #define VERSION_CHECK_MS 4000
+
+/* --- the lineage -------------------------------------------------------------------------------------------------- */
+
+void publish_init(struct core *core, uint64_t checkpoint_index)
+{
+    struct kv_lineage *lineage = &core->publish.lineage;
+    *lineage = *kv_lineage(core->kv);
+    /* A restore writes a checkpoint, so this log was applied to an empty store. Its first entries can equal those of a
+     * restored cluster, which must not take this member for one of its own. */
+    if (lineage->id == 0 && lineage->fingerprint == 0 && checkpoint_index == 0 &&
+        raft_status(core->raft).last_index > 0) {
+        lineage->fingerprint = KV_FINGERPRINT_EMPTY;
+    }
+}
+
+const struct kv_lineage *core_lineage(const struct core *core)
+{
+    const struct kv_lineage *stored = kv_lineage(core->kv);
+    return stored->id != 0 ? stored : &core->publish.lineage;
+}
+
+void core_lineage_diverged(struct core *core)
+{
+    core->publish.diverged = core_lineage(core)->id;
+}
+
+static uint64_t new_lineage_id(const struct core *core)
+{
+    const uint64_t words[] = {core->config.lineage_seed, core->config.member_id, (uint64_t)core->wall_ms,
+                              core->applied};
+    uint64_t hash[2];
+    hash128(bytes_of(words, sizeof words), hash);
+    return CANARY(LINEAGE_IS_CLUSTER_ID) ? core->config.cluster_id : hash[0] | UINT64_C(1) << 63; /* never 0 */
+}
+
+static bool has_diverged(const struct core *core)
+{
+    return core->publish.diverged != 0 && core->publish.diverged == core_lineage(core)->id;
+}
+
+/* The lineage that this member knows, or its proposal for a new one. */
+static struct kv_lineage lineage_to_publish(const struct core *core)
+{
+    struct kv_lineage lineage = *core_lineage(core);
+    if (has_diverged(core)) {
+        lineage = (struct kv_lineage){.origin = KV_LINEAGE_DIVERGED, .parent = lineage.id};
+    } else if (lineage.id != 0) {
+        return lineage;
+    } else if (lineage.origin != KV_LINEAGE_RESTORE) {
+        lineage = (struct kv_lineage){.origin = KV_LINEAGE_UPGRADE, .parent = core->config.cluster_id};
+    }
+    lineage.id = new_lineage_id(core);
+    lineage.start_s = core->wall_ms / 1000;
+    return lineage;
+}
+
+/* --- publishing --------------------------------------------------------------------------------------------------- */
 
 static void published(struct core_request *request, int error, ProtobufCMessage *response)
 {
     (void)response;
     struct core_own *own = request->owner;
+    struct core *core = own->core;
     own->in_flight = false;
-    own->core->publish.done = error == 0;
-    if (error == 0) {
-        alarm_started(own->core);
+    if (error != 0) {
+        return;
+    }
+    own->retry_ms = 0;
+    if (!core->publish.done) {
+        core->publish.done = true;
+        alarm_started(core);
     }
 }
 
 static void publish(struct core *core)
 {
+    const struct kv_lineage known = lineage_to_publish(core);
+    Kedgepb__Lineage lineage = kv_lineage_message(&known);
     Membershippb__Attributes attributes = MEMBERSHIPPB__ATTRIBUTES__INIT;
     attributes.name = (char *)core->config.name;
     attributes.client_urls = (char **)core->config.client_urls;
@@ -26,17 +93,26 @@ static void publish(struct core *core)
     Membershippb__ClusterMemberAttrSetRequest request = MEMBERSHIPPB__CLUSTER_MEMBER_ATTR_SET_REQUEST__INIT;
     request.member_id = core->config.member_id;
     request.member_attributes = &attributes;
+    request.lineage = &lineage;
     Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     internal.cluster_member_attr_set = &request;
     own_propose(core, &core->publish.own, &internal, PROPOSE_OWN, published);
 }
 
+static bool has_news(const struct core *core)
+{
+    return !core->publish.done || kv_lineage(core->kv)->id == 0 || kv_lineage_disputed(core->kv) || has_diverged(core);
+}
+
 void publish_slice(struct core *core)
 {
+    if (core->publish.lineage.id != core_lineage(core)->id) {
+        core->publish.lineage = *core_lineage(core);
+    }
     if (core->stopping || core->leader == RAFT_NONE) {
         return;
     }
-    if (!core->publish.done && !core->publish.own.in_flight && core->now_ms >= core->publish.own.retry_ms) {
+    if (has_news(core) && !core->publish.own.in_flight && core->now_ms >= core->publish.own.retry_ms) {
         publish(core);
     }
     version_slice(core);

@@ -10,6 +10,7 @@
 #include "kv/index/index.h"
 #include "kv/kv.h"
 #include "kv/leave.h"
+#include "kv/lineage.h"
 #include "kv/members.h"
 #include "kv/pending.h"
 #include "kv/purge.h"
@@ -32,6 +33,8 @@ struct kv {
     struct alarms alarms;
     struct versions versions;
     struct auth auth;
+    struct kv_lineage lineage;
+    bool lineage_disputed; /* kv_lineage_disputed */
 
     int64_t revision;         /* current: of the last finished write transaction */
     int64_t compact_revision; /* -1 = never compacted */
@@ -53,6 +56,11 @@ struct kv {
     struct timeline timeline;
     struct kv_counts counts;
 };
+
+/* lineage.c. 0 or ERR_CORRUPT_DATA. */
+int lineage_load(struct kv *kv, struct backend_read *read);
+/* Call it before the entry's member attributes are applied. */
+void lineage_apply(struct kv *kv, const Kedgepb__Lineage *message, uint64_t index);
 
 /* --- pins: readers that may still look at a revision -------------------------------------------------------------- */
 void kv_pin_take(struct kv *kv, struct kv_pin *pin, int64_t revision);

@@ -1,8 +1,12 @@
 #include "snapshot/restore.h"
 
+#include "base/canary.h"
+#include "base/crc32c.h"
 #include "base/error.h"
+#include "base/hash128.h"
 #include "kv/content.h"
 #include "kv/cut.h"
+#include "kv/lineage.h"
 #include "snapshot/build.h"
 #include "snapshot/restore_log.h"
 #include "snapshot/restore_place.h"
@@ -24,6 +28,7 @@ struct snapshot_restore {
     struct snapshot_status_visitor status;
     struct kv_content *content;
     struct kv_cut *cut; /* NULL = the file as it is */
+    uint32_t data_crc;  /* of the rows that count for the fingerprint */
 
     /* not of a dry restore: */
     struct restore_place place;
@@ -125,6 +130,13 @@ static int visit_bucket(struct snapshot_visitor *visitor, struct bytes name)
                             : snapshot_build_bucket(r->build, name);
 }
 
+/* The other tables describe the old cluster, or the member that took the snapshot. */
+static bool is_data(enum backend_table table)
+{
+    return table == BACKEND_KEY || table == BACKEND_LEASE || table == BACKEND_ALARM || table == BACKEND_AUTH ||
+           table == BACKEND_AUTH_USERS || table == BACKEND_AUTH_ROLES;
+}
+
 static int visit_row(struct snapshot_visitor *visitor, struct bytes key, struct bytes value)
 {
     struct snapshot_restore *r = (struct snapshot_restore *)visitor;
@@ -135,6 +147,9 @@ static int visit_row(struct snapshot_visitor *visitor, struct bytes key, struct 
     int error = r->table == BACKEND_TABLES ? 0 : kv_content_row(r->content, r->table, key, value);
     if (error != 0) {
         return error;
+    }
+    if (is_data(r->table)) {
+        r->data_crc = crc32c(crc32c(r->data_crc, key.data, key.len), value.data, value.len);
     }
     return r->build == NULL ? r->status.visitor.row(&r->status.visitor, key, value)
                             : snapshot_build_row(r->build, key, value);
@@ -166,6 +181,19 @@ static int judge(struct snapshot_restore *r, const struct kv_content_facts *fact
     return 0;
 }
 
+/* The same on every architecture: the members of one cluster may differ in that. */
+static uint64_t fingerprint(const struct snapshot_restore *r)
+{
+    uint8_t facts[32];
+    uint64_t hash[2];
+    put_be64(facts, r->data_crc);
+    put_be64(facts + 8, (uint64_t)r->result.revision);
+    put_be64(facts + 16, (uint64_t)r->result.compact_revision);
+    put_be64(facts + 24, r->result.auth_enabled && !r->config.disable_auth);
+    hash128(bytes_of(facts, CANARY(RESTORES_MIX) ? 0 : sizeof facts), hash);
+    return hash[0] | UINT64_C(1) << 63; /* never one of the reserved values */
+}
+
 static void take_facts(struct snapshot_restore *r, const struct kv_content_facts *facts)
 {
     struct snapshot_restore_result *result = &r->result;
@@ -173,7 +201,7 @@ static void take_facts(struct snapshot_restore *r, const struct kv_content_facts
     snapshot_status_end(&r->status, snapshot_input_bytes(r->input));
     result->status = r->status.status;
     result->status.revision = facts->last_revision;
-    result->revision = facts->revision;
+    result->revision = result->source_revision = facts->revision;
     result->compact_revision = facts->compact_revision;
     if (by > 0) {
         result->revision = result->compact_revision = result->status.revision + (int64_t)by;
@@ -185,6 +213,7 @@ static void take_facts(struct snapshot_restore *r, const struct kv_content_facts
     result->old_members = facts->members;
     result->auth_enabled = facts->auth_enabled;
     result->kubernetes = facts->kubernetes;
+    result->fingerprint = fingerprint(r);
 }
 
 static int add_row(void *arg, const struct backend_op *row)
@@ -201,6 +230,12 @@ static int write_directory(struct snapshot_restore *r)
     for (size_t i = 0; i < sizeof r->log.marks / sizeof r->log.marks[0] && error == 0; i++) {
         error = snapshot_build_add(r->build, &r->log.marks[i]);
     }
+    const struct kv_lineage lineage = {.origin = KV_LINEAGE_RESTORE,
+                                       .parent = r->config.parent_lineage,
+                                       .fork_revision = r->result.source_revision,
+                                       .fingerprint = r->result.fingerprint};
+    const struct backend_op row = kv_lineage_row(&lineage, &r->log.arena);
+    error = error != 0 ? error : snapshot_build_add(r->build, &row);
     error = error != 0 ? error : snapshot_build_end(r->build, r->log.at.index, r->log.at.term);
     error = error != 0 ? error : restore_log_write(&r->log, r->place.wal, r->place.snap);
     return error != 0 ? error : restore_place_end(&r->place);

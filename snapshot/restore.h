@@ -40,6 +40,8 @@ struct snapshot_restore_config {
     int64_t at_revision;
     bool no_leases; /* keys keep their values and no lease ever ends: for a look at the past */
 
+    uint64_t parent_lineage; /* of the backup (kv/lineage.h); 0 = unknown */
+
     bool no_keys; /* does not count keys, which takes memory for each */
     bool dry_run; /* nothing of what follows is looked at */
 
@@ -51,8 +53,9 @@ struct snapshot_restore_config {
     const char *token;
 };
 
-/* What a bump of "auto" is: what etcd's documentation recommends, a week of 1,500 writes a second. It must not depend
- * on anything but this: members restored from one file at different times must come out the same. */
+/* What a bump of "auto" is: what etcd's documentation recommends, a week of 1,500 writes a second. A single file always
+ * gets exactly this, so that members restored from it at different times come out the same. A destination can call for a
+ * multiple of it (backup_bump). */
 #define SNAPSHOT_RESTORE_BUMP_AUTO UINT64_C(1000000000)
 
 /* What was found in the file; complete after SNAPSHOT_DONE. */
@@ -63,10 +66,12 @@ struct snapshot_restore_result {
      * rest. */
     struct snapshot_status status;
     int64_t revision;         /* the current one after the restore: status.revision, or a compaction's, or bumped */
+    int64_t source_revision;  /* the same before the bump */
     int64_t compact_revision; /* -1 = never compacted */
     uint64_t leases, users, roles, alarms, old_members;
     bool auth_enabled;
-    bool kubernetes; /* it has keys under /registry/: clients that cannot bear revisions to go back */
+    bool kubernetes;      /* it has keys under /registry/: clients that cannot bear revisions to go back */
+    uint64_t fingerprint; /* of the restored data: members with different ones refuse each other (kv/lineage.h) */
     /* Not of a dry restore: */
     uint64_t cluster_id, member_id;
 };

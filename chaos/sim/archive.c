@@ -3,21 +3,23 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "chaos/sim/sim_impl.h"
+#include "core/backup/rebuild.h"
 #include "core/member/replay.h"
-#include "raft/wal/wal_excerpt.h"
 #include "snapshot/backup/backup_archive.h"
 #include "snapshot/backup/backup_plan.h"
+#include "snapshot/backup/backup_proof.h"
 #include "tests/support/memory_fs.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
 #define CLUSTER UINT64_C(0x51)
+#define LINEAGE UINT64_C(0x11)
 #define EPOCH_S INT64_C(1700000000)
 
 enum { CHECKS = 4 };
 
 struct thing {
-    char name[BACKUP_PIECE_NAME_BYTES];
+    char name[BACKUP_SEGMENT_NAME_BYTES];
     struct buffer content;
 };
 
@@ -119,7 +121,7 @@ struct sim_archive *sim_archive_new(struct sim *s)
         .list = list, .get = get, .put = put, .open = open_thing, .close = close_thing};
     struct sim_archive *a = mem_zalloc(sizeof *a);
     a->target.ops = &ops;
-    a->store = (struct backup_store){.target = &a->target, .cluster_id = CLUSTER};
+    a->store = (struct backup_store){.target = &a->target};
     random_seed(&a->random, s->config.seed ^ CLUSTER);
     return a;
 }
@@ -187,21 +189,18 @@ static void take_full(struct sim *s, struct sim_archive *a, struct sim_member *m
     struct replay *replay;
     CHECK(replay_open(full.store, &replay, NULL) == 0);
     full.index = replay_at(replay).index;
-    struct backup_note note = {.time_s = wall_s(s),
-                               .state_s = wall_s(s) + 1,
-                               .revision = replay_revision(replay),
-                               .index = full.index,
-                               .cluster_id = CLUSTER};
+    struct backup_manifest note = {.time_s = wall_s(s),
+                                   .state_s = wall_s(s) + 1,
+                                   .revision = replay_revision(replay),
+                                   .index = full.index,
+                                   .cluster_id = CLUSTER,
+                                   .lineage = {.id = LINEAGE, .origin = KV_LINEAGE_BOOTSTRAP},
+                                   .proof = backup_proof_at(m->wal, full.index)};
     replay_free(replay);
-    char beside[BACKUP_NAME_BYTES];
-    struct buffer text = {0};
-    backup_note_name(&note);
-    backup_note_beside(note.name, beside);
-    backup_note_print(&note, &text);
+    backup_manifest_set_name(&note);
     if (full.index > 0 && put(&a->target, note.name, bytes_str("full")) == 0) {
-        (void)put(&a->target, beside, buffer_bytes(&text)); /* without it, the next hole brings another one */
+        (void)backup_store_put_manifest(&a->store, &note); /* without it, the next look asks for another backup */
     }
-    buffer_free(&text);
     a->fulls = mem_realloc(a->fulls, (a->full_count + 1) * sizeof *a->fulls);
     a->fulls[a->full_count++] = full; /* the target may have it though it says that it hasn't */
 }
@@ -210,7 +209,8 @@ static void take_full(struct sim *s, struct sim_archive *a, struct sim_member *m
 
 static void archive(struct sim *s, struct sim_archive *a, struct sim_member *m)
 {
-    struct backup_archive work = {.store = &a->store, .wal = m->wal, .member_id = m->id};
+    struct backup_archive work = {
+        .store = &a->store, .wal = m->wal, .member_id = m->id, .cluster_id = CLUSTER, .lineage = LINEAGE};
     uint64_t stored = kv_stats(m->kv).stored_index;
     if (stored == 0 || stored > s->check.log_count || backup_archive_look(&work) != 0) {
         return;
@@ -218,13 +218,16 @@ static void archive(struct sim *s, struct sim_archive *a, struct sim_member *m)
     const struct backup_moment now = {
         .time_s = wall_s(s), .index = stored, .revision = s->check.log[stored - 1].revision};
     int error = backup_archive_write(&work, &now, 1);
-    while (error == 0 && work.last.index < now.index) {
+    while (error == 0 && work.last.index < now.index && work.need != BACKUP_NEED_DIVERGED) {
         error = backup_archive_write(&work, &now, 1);
     }
     if (error != 0 && error != ERR_IO) {
         sim_fail(s, "member %u cannot archive its log: %s", m->slot, a->store.reason);
     }
-    if (work.hole || random_below(&a->random, 12) == 0) {
+    if (work.need == BACKUP_NEED_DIVERGED) {
+        sim_fail(s, "member %u takes its own cluster's archive for another history", m->slot);
+    }
+    if (work.need != BACKUP_NEED_NONE || random_below(&a->random, 12) == 0) {
         take_full(s, a, m);
     }
     backup_archive_free(&work);
@@ -247,37 +250,21 @@ void sim_archive_run(struct sim *s)
 
 /* --- what comes back ---------------------------------------------------------------------------------------------- */
 
-struct restoring {
-    struct sim *s;
-    struct replay *replay;
-    int64_t to;
-};
-
-static int take_entry(void *arg, const struct raft_entry *e)
+static void check_hash(struct sim *s, struct backend *store, int64_t revision)
 {
-    struct restoring *r = arg;
-    if (e->term != r->s->check.log[e->index - 1].term) {
-        sim_fail(r->s, "the archive has another entry %" PRIu64 " than was applied", e->index);
-        return ERR_STOPPED;
-    }
-    return replay_revision(r->replay) >= r->to ? ERR_STOPPED : replay_entry(r->replay, e);
-}
-
-static void check_hash(struct restoring *r, struct backend *store)
-{
-    const struct model *model = &r->s->check.model;
+    const struct model *model = &s->check.model;
     struct backend_read *view;
-    CHECK(replay_end(r->replay) == 0 && backend_view_open(store, &view) == 0);
+    CHECK(backend_view_open(store, &view) == 0);
     struct kv_hash *hash = kv_hash_new(KV_HASH_KV, 0, view);
     while (kv_hash_step(hash, 1000) == KV_MORE) {
     }
     struct kv_hash_result is = kv_hash_result(hash);
     kv_hash_free(hash);
     backend_view_close(view);
-    r->s->result->restores++;
-    if (replay_revision(r->replay) != r->to || is.hash != model_hash_kv(model, is.compact_revision, is.hash_revision)) {
-        sim_fail(r->s, "restored to revision %" PRId64 ": it is %" PRId64 " with HashKV %08x, the model has %08x",
-                 r->to, is.current_revision, is.hash, model_hash_kv(model, is.compact_revision, is.hash_revision));
+    s->result->restores++;
+    if (is.current_revision != revision || is.hash != model_hash_kv(model, is.compact_revision, is.hash_revision)) {
+        sim_fail(s, "restored to revision %" PRId64 ": it is %" PRId64 " with HashKV %08x, the model has %08x",
+                 revision, is.current_revision, is.hash, model_hash_kv(model, is.compact_revision, is.hash_revision));
     }
 }
 
@@ -291,51 +278,37 @@ static struct backend *store_of(const struct sim_archive *a, uint64_t index)
     return NULL;
 }
 
-static void restore(struct sim *s, const struct backup_stock *stock, const struct backup_note *note)
+static void restore(struct sim *s, const struct backup_lineage *lineage, const struct backup_manifest *backup)
 {
     struct sim_archive *a = s->archive;
-    const struct backup_piece **pieces = mem_alloc((stock->piece_count + 1) * sizeof *pieces);
-    struct backup_reach reach = backup_reach(stock, note, pieces);
-    struct restoring r = {.s = s,
-                          .to = note->revision +
-                                (int64_t)random_below(&a->random, (uint64_t)(reach.revision - note->revision) + 1)};
-    struct backend *store = store_of(a, note->index);
-    CHECK(store != NULL && replay_open(store, &r.replay, NULL) == 0);
-    for (size_t i = 0; i < reach.count && replay_revision(r.replay) < r.to; i++) {
-        struct backup_content content;
-        struct wal_metadata metadata;
-        char *reason = NULL;
-        int error = backup_log_get(&a->store, pieces[i], NULL, &content);
-        error =
-            error != 0 ? error : wal_excerpt_read(buffer_bytes(&content.segment), &metadata, take_entry, &r, &reason);
-        if (error != 0 && error != ERR_STOPPED) {
-            sim_fail(s, "%s: %s", pieces[i]->name, reason != NULL ? reason : error_name(error));
-        }
-        free(reason);
-        backup_content_free(&content);
+    struct arena arena = {0};
+    struct backup_plan plan;
+    int64_t more = backup_reach(lineage, backup, NULL).end.revision - backup->revision;
+    const struct backup_aim aim = {.revision =
+                                       backup->revision + (int64_t)random_below(&a->random, (uint64_t)more + 1)};
+    struct backup_rebuild rebuild = {.store = &a->store, .plan = &plan};
+    struct backend *store = store_of(a, backup->index);
+    CHECK(store != NULL);
+    const char *error = backup_plan_make(&arena, lineage, backup, aim, false, &plan);
+    error = error != NULL ? error : backup_rebuild(&rebuild, store, &arena);
+    if (error != NULL) {
+        sim_fail(s, "cannot restore revision %" PRId64 ": %s", aim.revision, error);
+    } else {
+        check_hash(s, store, aim.revision);
     }
-    if (!s->result->failed) {
-        check_hash(&r, store);
-    }
-    replay_free(r.replay);
     backend_close(store);
-    free(pieces);
+    arena_free(&arena);
 }
 
 void sim_archive_check(struct sim *s)
 {
     struct sim_archive *a = s->archive;
-    struct backup_note *notes;
-    struct backup_piece *pieces;
-    struct backup_stock stock;
+    struct backup_catalog catalog;
     a->sound = true;
-    CHECK(backup_store_list(&a->store, &notes, &stock.note_count) == 0);
-    CHECK(backup_log_list(&a->store, &pieces, &stock.piece_count) == 0);
-    stock.notes = notes;
-    stock.pieces = pieces;
-    for (int i = 0; i < CHECKS && stock.note_count > 0 && !s->result->failed; i++) {
-        restore(s, &stock, &notes[random_below(&a->random, stock.note_count)]);
+    CHECK(backup_catalog_read(&a->store, &catalog) == 0);
+    const struct backup_lineage *lineage = backup_catalog_lineage(&catalog, LINEAGE);
+    for (int i = 0; i < CHECKS && lineage != NULL && lineage->backup_count > 0 && !s->result->failed; i++) {
+        restore(s, lineage, &lineage->backups[random_below(&a->random, lineage->backup_count)]);
     }
-    free(notes);
-    free(pieces);
+    backup_catalog_free(&catalog);
 }

@@ -1,132 +1,246 @@
 #include "cmd/kedge/backup.h"
 
-#include "cmd/kedge/archive.h"
-#include <stdio.h>
-#include <stdlib.h>
+#include "base/clock.h"
+#include "base/size.h"
+#include "grpc/http/peer_pages.h"
+#include <sys/statvfs.h>
 
-/* --- what is in the target when the member starts ----------------------------------------------------------------- */
+#define BYTES_PER_SECOND ((uint64_t)128 << 20)
+#define FREE_PERCENT 20 /* of the WAL's disk, below which the WAL is no longer held for the archive */
 
-static void look(struct backup_job *job)
+static struct backup *of_host(struct backup_host *host)
 {
-    struct backup *backup = container_of(job, struct backup, first_look);
-    job->error = backup_store_list(&backup->writing, &backup->first_notes, &backup->first_count);
-    snprintf(job->reason, sizeof job->reason, "%s", job->error != 0 ? backup->writing.reason : "");
+    return container_of(host, struct backup, host);
 }
 
-static void looked(struct backup_job *job)
+/* --- the host ----------------------------------------------------------------------------------------------------- */
+
+static void post_job(struct backup_host *host, enum backup_lane lane, struct backup_job *job)
 {
-    struct backup *backup = container_of(job, struct backup, first_look);
-    if (job->error != 0) {
-        backup->failures++;
-        backup->last_failure_s = backup_wall_s();
-        snprintf(backup->last_error, sizeof backup->last_error, "%s", job->reason);
-        log_error("the backups' target cannot be used", log_str("error", job->reason));
+    backup_thread_post(&of_host(host)->threads[lane], job);
+}
+
+static uint64_t host_now_ms(struct backup_host *host)
+{
+    return loop_now_ms(of_host(host)->member->loop);
+}
+
+static int64_t host_wall_ms(struct backup_host *host)
+{
+    (void)host;
+    return member_wall_ms();
+}
+
+static void wake_at(struct backup_host *host, uint64_t at_ms)
+{
+    struct backup *backup = of_host(host);
+    struct loop *loop = backup->member->loop;
+    if (at_ms == UINT64_MAX) {
+        loop_timer_stop(loop, &backup->timer);
+    } else {
+        loop_timer_set(loop, &backup->timer, at_ms);
     }
-    for (size_t i = backup->first_count; i-- > 0;) {
-        const struct backup_note *note = &backup->first_notes[i];
-        if (note->damage[0] == '\0') {
-            backup->last = *note;
-        }
-        backup_slot_known(backup, note->slot_s);
+    loop_wake(loop);
+}
+
+/* No client waits for a scheduled backup, but clients do wait for the disk. */
+static void pace(struct backup_host *host, size_t bytes)
+{
+    struct backup *backup = of_host(host);
+    uint64_t now_ns = clock_monotonic_ns();
+    uint64_t rest_ns = backup->next_write_ns > now_ns ? backup->next_write_ns - now_ns : 0;
+    clock_rest_ns(rest_ns);
+    backup->next_write_ns = now_ns + rest_ns + bytes * UINT64_C(1000000000) / BYTES_PER_SECOND;
+}
+
+static void timer_fired(struct loop_timer *timer)
+{
+    backup_agent_turn(container_of(timer, struct backup, timer)->agent);
+}
+
+static bool watch_core(struct loop_hook *hook)
+{
+    backup_agent_watch(container_of(hook, struct backup, hook)->agent);
+    return false;
+}
+
+/* --- room on the WAL's disk --------------------------------------------------------------------------------------- */
+
+static void measure_room(struct loop_work *work)
+{
+    struct backup *backup = container_of(work, struct backup, room_work);
+    struct statvfs disk;
+    backup->has_room = statvfs(backup->member->wal_dir, &disk) != 0 ||
+                       (uint64_t)disk.f_bavail * 100 >= (uint64_t)disk.f_blocks * FREE_PERCENT;
+}
+
+static void room_measured(struct loop_work *work)
+{
+    struct backup *backup = container_of(work, struct backup, room_work);
+    struct loop *loop = backup->member->loop;
+    if (backup->room_timer.fire != NULL) {
+        backup_agent_set_room(backup->agent, backup->has_room);
+        loop_timer_set(loop, &backup->room_timer, loop_now_ms(loop) + backup->settings.archive_interval_ms);
     }
-    free(backup->first_notes);
-    backup->first_notes = NULL;
-    backup->looked = true;
-    backup_turn(backup);
+}
+
+static void room_due(struct loop_timer *timer)
+{
+    struct backup *backup = container_of(timer, struct backup, room_timer);
+    loop_work_start(backup->member->loop, &backup->room_work);
+}
+
+/* --- the peer port ------------------------------------------------------------------------------------------------ */
+
+bool backup_page(struct backup *backup, struct http1_request *request)
+{
+    struct bytes response;
+    bool is_order = bytes_equal(request->path, bytes_str(BACKUP_ORDER_PATH));
+    if (!is_order && !bytes_equal(request->path, bytes_str(BACKUP_REQUEST_PATH))) {
+        return false;
+    }
+    peer_pages_cluster_id(backup->member->core, request);
+    int status = !http1_method_is(request, "POST") ? 400
+                 : !peer_pages_same_cluster(backup->member->core, request, false)
+                     ? 412
+                     : backup_agent_serve(backup->agent, is_order, request->body, &request->arena, &response);
+    if (status == 200) {
+        http1_respond(request, 200, "application/protobuf", response);
+    } else {
+        http1_error(request, status,
+                    status == 409   ? "not an order of this member's leader"
+                    : status == 412 ? "cluster ID mismatch"
+                                    : "bad request");
+    }
+    return true;
 }
 
 /* --- metrics ------------------------------------------------------------------------------------------------------ */
 
+static void print_archive_metrics(const struct backup *backup, struct buffer *out)
+{
+    const struct backup_agent_stats *stats = backup_agent_stats(backup->agent);
+    metrics_gauge(out, "kedge_backup_log_timestamp_seconds",
+                  "Time up to which the WAL is archived, as far as this member knows; 0 if archiving fails.",
+                  (double)stats->archived_s);
+    metrics_gauge(out, "kedge_backup_log_revision", "Revision up to which the WAL is archived.",
+                  (double)stats->archived_revision);
+    metrics_gauge(out, "kedge_backup_log_lag_seconds",
+                  "For how long this member has had entries that it does not know to be archived.",
+                  (double)backup_agent_archive_lag_ms(backup->agent) / 1000);
+    metrics_gauge(out, "kedge_backup_log_interval_seconds", "The value of --backup-log.",
+                  (double)backup->settings.archive_interval_ms / 1000);
+    metrics_counter(out, "kedge_backup_log_pieces_total", "WAL segments that this member archived.", stats->segments);
+    metrics_counter(out, "kedge_backup_log_failures_total", "Failed attempts to archive the WAL.",
+                    stats->archive_failures);
+    metrics_counter(out, "kedge_backup_log_holes_total", "Gaps that this member found in the WAL archive.",
+                    stats->gaps);
+}
+
 static void print_metrics(struct metrics_source *source, struct buffer *out)
 {
     const struct backup *backup = container_of(source, struct backup, metrics);
-    const struct backup_note *last = &backup->last;
+    const struct backup_agent_stats *stats = backup_agent_stats(backup->agent);
+    const struct backup_manifest *last = &stats->last;
+    metrics_gauge(out, "kedge_backup_configured", "1 if this member has a --backup-dir.",
+                  *backup->settings.destination != '\0');
     metrics_gauge(out, "kedge_backup_last_success_timestamp_seconds",
-                  "When the newest good backup in this member's target was begun, 0 = there is none.",
+                  "Start time of the newest good backup that this member knows of; 0 if there is none.",
                   (double)last->time_s);
-    metrics_gauge(out, "kedge_backup_last_success_revision", "Its revision.", (double)last->revision);
-    metrics_gauge(out, "kedge_backup_last_success_size_bytes", "Its size in the target.", (double)last->stored_size);
-    metrics_gauge(out, "kedge_backup_last_success_duration_seconds", "How long it took, with its verification.",
+    metrics_gauge(out, "kedge_backup_last_success_revision", "Revision of that backup.", (double)last->revision);
+    metrics_gauge(out, "kedge_backup_last_success_size_bytes", "Size of that backup in the destination.",
+                  (double)last->stored_size);
+    metrics_gauge(out, "kedge_backup_last_success_duration_seconds", "Duration of that backup, including verification.",
                   (double)last->duration_ms / 1000);
     metrics_gauge(out, "kedge_backup_last_failure_timestamp_seconds",
-                  "When a backup by this member failed last, 0 = never since it started.",
-                  (double)backup->last_failure_s);
+                  "Time of this member's last failed backup; 0 if none has failed since it started.",
+                  (double)stats->last_failure_s);
     metrics_gauge(out, "kedge_backup_running", "1 while this member takes a backup.",
-                  backup->run != NULL && !backup_run_ended(backup->run));
+                  backup_agent_running_since_s(backup->agent) != 0);
     metrics_counter(out, "kedge_backup_successes_total", "Backups that this member took and verified.",
-                    backup->successes);
+                    stats->successes);
     metrics_counter(out, "kedge_backup_failures_total",
-                    "Backups by this member that failed, and failures to read or prune its target.", backup->failures);
-    archive_metrics(backup->archive, out);
+                    "Backups by this member that failed, and failures to read or prune the destination.",
+                    stats->failures);
+    if (backup->settings.archive_interval_ms > 0) {
+        print_archive_metrics(backup, out);
+    }
 }
 
 /* --- life --------------------------------------------------------------------------------------------------------- */
 
-static void open_stores(struct backup *backup)
+/* config.c has checked every value. */
+static void read_settings(struct backup *backup, const struct config *config)
 {
-    const struct config *config = backup->config;
+    struct member *member = backup->member;
+    struct backup_agent_config *settings = &backup->settings;
     struct arena arena = {0};
-    struct backup_store store = {.cluster_id = backup->member->cluster_id};
-    backup_keep_parse(&arena, config->backup_keep, &store.keep); /* config.c has checked both */
+    *settings = (struct backup_agent_config){.host = &backup->host,
+                                             .core = member->core,
+                                             .env = &member->engine.env,
+                                             .wal = member->engine.log_jobs.wal,
+                                             .name = config->name,
+                                             .destination = config->backup_dir,
+                                             .zstd = strcmp(config->backup_compress, "zstd") == 0,
+                                             .archive_interval_ms = (uint64_t)(config->backup_log_ns / 1000000)};
+    backup_schedule_parse(&arena, config->backup_schedule, &settings->schedule);
+    backup_keep_parse(&arena, config->backup_keep, &settings->keep);
+    size_parse(config->backup_log_hold, &settings->archive_hold_bytes);
     if (*config->backup_encrypt != '\0') {
-        age_recipients_parse(&arena, config->backup_encrypt, &store.recipients);
+        age_recipients_parse(&arena, config->backup_encrypt, &settings->recipients);
     }
-    backup->writing = backup->reading = store;
     arena_free(&arena);
-    if (*config->backup_dir == '\0') {
-        return;
-    }
-    backup->writing.target = backup_target_new(config->backup_dir, config->backup_credentials);
-    backup->reading.target = backup_target_new(config->backup_dir, config->backup_credentials);
-    backup_thread_start(&backup->writer, backup->loop);
-    backup_thread_start(&backup->reader, backup->loop);
-    backup->first_look.run = look;
-    backup->first_look.done = looked;
-    backup_thread_post(&backup->writer, &backup->first_look);
 }
 
-void backup_start(struct backup *backup, struct member *member, struct peers *peers, struct services *services)
+void backup_start(struct backup *backup, struct member *member, struct services *services)
 {
-    struct arena arena = {0};
-    *backup = (struct backup){.config = member->config,
-                              .member = member,
-                              .peers = peers,
-                              .loop = member->loop,
-                              .metrics = {.print = print_metrics}};
-    backup_schedule_parse(&arena, backup->config->backup_schedule, &backup->schedule);
-    arena_free(&arena);
-    backup_orders_start(backup);
-    open_stores(backup);
-    backup_calls_register(backup, services);
-    if (backup->config->backup_log_ns > 0) {
-        backup->archive = archive_start(backup);
+    const struct config *config = member->config;
+    *backup = (struct backup){
+        .host = {.post = post_job, .now_ms = host_now_ms, .wall_ms = host_wall_ms, .wake_at = wake_at, .pace = pace},
+        .member = member,
+        .hook = {.run = watch_core},
+        .timer = {.fire = timer_fired},
+        .room_timer = {.fire = room_due},
+        .room_work = {.run = measure_room, .done = room_measured},
+        .metrics = {.print = print_metrics}};
+    read_settings(backup, config);
+    size_t lanes = *config->backup_dir == '\0' ? 0 : config->backup_log_ns > 0 ? BACKUP_LANES : BACKUP_LANE_ARCHIVE;
+    for (size_t lane = 0; lane < lanes; lane++) {
+        backup->settings.targets[lane] = backup_target_new(config->backup_dir, config->backup_credentials);
+        backup_thread_start(&backup->threads[lane], member->loop);
     }
+    backup->agent = backup_agent_new(&backup->settings);
+    loop_hook_add(member->loop, &backup->hook);
+    backup_calls_register(backup, services);
+    if (config->backup_log_ns > 0) {
+        room_due(&backup->room_timer);
+    }
+    backup_agent_turn(backup->agent);
 }
 
 void backup_give_up(struct backup *backup)
 {
-    if (backup->run != NULL) {
-        backup_run_give_up(backup->run, "the member stops");
-    }
-    atomic_store(&backup->stopping, true);
-    archive_give_up(backup->archive);
-    backup_orders_stop(backup);
-}
-
-static void stop_store(struct backup_thread *thread, struct backup_store *store)
-{
-    if (store->target != NULL) {
-        atomic_store(&store->target->stop, true);
-    }
-    if (store->target != NULL && backup_thread_stop(thread)) {
-        store->target->ops->free(store->target); /* with what was half written */
-    }
+    backup_agent_stop(backup->agent);
+    loop_timer_stop(backup->member->loop, &backup->room_timer);
+    backup->room_timer.fire = NULL;
 }
 
 void backup_stop(struct backup *backup)
 {
-    loop_hook_remove(backup->loop, &backup->hook);
-    archive_stop(backup->archive);
-    stop_store(&backup->reader, &backup->reading);
-    stop_store(&backup->writer, &backup->writing);
+    struct backup_target **targets = backup->settings.targets;
+    bool all_stopped = true;
+    loop_hook_remove(backup->member->loop, &backup->hook);
+    for (size_t lane = 0; lane < BACKUP_LANES && targets[lane] != NULL; lane++) {
+        atomic_store(&targets[lane]->stop, true);
+    }
+    for (size_t lane = 0; lane < BACKUP_LANES; lane++) {
+        all_stopped &= backup_thread_stop(&backup->threads[lane]);
+    }
+    if (!all_stopped) {
+        return; /* a thread that hangs still uses the agent */
+    }
+    backup_agent_free(backup->agent);
+    for (size_t lane = 0; lane < BACKUP_LANES && targets[lane] != NULL; lane++) {
+        targets[lane]->ops->free(targets[lane]);
+    }
 }

@@ -1,269 +1,251 @@
-/* kedgepb.Backup: what kedgectl backup asks. Questions about the target are answered by a thread of their own, and wait
- * behind each other there; a client that goes away leaves its question behind. */
+/* kedgepb.Backup: what `kedgectl backup` calls. Requests that read the destination queue on the agent's read lane. If the
+ * client goes away, its request still runs. */
 #include "cmd/kedge/backup.h"
 
 #include "base/error.h"
 #include "grpc/backup.pb-c.h"
 #include "snapshot/backup/backup_plan.h"
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #define MAX_WAITING 16
 
-/* --- answers ------------------------------------------------------------------------------------------------------ */
-
-static Kedgepb__BackupNote message_of(const struct backup_note *note)
+static char *text_of(const char *text)
 {
-    Kedgepb__BackupNote m = KEDGEPB__BACKUP_NOTE__INIT;
-    m.name = (char *)(uintptr_t)note->name;
-    m.time = note->time_s;
-    m.slot = note->slot_s;
-    m.revision = note->revision;
-    m.hash = note->hash;
-    m.size = note->size;
-    m.stored_size = note->stored_size;
-    m.version = (char *)(uintptr_t)note->version;
-    m.compress = (char *)(uintptr_t)(note->zstd ? "zstd" : "none");
-    m.member_id = note->member_id;
-    m.member = (char *)(uintptr_t)note->member;
-    m.cluster_id = note->cluster_id;
-    m.duration_ms = note->duration_ms;
-    m.recipients = (char *)(uintptr_t)note->recipients;
-    m.damage = (char *)(uintptr_t)note->damage;
+    return (char *)(uintptr_t)text;
+}
+
+static Kedgepb__BackupNote *message_of(struct arena *arena, const struct backup_manifest *manifest)
+{
+    Kedgepb__BackupNote *m = arena_alloc(arena, sizeof *m);
+    kedgepb__backup_note__init(m);
+    m->name = text_of(manifest->name);
+    m->time = manifest->time_s;
+    m->slot = manifest->slot_s;
+    m->revision = manifest->revision;
+    m->hash = manifest->hash;
+    m->size = manifest->size;
+    m->stored_size = manifest->stored_size;
+    m->version = text_of(manifest->version);
+    m->compress = text_of(manifest->zstd ? "zstd" : "none");
+    m->member_id = manifest->member_id;
+    m->member = text_of(manifest->member);
+    m->cluster_id = manifest->cluster_id;
+    m->duration_ms = manifest->duration_ms;
+    m->recipients = text_of(manifest->recipients);
+    m->damage = text_of(manifest->damage);
+    m->lineage = arena_printf(arena, "%" PRIx64, manifest->lineage.id);
     return m;
 }
 
-static void reply_note(struct backup *backup, struct call *call, const struct backup_note *note)
+static Etcdserverpb__ResponseHeader *header_of(const struct backup *backup, struct call *call)
 {
-    Kedgepb__BackupNowResponse response = KEDGEPB__BACKUP_NOW_RESPONSE__INIT;
-    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-    Kedgepb__BackupNote message = message_of(note);
-    core_header(backup->member->core, &header, true);
-    response.header = &header;
-    response.backup = &message;
-    response.base.descriptor = call->route->response; /* Now's and Verify's answers are alike */
-    call_reply(call, &response.base);
+    Etcdserverpb__ResponseHeader *header = arena_alloc(&call->arena, sizeof *header);
+    etcdserverpb__response_header__init(header);
+    core_header(backup->member->core, header, true);
+    return header;
 }
 
-static bool refuse_without_target(struct backup *backup, struct call *call)
-{
-    if (backup->reading.target == NULL) {
-        call_fail_text(call, GRPC_FAILED_PRECONDITION, "this member has no --backup-dir");
-        return true;
-    }
-    return false;
-}
+/* --- requests that read the destination --------------------------------------------------------------------------- */
 
-/* --- questions ---------------------------------------------------------------------------------------------------- */
-
-struct question {
-    struct backup_job job;
+struct reading {
     struct backup *backup;
-    struct call *call; /* NULL: nobody waits */
-    char name[BACKUP_NAME_BYTES];
-    struct backup_note *notes;
-    struct backup_reach *reaches; /* of each: how far the log leads behind it */
-    size_t count;
-    struct backup_span *spans;
-    size_t span_count; /* 0 without an archived log */
-    struct backup_note note;
+    struct call *call; /* NULL: the client has gone */
+    struct backup_verification verification;
+    struct backup_job list;
+    struct backup_catalog catalog;
 };
 
-static int find_reaches(struct question *q)
-{
-    struct backup_piece *pieces;
-    struct backup_stock stock = {.notes = q->notes, .note_count = q->count};
-    int error = backup_log_list(&q->backup->reading, &pieces, &stock.piece_count);
-    stock.pieces = pieces;
-    q->reaches = mem_zalloc((q->count + 1) * sizeof *q->reaches);
-    for (size_t i = 0; i < q->count && error == 0; i++) {
-        q->reaches[i] = backup_reach(&stock, &q->notes[i], NULL);
-    }
-    q->spans = mem_alloc((q->count + 1) * sizeof *q->spans);
-    q->span_count = stock.piece_count == 0 ? 0 : backup_spans(&stock, q->spans);
-    free(pieces);
-    return error;
-}
-
-static void list_job(struct backup_job *job)
-{
-    struct question *q = container_of(job, struct question, job);
-    job->error = backup_store_list(&q->backup->reading, &q->notes, &q->count);
-    job->error = job->error != 0 ? job->error : find_reaches(q);
-    snprintf(job->reason, sizeof job->reason, "%s", job->error != 0 ? q->backup->reading.reason : "");
-}
-
-static void verify_job(struct backup_job *job)
-{
-    struct question *q = container_of(job, struct question, job);
-    job->error = backup_store_verify(&q->backup->reading, q->name, &q->note, &q->backup->stopping);
-    snprintf(job->reason, sizeof job->reason, "%s", job->error != 0 ? q->backup->reading.reason : "");
-}
-
-static void reply_list(struct question *q)
-{
-    Kedgepb__BackupListResponse response = KEDGEPB__BACKUP_LIST_RESPONSE__INIT;
-    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-    core_header(q->backup->member->core, &header, true);
-    response.header = &header;
-    response.n_backups = q->count;
-    response.backups = arena_alloc(&q->call->arena, (q->count + 1) * sizeof *response.backups);
-    for (size_t i = 0; i < q->count; i++) {
-        response.backups[i] = arena_alloc(&q->call->arena, sizeof **response.backups);
-        *response.backups[i] = message_of(&q->notes[i]);
-        if (q->reaches[i].count > 0) {
-            response.backups[i]->log_time = q->reaches[i].time_s;
-            response.backups[i]->log_revision = q->reaches[i].revision;
-        }
-    }
-    response.n_spans = q->span_count;
-    response.spans = arena_alloc(&q->call->arena, (q->span_count + 1) * sizeof *response.spans);
-    for (size_t i = 0; i < q->span_count; i++) {
-        response.spans[i] = arena_alloc(&q->call->arena, sizeof **response.spans);
-        *response.spans[i] = (Kedgepb__BackupSpan)KEDGEPB__BACKUP_SPAN__INIT;
-        response.spans[i]->from = q->spans[i].from_s;
-        response.spans[i]->until = q->spans[i].to_s;
-    }
-    call_reply(q->call, &response.base);
-}
-
-static void answered(struct backup_job *job)
-{
-    struct question *q = container_of(job, struct question, job);
-    if (q->call == NULL) {
-        /* nobody waits */
-    } else if (job->error == ERR_ABSENT) {
-        call_fail_text(q->call, GRPC_NOT_FOUND, "%s", job->reason);
-    } else if (job->error != 0) {
-        call_fail_text(q->call, job->error == ERR_CORRUPT_DATA ? GRPC_DATA_LOSS : GRPC_INTERNAL, "%s", job->reason);
-    } else if (job->run == list_job) {
-        reply_list(q);
-    } else {
-        reply_note(q->backup, q->call, &q->note);
-    }
-    free(q->notes);
-    free(q->reaches);
-    free(q->spans);
-    free(q);
-}
-
-static void question_cancelled(struct call *call, int reason)
+static void reading_cancelled(struct call *call, int reason)
 {
     (void)reason;
-    ((struct question *)call->state)->call = NULL;
+    ((struct reading *)call->state)->call = NULL;
 }
 
-static void ask(struct backup *backup, struct call *call, void (*run)(struct backup_job *job), const char *name)
+static struct reading *start_reading(struct backup *backup, struct call *call)
 {
-    static const struct call_handler handler = {.on_cancel = question_cancelled};
-    if (refuse_without_target(backup, call)) {
-        return;
+    static const struct call_handler handler = {.on_cancel = reading_cancelled};
+    if (*backup->settings.destination == '\0') {
+        call_fail_text(call, GRPC_FAILED_PRECONDITION, "this member has no --backup-dir");
+        return NULL;
     }
-    if (backup->reader.waiting >= MAX_WAITING) {
-        call_fail_text(call, GRPC_RESOURCE_EXHAUSTED, "too many questions wait for the backups' target");
-        return;
+    if (backup->threads[BACKUP_LANE_READ].waiting >= MAX_WAITING) {
+        call_fail_text(call, GRPC_RESOURCE_EXHAUSTED, "too many requests are waiting for the backup destination");
+        return NULL;
     }
-    struct question *q = mem_zalloc(sizeof *q);
-    q->backup = backup;
-    q->call = call;
-    q->job.run = run;
-    q->job.done = answered;
-    snprintf(q->name, sizeof q->name, "%s", name);
-    call->state = q;
+    struct reading *reading = mem_zalloc(sizeof *reading);
+    reading->backup = backup;
+    reading->call = call;
+    call->state = reading;
     call->handler = &handler;
-    backup_thread_post(&backup->reader, &q->job);
+    return reading;
+}
+
+static void end_reading(struct reading *reading, const struct backup_job *job, void (*reply)(struct reading *reading))
+{
+    if (reading->call != NULL && job->error == 0) {
+        reply(reading);
+    } else if (reading->call != NULL) {
+        call_fail_text(reading->call,
+                       job->error == ERR_ABSENT         ? GRPC_NOT_FOUND
+                       : job->error == ERR_CORRUPT_DATA ? GRPC_DATA_LOSS
+                                                        : GRPC_INTERNAL,
+                       "%s", job->reason);
+    }
+    backup_catalog_free(&reading->catalog);
+    free(reading);
+}
+
+static void add_backups(Kedgepb__BackupListResponse *response, struct arena *arena,
+                        const struct backup_lineage *lineage)
+{
+    for (size_t i = 0; i < lineage->backup_count; i++) {
+        Kedgepb__BackupNote *message = message_of(arena, &lineage->backups[i]);
+        struct backup_reach reach = backup_reach(lineage, &lineage->backups[i], NULL);
+        message->log_time = reach.count > 0 ? reach.end.time_s : 0;
+        message->log_revision = reach.count > 0 ? reach.end.revision : 0;
+        response->backups[response->n_backups++] = message;
+    }
+}
+
+static void add_spans(Kedgepb__BackupListResponse *response, struct arena *arena, const struct backup_lineage *lineage)
+{
+    struct backup_span *spans = arena_alloc(arena, (lineage->backup_count + 1) * sizeof *spans);
+    response->n_spans = lineage->segment_count == 0 ? 0 : backup_spans(lineage, spans);
+    response->spans = arena_alloc(arena, (response->n_spans + 1) * sizeof *response->spans);
+    for (size_t i = 0; i < response->n_spans; i++) {
+        response->spans[i] = arena_alloc(arena, sizeof **response->spans);
+        kedgepb__backup_span__init(response->spans[i]);
+        response->spans[i]->from = spans[i].from_s;
+        response->spans[i]->until = spans[i].to_s;
+    }
+}
+
+/* The current lineage first, then the others that have this cluster's id. */
+static void reply_list(struct reading *reading)
+{
+    const struct backup_catalog *catalog = &reading->catalog;
+    const struct core *core = reading->backup->member->core;
+    const struct backup_lineage *own = backup_catalog_lineage(catalog, core_lineage(core)->id);
+    struct arena *arena = &reading->call->arena;
+    Kedgepb__BackupListResponse response = KEDGEPB__BACKUP_LIST_RESPONSE__INIT;
+    for (size_t i = 0; i < catalog->count; i++) {
+        response.other_backups += &catalog->lineages[i] != own ? catalog->lineages[i].backup_count : 0;
+    }
+    response.header = header_of(reading->backup, reading->call);
+    response.lineage = arena_printf(arena, "%" PRIx64, core_lineage(core)->id);
+    response.n_unreadable = catalog->unreadable_count;
+    response.unreadable = (char **)(uintptr_t)catalog->unreadable;
+    response.backups =
+        arena_alloc(arena, (response.other_backups + (own != NULL ? own->backup_count : 0) + 1) * sizeof(void *));
+    if (own != NULL) {
+        add_backups(&response, arena, own);
+        add_spans(&response, arena, own);
+    }
+    for (size_t i = catalog->count; i-- > 0;) {
+        if (&catalog->lineages[i] != own && catalog->lineages[i].cluster_id == core_cluster_id(core)) {
+            add_backups(&response, arena, &catalog->lineages[i]);
+        }
+    }
+    call_reply(reading->call, &response.base);
+}
+
+static int list_job(struct backup_job *job)
+{
+    return backup_catalog_read(job->store, &container_of(job, struct reading, list)->catalog);
+}
+
+static void listed(struct backup_job *job)
+{
+    end_reading(container_of(job, struct reading, list), job, reply_list);
 }
 
 static void list(void *service, struct call *call, const ProtobufCMessage *message)
 {
+    struct backup *backup = service;
+    struct reading *reading = start_reading(backup, call);
     (void)message;
-    ask(service, call, list_job, "");
+    if (reading != NULL) {
+        reading->list = (struct backup_job){.run = list_job, .done = listed};
+        backup_agent_post(backup->agent, BACKUP_LANE_READ, &reading->list);
+    }
+}
+
+static void reply_verified(struct reading *reading)
+{
+    Kedgepb__BackupVerifyResponse response = KEDGEPB__BACKUP_VERIFY_RESPONSE__INIT;
+    response.header = header_of(reading->backup, reading->call);
+    response.backup = message_of(&reading->call->arena, &reading->verification.manifest);
+    response.segments = reading->verification.segments;
+    call_reply(reading->call, &response.base);
+}
+
+static void verified(struct backup_verification *verification)
+{
+    end_reading(container_of(verification, struct reading, verification), &verification->job, reply_verified);
 }
 
 static void verify(void *service, struct call *call, const ProtobufCMessage *message)
 {
+    struct backup *backup = service;
     const char *name = ((const Kedgepb__BackupVerifyRequest *)message)->name;
     int64_t time_s;
-    if (*name != '\0' && !backup_note_is_backup(name, &time_s)) {
-        call_fail_text(call, GRPC_INVALID_ARGUMENT, "%.64s is no name of a backup", name);
+    if (*name != '\0' && !backup_name_parse(name, &time_s)) {
+        call_fail_text(call, GRPC_INVALID_ARGUMENT, "%.64s is not the name of a backup", name);
         return;
     }
-    ask(service, call, verify_job, name);
+    struct reading *reading = start_reading(backup, call);
+    if (reading != NULL) {
+        snprintf(reading->verification.name, sizeof reading->verification.name, "%s", name);
+        reading->verification.done = verified;
+        backup_verification_start(backup->agent, &reading->verification);
+    }
 }
 
-/* --- one now ------------------------------------------------------------------------------------------------------ */
+/* --- a backup now ------------------------------------------------------------------------------------------------- */
 
 struct now_call {
-    struct backup_wish wish;
+    struct backup_now now; /* first */
     struct backup *backup;
     struct call *call;
-    bool wishing;
 };
 
-static void taken(void *owner, const struct backup_note *note, const char *error)
+static void taken(struct backup_now *now, const struct backup_manifest *manifest, const char *error, bool started)
 {
-    struct now_call *now = owner;
+    struct now_call *state = (struct now_call *)now;
     if (error != NULL) {
-        call_fail_text(now->call, GRPC_INTERNAL, "%s", error);
+        call_fail_text(state->call, started ? GRPC_INTERNAL : GRPC_FAILED_PRECONDITION, "%s", error);
     } else {
-        reply_note(now->backup, now->call, note);
+        Kedgepb__BackupNowResponse response = KEDGEPB__BACKUP_NOW_RESPONSE__INIT;
+        response.header = header_of(state->backup, state->call);
+        response.backup = message_of(&state->call->arena, manifest);
+        call_reply(state->call, &response.base);
     }
-    free(now);
-}
-
-static void permitted(struct backup_wish *wish, uint64_t run, const char *error)
-{
-    struct now_call *now = wish->owner;
-    struct backup *backup = now->backup;
-    now->wishing = false;
-    arena_free(&wish->arena);
-    if (error == NULL && (backup->run != NULL || atomic_load(&backup->stopping))) {
-        error = backup->run != NULL ? "this member is at a backup already" : "the member stops";
-    }
-    if (error != NULL) {
-        call_fail_text(now->call, GRPC_FAILED_PRECONDITION, "%s", error);
-        free(now);
-    } else {
-        backup_run_start(backup, run, 0, taken, now);
-        backup_turn(backup);
-    }
+    free(state);
 }
 
 static void now_cancelled(struct call *call, int reason)
 {
     (void)reason;
-    struct now_call *now = call->state;
-    if (now->wishing) {
-        backup_wish_cancel(&now->wish);
-    }
-    backup_run_forget_owner(now->backup, now); /* the backup itself goes on */
-    free(now);
+    backup_now_cancel(call->state);
+    free(call->state);
 }
 
 static void now(void *service, struct call *call, const ProtobufCMessage *message)
 {
     static const struct call_handler handler = {.on_cancel = now_cancelled};
-    struct backup *backup = service;
+    struct now_call *state = mem_alloc(sizeof *state);
     (void)message;
-    if (refuse_without_target(backup, call)) {
+    *state = (struct now_call){.now = {.done = taken}, .backup = service, .call = call};
+    const char *unable = backup_now_start(state->backup->agent, &state->now);
+    if (unable != NULL) {
+        call_fail_text(call, GRPC_FAILED_PRECONDITION, "%s", unable);
+        free(state);
         return;
     }
-    if (backup->run != NULL) {
-        call_fail_text(call, GRPC_FAILED_PRECONDITION,
-                       backup_run_hangs(backup->run)   ? "the target hangs"
-                       : backup_run_ended(backup->run) ? "this member is still cleaning up after the last backup"
-                                                       : "this member is at a backup already");
-        return;
-    }
-    struct now_call *state = mem_zalloc(sizeof *state);
-    state->backup = backup;
-    state->call = call;
-    state->wishing = true;
-    state->wish.done = permitted;
-    state->wish.owner = state;
     call->state = state;
     call->handler = &handler;
-    backup_wish_start(backup, &state->wish);
 }
 
 /* --- status ------------------------------------------------------------------------------------------------------- */
@@ -271,27 +253,24 @@ static void now(void *service, struct call *call, const ProtobufCMessage *messag
 static void status(void *service, struct call *call, const ProtobufCMessage *message)
 {
     const struct backup *backup = service;
-    const struct config *config = backup->config;
+    const struct config *config = backup->member->config;
+    const struct backup_agent_stats *stats = backup_agent_stats(backup->agent);
     Kedgepb__BackupStatusResponse response = KEDGEPB__BACKUP_STATUS_RESPONSE__INIT;
-    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-    Kedgepb__BackupNote last = message_of(&backup->last);
     (void)message;
-    core_header(backup->member->core, &header, true);
-    response.header = &header;
-    response.target = (char *)(uintptr_t)config->backup_dir;
-    response.schedule = (char *)(uintptr_t)config->backup_schedule;
-    response.keep = (char *)(uintptr_t)config->backup_keep;
-    response.compress = (char *)(uintptr_t)config->backup_compress;
-    response.next = backup_schedule_next(&backup->schedule, backup_wall_s());
-    response.running = backup->run != NULL && !backup_run_ended(backup->run);
-    response.running_since = response.running ? backup_run_since_s(backup->run) : 0;
-    response.hanging =
-        backup->writing.target != NULL && (!backup->looked || (backup->run != NULL && backup_run_hangs(backup->run)));
-    response.last = backup->last.name[0] != '\0' ? &last : NULL;
-    response.last_failure = backup->last_failure_s;
-    response.last_error = (char *)(uintptr_t)backup->last_error;
-    response.successes = backup->successes;
-    response.failures = backup->failures;
+    response.header = header_of(backup, call);
+    response.target = text_of(config->backup_dir);
+    response.schedule = text_of(config->backup_schedule);
+    response.keep = text_of(config->backup_keep);
+    response.compress = text_of(config->backup_compress);
+    response.next = backup_schedule_next(&backup->settings.schedule, member_wall_ms() / 1000);
+    response.running_since = backup_agent_running_since_s(backup->agent);
+    response.running = response.running_since != 0;
+    response.hanging = backup_agent_hangs(backup->agent);
+    response.last = stats->last.name[0] != '\0' ? message_of(&call->arena, &stats->last) : NULL;
+    response.last_failure = stats->last_failure_s;
+    response.last_error = text_of(stats->last_error);
+    response.successes = stats->successes;
+    response.failures = stats->failures;
     call_reply(call, &response.base);
 }
 
@@ -310,7 +289,5 @@ static const struct call_route routes[] = {
 
 void backup_calls_register(struct backup *backup, struct services *services)
 {
-    /* reply_note relies on it */
-    _Static_assert(sizeof(Kedgepb__BackupNowResponse) == sizeof(Kedgepb__BackupVerifyResponse), "alike");
     access_route(services, services->server, routes, sizeof routes / sizeof routes[0], backup);
 }

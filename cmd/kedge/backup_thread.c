@@ -16,7 +16,7 @@ static void *run(void *arg)
         struct list *node;
         while ((node = list_pop_front(&jobs)) != NULL) {
             struct backup_job *job = container_of(node, struct backup_job, node);
-            job->run(job);
+            backup_job_run(job);
             mailbox_post(&thread->finished, &job->node);
         }
     }
@@ -60,8 +60,6 @@ void backup_thread_start(struct backup_thread *thread, struct loop *loop)
 void backup_thread_post(struct backup_thread *thread, struct backup_job *job)
 {
     thread->waiting++;
-    job->error = 0;
-    job->reason[0] = '\0';
     mailbox_post(&thread->jobs, &job->node);
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/pb.h"
 #include "cmd/kedge/advice.h"
 #include "kv/members_json.h"
 #include "raft/codec.h"
@@ -126,27 +127,44 @@ static uint64_t find_standing(struct member *member, struct standing *standing)
     return standing->removed_at != 0 ? standing->removed_at - 1 : member->contents.last_index;
 }
 
-bool force_new_cluster(struct member *member)
+/* The entry is in the same write as the membership changes, so no crash leaves the new history under the old lineage. It
+ * has no attributes: the member publishes those before it serves clients. */
+static struct raft_entry lineage_entry(const struct member *member, uint64_t lineage_id, int64_t wall_s)
+{
+    const struct kv_lineage forced = {
+        .id = lineage_id, .origin = KV_LINEAGE_FORCE_NEW, .parent = member->cluster_id, .start_s = wall_s};
+    Kedgepb__Lineage lineage = kv_lineage_message(&forced);
+    Membershippb__Attributes attributes = MEMBERSHIPPB__ATTRIBUTES__INIT;
+    Membershippb__ClusterMemberAttrSetRequest request = MEMBERSHIPPB__CLUSTER_MEMBER_ATTR_SET_REQUEST__INIT;
+    request.member_id = member->id;
+    request.member_attributes = &attributes;
+    request.lineage = &lineage;
+    Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;
+    Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    internal.header = &header;
+    internal.cluster_member_attr_set = &request;
+    struct buffer data = {0};
+    pb_append(&data, &internal.base);
+    const struct raft_entry entry = {.data = shared_copy(buffer_bytes(&data))};
+    buffer_free(&data);
+    return entry;
+}
+
+void force_new_cluster(struct member *member, uint64_t lineage_id, int64_t wall_s)
 {
     struct standing standing = {.self = member->id};
     uint64_t last = find_standing(member, &standing);
-    struct raft_entry *entries = mem_zalloc((standing.ids.count + 1) * sizeof *entries);
+    struct raft_entry *entries = mem_zalloc((standing.ids.count + 2) * sizeof *entries);
     size_t count = changes(member, &standing, entries);
-    if (count == 0 && last < member->contents.last_index) {
-        count = 1; /* an empty one takes the place of what goes */
-    }
-    if (count > 0) {
-        log_warn("forcing a new cluster of this member alone", log_hex("local-member-id", member->id),
-                 log_hex("cluster-id", member->cluster_id),
-                 log_uint("commit-index", member->contents.hard_state.commit), log_uint("last-index", last),
-                 log_uint("dropped-entries", member->contents.last_index - last),
-                 log_uint("changes-of-members", count));
-        save(member, last, entries, count);
-    }
+    log_warn("forcing a new cluster of this member alone", log_hex("local-member-id", member->id),
+             log_hex("cluster-id", member->cluster_id), log_uint("commit-index", member->contents.hard_state.commit),
+             log_uint("last-index", last), log_uint("dropped-entries", member->contents.last_index - last),
+             log_uint("changes-of-members", count), log_hex("lineage", lineage_id));
+    entries[count++] = lineage_entry(member, lineage_id, wall_s);
+    save(member, last, entries, count);
     for (size_t i = 0; i < count; i++) {
         shared_unref(entries[i].data);
     }
     free(entries);
     free(standing.ids.ids);
-    return count > 0;
 }

@@ -10,8 +10,8 @@
 
 #include "cmd/kedge/member.h"
 
-/* Log and store are open. Afterwards the log must be read anew (true), or nothing was to be done. Ends the process when
- * it is not possible. */
-bool force_new_cluster(struct member *member);
+/* The log and the store are open; the log must be reopened afterwards. The last entry that it appends starts a lineage
+ * (kv/lineage.h) with this id, at this time. Exits if the member cannot form a cluster. */
+void force_new_cluster(struct member *member, uint64_t lineage_id, int64_t wall_s);
 
 #endif

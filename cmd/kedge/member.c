@@ -317,6 +317,7 @@ static struct core_config core_settings(struct member *member, bool have_log)
         .corrupt_check_ms = (uint64_t)config->corrupt_check_ns / 1000000,
         .compact_hash_check_ms =
             gates_on(&config->gates, GATE_COMPACT_HASH_CHECK) ? (uint64_t)config->compact_hash_check_ns / 1000000 : 0,
+        .lineage_seed = random_entropy(),
         .name = config->name,
         .client_urls = bootstrap_url_texts(&member->arena, &config->advertise_client_urls),
         .client_url_count = config->advertise_client_urls.count,
@@ -387,7 +388,8 @@ static void open_existing(struct member *member)
     belonging_check_positions(member);
     take_log(member);
     belonging_settle(member);
-    if (member->config->force_new_cluster && force_new_cluster(member)) {
+    if (member->config->force_new_cluster) {
+        force_new_cluster(member, random_entropy() | 1, member_wall_ms() / 1000);
         wal_close(member->wal);
         wal_contents_free(&member->contents);
         open_log(member);

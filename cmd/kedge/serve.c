@@ -403,7 +403,7 @@ static void watch_over(struct serving *serving)
                                            .server = serving->server,
                                            .vitals = {.program = "kedge " VERSION_KEDGE}};
     serving->services.vitals = &serving->status.vitals;
-    serving->status.vitals.last_backup_s = &serving->backup.last.time_s;
+    serving->status.vitals.last_backup_s = &backup_agent_stats(serving->backup.agent)->last.time_s;
     serving->member.engine.env.applied_late = applied_late;
     if (serving->audit.audit.level != AUDIT_NONE) {
         serving->services.audit = &serving->audit.audit;
@@ -453,7 +453,7 @@ static void open_client_ports(struct serving *serving)
     loop_hook_add(&serving->loop, &serving->core_hook);
     services_register(&serving->services, serving->server);
     metrics_page_init(&serving->metrics);
-    backup_start(&serving->backup, &serving->member, &serving->peers, &serving->services);
+    backup_start(&serving->backup, &serving->member, &serving->services);
     metrics_page_add(&serving->metrics, &serving->backup.metrics);
     usage_metrics_init(&serving->usage_metrics, &serving->services, &serving->metrics);
     watch_over(serving);

@@ -87,6 +87,7 @@ static void fields_note(struct printer *p, const Kedgepb__BackupNote *note)
     field_text(p, "Recipients", note->recipients);
     buffer_printf(&p->out, "\"LogTime\" : %" PRId64 "\n\"LogRevision\" : %" PRId64 "\n", note->log_time,
                   note->log_revision);
+    field_text(p, "Lineage", note->lineage);
 }
 
 static void print_json(struct printer *p, const ProtobufCMessage *message)
@@ -103,10 +104,19 @@ static void tell_spans(struct printer *p, const Kedgepb__BackupListResponse *r)
     for (size_t i = 0; i < r->n_spans; i++) {
         const Kedgepb__BackupSpan *span = r->spans[i];
         if (i > 0) {
-            fprintf(stderr, "hole: nothing between %s and %s\n", moment(p->arena, r->spans[i - 1]->until),
+            fprintf(stderr, "gap between %s and %s\n", moment(p->arena, r->spans[i - 1]->until),
                     moment(p->arena, span->from));
         }
-        fprintf(stderr, "any second from %s to %s\n", moment(p->arena, span->from), moment(p->arena, span->until));
+        fprintf(stderr, "restorable from %s to %s\n", moment(p->arena, span->from), moment(p->arena, span->until));
+    }
+    if (r->other_backups > 0) {
+        fprintf(stderr,
+                "%" PRIu64 " backups in the destination belong to another cluster or lineage. Retention never removes "
+                "them: see `kedgeutl backup list` and `kedgeutl backup prune`.\n",
+                r->other_backups);
+    }
+    for (size_t i = 0; i < r->n_unreadable; i++) {
+        fprintf(stderr, "Warning: cannot read the manifest %s\n", r->unreadable[i]);
     }
 }
 
@@ -169,7 +179,12 @@ int verb_backup_list(struct cli_call *call)
 
 /* --- now, verify -------------------------------------------------------------------------------------------------- */
 
-/* Their answers are alike. */
+static uint64_t segments_of(const ProtobufCMessage *verify_response)
+{
+    return ((const Kedgepb__BackupVerifyResponse *)verify_response)->segments;
+}
+
+/* Both responses start with the same fields. */
 static int print_one(struct printer *p, bool verified, const ProtobufCMessage *message)
 {
     const Kedgepb__BackupNowResponse *r = (const Kedgepb__BackupNowResponse *)message;
@@ -196,6 +211,9 @@ static int print_one(struct printer *p, bool verified, const ProtobufCMessage *m
         buffer_printf(&p->out, "%s %s: revision %" PRId64 ", hash %x, %s, member %s\n", verified ? "Verified" : "Took",
                       r->backup->name, r->backup->revision, r->backup->hash, human_bytes(p->arena, r->backup->size),
                       r->backup->member);
+        if (verified && segments_of(message) > 0) {
+            buffer_printf(&p->out, "Verified %" PRIu64 " WAL segments after it\n", segments_of(message));
+        }
         if (verified && *r->backup->recipients != '\0') {
             buffer_printf(&p->out, "Only its stored bytes were compared: it is encrypted for %s\n",
                           r->backup->recipients);

@@ -479,5 +479,6 @@ const struct cli_program kedgectl = {
     .variables = "ETCDCTL",
     .globals = globals,
     .commands = commands,
+    .unabbreviated = (const char *const[]){"undelete", NULL},
     .command_count = sizeof commands / sizeof commands[0],
 };

@@ -2,8 +2,6 @@
 #include "cmd/kedgectl/undelete.h"
 #include "cmd/kedgeutl/diff_side.h"
 #include "cmd/kedgeutl/past.h"
-#include "snapshot/object/object_credentials.h"
-#include "snapshot/object/object_url.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -31,6 +29,7 @@ struct state {
     struct keymap map;
     struct entry *entries;
     int64_t revision, compacted;
+    int64_t older_backup;                 /* the revision of the newest backup before the compaction; 0 = none */
     int64_t deleted_at, earlier_deletion; /* the last two deletions in the range; 0 = none */
 };
 
@@ -80,6 +79,17 @@ static void state_free(struct state *s)
     arena_free(&s->arena);
 }
 
+/* The revision of the lineage's newest good backup before this revision; 0 = there is none. */
+static int64_t backup_before(const struct backup_lineage *lineage, int64_t revision)
+{
+    for (size_t i = 0; lineage != NULL && i < lineage->backup_count; i++) {
+        if (backup_manifest_is_good(&lineage->backups[i]) && lineage->backups[i].revision < revision) {
+            return lineage->backups[i].revision;
+        }
+    }
+    return 0;
+}
+
 /* state_free in any case. The backup may have compacted the revision: see is_complete. */
 static int state_read(struct undelete *u, struct backup_aim aim, struct state *s)
 {
@@ -91,6 +101,7 @@ static int state_read(struct undelete *u, struct backup_aim aim, struct state *s
     status = status != CLI_OK ? status : diff_side_scan(u->session.call, &past, take_row, s, &facts);
     s->revision = past.at_revision != 0 ? past.at_revision : facts.revision;
     s->compacted = facts.compact_revision;
+    s->older_backup = cli_given(u->session.call, "backup") ? 0 : backup_before(past.plan.lineage, s->compacted);
     past_end(&past);
     if (status == CLI_OK && s->revision > facts.revision) {
         return cli_fail(CLI_ERROR, "%s has no revision %" PRId64 ": it ends at revision %" PRId64, u->from, s->revision,
@@ -164,30 +175,6 @@ static int choose_deletion(struct undelete *u, const struct state *s, bool newes
     return status;
 }
 
-/* The revision of the newest good backup before this revision; 0 = there is none, or --from is a single file. */
-static int64_t backup_before(struct undelete *u, int64_t revision)
-{
-    const char *credentials = "";
-    struct object_url url;
-    if (object_url_is_one(u->from) && (object_url_parse(u->arena, u->from, &url) != NULL || url.bucket == NULL ||
-                                       object_credentials_chosen(u->arena, &credentials) != NULL)) {
-        return 0;
-    }
-    struct backup_store store = {.target = backup_target_new(u->from, credentials)};
-    struct backup_note *notes = NULL;
-    size_t count = 0;
-    int64_t found = 0;
-    int error = backup_store_list(&store, &notes, &count);
-    for (size_t i = 0; error == 0 && i < count; i++) {
-        if (notes[i].damage[0] == '\0' && notes[i].revision < revision && notes[i].revision > found) {
-            found = notes[i].revision;
-        }
-    }
-    free(notes);
-    store.target->ops->free(store.target);
-    return found;
-}
-
 /* Replaces the state with the newest one from before its compaction: from the WAL archive, or else from an older backup. */
 static int step_back(struct undelete *u, struct state *s, int64_t older_backup)
 {
@@ -223,7 +210,7 @@ static int find_latest_deletion(struct undelete *u, struct state *s)
         if (status != CLI_OK || (u->keys.count > 0 && (known == 0 || u->deleted_at == 0))) {
             return status;
         }
-        int64_t older = s->compacted > 1 ? backup_before(u, s->compacted) : 0;
+        int64_t older = s->older_backup;
         if (known != 0) {
             return fail_not_found(u, known, 0, 0, older != 0);
         }

@@ -41,6 +41,13 @@ static int run_version(struct cli_call *call)
 /* clang-format on */
 
 static const struct cli_command commands[] = {
+    {"backup", UTILITY, "", "Manage the backups in a directory or bucket", NULL, NULL, false, false, false, NULL},
+    {"backup list", NULL, "<destination>", "Show lineages, restorable time spans and gaps", commands_backup_list_about,
+     commands_backup_list_flags, false, false, false, commands_backup_list},
+    {"backup prune", NULL, "<destination>", "Remove a lineage or its old backups", commands_backup_prune_about,
+     commands_backup_prune_flags, false, false, false, commands_backup_prune},
+    {"backup verify", NULL, "<destination>", "Verify backups with their WAL segments", commands_backup_verify_about,
+     commands_backup_verify_flags, false, false, false, commands_backup_verify},
     VERB("check", "<data-dir>", "Look for damage in a member's store", check_about, commands_check),
     {"defrag", UTILITY, "", "Give free space back to the file system", NULL, commands_defrag_flags, false, false, false,
      commands_defrag},

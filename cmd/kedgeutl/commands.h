@@ -25,6 +25,13 @@ extern const char commands_open_about[];
 int commands_diff(struct cli_call *call);
 extern const struct cli_flag commands_diff_flags[];
 extern const char commands_diff_about[];
+/* backup list, verify, prune DESTINATION: work on the backups of a cluster that may be gone. */
+int commands_backup_list(struct cli_call *call);
+int commands_backup_verify(struct cli_call *call);
+int commands_backup_prune(struct cli_call *call);
+extern const struct cli_flag commands_backup_list_flags[], commands_backup_verify_flags[],
+    commands_backup_prune_flags[];
+extern const char commands_backup_list_about[], commands_backup_verify_about[], commands_backup_prune_about[];
 /* hashkv FILE: the hash of its history. */
 int commands_hashkv(struct cli_call *call);
 extern const struct cli_flag commands_hashkv_flags[];

@@ -151,15 +151,14 @@ static int read_backup(struct cli_call *call, const struct past *past, struct by
     int64_t revision = past->at_revision;
     struct reading r = {.call = call, .prefix = prefix, .values = values, .side = out};
     struct kv_content_facts facts;
-    struct backup_note note;
     keymap_init(&r.keys, 0);
     int status = diff_side_scan(call, past, take_change, &r, &facts);
     keymap_free(&r.keys);
     out->revision = revision == 0 ? facts.revision : revision;
     status = status != CLI_OK ? status : check_reach(path, revision, &facts);
-    if (status == CLI_OK && past_note(&call->arena, path, &note) == NULL) {
-        struct backup_note *copy = arena_alloc(&call->arena, sizeof *copy);
-        *copy = note;
+    if (status == CLI_OK && past->backup != NULL && past->backup->state_s != 0 && past->plan.segment_count == 0) {
+        struct backup_manifest *copy = arena_alloc(&call->arena, sizeof *copy);
+        *copy = *past->backup;
         out->note = copy;
     }
     return status;
@@ -168,7 +167,7 @@ static int read_backup(struct cli_call *call, const struct past *past, struct by
 int64_t diff_side_time(const struct diff_side *side, const struct diff_key *key)
 {
     int64_t last = key->deleted != 0 ? key->deleted : key->changed;
-    return side->note != NULL ? backup_note_time_of(side->note, last) : key->time_s;
+    return side->note != NULL ? backup_manifest_time_of(side->note, last) : key->time_s;
 }
 
 /* "127.0.0.1:2379" is no file, and most likely a server. */

@@ -17,12 +17,12 @@ struct diff_key {
     int64_t time_s;  /* of a server's: when its last change was; 0 = not known */
 };
 
-struct backup_note;
+struct backup_manifest;
 struct past;
 
 struct diff_side {
     int64_t revision;
-    const struct backup_note *note; /* of a backup: when was what; NULL = not known */
+    const struct backup_manifest *note; /* of a backup: when was what; NULL = not known */
     struct diff_key **keys; /* by name; those that live, and those that were deleted in its history, if it tells */
     size_t count;
 };

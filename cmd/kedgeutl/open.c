@@ -221,6 +221,9 @@ static const char *open_past(struct cli_call *call, const struct past *past, str
     int64_t revision;
     const char *listen = cli_string(call, "listen"), *error = take_address(&call->arena, listen, &address);
     error = error != NULL ? error : restore(call, place, past, &revision);
+    if (error == NULL && past->backup != NULL) {
+        fprintf(stderr, "Opened %s.\n", past_describe(&call->arena, past, revision));
+    }
     return error != NULL || ending != 0
                ? error
                : serve(place, listen, &address, revision, cli_number(call, "wait") / SECOND_NS);
@@ -230,7 +233,7 @@ int commands_open(struct cli_call *call)
 {
     struct scratch place = {.arena = &call->arena};
     struct sockaddr_in ignored;
-    struct past past;
+    struct past past = {0};
     if (call->arg_count != 1) {
         return cli_fail(CLI_BAD_ARGS, "open takes one backup, or the folder that a server writes its backups to");
     }
@@ -245,8 +248,8 @@ int commands_open(struct cli_call *call)
     int status = error != NULL ? cli_fail(CLI_ERROR, "%s", error) : past_find(call, place.path, &ending, &past);
     if (status == CLI_OK) {
         error = open_past(call, &past, &place);
-        past_end(&past);
     }
+    past_end(&past);
     const char *left = scratch_remove(&place);
     error = error != NULL ? error : left;
     return status != CLI_OK || error == NULL ? status : cli_fail(CLI_ERROR, "%s", error);

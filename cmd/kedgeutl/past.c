@@ -4,10 +4,9 @@
 #include "base/gotext.h"
 #include "base/rfc3339.h"
 #include "cmd/kedgeutl/identity.h"
-#include "snapshot/object/object_credentials.h"
 #include "snapshot/object/object_url.h"
+#include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 
 /* --- what is asked for -------------------------------------------------------------------------------------------- */
@@ -19,18 +18,18 @@ bool past_time(const char *text, int64_t *time_s)
     return rest != NULL && *rest == '\0' && *time_s > 0;
 }
 
-static int find_aim(struct cli_call *call, struct backup_aim *aim)
+int past_aim(struct cli_call *call, struct backup_aim *aim)
 {
     const char *at = cli_string(call, "at");
     *aim = (struct backup_aim){.revision = cli_number(call, "revision")};
     if (aim->revision < 0) {
-        return cli_fail(CLI_BAD_ARGS, "--revision is a revision of the backup, or 0");
+        return cli_fail(CLI_BAD_ARGS, "--revision must be a revision of the backup, or 0 for the latest");
     }
     if (*at == '\0') {
         return CLI_OK;
     }
     if (aim->revision != 0) {
-        return cli_fail(CLI_BAD_ARGS, "--revision and --at name two moments: only one of them can be had");
+        return cli_fail(CLI_BAD_ARGS, "--revision and --at cannot be used together");
     }
     return past_time(at, &aim->time_s)
                ? CLI_OK
@@ -38,236 +37,182 @@ static int find_aim(struct cli_call *call, struct backup_aim *aim)
                           gotext_quoted(&call->arena, at));
 }
 
-/* --- places: "/backups", "s3://BUCKET/FOLDER?region=…" ------------------------------------------------------------- */
-
-static const char *inside(struct arena *arena, const char *place, const char *name)
+static int read_request(struct cli_call *call, struct backup_aim aim, struct backup_request *request)
 {
-    return object_url_is_one(place) ? object_url_inside(arena, place, name) : arena_printf(arena, "%s/%s", place, name);
-}
-
-static const char *folder_of(struct arena *arena, const char *path, const char **name)
-{
-    if (object_url_is_one(path)) {
-        return object_url_folder(arena, path, name);
-    }
-    const char *slash = strrchr(path, '/');
-    *name = slash == NULL ? path : slash + 1;
-    return slash == NULL ? "." : arena_printf(arena, "%.*s", slash == path ? 1 : (int)(slash - path), path);
-}
-
-/* NULL, or what is wrong with the URL. */
-static const char *open_target(struct arena *arena, const char *place, struct backup_target **out)
-{
-    const char *credentials = "", *wrong = NULL;
-    struct object_url url;
-    if (object_url_is_one(place)) {
-        wrong = object_url_parse(arena, place, &url);
-        wrong = wrong != NULL        ? wrong
-                : url.bucket == NULL ? "only a folder or a bucket (s3://) says when was what: name a --revision"
-                                     : object_credentials_chosen(arena, &credentials);
-    }
-    *out = wrong == NULL ? backup_target_new(place, credentials) : NULL;
-    return wrong;
-}
-
-/* --- a folder of backups ------------------------------------------------------------------------------------------ */
-
-struct folder {
-    struct backup_store store;
-    struct backup_note *notes;
-    struct backup_piece *pieces;
-    struct backup_stock stock;
-    bool bare; /* no backup is to be seen in it */
-};
-
-static void folder_close(struct folder *f)
-{
-    free(f->notes);
-    free(f->pieces);
-    if (f->store.target != NULL) {
-        f->store.target->ops->free(f->store.target);
-    }
-}
-
-/* Of several clusters, as after a restore, the one that the newest backup is of. */
-static const char *folder_open(struct arena *arena, const char *path, struct folder *f)
-{
-    *f = (struct folder){0};
-    const char *wrong = open_target(arena, path, &f->store.target);
-    if (wrong != NULL) {
-        return wrong;
-    }
-    int error = backup_store_list(&f->store, &f->notes, &f->stock.note_count);
-    f->bare = error == ERR_PERMISSION_DENIED || (error == 0 && f->stock.note_count == 0);
-    if (error == 0 && f->stock.note_count > 0) {
-        size_t kept = 0;
-        f->store.cluster_id = f->notes[0].cluster_id;
-        for (size_t i = 0; i < f->stock.note_count; i++) {
-            if (f->notes[i].cluster_id == f->store.cluster_id) {
-                f->notes[kept++] = f->notes[i];
-            }
-        }
-        f->stock.note_count = kept;
-        error = backup_log_list(&f->store, &f->pieces, &f->stock.piece_count);
-    }
-    f->stock.notes = f->notes;
-    f->stock.pieces = f->pieces;
-    return error == 0 ? NULL : arena_printf(arena, "%s", f->store.reason);
-}
-
-static const char *cut(struct arena *arena, const struct folder *f, const char *path, const struct backup_note *note,
-                       struct backup_aim aim, struct past *out)
-{
-    out->file = inside(arena, path, note->name);
-    out->at_revision = aim.time_s != 0 ? backup_note_revision_at(note, aim.time_s) : aim.revision;
-    return out->at_revision != 0 ? NULL : backup_plan_refuse(arena, &f->stock, aim);
-}
-
-static const char *find_in_folder(struct arena *arena, struct folder *f, const char *path, const char *parent,
-                                  struct past *out)
-{
-    struct backup_plan plan = {0};
-    if (f->stock.note_count == 0) {
-        return arena_printf(arena, "%s has no good backup: name a file, or the folder of --backup-dir", path);
-    }
-    const char *error = backup_plan_make(arena, &f->stock, out->aim, &plan);
-    if (error != NULL) {
-        return error;
-    }
-    if (plan.cut) {
-        return cut(arena, f, path, plan.full, out->aim, out);
-    }
-    if (plan.piece_count == 0) {
-        out->file = inside(arena, path, plan.full->name);
-        return NULL;
-    }
-    out->scratch = (struct scratch){.arena = arena, .parent = parent};
-    error = scratch_make(&out->scratch);
-    if (error != NULL) {
-        return error;
-    }
-    out->file = arena_printf(arena, "%s/db", out->scratch.path);
-    return past_build(arena, &f->store, &plan, out->aim, out);
+    *request = (struct backup_request){.aim = aim,
+                                       .backup = cli_given(call, "backup") ? cli_string(call, "backup") : NULL,
+                                       .allow_incomplete = cli_bool(call, "allow-incomplete")};
+    return destination_lineage_flag(call, &request->lineage);
 }
 
 /* --- a file ------------------------------------------------------------------------------------------------------- */
 
-const char *past_note(struct arena *arena, const char *path, struct backup_note *out)
+/* NULL, or why the file has no usable manifest. */
+static const char *read_manifest(struct arena *arena, const char *path, struct backup_manifest *out)
 {
-    const char *name, *place = folder_of(arena, path, &name);
+    const char *name, *where = destination_of(arena, path, &name);
+    char manifest[BACKUP_NAME_BYTES];
+    struct destination destination;
     struct buffer text = {0};
-    char beside[BACKUP_NAME_BYTES];
-    struct backup_target *target;
-    const char *wrong =
-        backup_note_beside(name, beside)
-            ? open_target(arena, place, &target)
-            : arena_printf(arena, "%s has no note beside it that says when was what: name a --revision", path);
-    if (wrong != NULL) {
-        return wrong;
+    if (!backup_manifest_name_of(name, manifest)) {
+        return arena_printf(arena, "%s has no manifest", path);
     }
-    if (target->ops->get(target, beside, BACKUP_NOTE_MAX_BYTES, &text) != 0) {
+    const char *wrong = destination_connect(arena, where, &destination);
+    struct backup_target *target = destination.store.target;
+    if (wrong == NULL && target->ops->get(target, manifest, BACKUP_MANIFEST_MAX_BYTES, &text) != 0) {
         wrong = arena_printf(arena, "%s", target->reason);
-    } else if (!backup_note_parse(buffer_bytes(&text), out) || out->state_s == 0) {
-        wrong = arena_printf(arena, "the note beside %s does not say when was what: name a --revision", path);
+    } else if (wrong == NULL && !backup_manifest_parse(buffer_bytes(&text), out)) {
+        wrong = arena_printf(arena, "the manifest of %s is corrupt", path);
     }
-    target->ops->free(target);
+    destination_close(&destination);
     buffer_free(&text);
     return wrong;
 }
 
-/* The time is known by the note beside it. */
-static const char *find_in_file(struct arena *arena, const char *path, struct backup_aim aim, struct past *out)
+static const char *cut_at_time(struct arena *arena, struct past *past)
 {
-    struct backup_note note = {0};
-    out->file = path;
-    out->at_revision = aim.revision;
-    const char *wrong = aim.time_s == 0 ? NULL : past_note(arena, path, &note);
-    if (aim.time_s == 0 || wrong != NULL) {
-        return wrong;
+    const struct backup_manifest *backup = past->backup;
+    if (backup->state_s == 0) {
+        return arena_printf(arena, "the manifest of %s has no times, so --at cannot be used: pass --revision",
+                            past->file);
     }
-    out->at_revision = backup_note_revision_at(&note, aim.time_s);
-    char from[BACKUP_TIME_BYTES], to[BACKUP_TIME_BYTES];
-    backup_time_rfc3339(backup_note_since_s(&note), from);
-    backup_time_rfc3339(note.state_s, to);
-    return out->at_revision != 0 ? NULL : arena_printf(arena, "%s reaches from %s to %s", path, from, to);
+    past->at_revision = backup_manifest_revision_at(backup, past->aim.time_s, &past->reached.time_s);
+    return past->at_revision != 0 ? NULL
+                                  : arena_printf(arena, "%s reaches from %s to %s", past->file,
+                                                 backup_time_text(arena, backup_manifest_since_s(backup)),
+                                                 backup_time_text(arena, backup->state_s));
+}
+
+static const char *find_in_file(struct arena *arena, const char *path, const struct backup_request *request,
+                                struct past *past)
+{
+    struct backup_manifest *manifest = arena_zalloc(arena, sizeof *manifest);
+    const char *unknown = read_manifest(arena, path, manifest);
+    past->file = path;
+    past->at_revision = past->aim.revision;
+    if (unknown == NULL) {
+        manifest->lineage.id = manifest->lineage.id != 0 ? manifest->lineage.id : manifest->cluster_id;
+        past->backup = manifest;
+        past->reached.time_s = past->aim.revision != 0 && past->aim.revision < manifest->revision
+                                   ? backup_manifest_time_of(manifest, past->aim.revision)
+                                   : backup_manifest_state_s(manifest);
+    }
+    if (request->backup != NULL || request->lineage != 0 || past->aim.index != 0) {
+        return arena_printf(
+            arena, "%s is a single file: --lineage, --backup and --raft-index need a directory or a bucket", path);
+    }
+    return past->aim.time_s == 0 ? NULL
+           : unknown != NULL     ? arena_printf(arena, "%s, so --at cannot be used: pass --revision", unknown)
+                                 : cut_at_time(arena, past);
+}
+
+/* Another backup in the file's destination may have what the file lacks. */
+static const char *hint_for_file(struct arena *arena, const struct past *past)
+{
+    struct destination destination;
+    struct backup_plan plan;
+    const struct backup_lineage *lineage;
+    const char *name, *where = destination_of(arena, past->file, &name), *hint = "";
+    if (destination_open(arena, where, &destination) == NULL &&
+        backup_catalog_backup(&destination.catalog, name, &lineage) != NULL &&
+        backup_plan_make(arena, lineage, NULL, past->aim, false, &plan) == NULL &&
+        (strcmp(plan.backup->name, name) != 0 || plan.segment_count > 0)) {
+        hint = plan.segment_count > 0
+                   ? arena_printf(arena, "; the WAL archive after %s has it: name the destination, %s",
+                                  plan.backup->name, where)
+                   : arena_printf(arena, "; %s may have it", plan.backup->name);
+    }
+    destination_close(&destination);
+    return hint;
 }
 
 const char *past_hint(struct cli_call *call, const struct past *past)
 {
-    struct folder f;
-    struct backup_plan plan;
-    const struct backup_aim aim = past->aim;
-    const char *name, *place = folder_of(&call->arena, past->file, &name), *hint = "";
-    if ((aim.revision == 0 && aim.time_s == 0) || past->scratch.path != NULL) {
-        return "";
+    const struct backup_lineage *lineage = past->plan.lineage;
+    if (lineage == NULL) {
+        return backup_aim_is_latest(past->aim) || past->backup == NULL ? "" : hint_for_file(&call->arena, past);
     }
-    if (folder_open(&call->arena, place, &f) == NULL && backup_plan_make(&call->arena, &f.stock, aim, &plan) == NULL &&
-        strcmp(plan.full->name, name) != 0) {
-        hint =
-            plan.piece_count > 0 && !plan.cut
-                ? arena_printf(&call->arena, "; the log behind %s has it: name the folder, %s", plan.full->name, place)
-                : arena_printf(&call->arena, "; %s may have it", plan.full->name);
-    }
-    folder_close(&f);
-    return hint;
+    bool has_older = past->plan.cut_revision == 0 && past->plan.segment_count == 0 &&
+                     past->backup + 1 < lineage->backups + lineage->backup_count;
+    return !has_older ? "" : arena_printf(&call->arena, PAST_OLDER_BACKUP_HINT, past->backup[1].name);
 }
 
-/* --- the face ----------------------------------------------------------------------------------------------------- */
+/* --- a file or a destination -------------------------------------------------------------------------------------- */
 
-/* In a bucket only its name tells. */
-static bool looks_like_folder(struct arena *arena, const char *where)
+/* In a bucket, only the name can tell. */
+static bool looks_like_destination(struct arena *arena, const char *where)
 {
     struct stat about;
     const char *name;
     if (!object_url_is_one(where)) {
         return stat(where, &about) == 0 && S_ISDIR(about.st_mode);
     }
-    folder_of(arena, where, &name);
+    destination_of(arena, where, &name);
     return strncmp(where, "s3://", 5) == 0 && strstr(name, ".db") == NULL;
 }
 
-/* A backup that was saved by hand may have any name. */
+/* A snapshot that was saved by hand can have any name. */
 static bool is_object(struct arena *arena, const char *path)
 {
-    const char *name, *place = folder_of(arena, path, &name);
-    struct backup_target *target;
+    const char *name, *where = destination_of(arena, path, &name);
+    struct destination destination;
     struct snapshot_source *source;
-    if (!object_url_is_one(path) || *name == '\0' || open_target(arena, place, &target) != NULL) {
+    if (!object_url_is_one(path) || *name == '\0' || destination_connect(arena, where, &destination) != NULL) {
         return false;
     }
+    struct backup_target *target = destination.store.target;
     bool there = target->ops->open(target, name, &source) == 0;
     if (there) {
         target->ops->close(target, source);
     }
-    target->ops->free(target);
+    destination_close(&destination);
     return there;
+}
+
+static bool seems_empty(const struct destination *destination)
+{
+    const struct backup_catalog *catalog = &destination->catalog;
+    return destination->error == ERR_PERMISSION_DENIED ||
+           (destination->error == 0 && catalog->count == 0 && catalog->unreadable_count == 0);
 }
 
 int past_reach(struct cli_call *call, const char *where, const char *store, struct past *past)
 {
-    int status = identity_find(call, &past->keys);
+    struct arena *arena = &call->arena;
+    struct backup_request request;
+    int status = read_request(call, past->aim, &request);
+    status = status != CLI_OK ? status : identity_find(call, &past->keys);
     if (status != CLI_OK) {
         return status;
     }
-    struct arena *arena = &call->arena;
-    struct folder f = {0};
-    bool folder = looks_like_folder(arena, where);
-    const char *error = folder ? folder_open(arena, where, &f) : NULL;
-    folder = folder && !(f.bare && is_object(arena, where));
-    if (!folder) {
-        error = find_in_file(arena, where, past->aim, past);
-    } else if (error == NULL) {
-        error = find_in_folder(arena, &f, where, store, past);
+    bool is_destination = looks_like_destination(arena, where);
+    const char *error = is_destination ? destination_open(arena, where, &past->destination) : NULL;
+    if (!is_destination || (seems_empty(&past->destination) && is_object(arena, where))) {
+        error = find_in_file(arena, where, &request, past);
+        return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s%s", error, past_hint(call, past));
     }
-    folder_close(&f);
-    return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s%s", error, folder ? "" : past_hint(call, past));
+    error = error != NULL ? error : backup_choose(arena, &past->destination.catalog, &request, &past->plan);
+    error = error != NULL ? error : past_build(arena, where, store, past);
+    return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s", error);
 }
 
 int past_find(struct cli_call *call, const char *store, const volatile sig_atomic_t *stop, struct past *out)
 {
     *out = (struct past){.stop = stop};
-    int status = find_aim(call, &out->aim);
+    int status = past_aim(call, &out->aim);
     return status != CLI_OK ? status : past_reach(call, call->args[0], store, out);
+}
+
+const char *past_describe(struct arena *arena, const struct past *past, int64_t revision)
+{
+    const struct backup_manifest *backup = past->backup;
+    if (backup == NULL) {
+        return arena_printf(arena, "revision %" PRId64 " of a snapshot file without a manifest", revision);
+    }
+    return arena_printf(
+        arena, "revision %" PRId64 " (%s) of cluster %" PRIx64 ", lineage %" PRIx64 ", from backup %s%s", revision,
+        past->reached.time_s != 0 ? backup_time_text(arena, past->reached.time_s) : "time unknown", backup->cluster_id,
+        backup->lineage.id, backup->name, past->plan.segment_count > 0 ? " and the WAL archive" : "");
 }
 
 void past_end(struct past *past)
@@ -276,4 +221,5 @@ void past_end(struct past *past)
     if (error != NULL) {
         fprintf(stderr, "%s\n", error);
     }
+    destination_close(&past->destination);
 }

@@ -1,44 +1,62 @@
-/* Which moment a command is about, and the file that has it: --revision and --at, of a backup's file or of the folder that a
- * server writes its backups and its log to (--backup-dir, --backup-log). */
+/* Finds the point in time that a command is about, and a file that has it. The source is a snapshot file, or the
+ * destination that a cluster writes its backups and its WAL archive to (--backup-dir, --backup-log). */
 #ifndef CMD_KEDGEUTL_PAST_H
 #define CMD_KEDGEUTL_PAST_H
 
-#include "cmd/cli.h"
+#include "cmd/kedgeutl/destination.h"
 #include "cmd/kedgeutl/scratch.h"
-#include "snapshot/backup/backup_plan.h"
 #include <signal.h>
 
-#define PAST_FLAGS                                                                                                     \
-    {"revision", 0, CLI_INT64, "0", NULL, false, "the store as it was at this revision; 0: as late as possible"},      \
-    {                                                                                                                  \
-        "at", 0, CLI_STRING, "", NULL, false, "the store as it was then: 2026-11-23T03:14:05Z"                         \
-    }
+/* clang-format off */
+/* past_reach reads these. */
+#define PAST_CHOICE_FLAGS \
+    LINEAGE_FLAG, \
+    {"backup", 0, CLI_STRING, "", NULL, false, "the backup in the destination to start from (default: the best one)"}, \
+    {"allow-incomplete", 0, CLI_BOOL, "false", NULL, false, \
+     "accept an older state if a manifest, a backup or a WAL segment is missing or unreadable"}
+#define PAST_TIME_FLAGS \
+    {"revision", 0, CLI_INT64, "0", NULL, false, "use the data as of this revision"}, \
+    {"at", 0, CLI_STRING, "", NULL, false, "use the data as of this time, such as 2026-11-23T03:14:05Z"}
+#define PAST_FLAGS PAST_TIME_FLAGS, PAST_CHOICE_FLAGS
+/* clang-format on */
 
 struct past {
     struct backup_aim aim;
-    const char *file;    /* a backup, or a store that was made of one and the log behind it */
-    int64_t at_revision; /* it is to be cut there; 0 = it is as it ends */
+    const char *file;    /* a snapshot, or a store that was made from one and the WAL after it */
+    int64_t at_revision; /* cut the file there; 0 = take all of it */
     const struct age_keys *keys;
-    struct scratch scratch; /* the store's */
     const volatile sig_atomic_t *stop;
+
+    /* Where the data is from. NULL for a snapshot file without a manifest. */
+    const struct backup_manifest *backup;
+    struct backup_point reached; /* index 0 = unknown, or the file is cut; time 0 = unknown */
+    /* Of a destination; plan.lineage is NULL for a file. */
+    struct destination destination;
+    struct backup_plan plan;
+
+    struct scratch scratch; /* holds the store */
 };
 
-/* Of the first argument. store: a folder below which a store may be made; NULL = the one for temporary files. stop (may be
- * NULL): ends it when it is not 0 any more. CLI_OK, or the exit status after a message. past_end in any case. */
-int past_find(struct cli_call *call, const char *store, const volatile sig_atomic_t *stop, struct past *out);
-/* The same of any place, for a past that has its aim and is zeroed otherwise. */
+/* Reads --revision and --at. CLI_OK, or the exit status after a message. */
+int past_aim(struct cli_call *call, struct backup_aim *aim);
+/* For a past that has its aim and maybe `stop` (a value other than 0 interrupts the work), and is zeroed otherwise.
+ * store: a directory below which a store may be made; NULL = the one for temporary files. CLI_OK, or the exit status after
+ * a message. Call past_end in both cases. */
 int past_reach(struct cli_call *call, const char *where, const char *store, struct past *past);
-/* Is it a time with its zone? Parts of a second are cut off. */
-bool past_time(const char *text, int64_t *time_s);
-/* After a restore of the file was refused: who has the moment, if another backup beside it does; or "". */
-const char *past_hint(struct cli_call *call, const struct past *past);
+/* Both in one, for the command's first argument. */
+int past_find(struct cli_call *call, const char *store, const volatile sig_atomic_t *stop, struct past *out);
 void past_end(struct past *past);
 
-/* The note beside a backup's file, which says when was what. NULL, or why there is none. */
-const char *past_note(struct arena *arena, const char *path, struct backup_note *out);
+/* Parses a time with its zone. Fractions of a second are cut off. */
+bool past_time(const char *text, int64_t *time_s);
+/* After the file turned out to be unusable: what else the user can try, starting with "; ". Or "". */
+const char *past_hint(struct cli_call *call, const struct past *past);
+/* "cluster …, lineage …, backup …, revision …, TIME", as far as that is known. */
+const char *past_describe(struct arena *arena, const struct past *past, int64_t revision);
 
-/* past_build.c: the full backup with the log behind it, as a store. NULL, or what is wrong. */
-const char *past_build(struct arena *arena, struct backup_store *store, const struct backup_plan *plan,
-                       struct backup_aim aim, const struct past *past);
+#define PAST_OLDER_BACKUP_HINT "; if this backup is corrupt, start from the one before it with --backup %s"
+
+/* past_build.c: carries out past->plan. NULL, or what is wrong. */
+const char *past_build(struct arena *arena, const char *where, const char *store, struct past *past);
 
 #endif

@@ -8,7 +8,8 @@
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/formats.h"
 #include "cmd/kedgeutl/identity.h"
-#include "cmd/kedgeutl/past.h"
+#include "cmd/kedgeutl/restore_report.h"
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -26,9 +27,11 @@ const struct cli_flag commands_restore_flags[] = {
     {"initial-advertise-peer-urls", 0, CLI_STRING, "http://localhost:2380", NULL, false, "this member's peer URLs"},
     {"skip-hash-check", 0, CLI_BOOL, "false", NULL, false, "take a file without a SHA-256 at its end, as a bare db is"},
     {"bump-revision", 0, CLI_STRING, "0", NULL, false,
-     "how far the latest revision is moved on; auto: 1000000000, and marked compacted"},
+     "add this to the latest revision; auto: add a multiple of 1000000000 and mark it compacted"},
     {"mark-compacted", 0, CLI_BOOL, "false", NULL, false, "mark all revisions up to there as compacted"},
     PAST_FLAGS,
+    {"raft-index", 0, CLI_INT64, "0", NULL, false,
+     "use the data as of this Raft index, as an earlier restore printed it"},
     IDENTITY_FLAG,
     {"dry-run", 0, CLI_BOOL, "false", NULL, false, "read and check everything, and make nothing"},
     {"disable-auth", 0, CLI_BOOL, "false", NULL, false, "turn off authentication that is enabled in the file"},
@@ -37,21 +40,20 @@ const struct cli_flag commands_restore_flags[] = {
 };
 
 const char commands_restore_about[] =
-    "Makes a data directory for one member of a new cluster. FILE is a backup, the bare db of an etcd (with\n"
-    "--skip-hash-check), or the db of a kedge. For a cluster, do it once for each member, from the same file, with "
-    "its\n"
-    "own --name and the same --initial-cluster.\n"
+    "Creates the data directory of one member of a new cluster. FILE is a snapshot, an etcd member's db file (with\n"
+    "--skip-hash-check), or a kedge member's db file. For a cluster, restore the first member, then run the commands "
+    "that\n"
+    "this prints on the other members.\n"
     "\n"
-    "Revisions go on where the file ends. Clients that have seen later ones (watches and caches, as of Kubernetes) "
-    "would\n"
-    "be given the same revisions again with something else in them: --bump-revision=auto keeps that from happening.\n"
+    "FILE can also be the directory or bucket of --backup-dir. The command then restores the latest state from the "
+    "newest\n"
+    "backup and the WAL archive, or an earlier point with --at or --revision. It fails if the request is ambiguous or "
+    "a file\n"
+    "is missing. A single snapshot has the history since its last compaction, so --revision works there too.\n"
     "\n"
-    "A backup has the history since its last compaction: --revision or --at restores what was there before a deletion, "
-    "say.\n"
-    "FILE may also be the folder that servers write their backups to (--backup-dir): then the newest one is taken, "
-    "with "
-    "the\n"
-    "log behind it (--backup-log), up to any moment.";
+    "Revisions continue where the restored data ends. Clients that have seen later revisions, such as Kubernetes' "
+    "watch\n"
+    "caches, would get the same revisions again with different data. --bump-revision=auto prevents that.";
 
 /* --- what was asked for ------------------------------------------------------------------------------------------- */
 
@@ -150,7 +152,7 @@ static void log_hint(const struct snapshot_restore_config *config, const struct 
     }
 }
 
-static void print_dry(struct cli_call *call, const struct snapshot_restore_config *config,
+static void print_dry(struct cli_call *call, const struct snapshot_restore_config *config, const struct past *past,
                       const struct snapshot_restore_result *r)
 {
     const struct snapshot_status *s = &r->status;
@@ -159,7 +161,7 @@ static void print_dry(struct cli_call *call, const struct snapshot_restore_confi
     if (format == PRINT_JSON) {
         struct buffer out = {0};
         buffer_printf(&out, "{\"restorable\":true,\"file\":");
-        gojson_string(&out, bytes_str(config->file));
+        gojson_string(&out, bytes_str(past->plan.segment_count > 0 ? call->args[0] : config->file));
         buffer_printf(&out, ",\"kind\":");
         gojson_string(&out, bytes_str(snapshot_input_kind_text(r->kind)));
         buffer_printf(&out, ",\"hashChecked\":%s,\"hash\":%u,\"revision\":%lld,\"totalKey\":%llu,\"totalSize\":%llu,",
@@ -169,14 +171,23 @@ static void print_dry(struct cli_call *call, const struct snapshot_restore_confi
                       (long long)r->compact_revision, (unsigned long long)r->leases, (unsigned long long)r->users,
                       (unsigned long long)r->roles);
         gojson_string(&out, bytes_str(s->version));
-        printf("%.*s}\n", (int)out.len, (const char *)out.data);
+        if (past->backup != NULL) {
+            buffer_printf(
+                &out, ",\"clusterID\":\"%" PRIx64 "\",\"lineage\":\"%" PRIx64 "\",\"backup\":\"%s\",\"time\":\"%s\"",
+                past->backup->cluster_id, past->backup->lineage.id, past->backup->name,
+                past->reached.time_s != 0 ? backup_time_text(&call->arena, past->reached.time_s) : "");
+        }
+        printf("%.*s,\"fingerprint\":\"%" PRIx64 "\"}\n", (int)out.len, (const char *)out.data, r->fingerprint);
         buffer_free(&out);
         return;
     }
-    printf("%s can be restored: %s, hash %x%s, %llu keys at revision %lld, %llu leases, %llu users, %s\n", config->file,
-           snapshot_input_kind_text(r->kind), s->hash, r->hash_checked ? " and SHA-256 checked" : "",
+    printf("%s can be restored: %s, hash %x%s, %llu keys at revision %lld, %llu leases, %llu users, %s\n",
+           call->args[0], snapshot_input_kind_text(r->kind), s->hash, r->hash_checked ? " and SHA-256 checked" : "",
            (unsigned long long)s->keys, (long long)r->revision, (unsigned long long)r->leases,
            (unsigned long long)r->users, human_bytes(&call->arena, s->size));
+    if (past->backup != NULL) {
+        printf("It is %s.\n", past_describe(&call->arena, past, r->source_revision));
+    }
     if (config->bump_revision == 0) {
         printf("%s " HINT "\n", r->kubernetes ? "It is of Kubernetes:" : "Note:");
     }
@@ -208,13 +219,15 @@ static int run(struct cli_call *call, const struct snapshot_restore_config *conf
     const struct snapshot_restore_result *result = snapshot_restore_result(restore);
     if (progress != SNAPSHOT_DONE) {
         const char *reason = snapshot_restore_reason(restore);
-        status = cli_fail(CLI_ERROR, "%s%s%s", reason, hint_of_kind(config, reason), past_hint(call, past));
+        status = cli_fail(CLI_ERROR, "%s%s%s", reason, hint_of_kind(config, reason),
+                          progress == ERR_CORRUPT_DATA || past->plan.lineage == NULL ? past_hint(call, past) : "");
     } else if (config->dry_run) {
-        print_dry(call, config, result);
+        print_dry(call, config, past, result);
     } else {
         log_result(config, result);
         log_restore(call, config, "restored snapshot");
         log_hint(config, result);
+        restore_report(call, config, past, result);
     }
     snapshot_restore_free(restore);
     return status;
@@ -231,14 +244,36 @@ static const char *beside(struct arena *arena, const char *data_dir)
     return access(path, W_OK) == 0 ? path : NULL;
 }
 
+static int find_aim(struct cli_call *call, struct backup_aim *aim)
+{
+    int64_t index = cli_number(call, "raft-index");
+    int status = past_aim(call, aim);
+    if (status == CLI_OK && (index < 0 || (index > 0 && !backup_aim_is_latest(*aim)))) {
+        return cli_fail(CLI_BAD_ARGS,
+                        "--raft-index takes a positive number, and cannot be used with --revision or --at");
+    }
+    if (status == CLI_OK && index > 0 && !cli_given(call, "backup")) {
+        return cli_fail(CLI_BAD_ARGS, "--raft-index needs --backup: every lineage counts its own indexes");
+    }
+    aim->index = (uint64_t)index;
+    return status;
+}
+
 static int restore_past(struct cli_call *call, struct snapshot_restore_config *config)
 {
-    struct past past;
-    int status = past_find(call, config->dry_run ? NULL : beside(&call->arena, config->data_dir), NULL, &past);
+    struct past past = {0};
+    int status = find_aim(call, &past.aim);
+    const char *store = config->dry_run ? NULL : beside(&call->arena, config->data_dir);
+    status = status != CLI_OK ? status : past_reach(call, call->args[0], store, &past);
     if (status == CLI_OK) {
         config->file = past.file;
         config->keys = past.keys;
         config->at_revision = past.at_revision;
+        config->parent_lineage = past.backup != NULL ? past.backup->lineage.id : 0;
+        if (past.plan.lineage != NULL && strcmp(cli_string(call, "bump-revision"), "auto") == 0) {
+            config->bump_revision = backup_bump(&past.destination.catalog, past.plan.lineage, past.reached.revision,
+                                                SNAPSHOT_RESTORE_BUMP_AUTO);
+        }
         status = run(call, config, &past);
     }
     past_end(&past);

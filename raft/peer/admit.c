@@ -71,6 +71,25 @@ static bool may_log(struct peer_transport *t)
     return true;
 }
 
+static bool admit_fingerprint(struct peer_transport *t, struct http1_request *request)
+{
+    uint64_t remote;
+    if (t->fingerprint == 0 || !peer_hexadecimal(http1_header(request, "x-kedge-fingerprint"), &remote) ||
+        remote == t->fingerprint) {
+        return true;
+    }
+    if (may_log(t)) {
+        log_error("refused a member that was restored from different data",
+                  log_hex("local-member-id", t->config.member_id), log_hex("local-fingerprint", t->fingerprint),
+                  log_bytes("remote-peer-id", http1_header(request, "x-server-from")),
+                  log_hex("remote-fingerprint", remote),
+                  log_str("advice", "restore every member from the same data, with the command that the first restore "
+                                    "printed"));
+    }
+    http1_error(request, 412, "cluster ID mismatch: the members were restored from different data");
+    return false;
+}
+
 bool peer_admit(struct peer_transport *t, struct http1_request *request)
 {
     http1_set(request, "X-Etcd-Cluster-Id", t->cluster_hex);
@@ -88,7 +107,7 @@ bool peer_admit(struct peer_transport *t, struct http1_request *request)
         http1_error(request, 412, "cluster ID mismatch");
         return false;
     }
-    return true;
+    return admit_fingerprint(t, request);
 }
 
 void peer_refusal(struct peer *peer, int status, const char *text)
@@ -120,6 +139,15 @@ void peer_make_headers(struct peer_transport *t)
                   t->cluster_hex, t->config.min_version);
     buffer_printf(&t->headers, "X-Peerurls: %s\r\nX-Server-From: %" PRIx64 "\r\nX-Server-Version: %s\r\n", t->urls,
                   t->config.member_id, t->config.version);
+    if (t->fingerprint != 0) {
+        buffer_printf(&t->headers, "X-Kedge-Fingerprint: %" PRIx64 "\r\n", t->fingerprint);
+    }
+}
+
+void peer_set_fingerprint(struct peer_transport *t, uint64_t fingerprint)
+{
+    t->fingerprint = fingerprint;
+    peer_make_headers(t);
 }
 
 bool peer_hexadecimal(struct bytes text, uint64_t *out)

@@ -85,6 +85,9 @@ struct peer_transport *peer_transport_new(const struct peer_config *config);
  * connections' memory goes with the loop's turn. After it nothing is called back. */
 void peer_transport_free(struct peer_transport *t);
 void peer_set_urls(struct peer_transport *t, const char *urls);
+/* Identifies the data that this member's cluster started from. Two members whose fingerprints differ refuse each other,
+ * even if their cluster ids are equal. 0, which etcd members have too, matches every fingerprint. */
+void peer_set_fingerprint(struct peer_transport *t, uint64_t fingerprint);
 
 /* Members other than this one. Adding a known one updates its URLs; connections are made at once. urls: comma-joined
  * ("http://127.0.0.1:2380,https://h:2380"); what needs TLS is left out where there is none: nothing goes there in plain

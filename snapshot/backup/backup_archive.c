@@ -2,12 +2,13 @@
 
 #include "base/error.h"
 #include "snapshot/backup/backup_plan.h"
+#include "snapshot/backup/backup_proof.h"
 #include "snapshot/zstd.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define MUCH ((size_t)2 << 20) /* the next piece comes soon */
+#define MUCH ((size_t)2 << 20) /* the next segment comes soon */
 
 /* Where more than so many bytes are written a second, the members need their time for other things than packing. */
 #define PACKED_A_SECOND ((uint64_t)4 << 20)
@@ -24,62 +25,80 @@ void backup_archive_free(struct backup_archive *a)
 
 /* --- where it ends ------------------------------------------------------------------------------------------------ */
 
-/* The newest good backup that says where in the log it stands; or NULL. */
-static const struct backup_note *newest(const struct backup_stock *stock)
+static void go_to_segment(struct backup_archive *a, const struct backup_segment *segment)
 {
-    for (size_t i = 0; i < stock->note_count; i++) {
-        if (stock->notes[i].damage[0] == '\0' && stock->notes[i].index > 0) {
-            return &stock->notes[i];
-        }
-    }
-    return NULL;
+    a->last = segment->last;
+    a->revision = segment->revision;
+    a->time_s = segment->time_s;
+    a->proof = segment->proof_after;
 }
 
-static void go_to_piece(struct backup_archive *a, const struct backup_piece *piece)
+static void skip_to(struct backup_archive *a, const struct backup_moment *goal)
 {
-    a->last = piece->last;
-    a->revision = piece->revision;
-    a->time_s = piece->time_s;
+    a->last = (struct raft_position){.index = goal->index};
+    a->revision = goal->revision;
+    a->time_s = goal->time_s;
+    a->proof = 0;
 }
 
-/* Behind the last piece, if this member's log still has what follows there; else behind the newest backup. */
-static void find_end(struct backup_archive *a, const struct backup_stock *stock)
+static void set_need(struct backup_archive *a, enum backup_need need, uint64_t gap_after, const char *why)
 {
-    const struct backup_note *full = newest(stock);
-    const struct backup_piece *end = NULL;
-    for (size_t i = 0; i < stock->piece_count; i++) {
-        end = end == NULL || stock->pieces[i].last.index > end->last.index ? &stock->pieces[i] : end;
+    a->need = need;
+    a->gap_after = gap_after;
+    snprintf(a->why, sizeof a->why, "%s", why);
+}
+
+/* After the last segment, if this member's log still has what follows it. Otherwise after the newest backup. */
+static void find_end(struct backup_archive *a, const struct backup_lineage *lineage,
+                     const struct backup_manifest *backup)
+{
+    const struct backup_segment *end = NULL;
+    for (size_t i = 0; i < lineage->segment_count; i++) {
+        end = end == NULL || lineage->segments[i].last.index > end->last.index ? &lineage->segments[i] : end;
     }
-    a->last = (struct raft_position){0};
-    a->revision = a->time_s = 0;
-    if (end != NULL &&
-        (full == NULL || end->last.index >= full->index || end->last.index + 1 >= wal_first_index(a->wal))) {
-        go_to_piece(a, end);
-    } else if (full != NULL) {
-        a->last.index = full->index;
-        a->revision = full->revision;
-        a->time_s = full->state_s - 1; /* how far it was when that second began is still to be said */
+    bool can_continue =
+        end != NULL && end->last.index + 1 >= wal_first_index(a->wal) && end->last.index >= a->skipped.index;
+    if (end != NULL && (backup == NULL || end->last.index >= backup->index || can_continue)) {
+        go_to_segment(a, end);
+    } else if (backup != NULL) {
+        a->last.index = backup->index;
+        a->revision = backup->revision;
+        a->time_s = backup->state_s - 1; /* the position at the start of that second is still to be written */
+        a->proof = backup->proof;
+    }
+}
+
+static void inspect(struct backup_archive *a, const struct backup_lineage *lineage)
+{
+    const struct backup_manifest *backup = backup_lineage_newest_good(lineage);
+    uint64_t reached = backup != NULL ? backup_reach(lineage, backup, NULL).end.index : 0;
+    if (lineage != NULL) {
+        find_end(a, lineage, backup);
+    }
+    if (a->last.index < a->skipped.index) {
+        skip_to(a, &a->skipped);
+    }
+    if (backup == NULL) {
+        set_need(a, BACKUP_NEED_FIRST, 0, "");
+    } else if (reached < lineage->end.index || reached < a->skipped.index) {
+        set_need(a, BACKUP_NEED_GAP, reached, "a WAL segment or a backup is missing from the destination");
+    } else {
+        set_need(a, BACKUP_NEED_NONE, 0, "");
     }
 }
 
 int backup_archive_look(struct backup_archive *a)
 {
-    struct backup_note *notes = NULL;
-    struct backup_piece *pieces = NULL;
-    struct backup_stock stock = {0};
-    int error = backup_store_list(a->store, &notes, &stock.note_count);
-    error = error != 0 ? error : backup_log_list(a->store, &pieces, &stock.piece_count);
+    struct backup_catalog catalog;
+    int error = backup_catalog_read(a->store, &catalog);
     if (error == 0) {
-        stock.notes = notes;
-        stock.pieces = pieces;
-        find_end(a, &stock);
+        inspect(a, backup_catalog_lineage(&catalog, a->lineage));
     }
-    free(notes);
-    free(pieces);
+    backup_catalog_free(&catalog);
     return error;
 }
 
-/* --- a piece ------------------------------------------------------------------------------------------------------ */
+/* --- a segment ---------------------------------------------------------------------------------------------------- */
 
 static int log_failed(struct backup_archive *a, int error, char *reason)
 {
@@ -88,53 +107,46 @@ static int log_failed(struct backup_archive *a, int error, char *reason)
     return error;
 }
 
-static void begin_anew(struct backup_archive *a, const struct backup_moment *goal, const char *why)
-{
-    a->hole = true;
-    a->begins = a->last.index == 0;
-    snprintf(a->why, sizeof a->why, "%s", why);
-    a->last = (struct raft_position){.index = goal->index};
-    a->revision = goal->revision;
-    a->time_s = goal->time_s;
-}
-
 static bool is_packed(struct bytes segment, int64_t seconds)
 {
     return segment.len <= SMALL ||
            (segment.len <= PACKED_A_SECOND * (uint64_t)(1 + seconds) && zstd_percent(segment) <= WORTH_IT);
 }
 
-/* The piece ends at the last moment that it has room for. */
-static int put(struct backup_archive *a, const struct backup_moment *moments, size_t count)
+/* The segment ends at the last moment that it has room for. */
+static int put(struct backup_archive *a, uint32_t proof_before, const struct backup_moment *moments, size_t count)
 {
     const struct wal_excerpt *x = &a->excerpt;
     while (count > 0 && moments[count - 1].index > x->last.index) {
         count--;
     }
-    struct backup_piece piece = {.cluster_id = a->store->cluster_id,
-                                 .first = x->before.index + 1,
-                                 .last = x->last,
-                                 .revision = count > 0 ? moments[count - 1].revision : a->revision,
-                                 .time_s = count > 0 ? moments[count - 1].time_s : a->time_s};
+    struct backup_segment segment = {.cluster_id = a->cluster_id,
+                                     .lineage = a->lineage,
+                                     .proof_before = proof_before,
+                                     .proof_after = backup_proof_at(a->wal, x->last.index),
+                                     .first = x->before.index + 1,
+                                     .last = x->last,
+                                     .revision = count > 0 ? moments[count - 1].revision : a->revision,
+                                     .time_s = count > 0 ? moments[count - 1].time_s : a->time_s};
     const struct backup_content content = {.segment = {.data = (uint8_t *)(uintptr_t)x->segment.data,
                                                        .len = x->segment.len,
                                                        .capacity = x->segment.len + WAL_EXCERPT_SPARE},
-                                           .plain = !is_packed(x->segment, piece.time_s - a->time_s),
+                                           .plain = !is_packed(x->segment, segment.time_s - a->time_s),
                                            .before_term = x->before.term != 0 ? x->before.term : a->last.term,
                                            .moments = (struct backup_moment *)(uintptr_t)moments,
                                            .count = count};
-    int error = backup_log_put(a->store, &piece, &content, &a->packed);
+    int error = backup_segment_put(a->store, &segment, &content, &a->packed);
     if (error == 0) {
-        go_to_piece(a, &piece);
+        go_to_segment(a, &segment);
+        a->written++;
     }
     return error;
 }
 
-/* The target's log must end with the very entry that stands before the piece, as far as both are known. */
-static bool is_same_history(const struct backup_archive *a)
+static bool is_same_history(const struct backup_archive *a, uint32_t own_proof)
 {
     uint64_t there = a->last.term, here = a->excerpt.before.term;
-    return there == 0 || here == 0 || there == here;
+    return (there == 0 || here == 0 || there == here) && !backup_proofs_differ(a->proof, own_proof);
 }
 
 int backup_archive_write(struct backup_archive *a, const struct backup_moment *moments, size_t count)
@@ -142,24 +154,27 @@ int backup_archive_write(struct backup_archive *a, const struct backup_moment *m
     const struct backup_moment *goal = &moments[count - 1];
     char *reason = NULL;
     if (a->last.index == 0) {
-        begin_anew(a, goal, "there is no backup yet that says where in the log it stands");
-        return 0;
+        skip_to(a, goal); /* the first backup will be at or after this point */
     }
     if (a->last.index >= goal->index) {
         return 0;
     }
-    int error = wal_excerpt_take(&a->excerpt, a->wal, (struct wal_metadata){a->member_id, a->store->cluster_id},
-                                 a->last.index + 1, goal->index, BACKUP_PIECE_BYTES, &reason);
-    if (error == ERR_ABSENT) {
+    uint32_t own_proof = backup_proof_at(a->wal, a->last.index);
+    int error = wal_excerpt_take(&a->excerpt, a->wal, (struct wal_metadata){a->member_id, a->cluster_id},
+                                 a->last.index + 1, goal->index, BACKUP_SEGMENT_BYTES, &reason);
+    if (error == ERR_ABSENT || error == ERR_CORRUPT_DATA) {
+        set_need(a, BACKUP_NEED_GAP, a->last.index,
+                 error == ERR_ABSENT ? "this member's WAL no longer has the entries that the archive lacks" : reason);
+        a->skipped = *goal;
+        skip_to(a, goal);
         free(reason);
-        begin_anew(a, goal, "entries are gone from this member's log that the target has not got");
         error = 0;
     } else if (error != 0) {
         error = log_failed(a, error, reason);
-    } else if (!is_same_history(a)) {
-        begin_anew(a, goal, "the target's log is of another history of this cluster (--force-new-cluster?)");
+    } else if (!is_same_history(a, own_proof)) {
+        set_need(a, BACKUP_NEED_DIVERGED, 0, "");
     } else {
-        error = put(a, moments, count);
+        error = put(a, own_proof, moments, count);
     }
     if (a->excerpt.segment.len < MUCH) {
         backup_archive_free(a);

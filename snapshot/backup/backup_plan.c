@@ -3,65 +3,84 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* When the store was as it is in the backup. */
-static int64_t state_s(const struct backup_note *note)
+#define CLOCK_SKEW_S 60 /* as in kv/timeline.h: a clock that steps back by more is a wrong clock */
+
+const char *backup_time_text(struct arena *arena, int64_t time_s)
 {
-    return note->state_s != 0 ? note->state_s : note->time_s;
+    char text[BACKUP_TIME_BYTES];
+    backup_time_rfc3339(time_s, text);
+    return arena_printf(arena, "%s", text);
 }
 
-static bool is_good(const struct backup_note *note)
-{
-    return note->damage[0] == '\0';
-}
+/* --- what can be restored ----------------------------------------------------------------------------------------- */
 
-struct backup_reach backup_reach(const struct backup_stock *stock, const struct backup_note *note,
-                                 const struct backup_piece **pieces)
+struct backup_reach backup_reach(const struct backup_lineage *lineage, const struct backup_manifest *backup,
+                                 const struct backup_segment **segments)
 {
-    struct backup_reach reach = {.index = note->index, .revision = note->revision, .time_s = state_s(note)};
-    for (size_t i = 0; i < stock->piece_count && note->index > 0; i++) {
-        const struct backup_piece *piece = &stock->pieces[i];
-        if (piece->cluster_id != note->cluster_id || piece->last.index <= reach.index) {
+    struct backup_reach reach = {.end = {backup->index, backup->revision, backup_manifest_state_s(backup)}};
+    struct backup_point *end = &reach.end;
+    for (size_t i = 0; i < lineage->segment_count && backup->index > 0; i++) {
+        const struct backup_segment *segment = &lineage->segments[i];
+        if (segment->last.index <= end->index) {
             continue;
         }
-        if (piece->first > reach.index + 1) {
+        if (segment->first > end->index + 1) {
             break;
         }
-        reach.index = piece->last.index;
-        reach.revision = piece->revision > reach.revision ? piece->revision : reach.revision;
-        reach.time_s = piece->time_s > reach.time_s ? piece->time_s : reach.time_s;
-        if (pieces != NULL) {
-            pieces[reach.count] = piece;
+        end->index = segment->last.index;
+        end->revision = segment->revision > end->revision ? segment->revision : end->revision;
+        end->time_s = segment->time_s > end->time_s ? segment->time_s : end->time_s;
+        if (segments != NULL) {
+            segments[reach.count] = segment;
         }
         reach.count++;
     }
-    /* A later backup that has nothing more says that nothing was written until then. */
-    for (size_t i = 0; i < stock->note_count; i++) {
-        const struct backup_note *other = &stock->notes[i];
-        if (other->cluster_id == note->cluster_id && is_good(other) && other->index > 0 && note->index > 0 &&
-            other->index <= reach.index && state_s(other) - 1 > reach.time_s) {
-            reach.time_s = state_s(other) - 1;
+    /* A later backup with nothing new in it shows that nothing was written until then. */
+    for (size_t i = 0; i < lineage->backup_count && backup->index > 0; i++) {
+        const struct backup_manifest *other = &lineage->backups[i];
+        if (other->index >= backup->index && other->index <= end->index && other->state_s - 1 > end->time_s) {
+            end->time_s = other->state_s - 1;
         }
     }
     return reach;
 }
 
-static int by_beginning(const void *a, const void *b)
+bool backup_missing_after(const struct backup_lineage *lineage, const struct backup_manifest *backup, uint64_t *first,
+                          uint64_t *last)
+{
+    uint64_t next_backup = UINT64_MAX, reached = backup_reach(lineage, backup, NULL).end.index;
+    for (size_t i = 0; i < lineage->backup_count && lineage->backups[i].index > backup->index; i++) {
+        next_backup = lineage->backups[i].index;
+    }
+    for (size_t i = 0; i < lineage->segment_count && backup->index > 0; i++) {
+        const struct backup_segment *segment = &lineage->segments[i];
+        if (segment->first > reached + 1 && segment->last.index <= next_backup) {
+            *first = reached + 1;
+            *last = segment->first - 1;
+            return true;
+        }
+    }
+    return false;
+}
+
+static int by_start(const void *a, const void *b)
 {
     const struct backup_span *x = a, *y = b;
     return (x->from_s > y->from_s) - (x->from_s < y->from_s);
 }
 
-size_t backup_spans(const struct backup_stock *stock, struct backup_span *out)
+size_t backup_spans(const struct backup_lineage *lineage, struct backup_span *out)
 {
     size_t count = 0, joined = 0;
-    for (size_t i = 0; i < stock->note_count; i++) {
-        const struct backup_note *note = &stock->notes[i];
-        if (is_good(note)) {
-            out[count++] = (struct backup_span){.from_s = note->state_s != 0 ? backup_note_since_s(note) : note->time_s,
-                                                .to_s = backup_reach(stock, note, NULL).time_s};
+    for (size_t i = 0; i < lineage->backup_count; i++) {
+        const struct backup_manifest *backup = &lineage->backups[i];
+        if (backup_manifest_is_good(backup)) {
+            out[count++] =
+                (struct backup_span){.from_s = backup->state_s != 0 ? backup_manifest_since_s(backup) : backup->time_s,
+                                     .to_s = backup_reach(lineage, backup, NULL).end.time_s};
         }
     }
-    qsort(out, count, sizeof *out, by_beginning);
+    qsort(out, count, sizeof *out, by_start);
     for (size_t i = 1; i < count; i++) {
         if (out[i].from_s > out[joined].to_s + 1) {
             out[++joined] = out[i];
@@ -72,74 +91,191 @@ size_t backup_spans(const struct backup_stock *stock, struct backup_span *out)
     return count == 0 ? 0 : joined + 1;
 }
 
-/* Does the backup lie before the moment? */
-static bool is_before(const struct backup_note *note, struct backup_aim aim)
+/* --- planning ----------------------------------------------------------------------------------------------------- */
+
+struct planning {
+    struct arena *arena;
+    const struct backup_lineage *lineage;
+    const struct backup_manifest *only; /* NULL: any good backup */
+    struct backup_aim aim;
+};
+
+static bool is_usable(const struct planning *p, const struct backup_manifest *backup)
 {
-    return aim.time_s != 0 ? state_s(note) <= aim.time_s : aim.revision == 0 || note->revision <= aim.revision;
+    return p->only != NULL ? backup == p->only : backup_manifest_is_good(backup);
 }
 
-static bool reaches(struct backup_reach reach, struct backup_aim aim)
+static bool is_before(const struct backup_manifest *backup, struct backup_aim aim)
 {
-    return aim.time_s != 0 ? reach.time_s >= aim.time_s : reach.revision >= aim.revision;
+    return aim.time_s != 0     ? backup_manifest_state_s(backup) <= aim.time_s
+           : aim.revision != 0 ? backup->revision <= aim.revision
+                               : aim.index == 0 || backup->index <= aim.index;
 }
 
-static const char *text_of(struct arena *arena, struct backup_aim aim, int64_t time_s, int64_t revision)
+static bool reaches(struct backup_point end, struct backup_aim aim)
 {
-    char time[BACKUP_TIME_BYTES];
-    backup_time_rfc3339(time_s, time);
-    return aim.time_s != 0 ? arena_printf(arena, "%s", time) : arena_printf(arena, "revision %" PRId64, revision);
+    return end.time_s >= aim.time_s && end.revision >= aim.revision && end.index >= aim.index;
 }
 
-/* The newest good backup before the moment, and the oldest one behind it; NULL = there is none. */
-static void find_around(const struct backup_stock *stock, struct backup_aim aim, const struct backup_note **before,
-                        const struct backup_note **behind)
+static const char *point_text(const struct planning *p, struct backup_point point)
 {
-    *before = *behind = NULL;
-    for (size_t i = 0; i < stock->note_count; i++) {
-        const struct backup_note *note = &stock->notes[i];
-        if (is_good(note) && !is_before(note, aim)) {
-            *behind = note;
-        } else if (is_good(note) && *before == NULL) {
-            *before = note;
+    return p->aim.time_s != 0  ? backup_time_text(p->arena, point.time_s)
+           : p->aim.index != 0 ? arena_printf(p->arena, "Raft index %" PRIu64, point.index)
+                               : arena_printf(p->arena, "revision %" PRId64, point.revision);
+}
+
+static const char *refuse(const struct planning *p)
+{
+    const char *earlier = NULL, *later = "";
+    for (size_t i = 0; i < p->lineage->backup_count; i++) {
+        const struct backup_manifest *backup = &p->lineage->backups[i];
+        const struct backup_point start = {backup->index, backup->revision, backup_manifest_state_s(backup)};
+        if (is_usable(p, backup) && !is_before(backup, p->aim)) {
+            later = arena_printf(p->arena, "; the nearest later point is %s (%s)", point_text(p, start), backup->name);
+        } else if (is_usable(p, backup) && earlier == NULL) {
+            earlier = arena_printf(p->arena, "; the nearest earlier point is %s",
+                                   point_text(p, backup_reach(p->lineage, backup, NULL).end));
         }
     }
+    return arena_printf(p->arena,
+                        "cannot restore to %s: no backup or archived WAL of lineage %" PRIx64 " covers it%s%s",
+                        point_text(p, (struct backup_point){p->aim.index, p->aim.revision, p->aim.time_s}),
+                        p->lineage->about.id, earlier != NULL ? earlier : "", later);
 }
 
-const char *backup_plan_refuse(struct arena *arena, const struct backup_stock *stock, struct backup_aim aim)
+/* Of the files after the aim by the clock, the one that is earliest in the log; of those before it, the latest. */
+struct crossing {
+    struct backup_point after, before;
+    const char *after_name, *before_name;
+};
+
+static void add_file(const struct planning *p, struct crossing *c, const char *name, struct backup_point point)
 {
-    const struct backup_note *before, *behind;
-    const char *from = "", *to = "";
-    find_around(stock, aim, &before, &behind);
-    if (before != NULL) {
-        struct backup_reach reach = backup_reach(stock, before, NULL);
-        from = arena_printf(arena, "; the last one before it that can be had is %s",
-                            text_of(arena, aim, reach.time_s, reach.revision));
+    if (point.index == 0 || (p->only != NULL && point.index < p->only->index)) {
+        return;
     }
-    if (behind != NULL) {
-        to = arena_printf(arena, "; the first one behind it is %s (%s)",
-                          text_of(arena, aim, state_s(behind), behind->revision), behind->name);
+    if (point.time_s > p->aim.time_s && (c->after_name == NULL || point.index < c->after.index)) {
+        c->after = point;
+        c->after_name = name;
+    } else if (point.time_s <= p->aim.time_s && point.index > c->before.index) {
+        c->before = point;
+        c->before_name = name;
     }
-    return arena_printf(arena, "%s is in no backup, nor in the log behind one%s%s",
-                        text_of(arena, aim, aim.time_s, aim.revision), from, to);
 }
 
-const char *backup_plan_make(struct arena *arena, const struct backup_stock *stock, struct backup_aim aim,
+/* If a clock was wrong, the lineage passes the same time twice. */
+static const char *check_clocks(const struct planning *p)
+{
+    struct crossing c = {0};
+    for (size_t i = 0; i < p->lineage->backup_count; i++) {
+        const struct backup_manifest *backup = &p->lineage->backups[i];
+        add_file(p, &c, backup->name, (struct backup_point){backup->index, backup->revision, backup->state_s});
+    }
+    for (size_t i = 0; i < p->lineage->segment_count; i++) {
+        const struct backup_segment *segment = &p->lineage->segments[i];
+        add_file(p, &c, segment->name, (struct backup_point){segment->last.index, segment->revision, segment->time_s});
+    }
+    if (c.after_name == NULL || c.after.index >= c.before.index || c.after.time_s - c.before.time_s <= CLOCK_SKEW_S) {
+        return NULL;
+    }
+    return arena_printf(p->arena,
+                        "%s is ambiguous because a member's clock was wrong: %s (revision %" PRId64
+                        ") has a later time than %s (revision %" PRId64 "), but comes before it in the log. "
+                        "Use --revision, or name the backup to start from with --backup",
+                        backup_time_text(p->arena, p->aim.time_s), c.after_name, c.after.revision, c.before_name,
+                        c.before.revision);
+}
+
+static bool plan_replay(const struct planning *p, struct backup_plan *out)
+{
+    for (size_t i = 0; i < p->lineage->backup_count; i++) {
+        const struct backup_manifest *backup = &p->lineage->backups[i];
+        if (!is_usable(p, backup) || !is_before(backup, p->aim)) {
+            continue;
+        }
+        struct backup_reach reach = backup_reach(p->lineage, backup, out->segments);
+        if (reaches(reach.end, p->aim)) {
+            bool exact = (p->aim.revision != 0 && p->aim.revision == backup->revision) ||
+                         (p->aim.index != 0 && p->aim.index == backup->index);
+            out->backup = backup;
+            out->segment_count = exact ? 0 : reach.count;
+            out->time_s = backup_manifest_state_s(backup);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The oldest backup after the aim has compacted the least. */
+static bool plan_cut(const struct planning *p, struct backup_plan *out)
+{
+    for (size_t i = p->lineage->backup_count; i-- > 0 && p->aim.index == 0;) {
+        const struct backup_manifest *backup = &p->lineage->backups[i];
+        if (!is_usable(p, backup) || is_before(backup, p->aim)) {
+            continue;
+        }
+        out->backup = backup;
+        out->time_s = backup_manifest_time_of(backup, p->aim.revision);
+        out->cut_revision =
+            p->aim.time_s != 0 ? backup_manifest_revision_at(backup, p->aim.time_s, &out->time_s) : p->aim.revision;
+        if (out->cut_revision != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* NULL, or what the latest state of the plan lacks. */
+static const char *find_shortfall(const struct planning *p, const struct backup_plan *plan)
+{
+    const struct backup_lineage *lineage = p->lineage;
+    const struct backup_manifest *newest = &lineage->backups[0];
+    struct backup_point end = backup_reach(lineage, plan->backup, NULL).end;
+    /* The first release wrote no index. */
+    if (end.index >= lineage->end.index && (end.index > 0 || end.revision >= newest->revision)) {
+        return NULL;
+    }
+    const char *cause = !backup_manifest_is_good(newest) && newest->revision > end.revision
+                            ? arena_printf(p->arena, "backup %s is corrupt (%s)", newest->name, newest->damage)
+                            : arena_printf(p->arena, "the WAL archive has a gap after Raft index %" PRIu64, end.index);
+    return arena_printf(p->arena,
+                        "lineage %" PRIx64 " reached revision %" PRId64 ", but %s leads only to revision %" PRId64
+                        " (%s): %s",
+                        lineage->about.id, lineage->end.revision, plan->backup->name, end.revision,
+                        backup_time_text(p->arena, end.time_s), cause);
+}
+
+static const char *refuse_without_backup(const struct planning *p)
+{
+    const struct backup_lineage *lineage = p->lineage;
+    return lineage->backup_count == 0
+               ? arena_printf(p->arena, "lineage %" PRIx64 " has WAL segments but no good backup to apply them to",
+                              lineage->about.id)
+               : arena_printf(p->arena, "lineage %" PRIx64 " has no good backup: %s is corrupt (%s)", lineage->about.id,
+                              lineage->backups[0].name, lineage->backups[0].damage);
+}
+
+const char *backup_plan_make(struct arena *arena, const struct backup_lineage *lineage,
+                             const struct backup_manifest *backup, struct backup_aim aim, bool allow_incomplete,
                              struct backup_plan *out)
 {
-    const struct backup_note *before, *behind;
-    *out = (struct backup_plan){.pieces = arena_alloc(arena, (stock->piece_count + 1) * sizeof(void *))};
-    find_around(stock, aim, &before, &behind);
-    if (before != NULL) {
-        struct backup_reach reach = backup_reach(stock, before, out->pieces);
-        out->full = before;
-        out->piece_count = reach.count;
-        if (reaches(reach, aim)) {
-            return NULL;
-        }
+    const struct planning p = {.arena = arena, .lineage = lineage, .only = backup, .aim = aim};
+    *out = (struct backup_plan){.lineage = lineage,
+                                .segments = arena_alloc(arena, (lineage->segment_count + 1) * sizeof(void *)),
+                                .aim = aim,
+                                .allow_incomplete = allow_incomplete && backup_aim_is_latest(aim)};
+    if (backup == NULL && backup_lineage_newest_good(lineage) == NULL) {
+        return refuse_without_backup(&p);
     }
-    if (behind == NULL) {
-        return before == NULL ? "there is no good backup" : backup_plan_refuse(arena, stock, aim);
+    const char *error = aim.time_s != 0 ? check_clocks(&p) : NULL;
+    if (error != NULL) {
+        return error;
     }
-    *out = (struct backup_plan){.full = behind, .cut = true};
-    return NULL;
+    if (!plan_replay(&p, out) && !plan_cut(&p, out)) {
+        return refuse(&p);
+    }
+    out->warning = backup_aim_is_latest(aim) ? find_shortfall(&p, out) : NULL;
+    return out->warning == NULL || allow_incomplete
+               ? NULL
+               : arena_printf(arena, "%s. To restore without the later writes, pass --allow-incomplete", out->warning);
 }

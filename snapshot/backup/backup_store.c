@@ -1,16 +1,17 @@
+/* A new backup. What is written counts only after it was read back; its note is written after it has its name. */
 #include "snapshot/backup/backup_store.h"
+#include "base/digest.h"
 
+#include "base/check.h"
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "snapshot/backup/backup_log.h"
 #include "snapshot/backup/backup_verify.h"
+#include "snapshot/zstd.h"
+#include <openssl/crypto.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-/* What stands there without a note for so long is not about to get one. */
-#define ORPHAN_S 86400
-
-static int target_failed(struct backup_store *store, int error)
+int backup_store_result(struct backup_store *store, int error)
 {
     if (error != 0) {
         snprintf(store->reason, sizeof store->reason, "%s", store->target->reason);
@@ -18,237 +19,184 @@ static int target_failed(struct backup_store *store, int error)
     return error;
 }
 
-/* --- what there is ------------------------------------------------------------------------------------------------ */
-
-/* The note of a snapshot in the listing: 1, or 0 if it has none or it is another cluster's. *unread: there is one, and the
- * target did not give it. */
-static int read_note(struct backup_store *store, const struct backup_listing *listing, const char *name,
-                     struct backup_note *out, bool *unread)
+int backup_store_put_manifest(struct backup_store *store, const struct backup_manifest *manifest)
 {
-    char beside[BACKUP_NAME_BYTES];
+    char name[BACKUP_NAME_BYTES];
     struct buffer text = {0};
-    if (!backup_note_beside(name, beside) || backup_listing_find(listing, beside) == NULL) {
-        return 0;
-    }
-    int error = store->target->ops->get(store->target, beside, BACKUP_NOTE_MAX_BYTES, &text);
-    bool good = error == 0 && backup_note_parse(buffer_bytes(&text), out) && strcmp(out->name, name) == 0 &&
-                (store->cluster_id == 0 || out->cluster_id == store->cluster_id);
+    CHECK(backup_manifest_name_of(manifest->name, name));
+    backup_manifest_print(manifest, &text);
+    int error = store->target->ops->put(store->target, name, buffer_bytes(&text));
     buffer_free(&text);
-    *unread |= error != 0 && error != ERR_ABSENT;
-    return good;
+    return backup_store_result(store, error);
 }
 
-static int read_notes(struct backup_store *store, const struct backup_listing *listing, struct backup_note **out,
-                      size_t *count, bool *unread)
+/* Is there anything of this name already? Its note counts too: of a packed and a plain one of the same second and
+ * revision it would be the same. */
+static bool is_taken(const struct backup_listing *listing, const char *name)
 {
-    *unread = false;
-    *out = mem_alloc((listing->count + 1) * sizeof **out);
-    *count = 0;
-    for (size_t i = listing->count; i-- > 0;) {
-        struct backup_note *note = *out + *count;
-        int64_t time_s;
-        if (backup_note_is_backup(listing->items[i].name, &time_s) &&
-            read_note(store, listing, listing->items[i].name, note, unread)) {
-            note->stored_size = listing->items[i].size;
-            (*count)++;
+    char beside[BACKUP_NAME_BYTES];
+    return backup_listing_find(listing, name) != NULL ||
+           (backup_manifest_name_of(name, beside) && backup_listing_find(listing, beside) != NULL);
+}
+
+static int choose_name(struct backup_writer *writer)
+{
+    struct backup_target *target = writer->store->target;
+    struct backup_listing listing = {0};
+    int error = target->ops->list(target, &listing);
+    if (error == 0) {
+        writer->manifest.names_member = target->overwrites;
+        backup_manifest_set_name(&writer->manifest);
+        while (is_taken(&listing, writer->manifest.name)) {
+            writer->manifest.time_s++;
+            backup_manifest_set_name(&writer->manifest);
         }
     }
+    backup_listing_free(&listing);
+    return error;
+}
+
+/* Packed, then sealed: what is encrypted cannot be packed any more. */
+static void begin_wrapping(struct backup_writer *writer)
+{
+    if (writer->manifest.zstd) {
+        writer->packer = zstd_packer_new();
+    }
+    if (writer->store->recipients.count > 0) {
+        writer->sealer = age_sealer_new(&writer->store->recipients, &writer->sealed);
+        writer->digest = EVP_MD_CTX_new();
+        CHECK(writer->digest != NULL && EVP_DigestInit_ex(writer->digest, EVP_sha256(), NULL) == 1);
+    }
+}
+
+int backup_writer_begin(struct backup_writer *writer)
+{
+    struct backup_target *target = writer->store->target;
+    memcpy(writer->manifest.recipients, writer->store->recipients.names, sizeof writer->manifest.recipients);
+    int error = target->ops->sweep(target);
+    error = error != 0 ? error : choose_name(writer);
+    error = error != 0 ? error : target->ops->begin(target, writer->manifest.name);
+    writer->begun = error == 0;
+    if (writer->begun) {
+        begin_wrapping(writer);
+    }
+    return backup_store_result(writer->store, error);
+}
+
+static int write_sealed(struct backup_writer *writer, struct bytes part, bool last)
+{
+    struct backup_target *target = writer->store->target;
+    if (writer->sealer == NULL) {
+        return backup_store_result(writer->store, target->ops->write(target, part));
+    }
+    age_sealer_add(writer->sealer, part, &writer->sealed);
+    if (last) {
+        age_sealer_end(writer->sealer, &writer->sealed);
+    }
+    struct bytes sealed = buffer_bytes(&writer->sealed);
+    digest_add(writer->digest, sealed);
+    int error = target->ops->write(target, sealed);
+    writer->sealed.len = 0;
+    return backup_store_result(writer->store, error);
+}
+
+static int write_packed(struct backup_writer *writer, bool last)
+{
+    if (last) {
+        zstd_packer_end(writer->packer, &writer->packed);
+    }
+    int error = write_sealed(writer, buffer_bytes(&writer->packed), last);
+    writer->packed.len = 0;
+    return error;
+}
+
+int backup_writer_write(struct backup_writer *writer, struct bytes part)
+{
+    writer->manifest.size += part.len;
+    if (writer->packer == NULL) {
+        return write_sealed(writer, part, false);
+    }
+    zstd_packer_add(writer->packer, part, &writer->packed);
+    return write_packed(writer, false);
+}
+
+static int compare(struct backup_writer *writer, const struct backup_found *found)
+{
+    struct backup_store *store = writer->store;
+    if (found->revision > writer->manifest.revision) { /* lower, after a compaction of the last rows */
+        snprintf(store->reason, sizeof store->reason, "what was written is of revision %lld, not of %lld",
+                 (long long)found->revision, (long long)writer->manifest.revision);
+        return ERR_CORRUPT_DATA;
+    }
+    if (found->size != writer->manifest.size) {
+        snprintf(store->reason, sizeof store->reason, "what was written has %llu bytes, not %llu",
+                 (unsigned long long)found->size, (unsigned long long)writer->manifest.size);
+        return ERR_CORRUPT_DATA;
+    }
+    writer->manifest.hash = found->hash;
+    writer->manifest.stored_size = found->stored_size;
+    memcpy(writer->manifest.version, found->version, sizeof writer->manifest.version);
     return 0;
 }
 
-int backup_store_list(struct backup_store *store, struct backup_note **out, size_t *count)
+int backup_writer_finish(struct backup_writer *writer, const atomic_bool *cancel)
 {
-    struct backup_listing listing = {0};
-    bool unread;
-    *out = NULL;
-    *count = 0;
-    int error = target_failed(store, store->target->ops->list(store->target, &listing));
-    error = error != 0 ? error : read_notes(store, &listing, out, count, &unread);
-    backup_listing_free(&listing);
-    return error;
-}
-
-int backup_store_find_slot(struct backup_store *store, int64_t slot_s, struct backup_note *out)
-{
-    struct backup_note *notes = NULL;
-    size_t count = 0;
-    int error = slot_s == 0 ? 0 : backup_store_list(store, &notes, &count);
-    for (size_t i = 0; i < count && error == 0; i++) {
-        if (notes[i].slot_s == slot_s && notes[i].damage[0] == '\0') {
-            *out = notes[i];
-            error = 1;
-        }
-    }
-    free(notes);
-    return error;
-}
-
-/* --- is one whole? ------------------------------------------------------------------------------------------------ */
-
-static int put_note(struct backup_store *store, const struct backup_note *note)
-{
-    char beside[BACKUP_NAME_BYTES];
-    struct buffer text = {0};
-    backup_note_beside(note->name, beside);
-    backup_note_print(note, &text);
-    int error = store->target->ops->put(store->target, beside, buffer_bytes(&text));
-    buffer_free(&text);
-    return target_failed(store, error);
-}
-
-/* What differs from the note; NULL = nothing. */
-static const char *difference(const struct backup_note *note, const struct backup_found *found)
-{
-    if (found->hash != note->hash) {
-        return "its hash is not that of the note beside it";
-    }
-    return found->size != note->size ? "its size is not that of the note beside it" : NULL;
-}
-
-static int find(struct backup_store *store, const char *name, struct backup_note *out)
-{
-    struct backup_note *notes;
-    size_t count, i = 0;
-    int error = backup_store_list(store, &notes, &count);
-    if (error == 0) {
-        while (i < count && *name != '\0' && strcmp(notes[i].name, name) != 0) {
-            i++;
-        }
-        if (i < count) {
-            *out = notes[i];
-        } else {
-            snprintf(store->reason, sizeof store->reason,
-                     *name == '\0' ? "there is no backup%s" : "there is no backup %s", name);
-            error = ERR_ABSENT;
-        }
-    }
-    free(notes);
-    return error;
-}
-
-static int read_back(struct backup_store *store, const struct backup_note *note, const atomic_bool *cancel, char *why,
-                     size_t size)
-{
+    struct backup_store *store = writer->store;
+    struct backup_target *target = store->target;
     struct backup_found found;
-    int error = backup_verify(store->target, note->name, NULL, cancel, &found, why, size);
-    if (error == 0 && difference(note, &found) != NULL) {
-        snprintf(why, size, "%s", difference(note, &found));
-        error = ERR_CORRUPT_DATA;
-    }
-    return error;
-}
-
-static int read_stored(struct backup_store *store, const struct backup_note *note, const atomic_bool *cancel, char *why,
-                       size_t size)
-{
-    char sha256[BACKUP_SHA256_TEXT];
-    int error = backup_verify_stored(store->target, note->name, cancel, sha256, why, size);
-    if (error == 0 && strcmp(sha256, note->sha256) != 0) {
-        snprintf(why, size, "its SHA-256 is not that of the note beside it");
-        error = ERR_CORRUPT_DATA;
-    }
-    return error;
-}
-
-int backup_store_verify(struct backup_store *store, const char *name, struct backup_note *out,
-                        const atomic_bool *cancel)
-{
-    char why[256] = "";
-    int error = find(store, name, out);
+    struct age_keys own = {0};
+    int error = writer->packer != NULL ? write_packed(writer, true) : write_sealed(writer, (struct bytes){0}, true);
+    error = error != 0 ? error : backup_store_result(writer->store, target->ops->finish(target));
     if (error != 0) {
         return error;
     }
-    error = (out->recipients[0] == '\0' ? read_back : read_stored)(store, out, cancel, why, sizeof why);
-    snprintf(store->reason, sizeof store->reason, "%s: %s", out->name, why);
-    bool was_good = out->damage[0] == '\0';
-    if ((error == 0 && !was_good) || (error == ERR_CORRUPT_DATA && was_good)) {
-        snprintf(out->damage, sizeof out->damage, "%s", why);
-        (void)put_note(store, out); /* it can be read, that is what was asked */
+    char why[256] = "";
+    if (writer->sealer != NULL) {
+        age_sealer_keys(writer->sealer, &own);
+        backup_sha256_text(writer->digest, writer->manifest.sha256);
+    }
+    error = backup_verify(target, NULL, &own, cancel, &found, why, sizeof why);
+    OPENSSL_cleanse(&own, sizeof own);
+    if (error != 0) {
+        snprintf(store->reason, sizeof store->reason, "what was written cannot be restored: %s", why);
+        return error;
+    }
+    return compare(writer, &found);
+}
+
+static void clear(struct backup_writer *writer)
+{
+    zstd_packer_free(writer->packer);
+    age_sealer_free(writer->sealer);
+    EVP_MD_CTX_free(writer->digest);
+    buffer_free(&writer->packed);
+    buffer_free(&writer->sealed);
+    writer->packer = NULL;
+    writer->sealer = NULL;
+    writer->digest = NULL;
+    writer->begun = false;
+}
+
+int backup_writer_commit(struct backup_writer *writer)
+{
+    struct backup_target *target = writer->store->target;
+    CHECK(writer->begun);
+    int error = backup_store_result(writer->store, target->ops->commit(target));
+    if (error == 0) {
+        FAILPOINT(backupBeforeNote);
+        error = backup_store_put_manifest(writer->store, &writer->manifest);
+    }
+    if (error == 0) {
+        clear(writer);
     }
     return error;
 }
 
-/* --- which are given up ------------------------------------------------------------------------------------------- */
-
-static int remove_item(struct backup_store *store, const char *name)
+void backup_writer_abort(struct backup_writer *writer)
 {
-    return target_failed(store, store->target->ops->remove(store->target, name));
-}
-
-/* The note first: without it there is no backup, and what is left is found again. */
-static int remove_backup(struct backup_store *store, const struct backup_note *note)
-{
-    char beside[BACKUP_NAME_BYTES];
-    backup_note_beside(note->name, beside);
-    int error = remove_item(store, beside);
-    FAILPOINT(backupHalfRemoved);
-    return error != 0 ? error : remove_item(store, note->name);
-}
-
-static int remove_orphans(struct backup_store *store, const struct backup_listing *listing, int64_t before_s)
-{
-    int error = 0;
-    for (size_t i = 0; i < listing->count && error == 0; i++) {
-        char beside[BACKUP_NAME_BYTES];
-        int64_t time_s;
-        if (backup_note_is_backup(listing->items[i].name, &time_s) && time_s < before_s - ORPHAN_S &&
-            backup_note_beside(listing->items[i].name, beside) && backup_listing_find(listing, beside) == NULL) {
-            error = remove_item(store, listing->items[i].name);
-        }
+    struct backup_target *target = writer->store->target;
+    if (writer->begun) {
+        target->ops->abort(target);
     }
-    return error;
-}
-
-/* The n-th in the order of the policy, newest first: those with times after now_s come last. */
-static size_t place_of(size_t n, size_t ahead, size_t count)
-{
-    return (n + ahead) % count;
-}
-
-/* unread: there are more backups than these. Nobody knows then which log they need, so all of it stays. */
-static int apply_policy(struct backup_store *store, const struct backup_listing *listing,
-                        const struct backup_note *notes, size_t count, bool unread, int64_t now_s, size_t *removed)
-{
-    struct backup_age *ages = mem_zalloc((count + 1) * sizeof *ages);
-    size_t ahead = 0;
-    int error = 0;
-    while (ahead < count && notes[ahead].time_s > now_s) {
-        ahead++;
-    }
-    for (size_t i = 0; i < count; i++) {
-        const struct backup_note *note = &notes[place_of(i, ahead, count)];
-        ages[i] = (struct backup_age){.time_s = note->time_s, .good = note->damage[0] == '\0'};
-    }
-    backup_keep_choose(&store->keep, ages, count);
-    bool *kept = mem_alloc(count + 1);
-    for (size_t i = 0; i < count; i++) {
-        kept[place_of(i, ahead, count)] = ages[i].keep;
-    }
-    int kept_log = unread ? 0 : backup_log_retain(store, listing, notes, kept, count);
-    error = kept_log == ERR_PERMISSION_DENIED ? 0 : kept_log;
-    free(kept);
-    for (size_t i = count; i-- > 0 && error == 0;) { /* the oldest first: what is locked is locked for a time */
-        if (!ages[i].keep) {
-            error = remove_backup(store, &notes[place_of(i, ahead, count)]);
-            *removed += error == 0;
-        }
-    }
-    free(ages);
-    return error != 0 ? error : kept_log;
-}
-
-int backup_store_retain(struct backup_store *store, int64_t now_s, size_t *removed)
-{
-    struct backup_listing listing = {0};
-    struct backup_note *notes = NULL;
-    size_t count = 0;
-    bool unread = false;
-    *removed = 0;
-    int error = target_failed(store, store->target->ops->list(store->target, &listing));
-    error = error != 0 ? error : read_notes(store, &listing, &notes, &count, &unread);
-    error = error != 0 ? error : apply_policy(store, &listing, notes, count, unread, now_s, removed);
-    error = error != 0 ? error : remove_orphans(store, &listing, now_s);
-    free(notes);
-    backup_listing_free(&listing);
-    return error;
+    clear(writer);
 }

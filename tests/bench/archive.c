@@ -48,14 +48,16 @@ static struct wal *fill(const char *folder, uint64_t entries, size_t value_bytes
 
 static void archive(struct wal *wal, const char *target, uint64_t entries)
 {
-    struct backup_store store = {.target = backup_target_new(target, ""), .cluster_id = 1};
-    struct backup_archive work = {.store = &store, .wal = wal, .member_id = 7, .last = {1, 1}};
+    struct backup_store store = {.target = backup_target_new(target, "")};
+    struct backup_archive work = {
+        .store = &store, .wal = wal, .member_id = 7, .cluster_id = 1, .lineage = 1, .last = {1, 1}};
     const struct backup_moment end = {.time_s = 1, .index = entries, .revision = (int64_t)entries};
     struct rusage before, after;
     uint64_t pieces = 0;
     getrusage(RUSAGE_THREAD, &before);
     for (; work.last.index < entries; pieces++) {
-        CHECK(backup_archive_write(&work, &end, 1) == 0 && !work.hole, "%s%s", store.reason, work.why);
+        CHECK(backup_archive_write(&work, &end, 1) == 0 && work.need == BACKUP_NEED_NONE, "%s%s", store.reason,
+              work.why);
     }
     getrusage(RUSAGE_THREAD, &after);
     double user = seconds(after.ru_utime) - seconds(before.ru_utime);

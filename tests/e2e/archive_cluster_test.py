@@ -44,7 +44,7 @@ def a_target_that_is_away(folder):
         os.rename(place, away)
         write(member, order, 5)
         wait("it is told", lambda: metric(member, "kedge_backup_log_failures_total") >= 2)
-        expect("once", member.output(100000).count("the log cannot be archived") == 1, member.output())
+        expect("once", member.output(100000).count("cannot archive the WAL") == 1, member.output())
         member.kill()
         member.start()
         write(member, order, 5)

@@ -60,7 +60,7 @@ def each_revision_and_second(folder):
             for a, b in ((early.isoformat(), late.isoformat()), (since, until), (until, until))]
     expect("diff takes a folder's seconds as its revisions", [t.status for t in told] == [0] * 3 and told[0].out == told[1].out != told[2].out, told)
     result = kedgeutl("snapshot", "restore", place, f"--revision={last + 100}", f"--identity={identity}", "--dry-run")
-    expect("behind its end", result.status != 0 and f"can be had is revision {last}" in result.errors, result)
+    expect("behind its end", result.status != 0 and f"nearest earlier point is revision {last}" in result.errors, result)
     equal("nothing is left of it", sorted(os.listdir(folder)), ["backups", "key.txt"])
     official(place, identity, folder)
 

@@ -66,7 +66,7 @@ def asked_for(folder):
         code, out, errors = kedgectl("backup", "list", endpoints=member.endpoint)
         expect("and shown", "good" in out.splitlines()[0] and "good" not in out.splitlines()[1], out)
         code, _, errors = kedgectl("backup", "verify", "../../etc/passwd", endpoints=member.endpoint)
-        expect("only backups are verified", code == 1 and "no name of a backup" in errors, errors)
+        expect("only backups are verified", code == 1 and "not the name of a backup" in errors, errors)
         a_time_in_a_file(target, backups(target)[-1])
         expect("last success", metric(member, "kedge_backup_last_success_revision") == 3)
     finally:

@@ -35,16 +35,15 @@ static void create(struct wal_bed *f)
 }
 
 /* Opens the log as member 1, and again afterwards. */
-static bool force(struct wal_bed *f)
+static void force(struct wal_bed *f)
 {
     struct kv_bed store;
     kv_bed_open(&store, &(struct kv_config){.member_id = 1});
     assert_int_equal(wal_bed_reopen(f), 0);
     struct member member = {.id = 1, .cluster_id = 7, .kv = store.kv, .wal = f->w, .contents = f->c, .wal_dir = "wal"};
-    bool changed = force_new_cluster(&member);
+    force_new_cluster(&member, 9, 1000);
     assert_int_equal(wal_bed_reopen(f), 0);
     kv_bed_close(&store);
-    return changed;
 }
 
 struct replayed {
@@ -86,8 +85,8 @@ static void test_all_of_the_log_is_kept(void **state)
 {
     struct wal_bed *f = *state;
     create(f);
-    assert_true(force(f));
-    assert_alone(f, 6, 1);
+    force(f);
+    assert_alone(f, 7, 1);
 }
 
 /* A change that was under way when the others were lost, and that nobody knows to be committed. */
@@ -99,8 +98,8 @@ static void test_a_log_ends_before_the_own_removal(void **state)
     assert_int_equal(wal_test_save(f->w, 6, 1, "behind"), 0);
     assert_int_equal(wal_test_save(f->w, 7, 1, "behind"), 0);
     assert_int_equal(wal_test_save(f->w, 8, 1, "behind"), 0);
-    assert_true(force(f));
-    assert_alone(f, 6, 1);
+    force(f);
+    assert_alone(f, 7, 1);
 }
 
 static void test_a_removal_that_leaves_nobody_is_dropped(void **state)
@@ -110,9 +109,10 @@ static void test_a_removal_that_leaves_nobody_is_dropped(void **state)
     save_change(f, 1, 1, RAFT_ADD_NODE, 1);
     wal_bed_save_state(f, 1, 1, 1);
     save_change(f, 2, 1, RAFT_REMOVE_NODE, 1);
-    assert_true(force(f));
+    force(f);
     assert_alone(f, 2, 1);
-    assert_false(force(f));
+    force(f); /* a member that is alone already still starts a lineage */
+    assert_alone(f, 3, 1);
 }
 
 /* Power was lost while the first entries of a new term were written: they are there, the term is not. */
@@ -121,16 +121,16 @@ static void test_no_entry_is_of_an_earlier_term_than_the_one_before(void **state
     struct wal_bed *f = *state;
     create(f);
     assert_int_equal(wal_test_save(f->w, 5, 3, "later"), 0);
-    assert_true(force(f));
-    assert_alone(f, 7, 3);
+    force(f);
+    assert_alone(f, 8, 3);
 }
 
 static void test_a_log_without_entries_begins_with_this_member(void **state)
 {
     struct wal_bed *f = *state;
     wal_bed_create(f);
-    assert_true(force(f));
-    assert_alone(f, 1, 1);
+    force(f);
+    assert_alone(f, 2, 1);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, wal_bed_open, wal_bed_close)

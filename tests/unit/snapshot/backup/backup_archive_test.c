@@ -16,6 +16,7 @@
 #include <cmocka.h>
 
 #define CLUSTER 0xc1
+#define LINEAGE 0x11
 #define NOON INT64_C(1795435200)
 
 struct bed {
@@ -38,16 +39,17 @@ static int flaky_put(struct backup_target *target, const char *name, struct byte
 
 static void put_backup(struct bed *bed, uint64_t index)
 {
-    struct backup_note note = {.time_s = NOON + (int64_t)index,
-                               .state_s = NOON + (int64_t)index,
-                               .revision = (int64_t)index,
-                               .index = index,
-                               .cluster_id = CLUSTER};
+    struct backup_manifest note = {.time_s = NOON + (int64_t)index,
+                                   .state_s = NOON + (int64_t)index,
+                                   .revision = (int64_t)index,
+                                   .index = index,
+                                   .cluster_id = CLUSTER,
+                                   .lineage = {.id = LINEAGE, .origin = KV_LINEAGE_BOOTSTRAP}};
     char beside[BACKUP_NAME_BYTES];
     struct buffer text = {0};
-    backup_note_name(&note);
-    backup_note_beside(note.name, beside);
-    backup_note_print(&note, &text);
+    backup_manifest_set_name(&note);
+    backup_manifest_name_of(note.name, beside);
+    backup_manifest_print(&note, &text);
     assert_int_equal(sound.put(bed->store.target, note.name, bytes_str("a backup")), 0);
     assert_int_equal(sound.put(bed->store.target, beside, buffer_bytes(&text)), 0);
     buffer_free(&text);
@@ -55,7 +57,7 @@ static void put_backup(struct bed *bed, uint64_t index)
 
 static void bed_open(struct bed *bed, void *log, uint64_t seed)
 {
-    *bed = (struct bed){.log = log, .folder = "/tmp/kedge-archive.XXXXXX", .store = {.cluster_id = CLUSTER}};
+    *bed = (struct bed){.log = log, .folder = "/tmp/kedge-archive.XXXXXX"};
     assert_non_null(mkdtemp(bed->folder));
     bed->store.target = backup_directory_new(bed->folder);
     sound = flaky = *bed->store.target->ops;
@@ -76,7 +78,8 @@ static void bed_close(struct bed *bed)
 
 static struct backup_archive archive_of(struct bed *bed)
 {
-    return (struct backup_archive){.store = &bed->store, .wal = bed->log->w, .member_id = 7};
+    return (struct backup_archive){
+        .store = &bed->store, .wal = bed->log->w, .member_id = 7, .cluster_id = CLUSTER, .lineage = LINEAGE};
 }
 
 /* Entry i was written in second i, and made revision i. */
@@ -88,7 +91,8 @@ static int archive_up_to(struct backup_archive *a, uint64_t index)
         moments[count++] = (struct backup_moment){.time_s = s, .index = (uint64_t)(s - NOON), .revision = s - NOON};
     }
     int error = 0;
-    while (count > 0 && error == 0 && a->last.index < index) { /* a piece ends where a segment of the log does */
+    while (count > 0 && error == 0 && a->last.index < index &&
+           a->need != BACKUP_NEED_DIVERGED) { /* a piece ends where a segment of the log does */
         error = backup_archive_write(a, moments, count);
     }
     return error;
@@ -111,34 +115,35 @@ static int expect_entry(void *arg, const struct raft_entry *e)
     return 0;
 }
 
-static struct backup_reach expect_whole(struct bed *bed, uint64_t full)
+static const struct backup_lineage *read_lineage(struct bed *bed, struct backup_catalog *catalog)
 {
-    struct backup_note *notes;
-    struct backup_piece *pieces;
-    struct backup_stock stock;
-    assert_int_equal(backup_store_list(&bed->store, &notes, &stock.note_count), 0);
-    assert_int_equal(backup_log_list(&bed->store, &pieces, &stock.piece_count), 0);
-    stock.notes = notes;
-    stock.pieces = pieces;
-    const struct backup_note *note = &notes[stock.note_count - 1];
+    assert_int_equal(backup_catalog_read(&bed->store, catalog), 0);
+    assert_int_equal(catalog->count, 1);
+    return catalog->lineages;
+}
+
+static struct backup_point expect_whole(struct bed *bed, uint64_t full)
+{
+    struct backup_catalog catalog;
+    const struct backup_lineage *lineage = read_lineage(bed, &catalog);
+    const struct backup_manifest *note = &lineage->backups[lineage->backup_count - 1];
     assert_int_equal(note->index, full);
-    const struct backup_piece **chain = mem_alloc((stock.piece_count + 1) * sizeof *chain);
-    struct backup_reach reach = backup_reach(&stock, note, chain);
+    const struct backup_segment **chain = mem_alloc((lineage->segment_count + 1) * sizeof *chain);
+    struct backup_reach reach = backup_reach(lineage, note, chain);
     struct walk walk = {.next = full + 1};
     for (size_t i = 0; i < reach.count; i++) {
         struct backup_content content;
         struct wal_metadata metadata;
         char *reason = NULL;
-        assert_int_equal(backup_log_get(&bed->store, chain[i], NULL, &content), 0);
+        assert_int_equal(backup_segment_get(&bed->store, chain[i], NULL, &content), 0);
         assert_int_equal(wal_excerpt_read(buffer_bytes(&content.segment), &metadata, expect_entry, &walk, &reason), 0);
         assert_int_equal(metadata.cluster_id, CLUSTER);
         backup_content_free(&content);
     }
-    assert_int_equal(walk.next, reach.index + 1);
+    assert_int_equal(walk.next, reach.end.index + 1);
     free(chain);
-    free(notes);
-    free(pieces);
-    return reach;
+    backup_catalog_free(&catalog);
+    return reach.end;
 }
 
 static void test_members_that_take_turns_leave_no_hole(void **state)
@@ -160,12 +165,12 @@ static void test_members_that_take_turns_leave_no_hole(void **state)
                 looked[who] = backup_archive_look(&members[who]) == 0;
             }
             looked[who] = looked[who] && archive_up_to(&members[who], last) == 0;
-            assert_false(members[who].hole);
+            assert_int_equal(members[who].need, BACKUP_NEED_NONE);
         }
         bed.store.target->ops = &sound;
         assert_int_equal(backup_archive_look(&members[0]), 0);
         assert_int_equal(archive_up_to(&members[0], last), 0);
-        struct backup_reach reach = expect_whole(&bed, 3);
+        struct backup_point reach = expect_whole(&bed, 3);
         assert_int_equal(reach.index, last);
         assert_int_equal(reach.revision, last);
         assert_int_equal(reach.time_s, NOON + (int64_t)last);
@@ -179,22 +184,16 @@ static void test_members_that_take_turns_leave_no_hole(void **state)
 /* Any second from the first backup on, but for a hole. */
 static void expect_hole(struct bed *bed, int64_t from, int64_t to, int64_t end)
 {
-    struct backup_note *notes;
-    struct backup_piece *pieces;
-    struct backup_stock stock;
+    struct backup_catalog catalog;
     struct backup_span spans[2];
-    assert_int_equal(backup_store_list(&bed->store, &notes, &stock.note_count), 0);
-    assert_int_equal(backup_log_list(&bed->store, &pieces, &stock.piece_count), 0);
-    stock.notes = notes;
-    stock.pieces = pieces;
-    assert_int_equal(stock.note_count, 2);
-    assert_int_equal(backup_spans(&stock, spans), 2);
+    const struct backup_lineage *lineage = read_lineage(bed, &catalog);
+    assert_int_equal(lineage->backup_count, 2);
+    assert_int_equal(backup_spans(lineage, spans), 2);
     assert_int_equal(spans[0].from_s, NOON + 6);
     assert_int_equal(spans[0].to_s, NOON + from);
     assert_int_equal(spans[1].from_s, NOON + to);
     assert_int_equal(spans[1].to_s, NOON + end);
-    free(notes);
-    free(pieces);
+    backup_catalog_free(&catalog);
 }
 
 static void checkpoint(struct bed *bed, uint64_t index)
@@ -220,12 +219,12 @@ static void test_what_the_target_lacks_stays_in_the_log_up_to_a_limit(void **sta
     checkpoint(&bed, 30);
     assert_true(wal_first_index(bed.log->w) <= 7);
     assert_int_equal(archive_up_to(&a, 20), 0);
-    assert_false(a.hole);
+    assert_int_equal(a.need, BACKUP_NEED_NONE);
     wal_bed_fill(bed.log, 31, 80); /* more than it may hold */
     checkpoint(&bed, 80);
     assert_true(wal_first_index(bed.log->w) > 21);
     assert_int_equal(archive_up_to(&a, 80), 0);
-    assert_true(a.hole && !a.begins);
+    assert_int_equal(a.need, BACKUP_NEED_GAP);
     assert_int_equal(a.last.index, 80); /* it goes on there, and a full backup is due */
     put_backup(&bed, 81);
     wal_bed_fill(bed.log, 81, 90);
@@ -245,10 +244,39 @@ static void test_another_history_is_not_followed(void **state)
     struct backup_archive a = archive_of(&bed);
     assert_int_equal(backup_archive_look(&a), 0);
     assert_int_equal(archive_up_to(&a, 5), 0);
-    a.last.term = 4; /* as if others had written entry 5 */
-    assert_int_equal(archive_up_to(&a, 9), 0);
-    assert_true(a.hole);
-    assert_non_null(strstr(a.why, "another history"));
+    struct backup_archive other_term = a, other_content = a; /* as if another cluster had written entry 5 */
+    other_term.last.term = 4;
+    other_content.proof ^= 1;
+    assert_int_equal(archive_up_to(&other_term, 9), 0);
+    assert_int_equal(archive_up_to(&other_content, 9), 0);
+    assert_int_equal(other_term.need, BACKUP_NEED_DIVERGED);
+    assert_int_equal(other_content.need, BACKUP_NEED_DIVERGED);
+    assert_int_equal(expect_whole(&bed, 2).index, 5);
+    bed_close(&bed);
+}
+
+/* A member cannot archive past a corrupt record. That is one gap, and the backup after it ends the need. */
+static void test_a_corrupt_record_in_the_wal_is_a_gap(void **state)
+{
+    struct bed bed;
+    bed_open(&bed, *state, 1);
+    bed.store.target->ops = &sound;
+    wal_bed_fill(bed.log, 1, 2);
+    put_backup(&bed, 1);
+    struct backup_archive a = archive_of(&bed);
+    assert_int_equal(backup_archive_look(&a), 0);
+    char *path = mem_printf("%s/0000000000000000-0000000000000000.wal", bed.log->config.dir);
+    struct bytes stored = memory_fs_get(bed.log->m, path);
+    ((uint8_t *)(uintptr_t)stored.data)[1500] ^= 1; /* in entry 2 */
+    free(path);
+    assert_int_equal(archive_up_to(&a, 2), 0);
+    assert_int_equal(a.need, BACKUP_NEED_GAP);
+    assert_int_equal(backup_archive_look(&a), 0);
+    assert_int_equal(a.need, BACKUP_NEED_GAP);
+    put_backup(&bed, 2);
+    assert_int_equal(backup_archive_look(&a), 0);
+    assert_int_equal(a.need, BACKUP_NEED_NONE);
+    assert_int_equal(a.last.index, 2);
     bed_close(&bed);
 }
 
@@ -264,8 +292,8 @@ static void test_much_in_a_second_is_stored_as_it_is(void **state)
 {
     enum { LARGE = 1 << 20, ENTRIES = 20 };
     struct bed bed;
-    struct backup_piece *pieces;
-    size_t count, found = 0;
+    struct backup_catalog catalog;
+    size_t found = 0;
     char *text = mem_alloc(LARGE + 1);
     memset(text, 'x', LARGE);
     text[LARGE] = '\0';
@@ -283,17 +311,18 @@ static void test_much_in_a_second_is_stored_as_it_is(void **state)
     while (a.last.index < ENTRIES) {
         assert_int_equal(backup_archive_write(&a, &now, 1), 0);
     }
-    assert_int_equal(backup_log_list(&bed.store, &pieces, &count), 0);
+    const struct backup_segment *pieces = read_lineage(&bed, &catalog)->segments;
+    size_t count = catalog.lineages->segment_count;
     for (size_t i = 0; i < count; i++) {
         struct backup_content content;
         struct wal_metadata metadata;
         assert_int_equal(pieces[i].plain, i + 1 < count); /* the last one is short */
-        assert_int_equal(backup_log_get(&bed.store, &pieces[i], NULL, &content), 0);
+        assert_int_equal(backup_segment_get(&bed.store, &pieces[i], NULL, &content), 0);
         assert_int_equal(wal_excerpt_read(buffer_bytes(&content.segment), &metadata, count_entry, &found, NULL), 0);
         backup_content_free(&content);
     }
     assert_int_equal(found, ENTRIES - 1);
-    free(pieces);
+    backup_catalog_free(&catalog);
     free(text);
     backup_archive_free(&a);
     bed_close(&bed);
@@ -308,20 +337,24 @@ static void test_a_piece_is_known_by_its_name_alone(void **state)
         "kedge-20261123T120000Z-r5.db", "kedge-00000000000000c1-log-1-2-3-r4-20261123T120000Z.wal.zst",
         "kedge-00000000000000c1-log-0000000000000002-0000000000000001-1-r4-20261123T120000Z.wal.zst",
         "kedge-00000000000000c1-log-0000000000000001-0000000000000002-1-r4-20261123T120000Z.wal.zst.part"};
-    struct backup_piece piece = {.cluster_id = UINT64_MAX,
-                                 .first = UINT64_MAX - 1,
-                                 .last = {UINT64_MAX, UINT64_MAX},
-                                 .revision = INT64_MAX,
-                                 .time_s = NOON,
-                                 .plain = true,
-                                 .sealed = true},
-                        back;
-    backup_piece_name(&piece);
-    assert_true(strlen(piece.name) < BACKUP_PIECE_NAME_BYTES - 1);
-    assert_true(backup_piece_parse(piece.name, &back));
+    struct backup_segment piece = {.cluster_id = UINT64_MAX,
+                                   .first = UINT64_MAX - 1,
+                                   .last = {UINT64_MAX, UINT64_MAX},
+                                   .revision = INT64_MAX,
+                                   .time_s = NOON,
+                                   .lineage = UINT64_MAX,
+                                   .proof_before = 1,
+                                   .proof_after = UINT32_MAX,
+                                   .crc = 2,
+                                   .plain = true,
+                                   .sealed = true},
+                          back;
+    backup_segment_name(&piece);
+    assert_true(strlen(piece.name) < BACKUP_SEGMENT_NAME_BYTES - 1);
+    assert_true(backup_segment_parse(piece.name, &back));
     assert_memory_equal(&piece, &back, sizeof piece);
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
-        assert_false(backup_piece_parse(others[i], &back));
+        assert_false(backup_segment_parse(others[i], &back));
     }
 }
 
@@ -397,10 +430,10 @@ static void test_damage_in_a_piece_is_found(void **state)
 static void test_a_backup_reaches_its_own_revision_whatever_the_next_piece_says(void **state)
 {
     (void)state;
-    const struct backup_note note = {.cluster_id = 1, .index = 10, .revision = 20, .time_s = 1000};
-    const struct backup_piece piece = {.cluster_id = 1, .first = 5, .last = {12, 1}, .revision = 19, .time_s = 999};
-    const struct backup_stock stock = {.notes = &note, .note_count = 1, .pieces = &piece, .piece_count = 1};
-    struct backup_reach reach = backup_reach(&stock, &note, NULL);
+    struct backup_manifest note = {.index = 10, .revision = 20, .time_s = 1000};
+    struct backup_segment piece = {.first = 5, .last = {12, 1}, .revision = 19, .time_s = 999};
+    const struct backup_lineage lineage = {.backups = &note, .backup_count = 1, .segments = &piece, .segment_count = 1};
+    struct backup_point reach = backup_reach(&lineage, &note, NULL).end;
     assert_int_equal(reach.index, 12);
     assert_int_equal(reach.revision, 20);
     assert_int_equal(reach.time_s, 1000);
@@ -413,6 +446,7 @@ int main(void)
         T(test_members_that_take_turns_leave_no_hole),
         T(test_what_the_target_lacks_stays_in_the_log_up_to_a_limit),
         T(test_much_in_a_second_is_stored_as_it_is),
+        T(test_a_corrupt_record_in_the_wal_is_a_gap),
         T(test_another_history_is_not_followed),
         cmocka_unit_test(test_a_piece_is_known_by_its_name_alone),
         T(test_damage_in_a_piece_is_found),

@@ -8,8 +8,8 @@
 
 #include "base/error.h"
 #include "base/random.h"
-#include "snapshot/backup/backup_log.h"
-#include "snapshot/backup/backup_store.h"
+#include "snapshot/backup/backup_chain.h"
+#include "snapshot/backup/backup_retain.h"
 #include "snapshot/zstd.h"
 #include "tests/support/image_support.h"
 #include <dirent.h>
@@ -29,6 +29,9 @@
 struct bed {
     char folder[64];
     struct backup_store store;
+    struct backup_keep keep;
+    uint64_t lineage, index; /* of the next backup */
+    struct backup_catalog catalog;
     struct buffer image; /* a snapshot of etcd's, with its checksum */
     struct snapshot_status status;
 };
@@ -37,9 +40,9 @@ static void bed_open(struct bed *bed, const char *keep)
 {
     struct arena arena = {0};
     const char *reason;
-    *bed = (struct bed){.folder = "/tmp/kedge-backup.XXXXXX", .store = {.cluster_id = 0xc1}};
+    *bed = (struct bed){.folder = "/tmp/kedge-backup.XXXXXX", .lineage = 0x11};
     assert_non_null(mkdtemp(bed->folder));
-    assert_null(backup_keep_parse(&arena, keep, &bed->store.keep));
+    assert_null(backup_keep_parse(&arena, keep, &bed->keep));
     arena_free(&arena);
     bed->store.target = backup_directory_new(bed->folder);
     image_unpack(SAMPLE, &bed->image);
@@ -53,6 +56,7 @@ static void bed_close(struct bed *bed)
     assert_int_equal(system(command), 0);
     free(command);
     buffer_free(&bed->image);
+    backup_catalog_free(&bed->catalog);
 }
 
 static unsigned files(const struct bed *bed)
@@ -70,13 +74,15 @@ static unsigned files(const struct bed *bed)
 static struct backup_writer writer_of(struct bed *bed, int64_t time_s, bool zstd)
 {
     return (struct backup_writer){.store = &bed->store,
-                                  .note = {.time_s = time_s,
-                                           .slot_s = time_s,
-                                           .revision = bed->status.revision,
-                                           .zstd = zstd,
-                                           .member_id = 7,
-                                           .cluster_id = bed->store.cluster_id,
-                                           .member = "m\"1\n"}};
+                                  .manifest = {.time_s = time_s,
+                                               .slot_s = time_s,
+                                               .revision = bed->status.revision,
+                                               .zstd = zstd,
+                                               .member_id = 7,
+                                               .cluster_id = 0xc1,
+                                               .index = ++bed->index,
+                                               .lineage = {.id = bed->lineage, .origin = KV_LINEAGE_BOOTSTRAP},
+                                               .member = "m\"1\n"}};
 }
 
 static int write_all(struct backup_writer *writer, struct bytes image)
@@ -90,14 +96,37 @@ static int write_all(struct backup_writer *writer, struct bytes image)
     return error;
 }
 
-static struct backup_note take(struct bed *bed, int64_t time_s, bool zstd)
+static struct backup_manifest take(struct bed *bed, int64_t time_s, bool zstd)
 {
     struct backup_writer writer = writer_of(bed, time_s, zstd);
     assert_int_equal(write_all(&writer, buffer_bytes(&bed->image)), 0);
     assert_int_equal(backup_writer_finish(&writer, NULL), 0);
     assert_int_equal(backup_writer_commit(&writer), 0);
     backup_writer_abort(&writer);
-    return writer.note;
+    return writer.manifest;
+}
+
+/* Valid until the next call. NULL if the lineage has no files. */
+static const struct backup_lineage *read_lineage(struct bed *bed)
+{
+    backup_catalog_free(&bed->catalog);
+    assert_int_equal(backup_catalog_read(&bed->store, &bed->catalog), 0);
+    return backup_catalog_lineage(&bed->catalog, bed->lineage);
+}
+
+static int verify_newest(struct bed *bed, struct backup_verified *found)
+{
+    const struct backup_lineage *lineage = read_lineage(bed);
+    return backup_chain_verify(&bed->store, lineage, lineage->backups, NULL, NULL, found);
+}
+
+static int retain(struct bed *bed, int64_t now_s, size_t *removed)
+{
+    struct backup_removal removal = {0};
+    const struct backup_lineage *lineage = read_lineage(bed);
+    int error = backup_retain(&bed->store, &bed->catalog, lineage, &bed->keep, now_s, &removal);
+    *removed = removal.backups;
+    return error;
 }
 
 /* --- notes -------------------------------------------------------------------------------------------------------- */
@@ -105,28 +134,59 @@ static struct backup_note take(struct bed *bed, int64_t time_s, bool zstd)
 static void test_a_note_reads_back_as_it_was_written(void **state)
 {
     (void)state;
-    struct backup_note note = {.time_s = NOON,
-                               .slot_s = NOON - 60,
-                               .revision = INT64_MAX,
-                               .hash = 4294967295u,
-                               .size = UINT64_MAX,
-                               .stored_size = 1,
-                               .version = "3.7.0",
-                               .zstd = true,
-                               .member_id = UINT64_MAX,
-                               .cluster_id = 1,
-                               .member = "a \"b\" \\ \x01 \xc3\xa9",
-                               .duration_ms = 5,
-                               .damage = "offset 3: /bad/"};
-    struct backup_note back;
+    struct backup_manifest note = {.time_s = NOON,
+                                   .slot_s = NOON - 60,
+                                   .revision = INT64_MAX,
+                                   .hash = 4294967295u,
+                                   .size = UINT64_MAX,
+                                   .stored_size = 1,
+                                   .version = "3.7.0",
+                                   .zstd = true,
+                                   .member_id = UINT64_MAX,
+                                   .cluster_id = 1,
+                                   .member = "a \"b\" \\ \x01 \xc3\xa9",
+                                   .duration_ms = 5,
+                                   .damage = "offset 3: /bad/"};
+    struct backup_manifest back;
     struct buffer text = {0};
-    backup_note_name(&note);
+    backup_manifest_set_name(&note);
     assert_string_equal(note.name, "kedge-20261123T120000Z-r9223372036854775807.db.zst");
-    backup_note_print(&note, &text);
-    assert_true(backup_note_parse(buffer_bytes(&text), &back));
+    backup_manifest_print(&note, &text);
+    assert_true(backup_manifest_parse(buffer_bytes(&text), &back));
     assert_memory_equal(&note, &back, sizeof note);
     for (size_t i = 0; i + 2 < text.len; i++) { /* up to the closing brace */
-        assert_false(backup_note_parse(bytes_of(text.data, i), &back));
+        assert_false(backup_manifest_parse(bytes_of(text.data, i), &back));
+    }
+    buffer_free(&text);
+}
+
+static void test_no_flipped_bit_changes_what_a_manifest_says_of_its_lineage(void **state)
+{
+    (void)state;
+    struct backup_manifest manifest = {.time_s = NOON,
+                                       .revision = 17,
+                                       .index = 25,
+                                       .state_s = NOON + 1,
+                                       .lineage = {.id = 0xabc,
+                                                   .origin = KV_LINEAGE_RESTORE,
+                                                   .parent = 0x123,
+                                                   .fork_revision = 9,
+                                                   .start_s = NOON - 5},
+                                       .parent_end = {.index = 12, .time_s = NOON - 9},
+                                       .peer_urls = "http://a:2380,http://b:2380",
+                                       .proof = 0xfeed},
+                           back;
+    struct buffer text = {0};
+    backup_manifest_set_name(&manifest);
+    backup_manifest_print(&manifest, &text);
+    assert_true(backup_manifest_parse(buffer_bytes(&text), &back));
+    for (size_t bit = 0; bit < text.len * 8; bit++) {
+        text.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
+        if (backup_manifest_parse(buffer_bytes(&text), &back)) {
+            back.duration_ms = 0; /* it comes after the checksum */
+            assert_memory_equal(&manifest, &back, sizeof manifest);
+        }
+        text.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
     }
     buffer_free(&text);
 }
@@ -149,12 +209,12 @@ static void test_only_own_names_are_backups(void **state)
     char beside[BACKUP_NAME_BYTES];
     int64_t time_s;
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
-        assert_false(backup_note_is_backup(others[i], &time_s));
-        assert_false(backup_note_beside(others[i], beside));
+        assert_false(backup_name_parse(others[i], &time_s));
+        assert_false(backup_manifest_name_of(others[i], beside));
     }
-    assert_true(backup_note_is_backup("kedge-20261123T120000Z-r1.db", &time_s));
+    assert_true(backup_name_parse("kedge-20261123T120000Z-r1.db", &time_s));
     assert_int_equal(time_s, NOON);
-    assert_true(backup_note_beside("kedge-20261123T120000Z-r1.db.zst", beside));
+    assert_true(backup_manifest_name_of("kedge-20261123T120000Z-r1.db.zst", beside));
     assert_string_equal(beside, "kedge-20261123T120000Z-r1.json");
 }
 
@@ -228,21 +288,16 @@ static void test_a_backup_is_there_with_its_note_and_verifies(void **state)
     (void)state;
     for (int zstd = 0; zstd < 2; zstd++) {
         struct bed bed;
-        struct backup_note *notes, found;
-        size_t count;
+        struct backup_verified found;
         bed_open(&bed, "all");
-        struct backup_note note = take(&bed, NOON, zstd != 0);
+        struct backup_manifest note = take(&bed, NOON, zstd != 0);
         assert_int_equal(files(&bed), 2);
         assert_int_equal(note.hash, bed.status.hash);
         assert_int_equal(note.size, bed.image.len);
         assert_string_equal(note.version, bed.status.version);
-        assert_int_equal(backup_store_list(&bed.store, &notes, &count), 0);
-        assert_int_equal(count, 1);
-        assert_memory_equal(&notes[0], &note, sizeof note);
-        free(notes);
-        assert_int_equal(backup_store_verify(&bed.store, "", &found, NULL), 0);
-        assert_int_equal(backup_store_verify(&bed.store, note.name, &found, NULL), 0);
-        assert_int_equal(backup_store_verify(&bed.store, "kedge-20261123T120001Z-r1.db", &found, NULL), ERR_ABSENT);
+        assert_int_equal(read_lineage(&bed)->backup_count, 1);
+        assert_memory_equal(read_lineage(&bed)->backups, &note, sizeof note);
+        assert_int_equal(verify_newest(&bed, &found), 0);
         bed_close(&bed);
     }
 }
@@ -254,20 +309,20 @@ static void test_an_encrypted_one_is_verified_and_has_no_plain_byte(void **state
     for (int zstd = 0; zstd < 2; zstd++) {
         struct bed bed;
         struct arena arena = {0};
-        struct backup_note found;
+        struct backup_verified found;
         struct buffer stored = {0};
         bed_open(&bed, "all");
         assert_null(age_recipients_parse(&arena, key, &bed.store.recipients));
-        struct backup_note note = take(&bed, NOON, zstd != 0);
+        struct backup_manifest note = take(&bed, NOON, zstd != 0);
         assert_string_equal(note.name + strlen(note.name) - 4, ".age");
         assert_string_equal(note.recipients, "age13y7kwg67xrzp");
         assert_int_equal(note.hash, bed.status.hash); /* it was read back */
         assert_int_equal(note.size, bed.image.len);
         assert_int_equal(bed.store.target->ops->get(bed.store.target, note.name, SIZE_MAX / 2, &stored), 0);
         assert_null(memmem(stored.data, stored.len, "storageVersion", 14));
-        assert_int_equal(backup_store_verify(&bed.store, "", &found, NULL), 0);
+        assert_int_equal(verify_newest(&bed, &found), 0);
         damage(&bed, note.name, (off_t)note.stored_size - 1);
-        assert_int_equal(backup_store_verify(&bed.store, "", &found, NULL), ERR_CORRUPT_DATA);
+        assert_int_equal(verify_newest(&bed, &found), ERR_CORRUPT_DATA);
         assert_non_null(strstr(found.damage, "SHA-256"));
         buffer_free(&stored);
         arena_free(&arena);
@@ -279,16 +334,12 @@ static void test_nothing_stands_under_a_final_name_before_commit(void **state)
 {
     (void)state;
     struct bed bed;
-    struct backup_note *notes;
-    size_t count;
     bed_open(&bed, "all");
     struct backup_writer writer = writer_of(&bed, NOON, false);
     assert_int_equal(write_all(&writer, buffer_bytes(&bed.image)), 0);
     assert_int_equal(backup_writer_finish(&writer, NULL), 0);
     assert_int_equal(files(&bed), 1); /* .NAME.part */
-    assert_int_equal(backup_store_list(&bed.store, &notes, &count), 0);
-    assert_int_equal(count, 0);
-    free(notes);
+    assert_null(read_lineage(&bed));
     backup_writer_abort(&writer);
     assert_int_equal(files(&bed), 0);
     bed_close(&bed);
@@ -318,8 +369,8 @@ static void test_two_of_one_second_get_different_names(void **state)
     (void)state;
     struct bed bed;
     bed_open(&bed, "all");
-    struct backup_note first = take(&bed, NOON, false), second = take(&bed, NOON, false),
-                       packed = take(&bed, NOON, true);
+    struct backup_manifest first = take(&bed, NOON, false), second = take(&bed, NOON, false),
+                           packed = take(&bed, NOON, true);
     assert_int_equal(second.time_s, first.time_s + 1);
     assert_int_equal(packed.time_s, first.time_s + 2);
     assert_int_equal(files(&bed), 6);
@@ -345,22 +396,24 @@ static void test_damage_is_found_noted_and_forgotten_when_it_is_gone(void **stat
     (void)state;
     for (int zstd = 0; zstd < 2; zstd++) {
         struct bed bed;
-        struct backup_note *notes, found;
-        size_t count, removed;
+        struct backup_verified found;
+        size_t removed;
         bed_open(&bed, "1");
         take(&bed, NOON, zstd != 0);
-        struct backup_note note = take(&bed, NOON + 60, zstd != 0);
+        struct backup_manifest note = take(&bed, NOON + 60, zstd != 0);
         damage(&bed, note.name, 1000);
-        assert_int_equal(backup_store_verify(&bed.store, "", &found, NULL), ERR_CORRUPT_DATA);
-        assert_int_equal(backup_store_list(&bed.store, &notes, &count), 0);
-        assert_string_not_equal(notes[0].damage, "");
-        free(notes);
-        assert_int_equal(backup_store_retain(&bed.store, note.time_s, &removed), 0);
+        assert_int_equal(verify_newest(&bed, &found), ERR_CORRUPT_DATA);
+        assert_true(found.snapshot_corrupt);
+        memcpy(note.damage, found.damage, sizeof note.damage);
+        assert_int_equal(backup_store_put_manifest(&bed.store, &note), 0);
+        assert_int_equal(retain(&bed, note.time_s, &removed), 0);
         assert_int_equal(removed, 0); /* the older one is the last good one */
         damage(&bed, note.name, 1000);
-        assert_int_equal(backup_store_verify(&bed.store, "", &found, NULL), 0);
-        assert_string_equal(found.damage, "");
-        assert_int_equal(backup_store_retain(&bed.store, note.time_s, &removed), 0);
+        assert_int_equal(verify_newest(&bed, &found), 0);
+        assert_true(found.snapshot_good);
+        note.damage[0] = '\0';
+        assert_int_equal(backup_store_put_manifest(&bed.store, &note), 0);
+        assert_int_equal(retain(&bed, note.time_s, &removed), 0);
         assert_int_equal(removed, 1);
         assert_int_equal(files(&bed), 2);
         bed_close(&bed);
@@ -380,13 +433,13 @@ static void test_retention_removes_the_oldest_with_their_notes_and_leaves_other_
     for (int i = 0; i < 5; i++) {
         take(&bed, NOON + i * 60, false);
     }
-    bed.store.cluster_id = 0xc2; /* another cluster uses the same folder */
+    bed.lineage = 0x12; /* the same cluster id, after a restore */
     take(&bed, NOON, false);
-    bed.store.cluster_id = 0xc1;
-    assert_int_equal(backup_store_retain(&bed.store, NOON + 240, &removed), 0);
+    bed.lineage = 0x11;
+    assert_int_equal(retain(&bed, NOON + 240, &removed), 0);
     assert_int_equal(removed, 3);
     assert_int_equal(files(&bed), 1 + 2 * (2 + 1));
-    assert_int_equal(backup_store_retain(&bed.store, NOON + 240, &removed), 0);
+    assert_int_equal(retain(&bed, NOON + 240, &removed), 0);
     assert_int_equal(removed, 0);
     free(other);
     bed_close(&bed);
@@ -402,19 +455,16 @@ static void test_a_new_backup_stays_though_others_have_later_times(void **state)
     for (int i = 0; i < 3; i++) {
         take(&bed, NOON + 365 * 86400 + i * 60, false);
     }
-    struct backup_note first = take(&bed, NOON, false);
-    assert_int_equal(backup_store_retain(&bed.store, first.time_s, &removed), 0);
+    struct backup_manifest first = take(&bed, NOON, false);
+    assert_int_equal(retain(&bed, first.time_s, &removed), 0);
     assert_int_equal(removed, 2);
-    struct backup_note second = take(&bed, NOON + 60, false);
-    assert_int_equal(backup_store_retain(&bed.store, second.time_s, &removed), 0);
+    struct backup_manifest second = take(&bed, NOON + 60, false);
+    assert_int_equal(retain(&bed, second.time_s, &removed), 0);
     assert_int_equal(removed, 1);
-    struct backup_note *notes;
-    size_t count;
-    assert_int_equal(backup_store_list(&bed.store, &notes, &count), 0);
-    assert_int_equal(count, 2);
+    assert_int_equal(read_lineage(&bed)->backup_count, 2);
+    const struct backup_manifest *notes = read_lineage(&bed)->backups;
     assert_string_equal(notes[0].name, second.name);
     assert_string_equal(notes[1].name, first.name);
-    free(notes);
     bed_close(&bed);
 }
 
@@ -433,17 +483,17 @@ static void test_log_stays_while_a_note_cannot_be_read(void **state)
     bed_open(&bed, "all");
     struct backup_target *target = bed.store.target;
     struct backup_writer writer = writer_of(&bed, NOON, false);
-    writer.note.index = 100;
+    writer.manifest.index = 100;
     assert_int_equal(write_all(&writer, buffer_bytes(&bed.image)), 0);
     assert_int_equal(backup_writer_finish(&writer, NULL), 0);
     assert_int_equal(backup_writer_commit(&writer), 0);
     backup_writer_abort(&writer);
-    struct backup_piece needed = {
-        .cluster_id = bed.store.cluster_id, .first = 101, .last = {110, 1}, .revision = 5, .time_s = NOON + 30};
-    struct backup_piece old = {
-        .cluster_id = bed.store.cluster_id, .first = 1, .last = {50, 1}, .revision = 2, .time_s = NOON - 30};
-    backup_piece_name(&needed);
-    backup_piece_name(&old);
+    struct backup_segment needed = {
+        .cluster_id = 0xc1, .lineage = bed.lineage, .first = 101, .last = {110, 1}, .revision = 5, .time_s = NOON + 30};
+    struct backup_segment old = {
+        .cluster_id = 0xc1, .lineage = bed.lineage, .first = 1, .last = {50, 1}, .revision = 2, .time_s = NOON - 30};
+    backup_segment_name(&needed);
+    backup_segment_name(&old);
     assert_int_equal(target->ops->put(target, needed.name, bytes_str("x")), 0);
     assert_int_equal(target->ops->put(target, old.name, bytes_str("x")), 0);
 
@@ -451,10 +501,10 @@ static void test_log_stays_while_a_note_cannot_be_read(void **state)
     struct backup_target_ops failing = *whole;
     failing.get = get_nothing;
     target->ops = &failing;
-    assert_int_equal(backup_store_retain(&bed.store, NOON, &removed), 0);
+    assert_int_equal(retain(&bed, NOON, &removed), 0);
     target->ops = whole;
     assert_int_equal(files(&bed), 4);
-    assert_int_equal(backup_store_retain(&bed.store, NOON, &removed), 0);
+    assert_int_equal(retain(&bed, NOON, &removed), 0);
     assert_int_equal(files(&bed), 3);
     bed_close(&bed);
 }
@@ -482,7 +532,7 @@ static void test_retention_lists_the_target_once(void **state)
     counting.list = list_and_count;
     bed.store.target->ops = &counting;
     listings = 0;
-    assert_int_equal(backup_store_retain(&bed.store, NOON + 60, &removed), 0);
+    assert_int_equal(retain(&bed, NOON + 60, &removed), 0);
     assert_int_equal(removed, 1);
     assert_int_equal(listings, 1);
     bed.store.target->ops = counted;
@@ -495,15 +545,15 @@ static void test_what_was_left_without_a_note_goes_after_a_day(void **state)
     struct bed bed;
     size_t removed;
     bed_open(&bed, "all");
-    struct backup_note note = take(&bed, NOON, false);
+    struct backup_manifest note = take(&bed, NOON, false);
     char beside[BACKUP_NAME_BYTES];
-    assert_true(backup_note_beside(note.name, beside));
+    assert_true(backup_manifest_name_of(note.name, beside));
     assert_int_equal(bed.store.target->ops->remove(bed.store.target, beside), 0);
     take(&bed, NOON + 3600, false);
-    assert_int_equal(backup_store_retain(&bed.store, NOON + 3600, &removed), 0);
+    assert_int_equal(retain(&bed, NOON + 3600, &removed), 0);
     assert_int_equal(files(&bed), 3);
     take(&bed, NOON + 90000, false);
-    assert_int_equal(backup_store_retain(&bed.store, NOON + 90000, &removed), 0);
+    assert_int_equal(retain(&bed, NOON + 90000, &removed), 0);
     assert_int_equal(files(&bed), 4);
     bed_close(&bed);
 }
@@ -556,7 +606,7 @@ static void test_what_is_being_written_is_not_swept(void **state)
     for (int i = 0; i < 100; i++) {
         char name[BACKUP_NAME_BYTES], beside[BACKUP_NAME_BYTES];
         snprintf(name, sizeof name, "kedge-20261123T110000Z-r%d.db", i);
-        assert_true(backup_note_beside(name, beside));
+        assert_true(backup_manifest_name_of(name, beside));
         assert_int_equal(target->ops->put(target, beside, bytes_str("{}")), 0);
         assert_int_equal(target->ops->begin(target, name), 0);
         assert_int_equal(target->ops->write(target, bytes_str("x")), 0);
@@ -571,14 +621,13 @@ static void test_a_missing_target_is_an_error_and_is_not_made(void **state)
 {
     (void)state;
     struct bed bed;
-    size_t removed;
     bed_open(&bed, "all");
     assert_int_equal(rmdir(bed.folder), 0);
     struct backup_writer writer = writer_of(&bed, NOON, false);
     assert_int_equal(backup_writer_begin(&writer), ERR_ABSENT);
     assert_non_null(strstr(bed.store.reason, "No such file or directory"));
     backup_writer_abort(&writer);
-    assert_int_equal(backup_store_retain(&bed.store, NOON, &removed), ERR_ABSENT);
+    assert_int_equal(backup_catalog_read(&bed.store, &bed.catalog), ERR_ABSENT);
     assert_int_equal(access(bed.folder, F_OK), -1);
     assert_int_equal(mkdir(bed.folder, 0700), 0);
     take(&bed, NOON, false);
@@ -610,6 +659,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_note_reads_back_as_it_was_written),
+        cmocka_unit_test(test_no_flipped_bit_changes_what_a_manifest_says_of_its_lineage),
         cmocka_unit_test(test_only_own_names_are_backups),
         cmocka_unit_test(test_what_was_packed_can_be_read_anywhere),
         cmocka_unit_test(test_a_backup_is_there_with_its_note_and_verifies),

@@ -8,7 +8,7 @@
 
 #include "base/error.h"
 #include "base/list.h"
-#include "snapshot/backup/backup_log.h"
+#include "snapshot/backup/backup_segment.h"
 #include "snapshot/backup/backup_verify.h"
 #include "snapshot/zstd.h"
 #include "tests/support/image_support.h"
@@ -51,7 +51,15 @@ static void close_content(struct backup_target *target, struct snapshot_source *
     (void)target, (void)source;
 }
 
-static const struct backup_target_ops ops = {.open = open_content, .close = close_content};
+static int get_content(struct backup_target *target, const char *name, size_t max, struct buffer *out)
+{
+    struct target *t = (struct target *)target;
+    (void)name, (void)max;
+    buffer_append(out, t->content.data, t->content.len);
+    return t->fails_at == 1 ? ERR_IO : 0;
+}
+
+static const struct backup_target_ops ops = {.get = get_content, .open = open_content, .close = close_content};
 
 static void pack(struct bytes plain, struct buffer *out)
 {
@@ -145,23 +153,21 @@ static void test_a_piece_of_the_log_that_cannot_be_read_is_not_damaged(void **st
     (void)state;
     struct target t = {.target = {.ops = &ops}};
     struct backup_store store = {.target = &t.target};
-    const struct backup_piece piece = {.name = "piece"};
+    const struct backup_segment piece = {.name = "piece", .legacy = true};
     struct backup_content content = {0}, back;
     struct buffer packed = {0};
     struct age_keys keys;
-    int error = ERR_IO;
     buffer_append(&content.segment, "some entries", 12);
     backup_content_pack(&content, &(struct age_recipients){0}, &packed);
     seal(buffer_bytes(&packed), &keys, &t.content);
-    for (t.fails_at = 1; error == ERR_IO; t.fails_at++) {
-        error = backup_log_get(&store, &piece, &keys, &back);
-    }
-    assert_int_equal(error, 0);
+    t.fails_at = 1;
+    assert_int_equal(backup_segment_get(&store, &piece, &keys, &back), ERR_IO);
+    t.fails_at = 0;
+    assert_int_equal(backup_segment_get(&store, &piece, &keys, &back), 0);
     assert_int_equal(back.segment.len, 12);
     backup_content_free(&back);
-    t.fails_at = 0;
     t.content.data[t.content.len - 1] ^= 1;
-    assert_int_equal(backup_log_get(&store, &piece, &keys, &back), ERR_CORRUPT_DATA);
+    assert_int_equal(backup_segment_get(&store, &piece, &keys, &back), ERR_CORRUPT_DATA);
     backup_content_free(&content);
     buffer_free(&packed);
     buffer_free(&t.content);

@@ -1,5 +1,6 @@
-#include "snapshot/backup/backup_note.h"
+#include "snapshot/backup/backup_manifest.h"
 
+#include "base/crc32c.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +12,7 @@
 #define SEALED ".age"
 #define TIME_FORMAT "%Y%m%dT%H%M%SZ"
 #define TIME_LEN 16
+#define CHECKSUM "checksum"
 #define MEMBER_LEN 10 /* "-m8e9e05c5" */
 
 /* --- names -------------------------------------------------------------------------------------------------------- */
@@ -31,12 +33,13 @@ void backup_time_rfc3339(int64_t time_s, char *out)
     strftime(out, BACKUP_TIME_BYTES, "%Y-%m-%dT%H:%M:%SZ", &tm);
 }
 
-void backup_note_name(struct backup_note *note)
+void backup_manifest_set_name(struct backup_manifest *note)
 {
     char time[BACKUP_TIME_BYTES], member[MEMBER_LEN + 1] = "";
     backup_time_print(note->time_s, time);
     if (note->names_member) {
-        snprintf(member, sizeof member, "-m%08" PRIx32, (uint32_t)(note->member_id ^ note->member_id >> 32));
+        uint64_t writer = note->member_id ^ note->lineage.id; /* member ids repeat after a restore */
+        snprintf(member, sizeof member, "-m%08" PRIx32, (uint32_t)(writer ^ writer >> 32));
     }
     snprintf(note->name, sizeof note->name, PREFIX "%s-r%" PRId64 "%s" PLAIN "%s%s", time, note->revision, member,
              note->zstd ? PACKED : "", note->recipients[0] != '\0' ? SEALED : "");
@@ -82,7 +85,7 @@ bool backup_time_parse(const char *text, int64_t *time_s)
     return take_time(&text, time_s);
 }
 
-/* The length of the name without its end; 0 = it is no backup's. */
+/* The length of the name without its ending; 0 = it is not the name of a backup or of a manifest. */
 static size_t stem_of(const char *name, int64_t *time_s)
 {
     const char *p = name + strlen(PREFIX);
@@ -94,32 +97,38 @@ static size_t stem_of(const char *name, int64_t *time_s)
     size_t digits = strspn(p, "0123456789");
     p += digits;
     p += strncmp(p, "-m", 2) == 0 && strspn(p + 2, "0123456789abcdef") == MEMBER_LEN - 2 ? MEMBER_LEN : 0;
-    size_t stem = (size_t)(p - name);
-    bool plain = take_ending(&p, PLAIN);
+    return digits > 0 ? (size_t)(p - name) : 0;
+}
+
+bool backup_name_parse(const char *name, int64_t *time_s)
+{
+    const char *p = name + stem_of(name, time_s);
+    bool plain = p != name && take_ending(&p, PLAIN);
     take_ending(&p, PACKED);
     take_ending(&p, SEALED);
-    return digits > 0 && plain && *p == '\0' ? stem : 0;
+    return plain && *p == '\0';
 }
 
-bool backup_note_is_backup(const char *name, int64_t *time_s)
-{
-    return stem_of(name, time_s) > 0;
-}
-
-bool backup_note_beside(const char *name, char *out)
+bool backup_name_is_manifest(const char *name)
 {
     int64_t time_s;
     size_t stem = stem_of(name, &time_s);
-    if (stem == 0) {
+    return stem > 0 && strcmp(name + stem, ".json") == 0;
+}
+
+bool backup_manifest_name_of(const char *name, char *out)
+{
+    int64_t time_s;
+    if (!backup_name_parse(name, &time_s)) {
         return false;
     }
-    snprintf(out, BACKUP_NAME_BYTES, "%.*s.json", (int)stem, name);
+    snprintf(out, BACKUP_NAME_BYTES, "%.*s.json", (int)stem_of(name, &time_s), name);
     return true;
 }
 
 /* --- moments ------------------------------------------------------------------------------------------------------ */
 
-bool backup_note_add_moment(struct backup_note *note, int64_t time_s, int64_t revision)
+bool backup_manifest_add_moment(struct backup_manifest *note, int64_t time_s, int64_t revision)
 {
     size_t used = strlen(note->moments), room = sizeof note->moments - used;
     int len = snprintf(note->moments + used, room, "%s%" PRId64 ":%" PRId64, used == 0 ? "" : ",",
@@ -132,7 +141,7 @@ bool backup_note_add_moment(struct backup_note *note, int64_t time_s, int64_t re
 }
 
 /* Takes the next older moment off the text. False: there is none. */
-static bool next_moment(const struct backup_note *note, const char **text, int64_t *at_s, int64_t *revision)
+static bool next_moment(const struct backup_manifest *note, const char **text, int64_t *at_s, int64_t *revision)
 {
     char *rest;
     int64_t before_s = strtoll(*text, &rest, 10);
@@ -147,22 +156,21 @@ static bool next_moment(const struct backup_note *note, const char **text, int64
     return good;
 }
 
-int64_t backup_note_revision_at(const struct backup_note *note, int64_t time_s)
+int64_t backup_manifest_revision_at(const struct backup_manifest *manifest, int64_t time_s, int64_t *at_s)
 {
-    const char *text = note->moments;
-    int64_t at_s, revision;
-    if (note->state_s == 0 || time_s >= note->state_s) {
-        return time_s == note->state_s ? note->revision : 0;
+    const char *text = manifest->moments;
+    int64_t moment_s = manifest->state_s, revision = manifest->revision;
+    bool found = manifest->state_s != 0 && time_s <= moment_s;
+    while (found && moment_s > time_s) {
+        found = next_moment(manifest, &text, &moment_s, &revision);
     }
-    while (next_moment(note, &text, &at_s, &revision)) {
-        if (at_s <= time_s) {
-            return revision > 0 ? revision : 0;
-        }
+    if (at_s != NULL) {
+        *at_s = moment_s;
     }
-    return 0;
+    return found && revision > 0 ? revision : 0;
 }
 
-int64_t backup_note_time_of(const struct backup_note *note, int64_t revision)
+int64_t backup_manifest_time_of(const struct backup_manifest *note, int64_t revision)
 {
     const char *text = note->moments;
     int64_t at_s, there;
@@ -174,7 +182,7 @@ int64_t backup_note_time_of(const struct backup_note *note, int64_t revision)
     return 0;
 }
 
-int64_t backup_note_since_s(const struct backup_note *note)
+int64_t backup_manifest_since_s(const struct backup_manifest *note)
 {
     const char *text = note->moments;
     int64_t since_s = note->state_s, at_s, ignored;
@@ -206,9 +214,24 @@ static void print_id(struct buffer *out, const char *name, uint64_t id)
     buffer_printf(out, "  \"%s\": \"%" PRIx64 "\",\n", name, id);
 }
 
-void backup_note_print(const struct backup_note *note, struct buffer *out)
+static void print_lineage(struct buffer *out, const struct backup_manifest *manifest)
+{
+    const struct kv_lineage *lineage = &manifest->lineage;
+    print_id(out, "lineage", lineage->id);
+    print_text(out, "origin", kv_lineage_origin_name(lineage->origin));
+    buffer_printf(out, "  \"lineageStart\": %" PRId64 ",\n", lineage->start_s);
+    print_id(out, "parent", lineage->parent);
+    buffer_printf(out, "  \"forkRevision\": %" PRId64 ",\n", lineage->fork_revision);
+    buffer_printf(out, "  \"parentEndIndex\": %" PRIu64 ",\n  \"parentEndTime\": %" PRId64 ",\n",
+                  manifest->parent_end.index, manifest->parent_end.time_s);
+    print_text(out, "peerURLs", manifest->peer_urls);
+    print_id(out, "proof", manifest->proof);
+}
+
+void backup_manifest_print(const struct backup_manifest *note, struct buffer *out)
 {
     char time[BACKUP_TIME_BYTES];
+    size_t begin = out->len;
     backup_time_rfc3339(note->time_s, time);
     buffer_printf(out, "{\n");
     print_text(out, "name", note->name);
@@ -231,8 +254,14 @@ void backup_note_print(const struct backup_note *note, struct buffer *out)
     print_text(out, "member", note->member);
     print_id(out, "memberID", note->member_id);
     print_id(out, "clusterID", note->cluster_id);
+    if (note->lineage.origin != KV_LINEAGE_LEGACY) {
+        print_lineage(out, note);
+    }
     if (note->damage[0] != '\0') {
         print_text(out, "damage", note->damage);
+    }
+    if (note->lineage.origin != KV_LINEAGE_LEGACY) {
+        print_id(out, CHECKSUM, crc32c(0, out->data + begin, out->len - begin));
     }
     buffer_printf(out, "  \"durationMs\": %" PRIu64 "\n}\n", note->duration_ms);
 }
@@ -330,7 +359,16 @@ static void copy(char *to, size_t room, const char *from)
     snprintf(to, room, "%s", from);
 }
 
-static void take_field(struct backup_note *note, const char *name, const char *value)
+static enum kv_lineage_origin origin_named(const char *name)
+{
+    enum kv_lineage_origin origin = KV_LINEAGE_LEGACY;
+    while (origin < KV_LINEAGE_ORIGINS && strcmp(kv_lineage_origin_name(origin), name) != 0) {
+        origin++;
+    }
+    return origin;
+}
+
+static void take_field(struct backup_manifest *note, const char *name, const char *value)
 {
     const struct {
         const char *name;
@@ -355,6 +393,13 @@ static void take_field(struct backup_note *note, const char *name, const char *v
         {"memberID", NULL, NULL, &note->member_id, NULL, 0},
         {"clusterID", NULL, NULL, &note->cluster_id, NULL, 0},
         {"durationMs", NULL, &note->duration_ms, NULL, NULL, 0},
+        {"lineage", NULL, NULL, &note->lineage.id, NULL, 0},
+        {"lineageStart", &note->lineage.start_s, NULL, NULL, NULL, 0},
+        {"parent", NULL, NULL, &note->lineage.parent, NULL, 0},
+        {"forkRevision", &note->lineage.fork_revision, NULL, NULL, NULL, 0},
+        {"parentEndIndex", NULL, &note->parent_end.index, NULL, NULL, 0},
+        {"parentEndTime", &note->parent_end.time_s, NULL, NULL, NULL, 0},
+        {"peerURLs", NULL, NULL, NULL, note->peer_urls, sizeof note->peer_urls},
         {"damage", NULL, NULL, NULL, note->damage, sizeof note->damage},
     };
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
@@ -375,16 +420,35 @@ static void take_field(struct backup_note *note, const char *name, const char *v
         note->hash = (uint32_t)strtoull(value, NULL, 10);
     } else if (strcmp(name, "compress") == 0) {
         note->zstd = strcmp(value, "zstd") == 0;
+    } else if (strcmp(name, "proof") == 0) {
+        note->proof = (uint32_t)strtoull(value, NULL, 16);
+    } else if (strcmp(name, "origin") == 0) {
+        note->lineage.origin = origin_named(value);
     }
 }
 
-bool backup_note_parse(struct bytes text, struct backup_note *out)
+/* The checksum covers the text before its own line: a flipped digit must not move a backup to another lineage, or to
+ * another place in it. Older releases wrote neither a lineage nor a checksum. */
+static bool is_intact(struct bytes text, const struct backup_manifest *manifest)
+{
+    static const char field[] = "  \"" CHECKSUM "\": \"";
+    const uint8_t *line = memmem(text.data, text.len, field, sizeof field - 1);
+    if (line == NULL) {
+        return manifest->lineage.id == 0;
+    }
+    char expected[sizeof field + 16];
+    size_t before = (size_t)(line - text.data);
+    snprintf(expected, sizeof expected, "%s%" PRIx32 "\"", field, crc32c(0, text.data, before));
+    return text.len - before >= strlen(expected) && memcmp(line, expected, strlen(expected)) == 0;
+}
+
+bool backup_manifest_parse(struct bytes text, struct backup_manifest *out)
 {
     struct text t = {text.data, text.data + text.len};
     char name[32], value[BACKUP_MOMENTS_BYTES];
     int64_t time_s;
-    *out = (struct backup_note){0};
-    if (text.len == 0 || text.len > BACKUP_NOTE_MAX_BYTES || !take(&t, '{')) {
+    *out = (struct backup_manifest){0};
+    if (text.len == 0 || text.len > BACKUP_MANIFEST_MAX_BYTES || !take(&t, '{')) {
         return false;
     }
     do {
@@ -393,6 +457,6 @@ bool backup_note_parse(struct bytes text, struct backup_note *out)
         }
         take_field(out, name, value);
     } while (take(&t, ','));
-    return take(&t, '}') && backup_note_is_backup(out->name, &time_s) && out->revision >= 0 && out->slot_s >= 0 &&
-           out->time_s >= 0 && out->time_s < INT64_C(253402300800);
+    return take(&t, '}') && backup_name_parse(out->name, &time_s) && out->revision >= 0 && out->slot_s >= 0 &&
+           out->time_s >= 0 && out->time_s < INT64_C(253402300800) && is_intact(text, out);
 }

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "raft/wal/wal_excerpt.h"
-#include "snapshot/backup/backup_log.h"
+#include "snapshot/backup/backup_segment.h"
 #include "snapshot/zstd.h"
 #include <stdlib.h>
 
@@ -11,13 +11,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void try_note(struct bytes text)
 {
-    struct backup_note note, again;
+    struct backup_manifest note, again;
     struct buffer printed = {0};
-    if (backup_note_parse(text, &note)) {
+    if (backup_manifest_parse(text, &note)) {
         char beside[BACKUP_NAME_BYTES];
-        CHECK(backup_note_beside(note.name, beside));
-        backup_note_print(&note, &printed);
-        CHECK(backup_note_parse(buffer_bytes(&printed), &again));
+        CHECK(backup_manifest_name_of(note.name, beside));
+        backup_manifest_print(&note, &printed);
+        CHECK(backup_manifest_parse(buffer_bytes(&printed), &again));
         CHECK(strcmp(again.member, note.member) == 0 && again.revision == note.revision && again.hash == note.hash);
     }
     buffer_free(&printed);
@@ -74,6 +74,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     }
     struct bytes rest = bytes_of(data + 1, size - 1);
+    struct backup_segment segment;
+    char *name = mem_printf("%.*s", (int)rest.len, (const char *)rest.data);
+    CHECK(!backup_segment_parse(name, &segment) || (strcmp(segment.name, name) == 0 && !backup_name_is_manifest(name)));
+    free(name);
     if (data[0] % 3 == 2) {
         try_piece(rest, data[0] >= 128);
     } else {

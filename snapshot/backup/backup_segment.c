@@ -1,4 +1,4 @@
-#include "snapshot/backup/backup_log.h"
+#include "snapshot/backup/backup_segment.h"
 
 #include "base/check.h"
 #include "base/crc32c.h"
@@ -21,19 +21,23 @@ enum { FRAME_HEAD = 8, NOTES_HEAD = 16, NOTES_MOMENT = 24 };
 
 /* --- names -------------------------------------------------------------------------------------------------------- */
 
-void backup_piece_name(struct backup_piece *p)
+void backup_segment_name(struct backup_segment *p)
 {
-    char time[BACKUP_TIME_BYTES];
+    char time[BACKUP_TIME_BYTES], lineage[48] = "";
     backup_time_print(p->time_s, time);
+    if (!p->legacy) {
+        snprintf(lineage, sizeof lineage, "-l%016" PRIx64 "-%08" PRIx32 "-%08" PRIx32 "-%08" PRIx32, p->lineage,
+                 p->proof_before, p->proof_after, p->crc);
+    }
     snprintf(p->name, sizeof p->name,
-             "kedge-%016" PRIx64 "-log-%016" PRIx64 "-%016" PRIx64 "-%" PRIx64 "-r%" PRId64 "-%s" ENDING "%s%s",
-             p->cluster_id, p->first, p->last.index, p->last.term, p->revision, time, p->plain ? "" : PACKED,
+             "kedge-%016" PRIx64 "-log-%016" PRIx64 "-%016" PRIx64 "-%" PRIx64 "-r%" PRId64 "-%.16s%s" ENDING "%s%s",
+             p->cluster_id, p->first, p->last.index, p->last.term, p->revision, time, lineage, p->plain ? "" : PACKED,
              p->sealed ? SEALED : "");
 }
 
-bool backup_piece_parse(const char *name, struct backup_piece *out)
+bool backup_segment_parse(const char *name, struct backup_segment *out)
 {
-    struct backup_piece p = {0};
+    struct backup_segment p = {0};
     int len = 0;
     if (strlen(name) >= sizeof p.name ||
         sscanf(name, "kedge-%16" SCNx64 "-log-%16" SCNx64 "-%16" SCNx64 "-%16" SCNx64 "-r%19" SCNd64 "-%n",
@@ -41,10 +45,16 @@ bool backup_piece_parse(const char *name, struct backup_piece *out)
         len == 0 || !backup_time_parse(name + len, &p.time_s)) {
         return false;
     }
+    const char *lineage = strstr(name + len, "-l");
+    if (lineage != NULL && sscanf(lineage, "-l%16" SCNx64 "-%8" SCNx32 "-%8" SCNx32 "-%8" SCNx32, &p.lineage,
+                                  &p.proof_before, &p.proof_after, &p.crc) != 4) {
+        return false;
+    }
+    p.legacy = lineage == NULL;
     size_t all = strlen(name), sealed = strlen(SEALED);
     p.sealed = all > sealed && strcmp(name + all - sealed, SEALED) == 0;
     p.plain = strstr(name, PACKED) == NULL;
-    backup_piece_name(&p); /* whatever reads the same but is written otherwise is not ours */
+    backup_segment_name(&p); /* another spelling of the same numbers is not kedge's file */
     *out = p;
     return strcmp(p.name, name) == 0 && p.first > 0 && p.first <= p.last.index;
 }
@@ -124,7 +134,7 @@ struct bytes backup_content_pack(const struct backup_content *content, const str
 /* Of a later version only what this one has is read. */
 static const char *take_notes(struct bytes frame, struct backup_content *out)
 {
-    static const char none[] = "it does not say when was what";
+    static const char none[] = "its table of times is missing or corrupt";
     uint64_t head = frame.len < FRAME_HEAD + NOTES_HEAD ? 0 : get_le64(frame.data);
     if ((uint32_t)head != NOTES_MAGIC || head >> 32 != frame.len - FRAME_HEAD) {
         return none;
@@ -149,7 +159,7 @@ static const char *unpack_plain(struct bytes all, struct backup_content *out)
 {
     uint64_t len = all.len < 8 ? 0 : get_le64(all.data + all.len - 8);
     if (len < 8 || all.len < 16 || len > all.len - 16 || get_le64(all.data + len) != 0) {
-        return "it is no piece of a log";
+        return "it is not a WAL segment";
     }
     buffer_append(&out->segment, all.data, (size_t)len);
     return take_notes(bytes_of(all.data + len + 8, (size_t)(all.len - 16 - len)), out);
@@ -164,11 +174,11 @@ const char *backup_content_unpack(struct bytes packed, bool plain, struct backup
     size_t len = ZSTD_findFrameCompressedSize(packed.data, packed.len);
     unsigned long long size = ZSTD_getFrameContentSize(packed.data, packed.len);
     if (ZSTD_isError(len) || size == ZSTD_CONTENTSIZE_UNKNOWN || size > SEGMENT_MAX) {
-        return "it is no packed piece of a log";
+        return "it is not a compressed WAL segment";
     }
     uint8_t *to = buffer_reserve(&out->segment, (size_t)size + 1);
     if (ZSTD_decompress(to, (size_t)size, packed.data, len) != size) {
-        return "it is damaged";
+        return "it is corrupt";
     }
     out->segment.len = (size_t)size;
     return take_notes(bytes_skip(packed, len), out);
@@ -176,150 +186,89 @@ const char *backup_content_unpack(struct bytes packed, bool plain, struct backup
 
 /* --- the target --------------------------------------------------------------------------------------------------- */
 
-static int target_failed(struct backup_store *store, int error)
-{
-    if (error != 0) {
-        snprintf(store->reason, sizeof store->reason, "%s", store->target->reason);
-    }
-    return error;
-}
-
-static int by_entries(const void *a, const void *b)
-{
-    const struct backup_piece *x = a, *y = b;
-    return x->first != y->first ? (x->first > y->first) - (x->first < y->first)
-                                : (x->last.index > y->last.index) - (x->last.index < y->last.index);
-}
-
-static struct backup_piece *pieces_of(const struct backup_store *store, const struct backup_listing *listing,
-                                      size_t *count)
-{
-    struct backup_piece *pieces = mem_alloc((listing->count + 1) * sizeof *pieces);
-    *count = 0;
-    for (size_t i = 0; i < listing->count; i++) {
-        struct backup_piece *piece = pieces + *count;
-        *count += backup_piece_parse(listing->items[i].name, piece) &&
-                  (store->cluster_id == 0 || piece->cluster_id == store->cluster_id);
-    }
-    qsort(pieces, *count, sizeof *pieces, by_entries);
-    return pieces;
-}
-
-int backup_log_list(struct backup_store *store, struct backup_piece **out, size_t *count)
-{
-    struct backup_listing listing = {0};
-    *out = NULL;
-    *count = 0;
-    int error = target_failed(store, store->target->ops->list(store->target, &listing));
-    if (error == 0) {
-        *out = pieces_of(store, &listing, count);
-    }
-    backup_listing_free(&listing);
-    return error;
-}
-
-/* Does it have something of what lies between a backup that stays and the next one? */
-static bool is_needed(const struct backup_piece *piece, const struct backup_note *notes, const bool *kept, size_t count)
-{
-    bool known = false;
-    for (size_t i = 0; i < count; i++) {
-        uint64_t next = UINT64_MAX;
-        known = known || notes[i].index > 0;
-        for (size_t k = 0; k < count; k++) {
-            next = notes[k].index > notes[i].index && notes[k].index < next ? notes[k].index : next;
-        }
-        if (kept[i] && notes[i].index > 0 && piece->last.index > notes[i].index && piece->first <= next) {
-            return true;
-        }
-    }
-    return !known;
-}
-
-int backup_log_retain(struct backup_store *store, const struct backup_listing *listing, const struct backup_note *notes,
-                      const bool *kept, size_t count)
-{
-    size_t piece_count;
-    struct backup_piece *pieces = pieces_of(store, listing, &piece_count);
-    int error = 0;
-    for (size_t i = 0; i < piece_count && error == 0; i++) {
-        if (!is_needed(&pieces[i], notes, kept, count)) {
-            error = target_failed(store, store->target->ops->remove(store->target, pieces[i].name));
-        }
-    }
-    free(pieces);
-    return error;
-}
-
-int backup_log_put(struct backup_store *store, struct backup_piece *piece, const struct backup_content *content,
-                   struct buffer *room)
+int backup_segment_put(struct backup_store *store, struct backup_segment *segment, const struct backup_content *content,
+                       struct buffer *room)
 {
     room->len = 0;
-    piece->sealed = store->recipients.count > 0;
-    piece->plain = content->plain;
-    backup_piece_name(piece);
     struct bytes stored = backup_content_pack(content, &store->recipients, room);
-    return target_failed(store, store->target->ops->put(store->target, piece->name, stored));
+    segment->sealed = store->recipients.count > 0;
+    segment->plain = content->plain;
+    segment->crc = crc32c(0, stored.data, stored.len);
+    backup_segment_name(segment);
+    return backup_store_result(store, store->target->ops->put(store->target, segment->name, stored));
 }
 
-static int fail(struct backup_store *store, const struct backup_piece *piece, int error, const char *why)
+static int fail(struct backup_store *store, const struct backup_segment *segment, int error, const char *why)
 {
-    snprintf(store->reason, sizeof store->reason, "%s: %s", piece->name, why);
+    snprintf(store->reason, sizeof store->reason, "%s: %s", segment->name, why);
     return error;
 }
 
-/* *opener: over the source, if that is encrypted. */
-static int open_piece(struct backup_store *store, const struct backup_piece *piece, struct snapshot_source *source,
-                      const struct age_keys *keys, struct age_opener **opener)
+static int read_stored(struct backup_store *store, const struct backup_segment *segment, struct buffer *out)
+{
+    int error = backup_store_result(store, store->target->ops->get(store->target, segment->name, SEGMENT_MAX, out));
+    if (error == 0 && !segment->legacy && crc32c(0, out->data, out->len) != segment->crc) {
+        return fail(store, segment, ERR_CORRUPT_DATA, "the file is corrupt: its checksum does not match its name");
+    }
+    return error;
+}
+
+int backup_segment_check(struct backup_store *store, const struct backup_segment *segment)
+{
+    struct buffer stored = {0};
+    int error = read_stored(store, segment, &stored);
+    buffer_free(&stored);
+    return error;
+}
+
+/* Replaces the content of `file`. */
+static int decrypt(struct backup_store *store, const struct backup_segment *segment, const struct age_keys *keys,
+                   struct buffer *file)
 {
     static const struct age_keys none;
     char reason[AGE_REASON_BYTES];
-    int number = 0, sealed = age_is_sealed(source, &number);
-    *opener = NULL;
-    if (sealed <= 0) {
-        return sealed == 0 ? 0 : fail(store, piece, sealed, strerror(number));
+    struct snapshot_memory memory;
+    struct age_opener *opener = NULL;
+    struct buffer plain = {0};
+    int number = 0;
+    snapshot_memory_init(&memory, buffer_bytes(file));
+    int error = age_opener_open(&memory.source, keys == NULL ? &none : keys, &opener, reason);
+    if (error != 0) {
+        /* A file that has passed its CRC is intact, so the key is the wrong one. */
+        return fail(store, segment, segment->legacy ? error : ERR_PERMISSION_DENIED, reason);
     }
-    int error = age_opener_open(source, keys == NULL ? &none : keys, opener, reason);
-    return error == 0 ? 0 : fail(store, piece, error, reason);
-}
-
-static int read_all(struct backup_store *store, const struct backup_piece *piece, struct snapshot_source *source,
-                    const struct age_keys *keys, struct buffer *out)
-{
-    struct age_opener *opener;
-    int number = 0, error = open_piece(store, piece, source, keys, &opener);
-    source = opener != NULL ? age_opener_source(opener) : source;
-    if (error == 0 && source->size > SEGMENT_MAX) {
-        error = fail(store, piece, ERR_CORRUPT_DATA, "it is too long for a piece of a log");
+    struct snapshot_source *source = age_opener_source(opener);
+    if (source->read(source, 0, buffer_reserve(&plain, (size_t)source->size + 1), (size_t)source->size, &number) != 0) {
+        error = fail(store, segment, ERR_CORRUPT_DATA, age_opener_damage(opener));
     }
-    if (error == 0) {
-        error = source->read(source, 0, buffer_reserve(out, (size_t)source->size + 1), (size_t)source->size, &number);
-        const char *damage = error == 0 || opener == NULL ? "" : age_opener_damage(opener);
-        if (error != 0) {
-            error = *damage != '\0' ? fail(store, piece, ERR_CORRUPT_DATA, damage)
-                                    : fail(store, piece, error, strerror(number));
-        }
-    }
-    out->len = error == 0 ? (size_t)source->size : 0;
+    plain.len = (size_t)source->size;
     age_opener_free(opener);
+    buffer_free(file);
+    *file = plain;
     return error;
 }
 
-int backup_log_get(struct backup_store *store, const struct backup_piece *piece, const struct age_keys *keys,
-                   struct backup_content *out)
+static bool is_encrypted(struct bytes file)
 {
-    struct snapshot_source *source;
-    struct buffer packed = {0};
+    struct snapshot_memory memory;
+    int number = 0;
+    snapshot_memory_init(&memory, file);
+    return age_is_sealed(&memory.source, &number) > 0;
+}
+
+int backup_segment_get(struct backup_store *store, const struct backup_segment *segment, const struct age_keys *keys,
+                       struct backup_content *out)
+{
+    struct buffer file = {0};
     *out = (struct backup_content){0};
-    int error = target_failed(store, store->target->ops->open(store->target, piece->name, &source));
-    if (error != 0) {
-        return error;
+    int error = read_stored(store, segment, &file);
+    if (error == 0 && is_encrypted(buffer_bytes(&file))) {
+        error = decrypt(store, segment, keys, &file);
     }
-    error = read_all(store, piece, source, keys, &packed);
-    store->target->ops->close(store->target, source);
-    const char *wrong = error != 0 ? NULL : backup_content_unpack(buffer_bytes(&packed), piece->plain, out);
-    buffer_free(&packed);
+    const char *wrong = error != 0 ? NULL : backup_content_unpack(buffer_bytes(&file), segment->plain, out);
+    buffer_free(&file);
     if (wrong != NULL) {
-        error = fail(store, piece, ERR_CORRUPT_DATA, wrong);
+        error = fail(store, segment, ERR_CORRUPT_DATA, wrong);
     }
     if (error != 0) {
         backup_content_free(out);

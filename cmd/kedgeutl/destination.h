@@ -1,0 +1,37 @@
+/* A backup destination that a tool reads: a directory, or a prefix in a bucket ("s3://BUCKET/PREFIX?region=…"). */
+#ifndef CMD_KEDGEUTL_DESTINATION_H
+#define CMD_KEDGEUTL_DESTINATION_H
+
+#include "cmd/cli.h"
+#include "snapshot/backup/backup_choose.h"
+
+#define LINEAGE_FLAG                                                                                                   \
+    {                                                                                                                  \
+        "lineage", 0, CLI_STRING, "", NULL, false, "the lineage to use, as `kedgeutl backup list` shows it"            \
+    }
+
+struct destination {
+    struct backup_store store;
+    struct backup_catalog catalog;
+    int error; /* of the listing */
+};
+
+/* Each returns NULL, or what is wrong. Call destination_close in both cases. */
+const char *destination_connect(struct arena *arena, const char *where, struct destination *out);
+const char *destination_open(struct arena *arena, const char *where,
+                             struct destination *out); /* reads the catalog too */
+void destination_close(struct destination *destination);
+
+/* The value of --lineage; 0 if it was not given. CLI_OK, or the exit status after a message. */
+int destination_lineage_flag(struct cli_call *call, uint64_t *id);
+
+/* Runs a `kedgeutl backup` command on the destination in its argument. only: the lineage of --lineage, or NULL. An
+ * unreadable manifest is reported, and makes the exit status 1. */
+int destination_command(struct cli_call *call, int (*run)(struct cli_call *call, struct destination *destination,
+                                                          const struct backup_lineage *only, bool json));
+
+const char *destination_path(struct arena *arena, const char *where, const char *name);
+/* The destination that a file is in; *name is the file's name in it. */
+const char *destination_of(struct arena *arena, const char *path, const char **name);
+
+#endif

@@ -1,0 +1,216 @@
+/* The agent's life and its turn, and what it learns from looking at the destination. */
+#include "core/backup/agent_impl.h"
+
+#include "base/log.h"
+#include <stdlib.h>
+
+/* --- the survey --------------------------------------------------------------------------------------------------- */
+
+static int read_catalog(struct backup_job *job)
+{
+    return backup_catalog_read(job->store, &container_of(job, struct survey, job)->catalog);
+}
+
+static void report_other_lineages(const struct backup_agent *agent)
+{
+    const struct survey *survey = &agent->survey;
+    size_t lineages = 0, backups = 0;
+    for (size_t i = 0; i < survey->catalog.count; i++) {
+        if (survey->catalog.lineages[i].about.id != survey->lineage.id) {
+            lineages++;
+            backups += survey->catalog.lineages[i].backup_count;
+        }
+    }
+    log_info("writing backups to this lineage", log_hex("lineage", survey->lineage.id),
+             log_str("origin", kv_lineage_origin_name(survey->lineage.origin)),
+             log_hex("parent", survey->lineage.parent), log_int("fork-revision", survey->lineage.fork_revision));
+    if (lineages > 0) {
+        log_warn("the destination also holds backups of another cluster or lineage, which retention never removes",
+                 log_str("target", agent->config.destination), log_uint("lineages", lineages),
+                 log_uint("backups", backups),
+                 log_str("advice", "see them with `kedgeutl backup list`, remove them with `kedgeutl backup prune`"));
+    }
+}
+
+static void learn_history(struct backup_agent *agent, const struct backup_lineage *lineage)
+{
+    const struct backup_manifest *newest = backup_lineage_newest_good(lineage);
+    agent->stats.last = newest != NULL ? *newest : (struct backup_manifest){0};
+    for (size_t i = 0; lineage != NULL && i < lineage->backup_count; i++) {
+        agent_slot_taken(agent, lineage->backups[i].slot_s);
+    }
+    agent->checked_slot_s = agent->last_slot_s;
+}
+
+/* Any lineage of the cluster counts: during an upgrade, older members still write backups without one. */
+static const struct backup_manifest *find_slot(const struct backup_catalog *catalog, uint64_t cluster_id,
+                                               int64_t slot_s)
+{
+    for (size_t i = 0; i < catalog->count; i++) {
+        const struct backup_lineage *lineage = &catalog->lineages[i];
+        for (size_t k = 0; k < lineage->backup_count && lineage->cluster_id == cluster_id; k++) {
+            if (lineage->backups[k].slot_s >= slot_s) { /* retention may have removed that very one */
+                return &lineage->backups[k];
+            }
+        }
+    }
+    return NULL;
+}
+
+static void learn_sharing(struct backup_agent *agent)
+{
+    const struct core *core = agent->config.core;
+    const struct backup_manifest *found =
+        find_slot(&agent->survey.catalog, core_cluster_id(core), agent->survey.slot_s);
+    if (found != NULL) {
+        agent->sharing = found->member_id != core_member_id(core) ? SHARING_YES : agent->sharing;
+        return;
+    }
+    if (agent->sharing == SHARING_UNKNOWN) {
+        log_warn(
+            "a backup that another member took is not in this member's destination: the members do not share it",
+            log_str("target", agent->config.destination),
+            log_str("advice", agent->archiver != NULL
+                                  ? "this member takes its own backups too, so that its directory is complete"
+                                  : "the newest backup can be on any member: compare all of them before a restore"));
+    }
+    agent->sharing = SHARING_NO;
+    agent->wants_backup = true; /* retention only runs after a backup, and the archive would grow without end */
+}
+
+static void surveyed(struct backup_job *job)
+{
+    struct backup_agent *agent = container_of(job, struct backup_agent, survey.job);
+    struct survey *survey = &agent->survey;
+    survey->out = false;
+    if (survey->slot_s == 0) {
+        agent->surveyed_lineage = survey->lineage.id;
+        if (job->error != 0) {
+            agent_failed(agent, "cannot read the backup destination", job->reason);
+        } else {
+            learn_history(agent, agent_lineage_in(&survey->catalog, &survey->lineage));
+            report_other_lineages(agent);
+        }
+    } else if (job->error == 0) {
+        learn_sharing(agent);
+    }
+    backup_catalog_free(&survey->catalog);
+    agent_wake(agent);
+}
+
+static void survey_turn(struct backup_agent *agent)
+{
+    struct survey *survey = &agent->survey;
+    const struct kv_lineage *lineage = core_lineage(agent->config.core);
+    bool is_new = lineage->id != agent->surveyed_lineage;
+    bool worth_checking =
+        agent->sharing == SHARING_UNKNOWN || (agent->sharing == SHARING_NO && agent->archiver != NULL);
+    agent->seen_lineage = lineage->id;
+    if (!agent_has_destination(agent) || survey->out ||
+        !(is_new || (worth_checking && agent->last_slot_s > agent->checked_slot_s))) {
+        return;
+    }
+    *survey = (struct survey){.job = {.run = read_catalog, .done = surveyed},
+                              .out = true,
+                              .lineage = *lineage,
+                              .slot_s = is_new ? 0 : agent->last_slot_s};
+    agent->checked_slot_s = agent->last_slot_s;
+    backup_agent_post(agent, is_new ? BACKUP_LANE_WRITE : BACKUP_LANE_READ, &survey->job);
+}
+
+/* --- the turn ----------------------------------------------------------------------------------------------------- */
+
+static uint64_t earlier(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+void backup_agent_turn(struct backup_agent *agent)
+{
+    if (atomic_load(&agent->stopping)) {
+        return;
+    }
+    /* The archiver may ask for a permit, and an order may start a run: each part comes before the one that it wakes. */
+    uint64_t at_ms = agent->archiver != NULL ? archiver_turn(agent->archiver) : UINT64_MAX;
+    at_ms = earlier(at_ms, orders_turn(agent));
+    at_ms = earlier(at_ms, agent->run != NULL ? run_turn(agent->run) : UINT64_MAX);
+    survey_turn(agent);
+    agent->config.host->wake_at(agent->config.host, at_ms);
+}
+
+void backup_agent_watch(struct backup_agent *agent)
+{
+    struct raft_status status = core_raft_status(agent->config.core);
+    bool leads = status.role == RAFT_LEADER;
+    if (leads != agent->lead.leads || (leads && status.term != agent->lead.term) ||
+        core_lineage(agent->config.core)->id != agent->seen_lineage) {
+        backup_agent_turn(agent);
+    }
+}
+
+/* --- life --------------------------------------------------------------------------------------------------------- */
+
+struct backup_agent *backup_agent_new(const struct backup_agent_config *config)
+{
+    struct backup_agent *agent = mem_zalloc(sizeof *agent);
+    agent->config = *config;
+    for (size_t lane = 0; lane < BACKUP_LANES; lane++) {
+        agent->stores[lane] = (struct backup_store){.target = config->targets[lane], .recipients = config->recipients};
+    }
+    agent->lead.schedule = &agent->config.schedule;
+    list_init(&agent->orders);
+    list_init(&agent->requests);
+    agent->archiver = config->archive_interval_ms > 0 ? archiver_new(agent) : NULL;
+    return agent;
+}
+
+void backup_agent_stop(struct backup_agent *agent)
+{
+    atomic_store(&agent->stopping, true);
+    if (agent->run != NULL) {
+        run_abort(agent->run, "the member is stopping");
+    }
+    orders_stop(agent);
+    agent->config.host->wake_at(agent->config.host, UINT64_MAX);
+}
+
+void backup_agent_free(struct backup_agent *agent)
+{
+    if (agent->run != NULL) {
+        run_free(agent->run);
+    }
+    if (agent->archiver != NULL) {
+        archiver_free(agent->archiver);
+    }
+    backup_catalog_free(&agent->survey.catalog);
+    free(agent);
+}
+
+void backup_agent_set_room(struct backup_agent *agent, bool has_room)
+{
+    if (agent->archiver != NULL) {
+        archiver_set_room(agent->archiver, has_room);
+    }
+}
+
+/* --- facts -------------------------------------------------------------------------------------------------------- */
+
+const struct backup_agent_stats *backup_agent_stats(const struct backup_agent *agent)
+{
+    return &agent->stats;
+}
+
+int64_t backup_agent_running_since_s(const struct backup_agent *agent)
+{
+    return agent->run != NULL ? run_since_s(agent->run) : 0;
+}
+
+bool backup_agent_hangs(const struct backup_agent *agent)
+{
+    return (agent->survey.out && agent->survey.slot_s == 0) || (agent->run != NULL && run_hangs(agent->run));
+}
+
+uint64_t backup_agent_archive_lag_ms(const struct backup_agent *agent)
+{
+    return agent->archiver != NULL ? archiver_lag_ms(agent->archiver) : 0;
+}

@@ -1,0 +1,136 @@
+/* The backup agent makes every decision about one member's backups: it coordinates the schedule while the member leads
+ * (orders.c), takes backups (run.c) and archives the WAL (archiver.c). Like the core, it never asks the operating system
+ * for anything. Its host gives it the time and runs its jobs, so the server and the simulator run the same code.
+ *
+ * Everything that touches the destination is a job on one of the host's lanes. A destination that hangs blocks that lane
+ * and nothing else: the member declines further backups, and another member takes over.
+ *
+ * Thread: the core's, unless noted. */
+#ifndef CORE_BACKUP_AGENT_H
+#define CORE_BACKUP_AGENT_H
+
+#include "core/core.h"
+#include "raft/wal/wal.h"
+#include "snapshot/backup/backup_catalog.h"
+#include "snapshot/backup/backup_keep.h"
+#include "snapshot/backup/backup_lead.h"
+
+/* A lane runs its jobs in order. Each has its own target. */
+enum backup_lane { BACKUP_LANE_WRITE, BACKUP_LANE_READ, BACKUP_LANE_ARCHIVE, BACKUP_LANES };
+
+struct backup_job {
+    struct list node;                     /* the host's */
+    int (*run)(struct backup_job *job);   /* on the lane; on failure the reason is in the lane's store */
+    void (*done)(struct backup_job *job); /* on the core's thread */
+    int error;
+    char reason[BACKUP_REASON_BYTES];
+
+    struct backup_store *store; /* the lane's; set by backup_agent_post */
+};
+/* For the host: call this on the lane, and then `done` on the core's thread. */
+void backup_job_run(struct backup_job *job);
+
+struct backup_host {
+    void (*post)(struct backup_host *host, enum backup_lane lane, struct backup_job *job);
+    uint64_t (*now_ms)(struct backup_host *host); /* monotonic */
+    int64_t (*wall_ms)(struct backup_host *host);
+    /* Call backup_agent_turn at this time; UINT64_MAX = never. Also give the core a turn soon: it may have new work. */
+    void (*wake_at)(struct backup_host *host, uint64_t at_ms);
+    /* On the write lane, before so many bytes are written: may sleep, to leave the disk to clients. May be NULL. */
+    void (*pace)(struct backup_host *host, size_t bytes);
+};
+
+struct backup_agent_config {
+    struct backup_host *host;
+    struct core *core;
+    struct core_env *env;
+    struct wal *wal;
+    const char *name, *destination;              /* for manifests and the log; they outlive the agent */
+    struct backup_target *targets[BACKUP_LANES]; /* the host's; all NULL if the member has no destination */
+    struct backup_schedule schedule;
+    struct backup_keep keep;
+    struct age_recipients recipients;
+    bool zstd;
+    uint64_t archive_interval_ms; /* 0 = the WAL is not archived */
+    uint64_t archive_hold_bytes;
+};
+
+struct backup_agent_stats {
+    struct backup_manifest last; /* the newest good backup that this member knows of; name "" = none */
+    uint64_t successes, failures;
+    int64_t last_failure_s;
+    char last_error[BACKUP_REASON_BYTES];
+
+    uint64_t segments, archive_failures, gaps;
+    int64_t archived_s, archived_revision; /* how far the archive reaches; time 0 = it cannot be written */
+};
+
+struct backup_agent;
+
+struct backup_agent *backup_agent_new(const struct backup_agent_config *config);
+/* Starts nothing new and aborts what is under way. Jobs that are out still come back. */
+void backup_agent_stop(struct backup_agent *agent);
+/* No job may be running. Those that are out never come back. */
+void backup_agent_free(struct backup_agent *agent);
+
+void backup_agent_turn(struct backup_agent *agent);
+/* After each turn of the core: notices a change of leader or lineage. Cheap. */
+void backup_agent_watch(struct backup_agent *agent);
+/* The WAL is held for the archive only while its disk has room. */
+void backup_agent_set_room(struct backup_agent *agent, bool has_room);
+
+/* POST requests from other members. Returns the HTTP status; with 200, *response is in the arena. */
+#define BACKUP_ORDER_PATH "/kedge/backup"
+#define BACKUP_REQUEST_PATH "/kedge/backup/request"
+int backup_agent_serve(struct backup_agent *agent, bool is_order, struct bytes body, struct arena *arena,
+                       struct bytes *response);
+
+/* --- a backup outside the schedule -------------------------------------------------------------------------------- */
+
+struct backup_now {
+    /* Once, never from inside backup_now_start. With a manifest; or with an error, and whether the backup had started. */
+    void (*done)(struct backup_now *now, const struct backup_manifest *manifest, const char *error, bool started);
+
+    /* private */
+    struct backup_agent *agent;
+    struct list node;
+    struct core_peer_call call;
+    struct arena arena;
+    uint64_t ask_ms, until_ms, busy_since_ms;
+    bool waiting, calling; /* for the leader's permit */
+};
+/* Asks the leader for a permit, then takes the backup on this member. NULL, or why it cannot. */
+const char *backup_now_start(struct backup_agent *agent, struct backup_now *now);
+/* `done` does not come. A backup that has started continues. */
+void backup_now_cancel(struct backup_now *now);
+
+/* --- verification ------------------------------------------------------------------------------------------------- */
+
+/* Verifies a backup of this cluster with its WAL segments, and records in its manifest what it finds about the snapshot.
+ * If the archive after the newest backup is broken, the agent counts a gap and takes a full backup. */
+struct backup_verification {
+    char name[BACKUP_NAME_BYTES]; /* "" = the newest */
+    /* job.error: 0, ERR_ABSENT (no such backup), ERR_CORRUPT_DATA, or the target's error. */
+    void (*done)(struct backup_verification *verification);
+    struct backup_job job;
+    struct backup_manifest manifest; /* out */
+    size_t segments;                 /* out: verified */
+
+    /* private */
+    struct backup_agent *agent;
+    struct kv_lineage lineage;
+    uint64_t cluster_id;
+    bool archive_broken;
+};
+void backup_verification_start(struct backup_agent *agent, struct backup_verification *verification);
+
+/* --- facts -------------------------------------------------------------------------------------------------------- */
+
+void backup_agent_post(struct backup_agent *agent, enum backup_lane lane, struct backup_job *job);
+const struct backup_agent_stats *backup_agent_stats(const struct backup_agent *agent);
+int64_t backup_agent_running_since_s(const struct backup_agent *agent); /* 0 = this member is taking no backup */
+bool backup_agent_hangs(const struct backup_agent *agent);              /* the destination does not respond */
+/* For how long this member has had entries that it does not know to be in the archive. */
+uint64_t backup_agent_archive_lag_ms(const struct backup_agent *agent);
+
+#endif

@@ -1,0 +1,324 @@
+/* When a member archives its WAL (--backup-log); snapshot/backup/backup_archive.h has how.
+ *
+ * The leader writes one segment for each interval with writes. Every few intervals each member inspects the destination.
+ * A follower takes over if the archive lacks what it had at its previous look: the leader cannot reach the destination,
+ * or each member has its own directory. A gap in the archive is counted, and closed with a full backup.
+ *
+ * Entries that the archive lacks stay in the member's WAL, up to --backup-log-hold and while the disk has room. */
+#include "core/backup/agent_impl.h"
+
+#include "base/error.h"
+#include "base/log.h"
+#include "snapshot/backup/backup_archive.h"
+#include <stdlib.h>
+
+#define SECOND_MS 1000
+#define LOOK_INTERVALS 4
+enum { MOMENTS = 300 }; /* in one segment */
+
+struct archiver {
+    struct backup_agent *agent;
+    uint64_t interval_ms, due_ms, look_due_ms;
+    bool has_room, led;
+
+    /* The lane's while the job is out. */
+    struct backup_job job;
+    struct backup_archive work;
+    struct backup_moment moments[MOMENTS];
+    size_t count;
+
+    bool job_out;
+    uint64_t successes;      /* the agent's when the job was posted */
+    uint64_t had_index;      /* what this member had at its previous look */
+    enum backup_need needed; /* what that look found */
+    uint64_t counted_gap;    /* work.gap_after + 1 of the last gap that was counted */
+
+    struct backup_now backup;
+    bool backing_up;
+    uint64_t backup_after_ms;
+
+    uint64_t archived_index;
+    uint64_t lag_index, lag_since_ms; /* this member has had lag_index since then */
+};
+
+static struct raft_status raft_of(const struct archiver *a)
+{
+    return core_raft_status(a->agent->config.core);
+}
+
+static uint64_t stored_index(const struct archiver *a)
+{
+    return kv_stats(core_kv(a->agent->config.core)).stored_index;
+}
+
+static struct archiver *of_job(struct backup_job *job)
+{
+    return container_of(job, struct archiver, job);
+}
+
+static void wait_for(struct archiver *a, uint64_t ms)
+{
+    a->due_ms = agent_now_ms(a->agent) + ms;
+}
+
+/* While the end of the archive is unknown, this holds the whole WAL. */
+static void hold(struct archiver *a)
+{
+    const struct backup_agent_config *config = &a->agent->config;
+    wal_hold(config->wal, a->has_room ? a->archived_index : UINT64_MAX, config->archive_hold_bytes);
+}
+
+void archiver_set_room(struct archiver *a, bool has_room)
+{
+    a->has_room = has_room;
+    hold(a);
+}
+
+/* --- lag ---------------------------------------------------------------------------------------------------------- */
+
+static void track_lag(struct archiver *a)
+{
+    if (a->archived_index >= a->lag_index) {
+        a->lag_index = kv_applied_index(core_kv(a->agent->config.core));
+        a->lag_since_ms = agent_now_ms(a->agent);
+    }
+}
+
+uint64_t archiver_lag_ms(const struct archiver *a)
+{
+    return a->archived_index >= a->lag_index ? 0 : agent_now_ms(a->agent) - a->lag_since_ms;
+}
+
+/* --- moments ------------------------------------------------------------------------------------------------------ */
+
+/* The first moment from this second on. It is now if nothing was applied since, or if nothing is known of that time. */
+static struct backup_moment moment_from(struct kv *kv, int64_t from_s, int64_t now_s)
+{
+    struct moment m = {0};
+    int error = kv_moment_at(kv, from_s, &m);
+    bool known =
+        (error == 0 || (error == ERR_ABSENT && m.time_s > from_s)) && m.index != UINT64_MAX && m.time_s <= now_s;
+    return known ? (struct backup_moment){.time_s = m.time_s, .index = m.index, .revision = m.revision}
+                 : (struct backup_moment){.time_s = now_s, .index = kv_applied_index(kv), .revision = kv_revision(kv)};
+}
+
+/* The position of log and store at each second since the end of the archive, as far as the store has it durably. */
+static void find_moments(struct archiver *a)
+{
+    struct kv *kv = core_kv(a->agent->config.core);
+    uint64_t stored = stored_index(a);
+    int64_t now_s = agent_wall_s(a->agent), next_s = a->work.time_s + 1;
+    next_s = a->work.time_s == 0 || next_s > now_s ? now_s : next_s;
+    for (a->count = 0; a->count < MOMENTS && next_s <= now_s; a->count++) {
+        a->moments[a->count] = moment_from(kv, next_s, now_s);
+        if (a->moments[a->count].index > stored) {
+            break;
+        }
+        next_s = a->moments[a->count].time_s + 1;
+    }
+}
+
+/* --- full backups ------------------------------------------------------------------------------------------------- */
+
+static void backup_ended(struct backup_now *now, const struct backup_manifest *manifest, const char *error,
+                         bool started)
+{
+    struct archiver *a = container_of(now, struct archiver, backup);
+    (void)manifest, (void)started;
+    a->backing_up = false;
+    a->backup_after_ms = error != NULL ? agent_now_ms(a->agent) + a->interval_ms : 0;
+}
+
+static void order_backup(struct archiver *a)
+{
+    if (!a->backing_up && agent_now_ms(a->agent) >= a->backup_after_ms) {
+        a->backup.done = backup_ended;
+        a->backing_up = backup_now_start(a->agent, &a->backup) == NULL;
+    }
+}
+
+/* Nothing remembers the need: the next look finds it again if the backup fails. */
+static void meet_need(struct archiver *a)
+{
+    struct backup_agent *agent = a->agent;
+    a->look_due_ms = 0;
+    if (a->work.need == BACKUP_NEED_GAP && a->counted_gap != a->work.gap_after + 1) {
+        a->counted_gap = a->work.gap_after + 1;
+        agent->stats.gaps++;
+        log_warn("the WAL archive has a gap; taking a full backup", log_str("reason", a->work.why),
+                 log_uint("after-index", a->work.gap_after));
+    }
+    if (agent->stats.successes == a->successes) { /* otherwise the job may not have seen the newest backup */
+        order_backup(a);
+    }
+}
+
+/* --- jobs --------------------------------------------------------------------------------------------------------- */
+
+static int look_job(struct backup_job *job)
+{
+    return backup_archive_look(&of_job(job)->work);
+}
+
+static int write_job(struct backup_job *job)
+{
+    struct archiver *a = of_job(job);
+    return backup_archive_write(&a->work, a->moments, a->count);
+}
+
+static void post(struct archiver *a, int (*run)(struct backup_job *job), void (*done)(struct backup_job *job))
+{
+    a->job_out = true;
+    a->job = (struct backup_job){.run = run, .done = done};
+    a->successes = a->agent->stats.successes;
+    backup_agent_post(a->agent, BACKUP_LANE_ARCHIVE, &a->job);
+}
+
+/* A job has come back. False if it failed, or if its result no longer matters. */
+static bool take_back(struct archiver *a)
+{
+    struct backup_agent_stats *stats = &a->agent->stats;
+    a->job_out = false;
+    wait_for(a, a->interval_ms);
+    if (atomic_load(&a->agent->stopping) || a->work.lineage != core_lineage(a->agent->config.core)->id) {
+        return false;
+    }
+    if (a->job.error != 0) {
+        if (stats->archive_failures == 0 || stats->archived_s != 0) { /* once, until it works again */
+            log_error("cannot archive the WAL", log_str("error", a->job.reason));
+        }
+        stats->archive_failures++;
+        stats->archived_s = 0;
+        a->look_due_ms = 0;
+        return false;
+    }
+    stats->archived_s = a->work.time_s;
+    stats->archived_revision = a->work.revision;
+    a->archived_index = a->work.last.index;
+    hold(a);
+    return true;
+}
+
+static void written(struct backup_job *job);
+
+static void write_segment(struct archiver *a)
+{
+    find_moments(a);
+    if (a->count > 0 && a->moments[a->count - 1].index > a->work.last.index) {
+        a->work.need = BACKUP_NEED_NONE;
+        post(a, write_job, written);
+    } else if (a->count == 0) {
+        wait_for(a, SECOND_MS); /* the store is a little behind */
+    }
+}
+
+static void written(struct backup_job *job)
+{
+    struct archiver *a = of_job(job);
+    if (!take_back(a)) {
+        /* try again after an interval */
+    } else if (a->work.need != BACKUP_NEED_NONE) {
+        meet_need(a);
+    } else if (a->work.last.index < a->moments[a->count - 1].index || a->count == MOMENTS) {
+        write_segment(a);
+    }
+    a->agent->stats.segments = a->work.written;
+    agent_wake(a->agent);
+}
+
+static void act_on_look(struct archiver *a)
+{
+    struct raft_status status = raft_of(a);
+    bool leads = status.role == RAFT_LEADER, behind = a->work.last.index < a->had_index;
+    /* A leader has every committed entry. The backup that this orders finds out for certain. */
+    enum backup_need need = leads && a->work.last.index > status.last_index ? BACKUP_NEED_DIVERGED : a->work.need;
+    /* A listing is not atomic, and a follower leaves the first try to the leader: both call for a second look. */
+    bool certain = need == a->needed || (leads && need == BACKUP_NEED_FIRST);
+    a->needed = need;
+    a->had_index = stored_index(a);
+    a->look_due_ms = need != BACKUP_NEED_NONE ? 0 : agent_now_ms(a->agent) + LOOK_INTERVALS * a->interval_ms;
+    if (need != BACKUP_NEED_NONE && certain) {
+        meet_need(a);
+    }
+    if (leads || behind) {
+        write_segment(a);
+    } else {
+        wait_for(a, LOOK_INTERVALS * a->interval_ms);
+    }
+}
+
+static void looked(struct backup_job *job)
+{
+    struct archiver *a = of_job(job);
+    if (take_back(a)) {
+        act_on_look(a);
+    }
+    agent_wake(a->agent);
+}
+
+/* --- the turn ----------------------------------------------------------------------------------------------------- */
+
+static void follow_lineage(struct archiver *a, uint64_t lineage)
+{
+    struct backup_agent *agent = a->agent;
+    const struct core *core = agent->config.core;
+    backup_archive_free(&a->work);
+    a->work = (struct backup_archive){.store = &agent->stores[BACKUP_LANE_ARCHIVE],
+                                      .wal = agent->config.wal,
+                                      .member_id = core_member_id(core),
+                                      .cluster_id = core_cluster_id(core),
+                                      .lineage = lineage,
+                                      .written = a->work.written};
+    a->look_due_ms = a->had_index = a->counted_gap = a->archived_index = 0;
+    a->needed = BACKUP_NEED_NONE;
+}
+
+static void start_job(struct archiver *a)
+{
+    uint64_t lineage = core_lineage(a->agent->config.core)->id;
+    bool led = a->led;
+    if (lineage != a->work.lineage) {
+        follow_lineage(a, lineage);
+    }
+    a->led = raft_of(a).role == RAFT_LEADER;
+    if (led && a->led && agent_now_ms(a->agent) < a->look_due_ms) {
+        write_segment(a);
+    } else {
+        post(a, look_job, looked);
+    }
+}
+
+uint64_t archiver_turn(struct archiver *a)
+{
+    /* Until the member is ready, its store may still hold the lineage from before --force-new-cluster. */
+    bool ready = core_ready(a->agent->config.core);
+    track_lag(a);
+    if (ready && a->agent->wants_backup) {
+        order_backup(a);
+    }
+    if (agent_now_ms(a->agent) >= a->due_ms) {
+        wait_for(a, ready ? a->interval_ms : SECOND_MS / 4);
+        if (ready && !a->job_out) {
+            start_job(a);
+        }
+    }
+    return a->due_ms;
+}
+
+struct archiver *archiver_new(struct backup_agent *agent)
+{
+    struct archiver *a = mem_zalloc(sizeof *a);
+    uint64_t interval_ms = agent->config.archive_interval_ms;
+    a->agent = agent;
+    /* The writes of the current second go into the next segment. */
+    a->interval_ms = interval_ms > 2 * SECOND_MS ? interval_ms - SECOND_MS : interval_ms;
+    archiver_set_room(a, true);
+    wait_for(a, SECOND_MS);
+    return a;
+}
+
+void archiver_free(struct archiver *a)
+{
+    backup_archive_free(&a->work);
+    free(a);
+}

@@ -1,0 +1,38 @@
+/* What the parts of the agent share: jobs, failures and the last slot. */
+#include "core/backup/agent_impl.h"
+
+#include "base/log.h"
+#include <stdio.h>
+
+void backup_job_run(struct backup_job *job)
+{
+    job->error = job->run(job);
+    snprintf(job->reason, sizeof job->reason, "%s", job->error != 0 ? job->store->reason : "");
+}
+
+void backup_agent_post(struct backup_agent *agent, enum backup_lane lane, struct backup_job *job)
+{
+    job->store = &agent->stores[lane];
+    agent->config.host->post(agent->config.host, lane, job);
+}
+
+void agent_failed(struct backup_agent *agent, const char *message, const char *error)
+{
+    struct backup_agent_stats *stats = &agent->stats;
+    stats->failures++;
+    stats->last_failure_s = agent_wall_s(agent);
+    snprintf(stats->last_error, sizeof stats->last_error, "%s", error);
+    log_error(message, log_str("target", agent->config.destination), log_str("error", error));
+}
+
+void agent_slot_taken(struct backup_agent *agent, int64_t slot_s)
+{
+    agent->last_slot_s = backup_lead_later_s(agent->last_slot_s, slot_s, agent_wall_s(agent));
+}
+
+const struct backup_lineage *agent_lineage_in(const struct backup_catalog *catalog, const struct kv_lineage *lineage)
+{
+    const struct backup_lineage *own = backup_catalog_lineage(catalog, lineage->id);
+    bool inherits = (own == NULL || own->backup_count == 0) && lineage->origin == KV_LINEAGE_UPGRADE;
+    return inherits ? backup_catalog_lineage(catalog, lineage->parent) : own;
+}

@@ -1,0 +1,42 @@
+/* What a backup's manifest says about the cluster at the moment of its snapshot. */
+#include "core/backup/agent_impl.h"
+
+#include <stdio.h>
+
+enum { MOMENTS = 100 };
+
+/* The revisions at about a hundred times within the snapshot's own history. */
+static void add_moments(struct backup_manifest *manifest, struct kv *kv, const struct core_view *view)
+{
+    int64_t least = view->compact_revision > 0 ? view->compact_revision : 1;
+    int64_t since_s = kv_time_of(kv, least + 1), step_s = 1 + (manifest->state_s - since_s) / MOMENTS;
+    for (int64_t at_s = manifest->state_s - 1; since_s > 0 && at_s >= since_s; at_s -= step_s) {
+        struct moment m;
+        if (kv_moment_at(kv, at_s, &m) != 0 || (m.index != UINT64_MAX && m.revision < least) ||
+            !backup_manifest_add_moment(manifest, at_s, m.revision < view->revision ? m.revision : view->revision)) {
+            break;
+        }
+    }
+}
+
+static void add_peer_urls(struct backup_manifest *manifest, const struct kv *kv)
+{
+    size_t count, used = 0;
+    const struct kv_member *members = kv_members(kv, &count);
+    for (size_t i = 0; i < count; i++) {
+        const char *url = members[i].peer_url_count > 0 ? members[i].peer_urls[0] : "";
+        if (*url != '\0' && used + 1 + strlen(url) < sizeof manifest->peer_urls) {
+            used += (size_t)snprintf(manifest->peer_urls + used, sizeof manifest->peer_urls - used, "%s%s",
+                                     used > 0 ? "," : "", url);
+        }
+    }
+}
+
+void describe_view(struct backup_manifest *manifest, struct kv *kv, const struct core_view *view, int64_t wall_s)
+{
+    manifest->revision = view->revision;
+    manifest->index = view->at.index;
+    manifest->state_s = wall_s + 1;
+    add_moments(manifest, kv, view);
+    add_peer_urls(manifest, kv);
+}

@@ -1,0 +1,43 @@
+/* What a destination holds: its backups and WAL segments, sorted into lineages (kv/lineage.h). The catalog comes from one
+ * listing and from the manifests; no snapshot and no segment is read. Retention, verification, the archiver and every
+ * restore work from it. */
+#ifndef SNAPSHOT_BACKUP_BACKUP_CATALOG_H
+#define SNAPSHOT_BACKUP_BACKUP_CATALOG_H
+
+#include "snapshot/backup/backup_segment.h"
+
+struct backup_lineage {
+    /* Its id and, if it has a manifest, its origin. Files of older releases get a lineage too (backup_legacy.h). */
+    struct kv_lineage about;
+    uint64_t cluster_id;
+    /* Newest first, by their place in the log and never by the clock. A manifest without its snapshot is marked corrupt. */
+    struct backup_manifest *backups;
+    size_t backup_count;
+    struct backup_segment *segments; /* by first entry */
+    size_t segment_count;
+    struct backup_point end; /* the highest index, revision and time that any of its files has */
+    uint32_t end_proof;      /* at end.index */
+};
+
+struct backup_catalog {
+    struct backup_lineage *lineages; /* by start time, which only decides the order in which they are shown */
+    size_t count;
+    const char **unreadable; /* for each manifest that cannot be used: "NAME: why" */
+    size_t unreadable_count;
+    const char **orphans; /* names of snapshots without a manifest */
+    size_t orphan_count;
+
+    struct arena arena; /* private */
+};
+
+/* 0, or the error of the listing. Free the catalog in both cases. */
+int backup_catalog_read(struct backup_store *store, struct backup_catalog *out);
+void backup_catalog_free(struct backup_catalog *catalog);
+
+/* Each returns NULL if there is none. */
+const struct backup_lineage *backup_catalog_lineage(const struct backup_catalog *catalog, uint64_t id);
+const struct backup_manifest *backup_catalog_backup(const struct backup_catalog *catalog, const char *name,
+                                                    const struct backup_lineage **lineage);
+const struct backup_manifest *backup_lineage_newest_good(const struct backup_lineage *lineage); /* may be NULL */
+
+#endif

@@ -1,0 +1,282 @@
+#include "snapshot/backup/backup_choose.h"
+
+#include "base/canary.h"
+#include <inttypes.h>
+
+/* --- ancestry ----------------------------------------------------------------------------------------------------- */
+
+/* Only a parent whose history this lineage is known to continue. */
+static const struct backup_lineage *parent_of(const struct backup_catalog *catalog,
+                                              const struct backup_lineage *lineage)
+{
+    const struct kv_lineage *about = &lineage->about;
+    bool known = about->parent != 0 && about->parent != about->id && about->origin != KV_LINEAGE_DIVERGED;
+    return known ? backup_catalog_lineage(catalog, about->parent) : NULL;
+}
+
+static bool has_url(const char *list, const char *url, size_t len)
+{
+    for (const char *p = list; *p != '\0'; p += *p == ',') {
+        size_t here = strcspn(p, ",");
+        if (here == len && memcmp(p, url, len) == 0) {
+            return true;
+        }
+        p += here;
+    }
+    return false;
+}
+
+static bool took_place_of(const struct backup_lineage *child, const struct backup_lineage *parent)
+{
+    const char *theirs = parent->backup_count > 0 ? parent->backups[0].peer_urls : "";
+    for (const char *p = child->backups[0].peer_urls; *p != '\0'; p += *p == ',') {
+        size_t len = strcspn(p, ",");
+        if (has_url(theirs, p, len)) {
+            return true;
+        }
+        p += len;
+    }
+    return child->cluster_id == parent->cluster_id;
+}
+
+static bool replaces(const struct backup_lineage *child, const struct backup_lineage *parent, struct backup_aim aim)
+{
+    if (child->about.origin == KV_LINEAGE_UPGRADE) { /* one log: older members wrote on until they were upgraded too */
+        return child->end.index >= parent->end.index && child->end.revision >= parent->end.revision;
+    }
+    const struct backup_point *seen = &child->backups[0].parent_end;
+    bool kept_running = parent->end.index > seen->index || parent->end.time_s > seen->time_s;
+    bool has_more = parent->end.revision > child->about.fork_revision;
+    /* A revision after the fork exists in both. */
+    bool given_up =
+        child->about.origin == KV_LINEAGE_FORCE_NEW && (aim.revision == 0 || aim.revision > parent->end.revision);
+    return took_place_of(child, parent) && !kept_running && (!has_more || given_up);
+}
+
+static const struct backup_lineage *successor_for(const struct backup_catalog *catalog,
+                                                  const struct backup_lineage *lineage, struct backup_aim aim)
+{
+    for (size_t i = 0; i < catalog->count; i++) {
+        const struct backup_lineage *child = &catalog->lineages[i];
+        if (parent_of(catalog, child) == lineage && replaces(child, lineage, aim)) {
+            return child;
+        }
+    }
+    return NULL;
+}
+
+const struct backup_lineage *backup_successor(const struct backup_catalog *catalog,
+                                              const struct backup_lineage *lineage)
+{
+    return successor_for(catalog, lineage, (struct backup_aim){0});
+}
+
+static bool starts_after(const struct backup_lineage *lineage, struct backup_aim aim)
+{
+    return aim.time_s != 0 ? aim.time_s < lineage->about.start_s
+                           : aim.revision != 0 && aim.revision <= lineage->about.fork_revision;
+}
+
+/* From the head to the ancestor that the aim belongs to. Returns the length; `path` has room for all lineages. */
+static size_t path_to(const struct backup_catalog *catalog, const struct backup_lineage *head, struct backup_aim aim,
+                      const struct backup_lineage **path)
+{
+    size_t count = 0;
+    for (const struct backup_lineage *at = head; at != NULL && count < catalog->count;) {
+        path[count++] = at;
+        at = starts_after(at, aim) ? parent_of(catalog, at) : NULL;
+    }
+    return count;
+}
+
+static const struct backup_lineage *root_of(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
+{
+    for (size_t i = 0; i < catalog->count && parent_of(catalog, lineage) != NULL; i++) {
+        lineage = parent_of(catalog, lineage);
+    }
+    return lineage;
+}
+
+bool backup_are_related(const struct backup_catalog *catalog, const struct backup_lineage *a,
+                        const struct backup_lineage *b)
+{
+    return a->cluster_id == b->cluster_id || root_of(catalog, a) == root_of(catalog, b);
+}
+
+uint64_t backup_bump(const struct backup_catalog *catalog, const struct backup_lineage *lineage, int64_t revision,
+                     uint64_t step)
+{
+    int64_t highest = revision;
+    for (size_t i = 0; i < catalog->count; i++) {
+        const struct backup_lineage *other = &catalog->lineages[i];
+        bool related = backup_are_related(catalog, lineage, other);
+        highest = related && other->end.revision > highest ? other->end.revision : highest;
+    }
+    return (((uint64_t)(highest - revision) + step / 2) / step + 1) * step;
+}
+
+/* --- texts -------------------------------------------------------------------------------------------------------- */
+
+const char *backup_origin_text(struct arena *arena, const struct backup_lineage *lineage)
+{
+    const struct kv_lineage *about = &lineage->about;
+    const char *parent = about->parent == 0 ? "" : arena_printf(arena, " from %" PRIx64, about->parent);
+    const char *fork =
+        about->fork_revision == 0 ? "" : arena_printf(arena, " at revision %" PRId64, about->fork_revision);
+    return arena_printf(arena, "%s%s%s", kv_lineage_origin_name(about->origin), parent, fork);
+}
+
+const char *backup_choices_text(struct arena *arena, const struct backup_catalog *catalog)
+{
+    const char *text = "";
+    for (size_t i = 0; i < catalog->count; i++) {
+        const struct backup_lineage *lineage = &catalog->lineages[i];
+        const char *urls = lineage->backup_count > 0 ? lineage->backups[0].peer_urls : "";
+        text = arena_printf(arena,
+                            "%s\n  --lineage %" PRIx64 "  cluster %" PRIx64
+                            "%s%s, %s, %zu backups, up to revision %" PRId64 " (%s)",
+                            text, lineage->about.id, lineage->cluster_id, *urls != '\0' ? " at " : "", urls,
+                            backup_origin_text(arena, lineage), lineage->backup_count, lineage->end.revision,
+                            backup_time_text(arena, lineage->end.time_s));
+    }
+    return text;
+}
+
+const char *backup_no_such_lineage(struct arena *arena, const struct backup_catalog *catalog, uint64_t id)
+{
+    return arena_printf(arena, "the destination has no lineage %" PRIx64 "%s%s", id,
+                        catalog->count > 0 ? ". It holds:" : "", backup_choices_text(arena, catalog));
+}
+
+/* --- choosing ----------------------------------------------------------------------------------------------------- */
+
+struct choosing {
+    struct arena *arena;
+    const struct backup_catalog *catalog;
+    const struct backup_request *request;
+    const struct backup_lineage **path;
+};
+
+/* If the ancestor cannot give the point, a descendant's backup may still have it in its own history. */
+static const char *plan_along(const struct choosing *c, const struct backup_lineage *head, struct backup_plan *out)
+{
+    const struct backup_request *request = c->request;
+    const char *first_error = NULL;
+    for (size_t i = path_to(c->catalog, head, request->aim, c->path); i-- > 0;) {
+        const char *error = backup_plan_make(c->arena, c->path[i], NULL, request->aim, request->allow_incomplete, out);
+        if (error == NULL) {
+            bool forked = i > 0 && c->path[i - 1]->about.origin != KV_LINEAGE_UPGRADE;
+            out->last_revision = request->lineage != 0 && forked ? c->path[i - 1]->about.fork_revision : 0;
+            return NULL;
+        }
+        first_error = first_error != NULL ? first_error : error;
+    }
+    return c->catalog->count == 1 ? first_error
+                                  : arena_printf(c->arena, "%s\nThe destination holds these lineages:%s", first_error,
+                                                 backup_choices_text(c->arena, c->catalog));
+}
+
+static const char *follow_ancestry(const struct choosing *c, struct backup_plan *out)
+{
+    const struct backup_catalog *catalog = c->catalog;
+    const struct backup_lineage *head = NULL, *answer = NULL;
+    size_t heads = 0;
+    bool agreed = true;
+    for (size_t i = 0; i < catalog->count; i++) {
+        const struct backup_lineage *lineage = &catalog->lineages[i];
+        if (successor_for(catalog, lineage, c->request->aim) == NULL) {
+            const struct backup_lineage *owner = c->path[path_to(catalog, lineage, c->request->aim, c->path) - 1];
+            agreed = agreed && (answer == NULL || answer == owner);
+            answer = owner;
+            head = lineage;
+            heads++;
+        }
+    }
+    if (answer == NULL || (!agreed && !CANARY(NEWEST_LINEAGE_WINS))) {
+        return arena_printf(
+            c->arena,
+            "the destination holds backups of several clusters or histories, and more than one could be "
+            "meant. Choose one:%s",
+            backup_choices_text(c->arena, catalog));
+    }
+    return plan_along(c, heads == 1 ? head : answer, out);
+}
+
+static const char *plan_from_backup(const struct choosing *c, struct backup_plan *out)
+{
+    const struct backup_request *request = c->request;
+    const struct backup_lineage *lineage;
+    const struct backup_manifest *backup = backup_catalog_backup(c->catalog, request->backup, &lineage);
+    if (backup == NULL) {
+        return arena_printf(c->arena,
+                            "the destination has no backup %s with a readable manifest; `kedgeutl backup list` "
+                            "shows its backups",
+                            request->backup);
+    }
+    if (request->lineage != 0 && request->lineage != lineage->about.id) {
+        return arena_printf(c->arena, "%s belongs to lineage %" PRIx64 ", not to %" PRIx64, backup->name,
+                            lineage->about.id, request->lineage);
+    }
+    return backup_plan_make(c->arena, lineage, backup, request->aim, request->allow_incomplete, out);
+}
+
+static const char *plan(const struct choosing *c, struct backup_plan *out)
+{
+    const struct backup_request *request = c->request;
+    if (request->backup != NULL) {
+        return plan_from_backup(c, out);
+    }
+    if (request->lineage == 0) {
+        return follow_ancestry(c, out);
+    }
+    const struct backup_lineage *head = backup_catalog_lineage(c->catalog, request->lineage);
+    return head != NULL ? plan_along(c, head, out) : backup_no_such_lineage(c->arena, c->catalog, request->lineage);
+}
+
+/* A snapshot without a manifest was probably never finished, but its manifest may also have been lost. */
+static const char *newer_orphan(const struct backup_catalog *catalog, const struct backup_plan *plan)
+{
+    for (size_t i = catalog->orphan_count; i-- > 0 && backup_aim_is_latest(plan->aim);) {
+        int64_t time_s;
+        if (backup_name_parse(catalog->orphans[i], &time_s) && time_s >= plan->lineage->end.time_s - 1) {
+            return catalog->orphans[i];
+        }
+    }
+    return NULL;
+}
+
+static void add_warning(struct arena *arena, struct backup_plan *plan, const char *warning)
+{
+    plan->warning = plan->warning == NULL ? warning : arena_printf(arena, "%s; %s", plan->warning, warning);
+}
+
+const char *backup_choose(struct arena *arena, const struct backup_catalog *catalog,
+                          const struct backup_request *request, struct backup_plan *out)
+{
+    const struct choosing c = {arena, catalog, request, arena_alloc(arena, (catalog->count + 1) * sizeof(void *))};
+    bool pinned = request->backup != NULL && !backup_aim_is_latest(request->aim);
+    const char *unreadable = catalog->unreadable_count == 0 || pinned
+                                 ? NULL
+                                 : arena_printf(arena,
+                                                "%zu of the manifests cannot be read, so a newer backup may be "
+                                                "hidden: %s",
+                                                catalog->unreadable_count, catalog->unreadable[0]);
+    if (unreadable != NULL && (!request->allow_incomplete || catalog->count == 0)) {
+        return catalog->count == 0
+                   ? unreadable
+                   : arena_printf(arena, "%s. To restore from the other backups, pass --allow-incomplete", unreadable);
+    }
+    if (catalog->count == 0) {
+        return "the destination has no good backup: name a snapshot file, or the directory or bucket of --backup-dir";
+    }
+    const char *error = plan(&c, out);
+    const char *orphan = error == NULL ? newer_orphan(catalog, out) : NULL;
+    if (error == NULL && unreadable != NULL) {
+        add_warning(arena, out, unreadable);
+    }
+    if (orphan != NULL) {
+        add_warning(arena, out,
+                    arena_printf(arena, "%s may be newer, but was not used because it has no manifest", orphan));
+    }
+    return error;
+}

@@ -1,0 +1,17 @@
+/* Releases without lineages marked their files with the cluster id alone, and that id repeats after a restore. Their files
+ * are sorted into lineages by what they show: within one history, a later backup is never behind an earlier file. Where
+ * one is, a new lineage starts, and a restore has to ask which one is meant. A wrong clock or a lagging member looks the
+ * same, and asking is right for those too.
+ *
+ * If a cluster's files form one history, the lineage's id is the cluster id, which an upgraded cluster names as its parent.
+ * Otherwise each id comes from the name of the lineage's first backup. */
+#ifndef SNAPSHOT_BACKUP_BACKUP_LEGACY_H
+#define SNAPSHOT_BACKUP_BACKUP_LEGACY_H
+
+#include "snapshot/backup/backup_segment.h"
+
+/* Gives a lineage to every file that has none. The backups must be in the order of their names, which is by time. */
+void backup_legacy_assign(struct backup_manifest *backups, size_t backup_count, struct backup_segment *segments,
+                          size_t segment_count);
+
+#endif

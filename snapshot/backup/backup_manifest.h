@@ -1,0 +1,89 @@
+/* A backup's name and its manifest, a JSON file that describes it:
+ *
+ *     kedge-20261123T030000Z-r123456.db.zst.age   the snapshot; etcdutl reads it once it is decrypted and decompressed
+ *     kedge-20261123T030000Z-r123456.json         the manifest, written last: a backup without one was not finished
+ *
+ * Where two writers could take the same name, the name identifies the writer: kedge-20261123T030000Z-r123456-m8e9e05c5.db */
+#ifndef SNAPSHOT_BACKUP_BACKUP_MANIFEST_H
+#define SNAPSHOT_BACKUP_BACKUP_MANIFEST_H
+
+#include "base/bytes.h"
+#include "kv/lineage.h"
+
+enum { BACKUP_TIME_BYTES = 32, BACKUP_MOMENTS_BYTES = 1536, BACKUP_NAME_BYTES = 64, BACKUP_MANIFEST_MAX_BYTES = 16384 };
+
+/* A point in a lineage's history. */
+struct backup_point {
+    uint64_t index;
+    int64_t revision, time_s;
+};
+
+struct backup_manifest {
+    char name[BACKUP_NAME_BYTES]; /* of the snapshot */
+    int64_t time_s;               /* when it was begun, since 1970 */
+    int64_t slot_s;               /* of the schedule; 0 = somebody asked for it */
+    int64_t revision;
+    uint64_t index;  /* of the log's last entry in it; 0 = an older release wrote this */
+    int64_t state_s; /* all of it was there when this second began; the same */
+    /* When was what in its own history: "SECONDS:REVISIONS,…", each before state_s and revision, the newest first. */
+    char moments[BACKUP_MOMENTS_BYTES];
+    uint32_t hash;        /* as etcdutl snapshot status says it */
+    uint64_t size;        /* bytes of the snapshot, its checksum included */
+    uint64_t stored_size; /* bytes of the file */
+    char version[32];     /* of the store, "3.7.0" */
+    bool zstd;
+    char recipients[256]; /* whose keys open it (age_recipients.names); "" = it is not encrypted */
+    char sha256[65];      /* of an encrypted one, as it is stored */
+    bool names_member;    /* backup_manifest_set_name puts it into the name. Not in the note */
+    uint64_t member_id, cluster_id;
+    char member[64]; /* its name, cut off if it is longer */
+    uint64_t duration_ms;
+    struct kv_lineage
+        lineage; /* id 0 = an older release wrote this; only its id, origin, parent, fork and start are kept */
+    /* How far the parent lineage reached in the destination when this lineage took its first backup. If the parent
+     * reaches further now, it kept running. The revision is not kept. */
+    struct backup_point parent_end;
+    char peer_urls[512]; /* of all members, comma-separated; as many as fit */
+    uint32_t proof;      /* of the history up to `index` (backup_proof.h); 0 = unknown */
+    /* "" = it is good: written, read back, found whole. Otherwise what a later verification found. */
+    char damage[256];
+};
+
+/* Times in names: "20261123T030000Z", out: BACKUP_TIME_BYTES. parse: false if the text does not begin so. */
+void backup_time_print(int64_t time_s, char *out);
+bool backup_time_parse(const char *text, int64_t *time_s);
+void backup_time_rfc3339(int64_t time_s, char *out);
+
+/* "kedge-20261123T030000Z-r123456.db" */
+void backup_manifest_set_name(struct backup_manifest *note);
+/* The name of the note of a snapshot of this name; false if it is no backup's name. out: BACKUP_NAME_BYTES. */
+bool backup_manifest_name_of(const char *name, char *out);
+/* Is this the name of a snapshot that kedge took? *time_s: when. */
+bool backup_name_parse(const char *name, int64_t *time_s);
+bool backup_name_is_manifest(const char *name);
+
+/* Another moment of its history, older than those it has. False: there is no room for more. */
+bool backup_manifest_add_moment(struct backup_manifest *note, int64_t time_s, int64_t revision);
+/* The revision that its store had when this second began, or a little before: *at_s (may be NULL) says when. 0 = the
+ * backup's history does not reach that second. */
+int64_t backup_manifest_revision_at(const struct backup_manifest *manifest, int64_t time_s, int64_t *at_s);
+/* The second in which a revision was written, or a little before it; 0 = not known. */
+int64_t backup_manifest_time_of(const struct backup_manifest *note, int64_t revision);
+int64_t backup_manifest_since_s(const struct backup_manifest *note); /* how far it reaches back */
+
+static inline bool backup_manifest_is_good(const struct backup_manifest *manifest)
+{
+    return manifest->damage[0] == '\0';
+}
+
+/* When the store was as it is in the backup. */
+static inline int64_t backup_manifest_state_s(const struct backup_manifest *manifest)
+{
+    return manifest->state_s != 0 ? manifest->state_s : manifest->time_s;
+}
+
+void backup_manifest_print(const struct backup_manifest *note, struct buffer *out);
+/* False if it is no note; fields of other names are passed over. */
+bool backup_manifest_parse(struct bytes text, struct backup_manifest *out);
+
+#endif

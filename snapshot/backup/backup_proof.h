@@ -1,0 +1,19 @@
+/* The proof of a history: a checksum of the last entry with data, at or before some index. Every request in the log has a
+ * unique id, so two logs with the same proof hold the same history up to that index. A term cannot show that, because
+ * terms repeat after a restore or a copy of a data directory. 0 means unknown, and matches every proof. */
+#ifndef SNAPSHOT_BACKUP_BACKUP_PROOF_H
+#define SNAPSHOT_BACKUP_BACKUP_PROOF_H
+
+#include "raft/wal/wal.h"
+
+/* The proof after an entry, given the proof before it. */
+uint32_t backup_proof_after(uint32_t before, const struct raft_entry *entry);
+/* Of this member's log, at an index that is durable. 0 if the log cannot give the entry. Any thread. */
+uint32_t backup_proof_at(struct wal *wal, uint64_t index);
+
+static inline bool backup_proofs_differ(uint32_t a, uint32_t b)
+{
+    return a != 0 && b != 0 && a != b;
+}
+
+#endif

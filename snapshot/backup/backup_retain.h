@@ -1,0 +1,25 @@
+/* Removing backups and their WAL segments. Each function touches one lineage only. They return 0 or the target's error:
+ * ERR_PERMISSION_DENIED means that the destination keeps a file, because it is locked or the caller may not delete. */
+#ifndef SNAPSHOT_BACKUP_BACKUP_RETAIN_H
+#define SNAPSHOT_BACKUP_BACKUP_RETAIN_H
+
+#include "snapshot/backup/backup_catalog.h"
+#include "snapshot/backup/backup_keep.h"
+
+struct backup_removal {
+    bool dry_run;
+    void (*removed)(struct backup_removal *removal, const char *name); /* may be NULL */
+    size_t backups, segments;                                          /* out */
+};
+
+/* Removes the backups that the policy does not keep; a segment goes with the backup that it follows. Also removes
+ * unfinished backups that are more than a day older than now_s, unless they predate the lineage. */
+int backup_retain(struct backup_store *store, const struct backup_catalog *catalog,
+                  const struct backup_lineage *lineage, const struct backup_keep *keep, int64_t now_s,
+                  struct backup_removal *removal);
+
+/* Removes everything of the lineage. */
+int backup_remove_lineage(struct backup_store *store, const struct backup_lineage *lineage,
+                          struct backup_removal *removal);
+
+#endif

@@ -1,0 +1,74 @@
+/* The WAL archive: segments of the log between the full backups. Each is a segment as etcd writes it
+ * (raft/wal/wal_excerpt.h), compressed if the member has the time. Segments are never changed or merged. They may overlap,
+ * because another member can take over at any time.
+ *
+ *     kedge-CLUSTER-log-FIRST-LAST-TERM-rREVISION-20261123T030030Z-lLINEAGE-BEFORE-AFTER-CRC.wal[.zst][.age]
+ *
+ * FIRST and LAST are its entries, and TERM is the last one's. The store had at least REVISION at the time in the name.
+ * BEFORE and AFTER prove the history before and after the segment (backup_proof.h). CRC covers the file as stored. All of
+ * this is in the name, so that a listing describes the archive, and so that a member can check files that it cannot
+ * decrypt. Everything but the revision and the time is hexadecimal. Older releases wrote no -lLINEAGE-BEFORE-AFTER-CRC.
+ *
+ * `zstd -d` gives the segment. A frame that zstd skips follows it, with the log's position at each second. An uncompressed
+ * segment ends with eight zero bytes, then that frame, then the segment's length. */
+#ifndef SNAPSHOT_BACKUP_BACKUP_SEGMENT_H
+#define SNAPSHOT_BACKUP_BACKUP_SEGMENT_H
+
+#include "raft/types.h"
+#include "snapshot/backup/backup_store.h"
+
+enum {
+    BACKUP_SEGMENT_NAME_BYTES = 192,
+    BACKUP_SEGMENT_BYTES = 8 << 20, /* of entries; one more may follow */
+    BACKUP_SEGMENT_MOMENTS = 7200,
+};
+
+struct backup_segment {
+    char name[BACKUP_SEGMENT_NAME_BYTES];
+    uint64_t cluster_id, first;
+    struct raft_position last;
+    int64_t revision, time_s;
+    bool legacy; /* an older release wrote it: it has no proofs and no CRC, and the catalog gives it a lineage */
+    uint64_t lineage;
+    uint32_t proof_before, proof_after, crc;
+    bool plain, sealed; /* not packed; encrypted */
+};
+
+/* How far log and store had come at a time. */
+struct backup_moment {
+    int64_t time_s, revision;
+    uint64_t index;
+};
+
+void backup_segment_name(struct backup_segment *piece);
+bool backup_segment_parse(const char *name, struct backup_segment *out); /* false: it is no piece's name */
+
+/* What is in one. Zeroed is empty. */
+struct backup_content {
+    struct buffer segment; /* with room for the notes behind it, if it is plain */
+    bool plain;            /* not packed */
+    uint64_t before_term;  /* of the entry that it follows; 0 = it is not known */
+    struct backup_moment *moments;
+    size_t count;
+};
+void backup_content_free(struct backup_content *content);
+
+/* Writes one, for the store's recipients if it has some; the name is made. room: for the packed one, used again and again;
+ * the caller frees it. */
+int backup_segment_put(struct backup_store *store, struct backup_segment *piece, const struct backup_content *content,
+                       struct buffer *room);
+/* keys (may be NULL): of an encrypted one. ERR_CORRUPT_DATA: it is corrupt. ERR_PERMISSION_DENIED: no key
+ * decrypts it. Or the target's error. */
+int backup_segment_get(struct backup_store *store, const struct backup_segment *piece, const struct age_keys *keys,
+                       struct backup_content *out);
+
+/* Compares the file with the CRC in its name; needs no key. ERR_CORRUPT_DATA, or the target's error. */
+int backup_segment_check(struct backup_store *store, const struct backup_segment *segment);
+
+/* The same for bytes, without a target. The result is in *out, or the content's own segment and what was put behind it. */
+struct bytes backup_content_pack(const struct backup_content *content, const struct age_recipients *recipients,
+                                 struct buffer *out);
+const char *backup_content_unpack(struct bytes packed, bool plain,
+                                  struct backup_content *out); /* NULL, or what is wrong */
+
+#endif
