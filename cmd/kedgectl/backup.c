@@ -111,9 +111,10 @@ static void tell_spans(struct printer *p, const Kedgepb__BackupListResponse *r)
     }
     if (r->other_backups > 0) {
         fprintf(stderr,
-                "%" PRIu64 " backups in the destination belong to another cluster or lineage. Retention never removes "
-                "them: see `kedgeutl backup list` and `kedgeutl backup prune`.\n",
-                r->other_backups);
+                "%" PRIu64 " %s to another cluster or lineage. Retention removes only the current lineage's backups: "
+                "see `kedgeutl backup list` and `kedgeutl backup prune`.\n",
+                r->other_backups,
+                r->other_backups == 1 ? "backup in the destination belongs" : "backups in the destination belong");
     }
     for (size_t i = 0; i < r->n_unreadable; i++) {
         fprintf(stderr, "Warning: cannot read the manifest %s\n", r->unreadable[i]);
@@ -212,7 +213,8 @@ static int print_one(struct printer *p, bool verified, const ProtobufCMessage *m
                       r->backup->name, r->backup->revision, r->backup->hash, human_bytes(p->arena, r->backup->size),
                       r->backup->member);
         if (verified && segments_of(message) > 0) {
-            buffer_printf(&p->out, "Verified %" PRIu64 " WAL segments after it\n", segments_of(message));
+            buffer_printf(&p->out, "Verified %" PRIu64 " WAL segment%s after it\n", segments_of(message),
+                          segments_of(message) == 1 ? "" : "s");
         }
         if (verified && *r->backup->recipients != '\0') {
             buffer_printf(&p->out, "Only its stored bytes were compared: it is encrypted for %s\n",

@@ -156,6 +156,7 @@ static void print_lineage(struct listing *l, const struct backup_lineage *lineag
 {
     static const char *const headings[] = {"backup", "revision", "size", "wal until", "wal revision", "state"};
     struct table table = {.columns = 6, .headings = headings, .arena = l->arena};
+    const char *urls = lineage->backup_count > 0 ? lineage->backups[0].peer_urls : "";
     const struct backup_lineage *successor = backup_successor(l->catalog, lineage);
     struct backup_span *spans;
     size_t count = find_spans(l, lineage, &spans);
@@ -164,8 +165,8 @@ static void print_lineage(struct listing *l, const struct backup_lineage *lineag
                   : lineage == l->restored ? ", the default for a restore"
                                            : "",
                   id_text(l, successor));
-    buffer_printf(&l->out, "  cluster:    %" PRIx64 " %s\n  origin:     %s, %s\n", lineage->cluster_id,
-                  lineage->backup_count > 0 ? lineage->backups[0].peer_urls : "", backup_origin_text(l->arena, lineage),
+    buffer_printf(&l->out, "  cluster:    %" PRIx64 "%s%s\n  origin:     %s, %s\n", lineage->cluster_id,
+                  *urls != '\0' ? " at " : "", urls, backup_origin_text(l->arena, lineage),
                   backup_time_text(l->arena, lineage->about.start_s));
     for (size_t i = 0; i < count; i++) {
         buffer_printf(&l->out, "  restorable: %s to %s\n", backup_time_text(l->arena, spans[i].from_s),
@@ -180,7 +181,8 @@ static void print_lineage(struct listing *l, const struct backup_lineage *lineag
     if (lineage->backup_count > 0) {
         table_print(&table, &l->out);
     } else {
-        buffer_printf(&l->out, "  It has %zu WAL segments and no backup.\n", lineage->segment_count);
+        buffer_printf(&l->out, "  It has %s and no backup.\n",
+                      destination_count(l->arena, lineage->segment_count, "WAL segment"));
     }
 }
 

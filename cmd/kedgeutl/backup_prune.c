@@ -10,7 +10,8 @@ const struct cli_flag commands_backup_prune_flags[] = {
     LINEAGE_FLAG,
     {"keep", 0, CLI_STRING, "", NULL, false, "keep these backups of the lineage, as in --backup-keep (default: none)"},
     {"dry-run", 0, CLI_BOOL, "false", NULL, false, "only show what would be removed"},
-    {"force", 0, CLI_BOOL, "false", NULL, false, "remove the lineage even if no other backups of its cluster remain"},
+    {"force", 0, CLI_BOOL, "false", NULL, false,
+     "remove the lineage even if it has the only or the latest backups of its cluster"},
     {0},
 };
 
@@ -49,6 +50,13 @@ static bool is_last_of_family(const struct backup_catalog *catalog, const struct
     return backup_lineage_newest_good(lineage) != NULL;
 }
 
+/* Without it, a restore would silently return the older data of its parent. */
+static bool is_current_successor(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
+{
+    const struct backup_lineage *parent = backup_catalog_lineage(catalog, lineage->about.parent);
+    return parent != NULL && backup_successor(catalog, parent) == lineage && backup_successor(catalog, lineage) == NULL;
+}
+
 static int check_request(struct cli_call *call, const struct backup_catalog *catalog,
                          const struct backup_lineage *lineage, struct backup_keep *keep)
 {
@@ -72,6 +80,13 @@ static int check_request(struct cli_call *call, const struct backup_catalog *cat
                         ". Pass --keep to keep some, or --force to remove all",
                         lineage->about.id, lineage->cluster_id);
     }
+    if (is_current_successor(catalog, lineage) && !cli_bool(call, "force")) {
+        return cli_fail(CLI_ERROR,
+                        "lineage %" PRIx64 " has replaced lineage %" PRIx64
+                        " and has the latest backups of its cluster. "
+                        "Pass --keep to keep some, or --force to remove all",
+                        lineage->about.id, lineage->about.parent);
+    }
     return CLI_OK;
 }
 
@@ -94,8 +109,9 @@ static int prune(struct cli_call *call, struct destination *destination, const s
         printf("],\"backups\":%zu,\"segments\":%zu,\"dryRun\":%s}\n", p.removal.backups, p.removal.segments,
                p.removal.dry_run ? "true" : "false");
     } else {
-        printf("%s %zu backups and %zu WAL segments.\n", p.removal.dry_run ? "Would remove" : "Removed",
-               p.removal.backups, p.removal.segments);
+        printf("%s %s and %s.\n", p.removal.dry_run ? "Would remove" : "Removed",
+               destination_count(&call->arena, p.removal.backups, "backup"),
+               destination_count(&call->arena, p.removal.segments, "WAL segment"));
     }
     fflush(stdout);
     return error == 0 ? CLI_OK : cli_fail(CLI_ERROR, "%s", destination->store.reason);

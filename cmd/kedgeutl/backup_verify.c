@@ -22,6 +22,7 @@ const char commands_backup_verify_about[] =
     "The exit status is 1 if anything is corrupt, missing or unreadable. The command changes nothing.";
 
 struct verifying {
+    struct arena *arena;
     struct backup_store *store;
     const struct age_keys *keys;
     bool json;
@@ -49,7 +50,7 @@ static void verify_one(struct verifying *v, const struct backup_lineage *lineage
     } else if (error != 0) {
         printf("FAILED  %s\n", v->store->reason);
     } else {
-        printf("ok      %s and %zu WAL segments%s\n", backup->name, found.segments,
+        printf("ok      %s and %s%s\n", backup->name, destination_count(v->arena, found.segments, "WAL segment"),
                found.encrypted > 0 ? " (checksums only: pass --identity to decrypt)" : "");
     }
     fflush(stdout);
@@ -62,7 +63,7 @@ static int verify(struct cli_call *call, struct destination *destination, const 
     const struct backup_catalog *catalog = &destination->catalog;
     const char *name = cli_given(call, "backup") ? cli_string(call, "backup") : NULL;
     const struct backup_lineage *without_backup = NULL;
-    struct verifying v = {.store = &destination->store, .json = json};
+    struct verifying v = {.arena = &call->arena, .store = &destination->store, .json = json};
     int status = identity_find(call, &v.keys);
     for (size_t i = 0; i < catalog->count && status == CLI_OK; i++) {
         const struct backup_lineage *lineage = &catalog->lineages[i];

@@ -102,3 +102,8 @@ const char *destination_of(struct arena *arena, const char *path, const char **n
     *name = slash == NULL ? path : slash + 1;
     return slash == NULL ? "." : arena_printf(arena, "%.*s", slash == path ? 1 : (int)(slash - path), path);
 }
+
+const char *destination_count(struct arena *arena, size_t count, const char *noun)
+{
+    return arena_printf(arena, "%zu %s%s", count, noun, count == 1 ? "" : "s");
+}

@@ -34,4 +34,7 @@ const char *destination_path(struct arena *arena, const char *where, const char 
 /* The destination that a file is in; *name is the file's name in it. */
 const char *destination_of(struct arena *arena, const char *path, const char **name);
 
+/* "1 backup", "2 backups" */
+const char *destination_count(struct arena *arena, size_t count, const char *noun);
+
 #endif

@@ -104,6 +104,26 @@ static const char *build_store(struct building *b, const char *store, struct pas
     return error != NULL ? error : apply_segments(b);
 }
 
+/* A segment of an older release proves which history it continues only at its moments, and a replay to a revision stops
+ * before the next of them. So a trial first replays to the end of that segment. */
+static const char *prove_legacy_segment(const struct building *b, const char *store, struct past *past)
+{
+    struct backup_plan plan = past->plan;
+    size_t last = 0;
+    while (last + 1 < plan.segment_count && plan.segments[last]->revision < plan.aim.revision) {
+        last++;
+    }
+    if (plan.aim.revision == 0 || plan.segment_count == 0 || !plan.segments[last]->legacy) {
+        return NULL;
+    }
+    struct building trial = *b;
+    plan.aim = (struct backup_aim){.index = plan.segments[last]->last.index};
+    plan.segment_count = last + 1;
+    trial.rebuild.plan = &plan;
+    const char *error = build_store(&trial, store, past);
+    return error != NULL ? error : scratch_remove(&past->scratch);
+}
+
 static void warn(const char *warning)
 {
     if (warning != NULL) {
@@ -122,8 +142,10 @@ const char *past_build(struct arena *arena, const char *where, const char *store
     past->backup = past->plan.backup;
     past->file = destination_path(arena, where, past->backup->name);
     past->at_revision = past->plan.cut_revision;
-    const char *error =
-        past->plan.segment_count > 0 ? build_store(&b, store, past) : backup_rebuild(&b.rebuild, NULL, arena);
+    const char *error = prove_legacy_segment(&b, store, past);
+    if (error == NULL) {
+        error = past->plan.segment_count > 0 ? build_store(&b, store, past) : backup_rebuild(&b.rebuild, NULL, arena);
+    }
     past->reached = b.rebuild.reached;
     if (error == NULL) {
         warn(past->plan.warning);
