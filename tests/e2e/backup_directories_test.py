@@ -1,0 +1,60 @@
+#!/usr/bin/python3
+"""Backup directories that are not shared or that go away, and the metrics that alerts use."""
+
+import os
+
+import tally
+from archive import restored
+from backup import metric
+from lineages import ARCHIVE, archived, put, run_scenarios, start_archiving
+from member import Member
+from programs import kedgectl
+from tally import check_equal, wait_for
+
+
+def segments(directory):
+    return {name for name in os.listdir(directory) if name.startswith("kedge-") and ".wal" in name}
+
+
+def test_each_member_has_its_own_directory(site):
+    cluster = site.cluster(ARCHIVE, "--backup-keep=1", "--backup-schedule=2s")
+    directories = [os.path.join(member.folder, "backups") for member in cluster.members]
+    for member, directory in zip(cluster.members, directories, strict=True):
+        os.mkdir(directory)
+        member.flags.append(f"--backup-dir={directory}")
+    leader = cluster.start().leader()
+    wait_for("a backup in each directory", lambda: all(os.listdir(directory) for directory in directories))
+    seen = set()
+
+    def is_pruned():
+        kedgectl("put", "key", "value", endpoints=leader.endpoint)
+        now = segments(directories[cluster.members.index(leader)])
+        seen.update(now)
+        return seen - now
+
+    wait_for("retention of the leader's WAL segments", is_pruned)
+    state = put(leader, "last")
+    for directory in directories:
+        wait_for(f"the latest state in {directory}", lambda d=directory: restored(d, site.scratch) == state)
+
+
+def test_the_lag_grows_while_the_directory_is_away(site):
+    member, away = site.member(ARCHIVE), os.path.join(site.scratch, "away")
+    start_archiving(member)
+    os.rename(site.backups, away)
+    put(member, "unarchived")
+    wait_for("a lag", lambda: metric(member, "kedge_backup_log_lag_seconds") >= 1.5)
+    os.rename(away, site.backups)
+    archived(member)
+    wait_for("no lag", lambda: metric(member, "kedge_backup_log_lag_seconds") == 0)
+
+
+def test_a_member_reports_whether_backups_are_configured(site):
+    configured, plain = site.member().start(), Member()
+    site.members.append(plain)
+    check_equal("with --backup-dir", metric(configured, "kedge_backup_configured"), 1)
+    check_equal("before the first backup", metric(configured, "kedge_backup_last_success_timestamp_seconds"), 0)
+    check_equal("without --backup-dir", metric(plain.start(), "kedge_backup_configured"), 0)
+
+
+run_scenarios(tally.scenarios(globals()))
