@@ -1,0 +1,284 @@
+/* Which lineage, backup and segments a restore takes from a destination, and when it refuses. */
+#include "snapshot/backup/backup_choose.h"
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#define NOON INT64_C(1795435200)
+#define HERE "http://a:2380,http://b:2380"
+#define ELSEWHERE "http://a:23801"
+
+enum { PRODUCTION = 0xa1, CHILD = 0xb2 };
+
+struct fixture {
+    char directory[64];
+    struct backup_store store;
+    struct backup_catalog catalog;
+    struct arena arena;
+    struct backup_manifest writer; /* what the next files say of their cluster */
+    struct backup_plan plan;
+};
+
+static int set_up(void **state)
+{
+    struct fixture *f = mem_alloc(sizeof *f);
+    *f = (struct fixture){.directory = "/tmp/kedge-choose.XXXXXX",
+                          .writer = {.cluster_id = 0xc1,
+                                     .lineage = {.id = PRODUCTION, .origin = KV_LINEAGE_BOOTSTRAP, .start_s = NOON},
+                                     .peer_urls = HERE}};
+    assert_non_null(mkdtemp(f->directory));
+    f->store.target = backup_directory_new(f->directory);
+    *state = f;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(system(arena_printf(&f->arena, "rm -rf %s", f->directory)), 0);
+    f->store.target->ops->free(f->store.target);
+    backup_catalog_free(&f->catalog);
+    arena_free(&f->arena);
+    free(f);
+    return 0;
+}
+
+static void put(struct fixture *f, const char *name, const char *content)
+{
+    assert_int_equal(f->store.target->ops->put(f->store.target, name, bytes_str(content)), 0);
+}
+
+/* Times are seconds after noon. Each entry makes one revision, so the revision is the index too. */
+static const char *add_backup(struct fixture *f, int64_t revision, int64_t second)
+{
+    struct backup_manifest manifest = f->writer;
+    manifest.index = (uint64_t)revision;
+    manifest.revision = revision;
+    manifest.time_s = manifest.state_s = NOON + second;
+    backup_manifest_set_name(&manifest);
+    put(f, manifest.name, "snapshot");
+    assert_int_equal(backup_store_put_manifest(&f->store, &manifest), 0);
+    return arena_printf(&f->arena, "%s", manifest.name);
+}
+
+static void add_segment(struct fixture *f, int64_t first, int64_t last, int64_t second)
+{
+    struct backup_segment segment = {.cluster_id = f->writer.cluster_id,
+                                     .lineage = f->writer.lineage.id,
+                                     .legacy = f->writer.lineage.id == 0,
+                                     .first = (uint64_t)first,
+                                     .last = {(uint64_t)last, 2},
+                                     .revision = last,
+                                     .time_s = NOON + second};
+    backup_segment_name(&segment);
+    put(f, segment.name, "segment");
+}
+
+/* Production reaches revision 20 at second 20. At second 100 a child starts, and takes a backup at revision 30. */
+static void fork_production(struct fixture *f, enum kv_lineage_origin origin, int64_t fork_revision, const char *urls)
+{
+    add_backup(f, 10, 10);
+    add_segment(f, 11, 20, 20);
+    const struct backup_manifest production = f->writer;
+    f->writer.lineage = (struct kv_lineage){
+        .id = CHILD, .origin = origin, .parent = PRODUCTION, .fork_revision = fork_revision, .start_s = NOON + 100};
+    f->writer.cluster_id = origin == KV_LINEAGE_RESTORE ? 0xc2 : 0xc1;
+    f->writer.parent_end = (struct backup_point){.index = 20, .time_s = NOON + 20};
+    snprintf(f->writer.peer_urls, sizeof f->writer.peer_urls, "%s", urls);
+    add_backup(f, 30, 110);
+    f->writer = production;
+}
+
+static const char *choose(struct fixture *f, struct backup_request request)
+{
+    backup_catalog_free(&f->catalog);
+    assert_int_equal(backup_catalog_read(&f->store, &f->catalog), 0);
+    return backup_choose(&f->arena, &f->catalog, &request, &f->plan);
+}
+
+static void expect_choice(struct fixture *f, struct backup_request request, uint64_t lineage, int64_t backup_revision)
+{
+    const char *error = choose(f, request);
+    assert_string_equal(error == NULL ? "" : error, "");
+    assert_int_equal(f->plan.lineage->about.id, lineage);
+    assert_int_equal(f->plan.backup->revision, backup_revision);
+}
+
+static void expect_refusal(struct fixture *f, struct backup_request request, const char *words)
+{
+    const char *error = choose(f, request);
+    if (error == NULL || strstr(error, words) == NULL) {
+        fail_msg("expected a refusal with \"%s\", got: %s", words, error == NULL ? "a plan" : error);
+    }
+}
+
+static const struct backup_request latest;
+
+static struct backup_request at_second(int64_t second)
+{
+    return (struct backup_request){.aim.time_s = NOON + second};
+}
+
+static struct backup_request at_revision(int64_t revision)
+{
+    return (struct backup_request){.aim.revision = revision};
+}
+
+static void test_a_restore_in_place_replaces_its_parent(void **state)
+{
+    struct fixture *f = *state;
+    fork_production(f, KV_LINEAGE_RESTORE, 20, "http://b:2380");
+    expect_choice(f, latest, CHILD, 30);
+    expect_choice(f, at_second(15), PRODUCTION, 10);
+    expect_choice(f, at_revision(15), PRODUCTION, 10);
+    expect_choice(f, (struct backup_request){.lineage = PRODUCTION}, PRODUCTION, 10);
+}
+
+static void test_a_drill_on_other_addresses_needs_a_choice_even_if_production_is_idle(void **state)
+{
+    struct fixture *f = *state;
+    fork_production(f, KV_LINEAGE_RESTORE, 20, ELSEWHERE);
+    expect_refusal(f, latest, "--lineage a1 ");
+    expect_refusal(f, at_second(110), "--lineage b2 ");
+    expect_choice(f, at_second(15), PRODUCTION, 10);
+    expect_choice(f, (struct backup_request){.lineage = CHILD}, CHILD, 30);
+    expect_refusal(f, (struct backup_request){.lineage = 7}, "no lineage 7");
+}
+
+static void test_a_parent_that_keeps_running_is_not_replaced(void **state)
+{
+    struct fixture *f = *state;
+    fork_production(f, KV_LINEAGE_RESTORE, 20, HERE);
+    add_backup(f, 20, 50); /* no new revision, and by its own clock before the child */
+    expect_refusal(f, latest, "Choose one");
+}
+
+static void test_a_restore_to_an_earlier_point_leaves_two_answers(void **state)
+{
+    struct fixture *f = *state;
+    fork_production(f, KV_LINEAGE_RESTORE, 12, HERE);
+    expect_refusal(f, latest, "Choose one");
+    expect_choice(f, at_second(18), PRODUCTION, 10);
+    expect_choice(f, (struct backup_request){.aim.time_s = NOON + 18, .lineage = CHILD}, PRODUCTION, 10);
+    assert_int_equal(f->plan.last_revision, 12); /* the child never had what came after */
+}
+
+static void test_a_forced_cluster_replaces_its_parent_but_shares_revisions_with_it(void **state)
+{
+    struct fixture *f = *state;
+    fork_production(f, KV_LINEAGE_FORCE_NEW, 12, HERE);
+    expect_choice(f, latest, CHILD, 30);
+    expect_choice(f, at_revision(12), PRODUCTION, 10);
+    expect_refusal(f, at_revision(15), "Choose one");
+    expect_choice(f, at_revision(25), CHILD, 30);
+}
+
+static void test_a_diverged_copy_is_never_followed(void **state)
+{
+    fork_production(*state, KV_LINEAGE_DIVERGED, 0, HERE);
+    expect_refusal(*state, latest, "Choose one");
+    expect_refusal(*state, at_second(15), "Choose one");
+}
+
+static void test_the_latest_backup_is_found_by_revision_and_a_repeated_time_is_refused(void **state)
+{
+    struct fixture *f = *state;
+    add_backup(f, 5, 5);
+    add_backup(f, 10, 86400);
+    const char *name = add_backup(f, 15, 15);
+    add_segment(f, 16, 20, 20);
+    expect_choice(f, latest, PRODUCTION, 15);
+    expect_refusal(f, at_second(18), "clock was wrong");
+    expect_choice(f, (struct backup_request){.aim.time_s = NOON + 18, .backup = name}, PRODUCTION, 15);
+}
+
+static void test_less_than_the_latest_takes_a_flag(void **state)
+{
+    struct fixture *f = *state;
+    const struct backup_request incomplete = {.allow_incomplete = true};
+    add_backup(f, 10, 10);
+    add_segment(f, 11, 15, 15);
+    add_segment(f, 18, 20, 20);
+    expect_refusal(f, latest, "gap after Raft index 15");
+    expect_refusal(f, at_revision(19), "nearest earlier point is revision 15");
+    expect_choice(f, incomplete, PRODUCTION, 10);
+    assert_non_null(f->plan.warning);
+    const char *newest = add_backup(f, 25, 25);
+    expect_choice(f, latest, PRODUCTION, 25);
+    assert_int_equal(f->store.target->ops->remove(f->store.target, newest), 0);
+    expect_refusal(f, latest, "snapshot file is missing");
+}
+
+static void test_an_unreadable_manifest_takes_a_flag_and_a_lost_one_a_warning(void **state)
+{
+    struct fixture *f = *state;
+    char manifest[BACKUP_NAME_BYTES];
+    add_backup(f, 10, 10);
+    assert_true(backup_manifest_name_of(add_backup(f, 20, 20), manifest));
+    put(f, manifest, "{");
+    expect_refusal(f, latest, manifest);
+    expect_choice(f, (struct backup_request){.allow_incomplete = true}, PRODUCTION, 10);
+    assert_int_equal(f->store.target->ops->remove(f->store.target, manifest), 0);
+    expect_choice(f, latest, PRODUCTION, 10);
+    assert_non_null(strstr(f->plan.warning, "has no manifest"));
+}
+
+static void test_an_upgraded_cluster_continues_the_files_of_older_releases(void **state)
+{
+    struct fixture *f = *state;
+    f->writer.lineage = (struct kv_lineage){0};
+    add_backup(f, 10, 10);
+    add_segment(f, 11, 25, 25); /* by a member that was upgraded later */
+    expect_choice(f, latest, 0xc1, 10);
+    f->writer.lineage = (struct kv_lineage){
+        .id = CHILD, .origin = KV_LINEAGE_UPGRADE, .parent = 0xc1, .fork_revision = 20, .start_s = NOON + 20};
+    add_backup(f, 30, 30);
+    expect_choice(f, latest, CHILD, 30);
+    expect_choice(f, at_second(15), 0xc1, 10);
+}
+
+static void test_files_of_older_releases_that_go_back_need_a_choice(void **state)
+{
+    struct fixture *f = *state;
+    f->writer.lineage = (struct kv_lineage){0};
+    add_backup(f, 10, 10);
+    add_segment(f, 11, 25, 25);
+    add_backup(f, 12, 60);
+    expect_refusal(f, latest, "Choose one");
+    assert_int_equal(f->catalog.count, 2);
+}
+
+static void test_a_second_bump_goes_past_the_first(void **state)
+{
+    struct fixture *f = *state;
+    fork_production(f, KV_LINEAGE_RESTORE, 20, HERE);
+    expect_choice(f, at_revision(15), PRODUCTION, 10);
+    assert_int_equal(backup_bump(&f->catalog, f->plan.lineage, 15, 1000), 1000);
+    assert_int_equal(backup_bump(&f->catalog, f->plan.lineage, 15, 10), 30); /* the child is at revision 30 */
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_restore_in_place_replaces_its_parent),
+        TEST(test_a_drill_on_other_addresses_needs_a_choice_even_if_production_is_idle),
+        TEST(test_a_parent_that_keeps_running_is_not_replaced),
+        TEST(test_a_restore_to_an_earlier_point_leaves_two_answers),
+        TEST(test_a_forced_cluster_replaces_its_parent_but_shares_revisions_with_it),
+        TEST(test_a_diverged_copy_is_never_followed),
+        TEST(test_the_latest_backup_is_found_by_revision_and_a_repeated_time_is_refused),
+        TEST(test_less_than_the_latest_takes_a_flag),
+        TEST(test_an_unreadable_manifest_takes_a_flag_and_a_lost_one_a_warning),
+        TEST(test_an_upgraded_cluster_continues_the_files_of_older_releases),
+        TEST(test_files_of_older_releases_that_go_back_need_a_choice),
+        TEST(test_a_second_bump_goes_past_the_first),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
