@@ -91,8 +91,8 @@ void restore_report(struct cli_call *call, const struct snapshot_restore_config 
             append_command(&out, call, config, past, &config->members[i]);
         }
     }
-    /* Scripts compare the output for a plain snapshot file with etcdutl's. */
+    /* For one member from a plain snapshot file, scripts get etcdutl's output. */
     const char *text = arena_printf(&call->arena, "%.*s", (int)out.len, (const char *)out.data);
-    fputs(past->backup != NULL ? text : cli_advice(text), stderr);
+    fputs(past->backup != NULL || config->member_count > 1 ? text : cli_advice(text), stderr);
     buffer_free(&out);
 }
