@@ -60,7 +60,7 @@ LIB_DIRS := base base/net raft raft/wal raft/peer kv kv/auth kv/index kv/lease k
             core/backup grpc grpc/service grpc/http snapshot snapshot/object snapshot/backup
 LIB_C    := $(sort $(foreach d,$(LIB_DIRS),$(wildcard $(d)/*.c)))
 CMD_C    := $(sort $(filter-out %/main.c,$(wildcard cmd/*.c cmd/*/*.c)))
-SIM_C    := $(sort $(filter-out %/main.c,$(wildcard chaos/sim/*.c)))
+SIM_C    := $(sort $(filter-out %/main.c,$(wildcard chaos/*/*.c)))
 UNIT_C   := $(sort $(wildcard tests/unit/*/*_test.c tests/unit/*/*/*_test.c tests/unit/*_test.c))
 FUZZ_C   := $(sort $(wildcard tests/fuzz/*_fuzz.c))
 BENCH_C  := $(sort $(wildcard tests/bench/*.c))

@@ -34,13 +34,17 @@
     X(LINEAGE_IS_CLUSTER_ID, "a history is identified by its cluster id, which repeats after a restore")               \
     X(RESTORES_MIX, "members that were restored from different data form one cluster")                                 \
     X(NEWEST_LINEAGE_WINS, "a restore takes the lineage with the newest timestamp")                                    \
-    X(BACKUP_WITHOUT_BARRIER, "a member that is behind takes a backup")
+    X(BACKUP_WITHOUT_BARRIER, "a member that is behind takes a backup")                                                \
+    X(FAILED_SAVE_DELETES, "a failed save deletes the object that had the name")
 
 #ifdef KEDGE_CANARIES
 
 #define CANARY_NUMBER(name, text) CANARY_##name,
 enum canary { CANARY_NONE, CANARIES(CANARY_NUMBER) CANARY_COUNT };
 #undef CANARY_NUMBER
+
+/* This one and those after it are about backups: chaos/recovery finds them. */
+#define CANARY_FIRST_OF_RECOVERY CANARY_LINEAGE_IS_CLUSTER_ID
 
 extern enum canary canary_planted;
 const char *canary_name(enum canary canary); /* "answer-before-sync" */

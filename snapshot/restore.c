@@ -82,7 +82,7 @@ static int begin(struct snapshot_restore *r)
 {
     const struct snapshot_restore_config *c = &r->config;
     if (!c->dry_run) {
-        int error = restore_place_begin(&r->place, c->data_dir, c->wal_dir);
+        int error = c->into != NULL ? 0 : restore_place_begin(&r->place, c->data_dir, c->wal_dir);
         if (error != 0) {
             return error;
         }
@@ -99,12 +99,13 @@ static int begin(struct snapshot_restore *r)
 static int begin_build(struct snapshot_restore *r)
 {
     const struct snapshot_build_config config = {.image = r->config.file,
-                                                 .store = r->place.store,
+                                                 .store = r->config.into != NULL ? "the store" : r->place.store,
+                                                 .into = r->config.into,
                                                  .new_cluster = true,
                                                  .disable_auth = r->config.disable_auth,
                                                  .bump_revision = r->config.bump_revision,
-                                                 .threaded = true};
-    int error = restore_place_make(&r->place);
+                                                 .threaded = r->config.into == NULL};
+    int error = r->config.into != NULL ? 0 : restore_place_make(&r->place);
     if (error == 0) {
         r->build = snapshot_build_new(&config);
         error = snapshot_build_begin(r->build);
@@ -221,6 +222,16 @@ static int add_row(void *arg, const struct backend_op *row)
     return snapshot_build_add(arg, row);
 }
 
+static int write_log(struct snapshot_restore *r)
+{
+    if (r->config.into != NULL) {
+        return restore_log_write(&r->log, r->config.wal, r->config.data_dir);
+    }
+    const struct wal_config wal = {.fs = wal_fs_posix(), .dir = r->place.wal};
+    int error = restore_log_write(&r->log, &wal, r->place.snap);
+    return error != 0 ? error : restore_place_end(&r->place);
+}
+
 static int write_directory(struct snapshot_restore *r)
 {
     int error = r->cut == NULL || r->config.no_leases ? 0 : kv_cut_leases(r->cut, add_row, r->build);
@@ -237,8 +248,7 @@ static int write_directory(struct snapshot_restore *r)
     const struct backend_op row = kv_lineage_row(&lineage, &r->log.arena);
     error = error != 0 ? error : snapshot_build_add(r->build, &row);
     error = error != 0 ? error : snapshot_build_end(r->build, r->log.at.index, r->log.at.term);
-    error = error != 0 ? error : restore_log_write(&r->log, r->place.wal, r->place.snap);
-    return error != 0 ? error : restore_place_end(&r->place);
+    return error != 0 ? error : write_log(r);
 }
 
 static int finish(struct snapshot_restore *r)

@@ -16,6 +16,8 @@
 #include "snapshot/input.h"
 #include "snapshot/status.h"
 
+struct wal_config;
+
 /* One of --initial-cluster. Names and URLs were checked by the caller (base/url.h); URLs are written as they stand. */
 struct snapshot_restore_member {
     const char *name;
@@ -51,6 +53,11 @@ struct snapshot_restore_config {
     const struct snapshot_restore_member *members;
     size_t member_count;
     const char *token;
+
+    /* For the simulator, in place of the directory: an empty store and a place for the WAL, which stay the caller's. The
+     * .snap file goes into data_dir on the WAL's file system. */
+    struct backend *into;
+    const struct wal_config *wal;
 };
 
 /* What a bump of "auto" is: what etcd's documentation recommends, a week of 1,500 writes a second. A single file always

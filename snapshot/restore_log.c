@@ -103,15 +103,14 @@ static int take_reason(struct restore_log *log, int error, char *reason)
     return error;
 }
 
-static int write_wal(struct restore_log *log, const char *dir, const struct raft_conf_state *conf)
+static int write_wal(struct restore_log *log, const struct wal_config *config, const struct raft_conf_state *conf)
 {
-    const struct wal_config config = {.fs = wal_fs_posix(), .dir = dir};
     /* The lowest id has its own vote, as in etcdutl's. */
     const struct raft_hard_state state = {.term = 1, .vote = log->ids[0], .commit = log->at.index};
     struct raft_entry *entries = entries_of(log);
     struct wal *wal;
     char *reason = NULL;
-    int error = wal_create(&config, (struct wal_metadata){log->member_id, log->cluster_id}, entries, log->row_count,
+    int error = wal_create(config, (struct wal_metadata){log->member_id, log->cluster_id}, entries, log->row_count,
                            &state, &wal, &reason);
     if (error == 0) {
         error = wal_save_snapshot(wal, log->at, conf);
@@ -124,7 +123,8 @@ static int write_wal(struct restore_log *log, const char *dir, const struct raft
     return take_reason(log, error, reason);
 }
 
-static int write_snap(struct restore_log *log, const char *dir, const struct raft_conf_state *conf)
+static int write_snap(struct restore_log *log, const struct wal_fs *fs, const char *dir,
+                      const struct raft_conf_state *conf)
 {
     struct snap_file_member *members = arena_zalloc(&log->arena, (log->row_count + 1) * sizeof *members);
     for (size_t i = 0; i < log->row_count; i++) {
@@ -135,14 +135,14 @@ static int write_snap(struct restore_log *log, const char *dir, const struct raf
     struct buffer json = {0};
     char *reason = NULL;
     snap_file_v2_json(&json, members, log->row_count, NULL, 0, NULL);
-    int error = snap_file_write(wal_fs_posix(), dir, log->at, conf, buffer_bytes(&json), &reason);
+    int error = snap_file_write(fs, dir, log->at, conf, buffer_bytes(&json), &reason);
     buffer_free(&json);
     return take_reason(log, error, reason);
 }
 
-int restore_log_write(struct restore_log *log, const char *wal_dir, const char *snap_dir)
+int restore_log_write(struct restore_log *log, const struct wal_config *wal, const char *snap_dir)
 {
     const struct raft_conf_state conf = {.voters = {.ids = log->ids, .count = log->row_count}};
-    int error = write_snap(log, snap_dir, &conf);
-    return error != 0 ? error : write_wal(log, wal_dir, &conf);
+    int error = write_snap(log, wal->fs, snap_dir, &conf);
+    return error != 0 ? error : write_wal(log, wal, &conf);
 }

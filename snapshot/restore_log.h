@@ -4,7 +4,7 @@
 #define SNAPSHOT_RESTORE_LOG_H
 
 #include "base/arena.h"
-#include "raft/types.h"
+#include "raft/wal/wal.h"
 #include "snapshot/restore.h"
 
 struct restore_log {
@@ -23,7 +23,7 @@ struct restore_log {
 /* The config lives as long. */
 void restore_log_init(struct restore_log *log, const struct snapshot_restore_config *config);
 /* Writes the log and its .snap file, synced. 0, ERR_DISK_FULL, ERR_IO. */
-int restore_log_write(struct restore_log *log, const char *wal_dir, const char *snap_dir);
+int restore_log_write(struct restore_log *log, const struct wal_config *wal, const char *snap_dir);
 void restore_log_free(struct restore_log *log);
 
 #endif

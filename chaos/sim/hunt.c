@@ -2,6 +2,7 @@
  * may also break an invariant of the program itself, which ends the process: that counts as noticed too. */
 #include "chaos/sim/hunt.h"
 
+#include "chaos/recovery/recovery.h"
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,13 +14,18 @@
 
 static void run_here(const struct sim_config *config)
 {
-    struct sim_result result;
+    struct sim_result result = {0};
+    struct recovery_result recovery = {0};
     alarm(SEED_SECONDS);
-    sim_run(config, &result);
-    if (result.failed) {
-        dprintf(STDERR_FILENO, "%s\n", result.message);
+    if (config->recovery) {
+        recovery_run(config->seed, config->verbose, &recovery);
+    } else {
+        sim_run(config, &result);
     }
-    _exit(result.failed ? 1 : 0);
+    if (result.failed || recovery.failed) {
+        dprintf(STDERR_FILENO, "%s\n", result.failed ? result.message : recovery.message);
+    }
+    _exit(result.failed || recovery.failed ? 1 : 0);
 }
 
 /* What the child says last before it ends. */

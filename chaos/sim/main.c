@@ -2,6 +2,7 @@
 #include "base/canary.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "chaos/recovery/recovery.h"
 #include "chaos/sim/diagnose.h"
 #include "chaos/sim/hunt.h"
 #include <inttypes.h>
@@ -24,6 +25,7 @@ struct options {
 
 struct totals {
     struct sim_result sum;
+    struct recovery_result recovery;
     uint64_t seeds;
     double cpu_seconds;
 };
@@ -33,6 +35,7 @@ static int usage(void)
     fprintf(stderr,
             "usage: kedge-sim [OPTION...]\n"
             "  --members N    how many the cluster begins with, 1 to 7 (1)\n"
+            "  --recovery     simulate backups and restores over several generations of a cluster\n"
             "  --seed N       begin with this seed (1)\n"
             "  --seeds N      so many seeds, one after the other (1)\n"
             "  --crashes N    seed after seed, until there were so many crashes\n"
@@ -49,11 +52,11 @@ static int usage(void)
 }
 
 /* Those of the simulator; and, in a build for them, those of the program. */
-static bool read_canary(const char *name, enum sim_canary *canary)
+static bool read_canary(const char *name, struct sim_config *config)
 {
     for (int i = 0; i < SIM_CANARIES; i++) {
         if (strcmp(name, sim_canary_name((enum sim_canary)i)) == 0) {
-            *canary = (enum sim_canary)i;
+            config->canary = (enum sim_canary)i;
             return true;
         }
     }
@@ -61,6 +64,7 @@ static bool read_canary(const char *name, enum sim_canary *canary)
     for (int i = 1; i < CANARY_COUNT; i++) {
         if (strcmp(name, canary_name((enum canary)i)) == 0) {
             canary_planted = (enum canary)i;
+            config->recovery |= i >= CANARY_FIRST_OF_RECOVERY;
             return true;
         }
     }
@@ -87,6 +91,8 @@ static bool read_flag(struct options *o, const char *name)
         o->config.verbose = true;
     } else if (strcmp(name, "--fair") == 0) {
         o->config.fair = true;
+    } else if (strcmp(name, "--recovery") == 0) {
+        o->config.recovery = true;
     } else if (strcmp(name, "--once") == 0) {
         o->once = true;
     } else if (strcmp(name, "--canaries") == 0) {
@@ -118,7 +124,7 @@ static bool read_option(struct options *o, const char *name, const char *value)
     } else if (strcmp(name, "--length") == 0) {
         o->config.seconds = (unsigned)number;
     } else {
-        return strcmp(name, "--canary") == 0 && read_canary(value, &o->config.canary);
+        return strcmp(name, "--canary") == 0 && read_canary(value, &o->config);
     }
     return true;
 }
@@ -210,6 +216,18 @@ static void tell_totals(const struct totals *t)
     }
 }
 
+static void tell_recovery_totals(const struct totals *t)
+{
+    printf("sim: %" PRIu64 " seeds, %" PRIu64 " simulated seconds, %.1f s of CPU", t->seeds,
+           t->recovery.simulated_ms / 1000, t->cpu_seconds);
+    for (int i = 0; i < RECOVERY_COUNTS; i++) {
+        const char *heading = recovery_count_heading((enum recovery_count)i);
+        printf(heading != NULL ? "\nsim: %s:" : ",%s", heading != NULL ? heading : "");
+        printf(" %" PRIu64 " %s", t->recovery.counts[i], recovery_count_name((enum recovery_count)i));
+    }
+    printf("\n");
+}
+
 /* --- running ------------------------------------------------------------------------------------------------------ */
 
 static char last_words[100];
@@ -250,13 +268,45 @@ static int run_seed(const struct options *o, struct totals *total)
     return 0;
 }
 
+static int run_recovery_seed(const struct options *o, struct totals *total)
+{
+    struct recovery_result first, second;
+    uint64_t seed = o->config.seed;
+    snprintf(last_words, sizeof last_words, "seed %" PRIu64 ", recovery: FAILED: a check ended it\n", seed);
+    clock_t from = clock();
+    recovery_run(seed, o->config.verbose, &first);
+    total->cpu_seconds += (double)(clock() - from) / CLOCKS_PER_SEC;
+    if (!first.failed && !o->once) {
+        recovery_run(seed, false, &second);
+        first.failed = second.failed || second.trace != first.trace;
+        snprintf(first.message, sizeof first.message, "the second run had another trace");
+    }
+    if (first.failed) {
+        printf("seed %" PRIu64 ", recovery: FAILED: %s\n", seed, first.message);
+        return 1;
+    }
+    printf("seed %" PRIu64 ", recovery: %" PRIu64 " s, %" PRIu64 " restores matched, %" PRIu64
+           " refused, trace %016" PRIx64 "\n",
+           seed, first.simulated_ms / 1000, first.counts[RECOVERY_MATCHED], first.counts[RECOVERY_REFUSED],
+           first.trace);
+    fflush(stdout);
+    for (int i = 0; i < RECOVERY_COUNTS; i++) {
+        total->recovery.counts[i] += first.counts[i];
+    }
+    total->recovery.simulated_ms += first.simulated_ms;
+    total->seeds++;
+    return 0;
+}
+
 static int hunt(struct options *o)
 {
-    char line[500];
+    char line[500], world[32] = "recovery";
+    if (!o->config.recovery) {
+        snprintf(world, sizeof world, "%u members", o->config.members);
+    }
     for (uint64_t n = 1; n <= o->hunt; n++, o->config.seed++) {
         if (sim_hunt_seed(&o->config, line, sizeof line)) {
-            printf("%" PRIu64 " seeds (seed %" PRIu64 ", %u members): %s\n", n, o->config.seed, o->config.members,
-                   line);
+            printf("%" PRIu64 " seeds (seed %" PRIu64 ", %s): %s\n", n, o->config.seed, world, line);
             return 0;
         }
     }
@@ -300,6 +350,9 @@ int main(int argc, char **argv)
         }
         i++;
     }
+    if (o.config.recovery && o.crashes > 0) {
+        return usage();
+    }
     log_configure(LOG_PANIC, LOG_CONSOLE);
     if (o.hunt > 0) {
         return hunt(&o);
@@ -315,7 +368,7 @@ int main(int argc, char **argv)
         if (o.seconds > 0) {
             o.config.seed = random_entropy() >> 16;
         }
-        if (run_seed(&o, &total) != 0) {
+        if ((o.config.recovery ? run_recovery_seed : run_seed)(&o, &total) != 0) {
             return 1;
         }
         o.config.seed++;
@@ -324,7 +377,7 @@ int main(int argc, char **argv)
                                : total.seeds < o.seeds;
     }
     if (total.seeds > 1 || o.seconds > 0) {
-        tell_totals(&total);
+        (o.config.recovery ? tell_recovery_totals : tell_totals)(&total);
     }
     return 0;
 }

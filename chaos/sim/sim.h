@@ -81,7 +81,8 @@ struct sim_config {
     bool fair;        /* no faults: for measuring */
     bool unarchived;  /* nobody archives the log: what a target holds makes a long run slow */
     enum sim_canary canary;
-    bool verbose; /* tells the story on stderr */
+    bool recovery; /* the other world, chaos/recovery: of this struct it takes `seed` and `verbose` */
+    bool verbose;  /* tells the story on stderr */
 };
 
 enum { SIM_HEAL_BUCKETS = 100, SIM_HEAL_BUCKET_MS = 100 };

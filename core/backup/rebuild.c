@@ -1,5 +1,6 @@
 #include "core/backup/rebuild.h"
 
+#include "base/canary.h"
 #include "base/error.h"
 #include "core/member/replay.h"
 #include "snapshot/backup/backup_chain.h"
@@ -42,7 +43,8 @@ static void follow_moments(struct replaying *r, uint64_t index)
     if (r->moment < r->content->count) {
         const struct backup_moment *moment = &r->content->moments[r->moment];
         r->rebuild->reached.time_s = moment->time_s;
-        r->other_history = moment->index == index && moment->revision != replay_revision(r->replay);
+        r->other_history =
+            moment->index == index && moment->revision != replay_revision(r->replay) && !CANARY(LINEAGE_IS_CLUSTER_ID);
     }
 }
 

@@ -47,8 +47,8 @@ struct backup_run {
     struct backup_writer writer;
     struct image_piece piece;
     bool slot_taken;    /* by a member that died before it could report that */
-    uint64_t end_index; /* of the lineage in the destination, */
-    uint32_t end_proof; /* and the proof of its history */
+    uint64_t end_index; /* of the lineage in the destination */
+    struct backup_tips tips;
     bool diverged;
     struct backup_removal removal;
 
@@ -90,7 +90,7 @@ static void read_lineage(struct backup_run *run, const struct backup_catalog *ca
     const struct backup_lineage *own = backup_catalog_lineage(catalog, manifest->lineage.id);
     const struct backup_lineage *parent = backup_catalog_lineage(catalog, manifest->lineage.parent);
     run->end_index = own != NULL ? own->end.index : 0;
-    run->end_proof = own != NULL ? own->end_proof : 0;
+    run->tips = backup_tips_of(own);
     manifest->parent_end = own != NULL && own->backup_count > 0 ? own->backups[0].parent_end
                            : parent != NULL                     ? parent->end
                                                                 : (struct backup_point){0};
@@ -116,7 +116,7 @@ static int survey_job(struct backup_job *job)
 static int compare_job(struct backup_job *job)
 {
     struct backup_run *run = of_job(job);
-    run->diverged = backup_proofs_differ(run->end_proof, backup_proof_at(run->agent->config.wal, run->end_index));
+    run->diverged = backup_tips_differ(&run->tips, run->agent->config.wal);
     return 0;
 }
 
@@ -168,7 +168,10 @@ static int retain_job(struct backup_job *job)
     FAILPOINT(backupBeforeRetain);
     int error = backup_catalog_read(job->store, &catalog);
     const struct backup_lineage *own = backup_catalog_lineage(&catalog, manifest->lineage.id);
-    if (error == 0 && own != NULL) {
+    run->tips = backup_tips_of(own);
+    /* A copy of this cluster may have written since the survey. The next backup then starts a new lineage. */
+    if (error == 0 && own != NULL && (own->backup_count == 0 || own->backups[0].index <= manifest->index) &&
+        !backup_tips_differ(&run->tips, run->agent->config.wal)) {
         error = backup_retain(job->store, &catalog, own, &run->agent->config.keep, manifest->time_s, &run->removal);
     }
     backup_catalog_free(&catalog);
@@ -429,7 +432,7 @@ static void barrier_passed(struct core_request *request, int error, ProtobufCMes
     } else if (error != 0) {
         snprintf(why, sizeof why, "this member cannot confirm that its data is current (%s)", error_text(error));
         fail(run, why);
-    } else if (kv_applied_index(core_kv(run->agent->config.core)) < run->end_index) {
+    } else if (kv_applied_index(core_kv(run->agent->config.core)) < run->end_index && !CANARY(LINEAGE_IS_CLUSTER_ID)) {
         start_fork(run);
     } else {
         post(run, compare_job, compared);

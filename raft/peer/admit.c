@@ -71,11 +71,16 @@ static bool may_log(struct peer_transport *t)
     return true;
 }
 
+bool peer_fingerprints_match(uint64_t own, uint64_t remote)
+{
+    return own == 0 || remote == 0 || own == remote;
+}
+
 static bool admit_fingerprint(struct peer_transport *t, struct http1_request *request)
 {
     uint64_t remote;
-    if (t->fingerprint == 0 || !peer_hexadecimal(http1_header(request, "x-kedge-fingerprint"), &remote) ||
-        remote == t->fingerprint) {
+    if (!peer_hexadecimal(http1_header(request, "x-kedge-fingerprint"), &remote) ||
+        peer_fingerprints_match(t->fingerprint, remote)) {
         return true;
     }
     if (may_log(t)) {

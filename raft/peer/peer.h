@@ -88,6 +88,7 @@ void peer_set_urls(struct peer_transport *t, const char *urls);
 /* Identifies the data that this member's cluster started from. Two members whose fingerprints differ refuse each other,
  * even if their cluster ids are equal. 0, which etcd members have too, matches every fingerprint. */
 void peer_set_fingerprint(struct peer_transport *t, uint64_t fingerprint);
+bool peer_fingerprints_match(uint64_t own, uint64_t remote);
 
 /* Members other than this one. Adding a known one updates its URLs; connections are made at once. urls: comma-joined
  * ("http://127.0.0.1:2380,https://h:2380"); what needs TLS is left out where there is none: nothing goes there in plain

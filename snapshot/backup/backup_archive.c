@@ -71,6 +71,7 @@ static void find_end(struct backup_archive *a, const struct backup_lineage *line
 static void inspect(struct backup_archive *a, const struct backup_lineage *lineage)
 {
     const struct backup_manifest *backup = backup_lineage_newest_good(lineage);
+    const struct backup_tips tips = backup_tips_of(lineage);
     uint64_t reached = backup != NULL ? backup_reach(lineage, backup, NULL).end.index : 0;
     if (lineage != NULL) {
         find_end(a, lineage, backup);
@@ -80,6 +81,8 @@ static void inspect(struct backup_archive *a, const struct backup_lineage *linea
     }
     if (backup == NULL) {
         set_need(a, BACKUP_NEED_FIRST, 0, "");
+    } else if (backup_tips_differ(&tips, a->wal)) {
+        set_need(a, BACKUP_NEED_DIVERGED, 0, "");
     } else if (reached < lineage->end.index || reached < a->skipped.index) {
         set_need(a, BACKUP_NEED_GAP, reached, "a WAL segment or a backup is missing from the destination");
     } else {
@@ -113,6 +116,19 @@ static bool is_packed(struct bytes segment, int64_t seconds)
            (segment.len <= PACKED_A_SECOND * (uint64_t)(1 + seconds) && zstd_percent(segment) <= WORTH_IT);
 }
 
+/* A restore that starts from a backup at the segment's start does not read the previous segment. Without this moment it
+ * would go on to the next one, past the requested time. Returns a heap array. */
+static struct backup_moment *with_start(const struct backup_archive *a, const struct backup_moment *moments,
+                                        size_t *count)
+{
+    struct backup_moment *all = mem_alloc((*count + 1) * sizeof *all);
+    size_t added = a->time_s != 0 && a->time_s < moments[0].time_s && a->last.index < moments[0].index;
+    all[0] = (struct backup_moment){.time_s = a->time_s, .revision = a->revision, .index = a->last.index};
+    memcpy(all + added, moments, *count * sizeof *all);
+    *count += added;
+    return all;
+}
+
 /* The segment ends at the last moment that it has room for. */
 static int put(struct backup_archive *a, uint32_t proof_before, const struct backup_moment *moments, size_t count)
 {
@@ -128,14 +144,16 @@ static int put(struct backup_archive *a, uint32_t proof_before, const struct bac
                                      .last = x->last,
                                      .revision = count > 0 ? moments[count - 1].revision : a->revision,
                                      .time_s = count > 0 ? moments[count - 1].time_s : a->time_s};
+    struct backup_moment *all = with_start(a, moments, &count);
     const struct backup_content content = {.segment = {.data = (uint8_t *)(uintptr_t)x->segment.data,
                                                        .len = x->segment.len,
                                                        .capacity = x->segment.len + WAL_EXCERPT_SPARE},
                                            .plain = !is_packed(x->segment, segment.time_s - a->time_s),
                                            .before_term = x->before.term != 0 ? x->before.term : a->last.term,
-                                           .moments = (struct backup_moment *)(uintptr_t)moments,
+                                           .moments = all,
                                            .count = count};
     int error = backup_segment_put(a->store, &segment, &content, &a->packed);
+    free(all);
     if (error == 0) {
         go_to_segment(a, &segment);
         a->written++;

@@ -3,6 +3,7 @@
  * upload or an object without a manifest. */
 #include "snapshot/backup/backup_bucket.h"
 
+#include "base/canary.h"
 #include "base/check.h"
 #include "base/error.h"
 #include "base/list.h"
@@ -445,7 +446,9 @@ static void abort_writing(struct backup_target *target)
     }
     atomic_store(&target->stop, false); /* what was to be stopped has ended */
     bool complete = b->upload[0] == '\0';
-    int error = complete && !b->may_delete ? 0 : give_up(b, b->name, complete ? NULL : b->upload);
+    int error = complete && !b->may_delete && !CANARY(FAILED_SAVE_DELETES)
+                    ? 0
+                    : give_up(b, b->name, complete ? NULL : b->upload);
     if (error != 0 && error != ERR_ABSENT) {
         log_warn("failed to remove an unfinished or temporary upload from the bucket",
                  log_str("error", object_store_reason(b->store)));

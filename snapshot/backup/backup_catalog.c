@@ -113,13 +113,10 @@ static struct backup_lineage *find_or_add(struct backup_catalog *catalog, uint64
     return &catalog->lineages[at];
 }
 
-static void extend(struct backup_lineage *lineage, struct backup_point point, uint32_t proof)
+static void extend(struct backup_lineage *lineage, struct backup_point point)
 {
     struct backup_point *end = &lineage->end;
-    if (point.index > end->index) {
-        end->index = point.index;
-        lineage->end_proof = proof;
-    }
+    end->index = point.index > end->index ? point.index : end->index;
     end->revision = point.revision > end->revision ? point.revision : end->revision;
     end->time_s = point.time_s > end->time_s ? point.time_s : end->time_s;
 }
@@ -135,8 +132,7 @@ static void sort_into_lineages(struct backup_catalog *catalog, struct files *fil
             lineage->backups = backup;
             lineage->about = backup->lineage;
         }
-        extend(lineage, (struct backup_point){backup->index, backup->revision, backup_manifest_state_s(backup)},
-               backup->proof);
+        extend(lineage, (struct backup_point){backup->index, backup->revision, backup_manifest_state_s(backup)});
     }
     for (size_t i = 0; i < files->segment_count; i++) {
         struct backup_segment *segment = &files->segments[i];
@@ -145,8 +141,7 @@ static void sort_into_lineages(struct backup_catalog *catalog, struct files *fil
             lineage->segments = segment;
             lineage->about.start_s = lineage->backup_count == 0 ? segment->time_s : lineage->about.start_s;
         }
-        extend(lineage, (struct backup_point){segment->last.index, segment->revision, segment->time_s},
-               segment->proof_after);
+        extend(lineage, (struct backup_point){segment->last.index, segment->revision, segment->time_s});
     }
     if (catalog->count > 1) {
         qsort(catalog->lineages, catalog->count, sizeof *catalog->lineages, compare_lineages);

@@ -16,7 +16,6 @@ struct backup_lineage {
     struct backup_segment *segments; /* by first entry */
     size_t segment_count;
     struct backup_point end; /* the highest index, revision and time that any of its files has */
-    uint32_t end_proof;      /* at end.index */
 };
 
 struct backup_catalog {

@@ -34,3 +34,50 @@ uint32_t backup_proof_at(struct wal *wal, uint64_t index)
     }
     return proof;
 }
+
+static bool is_continued(const struct backup_lineage *lineage, size_t at)
+{
+    const struct backup_segment *segment = &lineage->segments[at];
+    for (size_t i = at + 1; i < lineage->segment_count && lineage->segments[i].first <= segment->last.index + 1; i++) {
+        if (lineage->segments[i].first == segment->last.index + 1 &&
+            lineage->segments[i].proof_before == segment->proof_after) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void add_tip(struct backup_tips *tips, uint64_t index, uint32_t proof)
+{
+    if (proof != 0) {
+        tips->items[tips->count].index = index;
+        tips->items[tips->count++].proof = proof;
+    }
+}
+
+struct backup_tips backup_tips_of(const struct backup_lineage *lineage)
+{
+    struct backup_tips tips = {0};
+    if (lineage == NULL) {
+        return tips;
+    }
+    for (size_t i = 0; i < lineage->backup_count && tips.count < BACKUP_TIPS / 2; i++) {
+        add_tip(&tips, lineage->backups[i].index, lineage->backups[i].proof);
+    }
+    for (size_t i = lineage->segment_count; i-- > 0 && tips.count < BACKUP_TIPS;) {
+        if (!is_continued(lineage, i)) {
+            add_tip(&tips, lineage->segments[i].last.index, lineage->segments[i].proof_after);
+        }
+    }
+    return tips;
+}
+
+bool backup_tips_differ(const struct backup_tips *tips, struct wal *wal)
+{
+    for (size_t i = 0; i < tips->count; i++) {
+        if (backup_proofs_differ(tips->items[i].proof, backup_proof_at(wal, tips->items[i].index))) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -5,6 +5,7 @@
 #define SNAPSHOT_BACKUP_BACKUP_PROOF_H
 
 #include "raft/wal/wal.h"
+#include "snapshot/backup/backup_catalog.h"
 
 /* The proof after an entry, given the proof before it. */
 uint32_t backup_proof_after(uint32_t before, const struct raft_entry *entry);
@@ -15,5 +16,19 @@ static inline bool backup_proofs_differ(uint32_t a, uint32_t b)
 {
     return a != 0 && b != 0 && a != b;
 }
+
+/* Where the newest files of a lineage end, other than at the start of a WAL segment. A tip proves the whole chain before
+ * it. If a copy of the cluster has written to the lineage too, its tip need not be the highest. */
+enum { BACKUP_TIPS = 16 };
+struct backup_tips {
+    struct {
+        uint64_t index;
+        uint32_t proof;
+    } items[BACKUP_TIPS];
+    size_t count;
+};
+struct backup_tips backup_tips_of(const struct backup_lineage *lineage); /* which may be NULL */
+/* True if this member's log has another history at one of them. Any thread. */
+bool backup_tips_differ(const struct backup_tips *tips, struct wal *wal);
 
 #endif

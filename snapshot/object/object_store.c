@@ -28,7 +28,9 @@ enum {
 struct object_store {
     struct arena arena;
     struct object_url url;
-    struct object_http *http;
+    struct object_http *http;     /* NULL if there is a server */
+    struct object_server *server; /* the simulator's, */
+    struct buffer response;       /* and its last body */
     struct object_credentials credentials;
     struct random random;
     const char *region;
@@ -39,6 +41,8 @@ struct object_store {
     int status; /* of the last answer by the store; 0 = there was none */
     char code[64], reason[1024];
 };
+
+static struct object_server *simulated_server;
 
 /* A question that is ready to be asked, and what its texts lie in. */
 struct ready {
@@ -190,7 +194,7 @@ static bool is_absent(const struct object_store *store, const struct object_requ
 
 static void read_error(struct object_store *store, const struct object_request *r)
 {
-    struct bytes body = object_http_body(store->http), id = object_http_header(store->http, "x-amz-request-id");
+    struct bytes body = object_store_body(store), id = object_store_header(store, "x-amz-request-id");
     int status = store->status;
     char message[256], text[512], size[64] = "";
     object_xml_text(body, "Code", store->code, sizeof store->code);
@@ -339,16 +343,33 @@ static bool attempt(struct object_store *store, const struct object_request *r, 
     return store->reason[0] == '\0';
 }
 
+static int error_of(const struct object_store *store, const struct object_request *r)
+{
+    return is_absent(store, r) ? ERR_ABSENT : store->status == 403 ? ERR_PERMISSION_DENIED : ERR_IO;
+}
+
+static int ask_simulated(struct object_store *store, const struct object_request *r)
+{
+    store->response.len = 0;
+    store->code[0] = store->reason[0] = '\0';
+    store->status = store->server->respond(store->server, &store->url, r, &store->response);
+    if (store->status / 100 == 2) {
+        return 0;
+    }
+    read_error(store, r);
+    return error_of(store, r);
+}
+
 int object_store_ask(struct object_store *store, const struct object_request *request)
 {
     struct tries tries = {0};
     enum object_remedy remedy;
+    if (store->server != NULL) {
+        return ask_simulated(store, request);
+    }
     while (!attempt(store, request, &remedy)) {
         if (request->brief || !remedied(store, remedy, &tries)) {
-            return object_http_stopped(store->http) ? ERR_STOPPED
-                   : is_absent(store, request)      ? ERR_ABSENT
-                   : store->status == 403           ? ERR_PERMISSION_DENIED
-                                                    : ERR_IO;
+            return object_http_stopped(store->http) ? ERR_STOPPED : error_of(store, request);
         }
     }
     return 0;
@@ -373,17 +394,17 @@ const char *object_store_code(const struct object_store *store)
 
 int object_store_status(const struct object_store *store)
 {
-    return object_http_status(store->http);
+    return store->server != NULL ? store->status : object_http_status(store->http);
 }
 
 struct bytes object_store_body(const struct object_store *store)
 {
-    return object_http_body(store->http);
+    return store->server != NULL ? buffer_bytes(&store->response) : object_http_body(store->http);
 }
 
 struct bytes object_store_header(const struct object_store *store, const char *name)
 {
-    return object_http_header(store->http, name);
+    return store->server != NULL ? bytes_str("") : object_http_header(store->http, name);
 }
 
 const struct object_url *object_store_url(const struct object_store *store)
@@ -392,6 +413,11 @@ const struct object_url *object_store_url(const struct object_store *store)
 }
 
 /* --- life --------------------------------------------------------------------------------------------------------- */
+
+void object_store_simulate(struct object_server *server)
+{
+    simulated_server = server;
+}
 
 struct object_store *object_store_new(const struct object_store_config *config)
 {
@@ -405,7 +431,8 @@ struct object_store *object_store_new(const struct object_store_config *config)
     }
     store->awaited = config->awaited;
     store->region = store->url.region;
-    store->http = object_http_new(config->stop, config->moved);
+    store->server = simulated_server;
+    store->http = store->server != NULL ? NULL : object_http_new(config->stop, config->moved);
     store->credentials.http = store->http;
     store->credentials.source = arena_printf(&store->arena, "%s", config->credentials);
     random_seed(&store->random, random_entropy());
@@ -416,6 +443,7 @@ void object_store_free(struct object_store *store)
 {
     if (store != NULL) {
         object_http_free(store->http);
+        buffer_free(&store->response);
         OPENSSL_cleanse(&store->credentials, sizeof store->credentials);
         arena_free(&store->arena);
         free(store);

@@ -54,4 +54,13 @@ int object_store_status(const struct object_store *store);
 struct bytes object_store_body(const struct object_store *store);
 struct bytes object_store_header(const struct object_store *store, const char *name);
 
+/* For the simulator: a server in this process. Each request gets one attempt, without credentials, HTTP or headers. */
+struct object_server {
+    /* Returns the HTTP status, or 0 if no response arrives. `body` is empty before. */
+    int (*respond)(struct object_server *server, const struct object_url *url, const struct object_request *request,
+                   struct buffer *body);
+};
+/* Stores that are created from now on talk to this server only. NULL = to the network again. */
+void object_store_simulate(struct object_server *server);
+
 #endif

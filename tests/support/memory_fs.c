@@ -524,6 +524,15 @@ void memory_fs_put(struct memory_fs *m, const char *path, struct bytes content)
     set_name(&m->durable, path, inode);
 }
 
+struct memory_fs *memory_fs_copy(const struct memory_fs *m)
+{
+    struct memory_fs *copy = memory_fs_new();
+    for (size_t i = 0; i < m->now.count; i++) {
+        memory_fs_put(copy, m->now.list[i].path, buffer_bytes(&m->now.list[i].inode->now));
+    }
+    return copy;
+}
+
 struct bytes memory_fs_get(struct memory_fs *m, const char *path)
 {
     struct name *n = find(&m->now, path);

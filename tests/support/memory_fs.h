@@ -8,6 +8,7 @@
 struct memory_fs;
 
 struct memory_fs *memory_fs_new(void);
+struct memory_fs *memory_fs_copy(const struct memory_fs *m); /* all files as they are now, durable */
 void memory_fs_free(struct memory_fs *m);
 const struct wal_fs *memory_fs_vtable(struct memory_fs *m);
 

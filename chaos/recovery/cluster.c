@@ -1,0 +1,203 @@
+/* A running cluster: its clients, its changes of members, and the passing of time. */
+#include "chaos/recovery/world_impl.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+void cluster_reset(struct cluster *c)
+{
+    for (unsigned i = 0; i < NODES; i++) {
+        node_crash(&c->nodes[i]);
+        volume_free(&c->nodes[i].volume);
+        c->nodes[i] = (struct node){.world = c->world, .cluster = c, .slot = i};
+    }
+    network_clear(c);
+    c->running = false;
+}
+
+void cluster_start(struct cluster *c)
+{
+    c->running = true;
+    for (unsigned i = 0; i < NODES; i++) {
+        if (c->nodes[i].volume.disk != NULL) {
+            c->nodes[i].volume.incarnation->is_drill = c->is_drill;
+            node_start(&c->nodes[i]);
+        }
+    }
+}
+
+struct node *cluster_leader(struct cluster *c)
+{
+    struct node *leader = NULL;
+    for (struct node *n = c->nodes; n < c->nodes + NODES; n++) {
+        if (n->core != NULL && core_ready(n->core) && core_raft_status(n->core).role == RAFT_LEADER &&
+            (leader == NULL || core_raft_status(n->core).term > core_raft_status(leader->core).term)) {
+            leader = n;
+        }
+    }
+    return leader;
+}
+
+struct node *cluster_any(struct cluster *c)
+{
+    uint64_t first = world_between(c->world, 0, NODES - 1);
+    for (unsigned i = 0; i < NODES; i++) {
+        if (c->nodes[(first + i) % NODES].core != NULL) {
+            return &c->nodes[(first + i) % NODES];
+        }
+    }
+    return NULL;
+}
+
+/* --- clients ------------------------------------------------------------------------------------------------------ */
+
+static void answered(struct core_request *request, int error, ProtobufCMessage *response)
+{
+    struct node *n = request->owner;
+    struct incarnation *i = n->volume.incarnation;
+    if (error == 0 && response != NULL && response->descriptor == &etcdserverpb__put_response__descriptor) {
+        int64_t revision = ((Etcdserverpb__PutResponse *)response)->header->revision;
+        i->acknowledged = revision > i->acknowledged ? revision : i->acknowledged;
+        world_count(n->world, RECOVERY_WRITES);
+    }
+    free(request);
+}
+
+static struct core_request *new_request(struct node *n)
+{
+    struct core_request *request = mem_alloc(sizeof *request);
+    *request = (struct core_request){.done = answered, .owner = n};
+    n->dirty = true;
+    return request;
+}
+
+static void started(struct core_request *request, int error)
+{
+    if (error != 0) {
+        free(request);
+    }
+}
+
+void cluster_write(struct cluster *c)
+{
+    struct world *w = c->world;
+    struct node *n = cluster_any(c);
+    if (n == NULL || !core_ready(n->core)) {
+        return;
+    }
+    uint8_t key = (uint8_t)('a' + world_between(w, 0, HISTORY_KEYS - 1)), value[8];
+    Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    Etcdserverpb__DeleteRangeRequest deletion = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+    Etcdserverpb__CompactionRequest compaction = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
+    put_be64(value, ++w->values);
+    put.key = deletion.key = (ProtobufCBinaryData){1, &key};
+    put.value = (ProtobufCBinaryData){sizeof value, value};
+    compaction.revision = kv_revision(core_kv(n->core)) - (int64_t)world_between(w, 0, 10);
+    if (world_one_in(w, 40) && compaction.revision > 0) {
+        internal.compaction = &compaction;
+    } else if (world_one_in(w, 5)) {
+        internal.delete_range = &deletion;
+    } else {
+        internal.put = &put;
+    }
+    struct core_request *request = new_request(n);
+    started(request, core_propose(n->core, request, &internal));
+}
+
+/* --- members ------------------------------------------------------------------------------------------------------ */
+
+static size_t member_count(struct node *n)
+{
+    size_t count;
+    kv_members(core_kv(n->core), &count);
+    return count;
+}
+
+/* Only in a cluster of three that all have the same data: the other two must be a quorum. */
+void cluster_replace_member(struct cluster *c)
+{
+    struct node *leader = cluster_leader(c), *lost = cluster_any(c);
+    if (leader == NULL || lost == leader || member_count(leader) < NODES) {
+        return;
+    }
+    for (struct node *n = c->nodes; n < c->nodes + NODES; n++) {
+        if (n->core == NULL || !core_ready(n->core)) {
+            return;
+        }
+    }
+    struct core_request *request = new_request(leader);
+    started(request, core_member_remove(leader->core, request, lost->id));
+}
+
+void cluster_add_member(struct cluster *c)
+{
+    struct node *leader = cluster_leader(c);
+    for (unsigned i = 0; i < NODES && leader != NULL && member_count(leader) < NODES; i++) {
+        if (c->nodes[i].volume.disk == NULL) {
+            struct arena arena = {0};
+            struct core_request *request = new_request(leader);
+            char *const *urls = (char *const *)cluster_members(c, &arena)[i].peer_urls;
+            uint64_t id;
+            started(request, core_member_add(leader->core, request, urls, 1, false, &id));
+            arena_free(&arena);
+            return;
+        }
+    }
+}
+
+/* The operator discards the members that were removed, and starts those that were added. */
+static void follow_membership(struct cluster *c, struct node *leader)
+{
+    size_t count;
+    const struct kv *kv = core_kv(leader->core);
+    const struct kv_member *members = kv_members(kv, &count);
+    for (struct node *n = c->nodes; n < c->nodes + NODES; n++) {
+        if (n != leader && n->volume.disk != NULL && kv_member_removed(kv, n->id)) {
+            world_count(c->world, RECOVERY_LOST_VOLUMES);
+            leader->volume.incarnation->lost_members = true;
+            world_note(c->world, "m%u loses its volume", n->slot);
+            node_crash(n);
+            volume_free(&n->volume);
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        struct node *n = &c->nodes[members[i].peer_urls[0][strlen("http://m")] - '0'];
+        if (n->volume.disk == NULL) {
+            world_count(c->world, RECOVERY_JOINS);
+            world_note(c->world, "m%u joins", n->slot);
+            n->volume = volume_join(c, members[i].id);
+            n->volume.incarnation = leader->volume.incarnation;
+            node_start(n);
+        }
+    }
+}
+
+/* --- time --------------------------------------------------------------------------------------------------------- */
+
+static void tick(struct cluster *c)
+{
+    network_tick(c);
+    if (c->world->writing && world_one_in(c->world, 16)) {
+        cluster_write(c);
+    }
+    for (unsigned i = 0; i < NODES; i++) {
+        node_tick(&c->nodes[i]);
+    }
+    struct node *leader = cluster_leader(c);
+    if (leader != NULL) {
+        follow_membership(c, leader);
+    }
+}
+
+void world_advance(struct world *w, uint64_t ms)
+{
+    for (uint64_t end_ms = w->now_ms + ms; w->now_ms < end_ms && !w->result->failed;) {
+        w->now_ms += TICK_MS;
+        for (size_t i = 0; i < CLUSTERS; i++) {
+            if (w->clusters[i].running) {
+                tick(&w->clusters[i]);
+            }
+        }
+    }
+}

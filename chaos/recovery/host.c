@@ -1,0 +1,140 @@
+/* Hosts a member's backup agent. A job waits for a while, runs in one piece, and its result takes another while. */
+#include "chaos/recovery/world_impl.h"
+
+static struct node *of_host(struct backup_host *host)
+{
+    return container_of(host, struct node, host);
+}
+
+static void delay(struct world *w, struct lane *lane)
+{
+    lane->due_ms = w->now_ms + world_between(w, 0, world_one_in(w, 40) ? 3000 : 60);
+}
+
+static void post(struct backup_host *host, enum backup_lane number, struct backup_job *job)
+{
+    struct node *n = of_host(host);
+    struct lane *lane = &n->lanes[number];
+    if (list_empty(&lane->jobs)) {
+        delay(n->world, lane);
+    }
+    list_push_back(&lane->jobs, &job->node);
+    /* A backup posts its first job when it is ordered. */
+    if (!n->backing_up && n->agent != NULL && backup_agent_running_since_s(n->agent) != 0) {
+        n->backing_up = true;
+        n->ordered_revision = n->volume.incarnation->acknowledged;
+    }
+}
+
+static uint64_t now_ms(struct backup_host *host)
+{
+    return of_host(host)->world->now_ms;
+}
+
+static int64_t wall_ms(struct backup_host *host)
+{
+    return node_wall_ms(of_host(host));
+}
+
+static void wake_at(struct backup_host *host, uint64_t at_ms)
+{
+    of_host(host)->agent_due_ms = at_ms;
+    of_host(host)->dirty = true;
+}
+
+void host_start(struct node *n)
+{
+    struct backup_agent_config config = n->world->backups;
+    n->host = (struct backup_host){.post = post, .now_ms = now_ms, .wall_ms = wall_ms, .wake_at = wake_at};
+    config.host = &n->host;
+    config.core = n->core;
+    config.env = &n->env;
+    config.wal = n->log.wal;
+    config.name = "member";
+    config.destination = "the bucket";
+    for (size_t i = 0; i < BACKUP_LANES; i++) {
+        config.targets[i] = n->targets[i] = bucket_target(node_folder(n));
+        n->lanes[i].ran = false;
+        list_init(&n->lanes[i].jobs);
+    }
+    n->backup_asked = n->verifying = n->backing_up = false;
+    n->agent = backup_agent_new(&config);
+    backup_agent_turn(n->agent);
+}
+
+void host_free(struct node *n)
+{
+    n->world->bucket.caller = n;
+    backup_agent_free(n->agent);
+    for (size_t i = 0; i < BACKUP_LANES; i++) {
+        n->targets[i]->ops->free(n->targets[i]);
+    }
+    n->world->bucket.caller = NULL;
+    n->agent = NULL;
+}
+
+static void step_lane(struct node *n, enum backup_lane number)
+{
+    struct world *w = n->world;
+    struct lane *lane = &n->lanes[number];
+    struct backup_job *job = list_first(&lane->jobs, struct backup_job, node);
+    delay(w, lane);
+    lane->ran = !lane->ran;
+    if (lane->ran) {
+        w->bucket.caller = n;
+        w->bucket.lane = number;
+        backup_job_run(job);
+        w->bucket.caller = NULL;
+    } else {
+        list_remove(&job->node);
+        job->done(job);
+        n->dirty = true;
+    }
+}
+
+void host_tick(struct node *n)
+{
+    for (enum backup_lane i = 0; i < BACKUP_LANES && !n->doomed; i++) {
+        if (!list_empty(&n->lanes[i].jobs) && n->lanes[i].due_ms <= n->world->now_ms) {
+            step_lane(n, i);
+        }
+    }
+    n->backing_up = n->backing_up && backup_agent_running_since_s(n->agent) != 0;
+    if (n->agent_due_ms <= n->world->now_ms) {
+        backup_agent_turn(n->agent);
+    }
+}
+
+static void backup_ended(struct backup_now *now, const struct backup_manifest *manifest, const char *error,
+                         bool started)
+{
+    struct node *n = container_of(now, struct node, backup);
+    (void)started;
+    n->backup_asked = false;
+    world_note(n->world, "backup now on m%u: %s", n->slot, manifest != NULL ? manifest->name : error);
+}
+
+void host_backup_now(struct node *n)
+{
+    if (!n->backup_asked && core_ready(n->core)) {
+        n->backup.done = backup_ended;
+        n->backup_asked = backup_now_start(n->agent, &n->backup) == NULL;
+    }
+}
+
+static void verified(struct backup_verification *verification)
+{
+    struct node *n = container_of(verification, struct node, verification);
+    n->verifying = false;
+    world_note(n->world, "backup verify on m%u: %s", n->slot,
+               verification->job.error == 0 ? "good" : verification->job.reason);
+}
+
+void host_verify(struct node *n)
+{
+    if (!n->verifying && core_ready(n->core)) {
+        n->verifying = true;
+        n->verification = (struct backup_verification){.done = verified};
+        backup_verification_start(n->agent, &n->verification);
+    }
+}

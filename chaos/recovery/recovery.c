@@ -1,0 +1,60 @@
+#include "chaos/recovery/world_impl.h"
+
+#include <stdlib.h>
+
+#define RECOVERY_TEXTS(name, heading, text) {heading, text},
+static const struct {
+    const char *heading, *name;
+} texts[] = {RECOVERY_COUNTERS(RECOVERY_TEXTS)};
+
+const char *recovery_count_name(enum recovery_count count)
+{
+    return texts[count].name;
+}
+
+const char *recovery_count_heading(enum recovery_count count)
+{
+    return texts[count].heading;
+}
+
+static void choose_settings(struct world *w)
+{
+    struct backup_agent_config *b = &w->backups;
+    b->schedule = (struct backup_schedule){.kind = BACKUP_EVERY, .every_s = (int64_t)world_between(w, 5, 30)};
+    b->keep.count[BACKUP_LAST] = (uint32_t)world_between(w, 1, 4);
+    b->keep.count[BACKUP_HOURLY] = world_one_in(w, 4) ? 2 : 0;
+    b->zstd = world_one_in(w, 4);
+    b->archive_interval_ms = world_one_in(w, 5) ? 0 : 1000 * world_between(w, 1, 4);
+    b->archive_hold_bytes = world_one_in(w, 3) ? 1024 : 1 << 20;
+    w->per_member = world_one_in(w, 5);
+    w->short_wal = world_one_in(w, 2);
+    w->breaks_files = world_one_in(w, 3);
+    w->breaks_clocks = world_one_in(w, 3);
+    world_note(w, "a backup every %d s, keep %u, WAL every %d ms; per member %d, short WAL %d",
+               (int)b->schedule.every_s, b->keep.count[BACKUP_LAST], (int)b->archive_interval_ms, w->per_member,
+               w->short_wal);
+}
+
+void recovery_run(uint64_t seed, bool verbose, struct recovery_result *result)
+{
+    struct world *w = mem_alloc(sizeof *w);
+    *result = (struct recovery_result){0};
+    *w = (struct world){.result = result, .verbose = verbose, .now_ms = 1000};
+    random_seed(&w->random, seed);
+    choose_settings(w);
+    bucket_open(w);
+    for (size_t i = 0; i < CLUSTERS; i++) {
+        w->clusters[i] = (struct cluster){.world = w, .is_drill = i > 0};
+        list_init(&w->clusters[i].packets);
+        list_init(&w->clusters[i].calls);
+        cluster_reset(&w->clusters[i]);
+    }
+    scenario_run(w);
+    for (size_t i = 0; i < CLUSTERS; i++) {
+        cluster_reset(&w->clusters[i]);
+    }
+    result->simulated_ms = w->now_ms;
+    bucket_close(w);
+    history_free(&w->oracle);
+    free(w);
+}

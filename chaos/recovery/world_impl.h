@@ -1,0 +1,246 @@
+/* The inside of the recovery world, for the files of this directory. */
+#ifndef CHAOS_RECOVERY_WORLD_IMPL_H
+#define CHAOS_RECOVERY_WORLD_IMPL_H
+
+#include "base/random.h"
+#include "chaos/recovery/history.h"
+#include "chaos/recovery/recovery.h"
+#include "core/backup/agent.h"
+#include "core/member/log_jobs.h"
+#include "snapshot/backup/backup_choose.h"
+#include "snapshot/object/object_store.h"
+#include "snapshot/restore.h"
+
+#define WORLD_EPOCH_MS INT64_C(1700000000000)
+#define SAVED_KEY "saves/latest.db"
+enum { TICK_MS = 20, NODES = 3, CLUSTERS = 2, KEY_BYTES = 256 };
+
+/* A member's data directory. */
+struct volume {
+    struct memory_fs *disk; /* NULL = there is no volume */
+    struct backend *store;
+    struct incarnation *incarnation;
+};
+
+struct lane {
+    struct list jobs;
+    uint64_t due_ms;
+    bool ran; /* the first job has run, and its result is on the way back */
+};
+
+/* A machine with a member on it. */
+struct node {
+    struct world *world;
+    struct cluster *cluster;
+    unsigned slot;
+    uint64_t id;
+    struct volume volume;
+
+    struct core *core; /* NULL = down */
+    struct core_env env;
+    struct watch_hub *hub;
+    struct log_jobs log;
+    struct list log_jobs, other_jobs;
+    struct buffer raft_snapshot; /* the last one that arrived */
+    uint64_t fingerprint;        /* as its transport would have it */
+    bool dirty, dying;
+
+    struct backup_agent *agent;
+    struct backup_host host;
+    struct backup_target *targets[BACKUP_LANES];
+    struct lane lanes[BACKUP_LANES];
+    uint64_t agent_due_ms;
+    struct backup_now backup;
+    struct backup_verification verification;
+    bool backup_asked, verifying;
+    bool backing_up;
+    int64_t ordered_revision; /* the last that was acknowledged before its current backup was ordered */
+
+    /* faults */
+    uint64_t down_until_ms, lags_until_ms, cut_until_ms, offline_until_ms;
+    int64_t clock_error_ms;
+    unsigned requests_to_live; /* not 0: it crashes at that S3 request */
+    bool doomed;               /* that request has come */
+};
+
+/* Machines that reach each other. */
+struct cluster {
+    struct world *world;
+    struct node nodes[NODES];
+    unsigned size, site, token; /* the site decides the peer URLs */
+    uint64_t id;
+    bool running, is_drill;
+    struct list packets, calls;
+};
+
+struct object {
+    char key[KEY_BYTES];
+    struct buffer data;
+    struct incarnation *writer;
+    uint64_t serial; /* in the order of writing */
+    bool unreadable;
+};
+
+struct bucket_server {
+    struct object_server server;
+    struct object *objects; /* by key */
+    size_t count;
+    struct list uploads;
+    uint64_t serial;
+    size_t page_size;
+
+    /* who is asking */
+    struct node *caller; /* NULL = a tool */
+    enum backup_lane lane;
+    struct incarnation *saver;
+
+    unsigned failure_percent;
+    bool denies_temporary; /* a policy allows no NAME.part */
+};
+
+struct world {
+    struct random random;
+    struct recovery_result *result;
+    bool verbose;
+    uint64_t now_ms;
+    struct cluster clusters[CLUSTERS]; /* production, and a drill */
+    struct bucket_server bucket;
+    struct oracle oracle;
+    uint32_t values; /* written so far: each value is unique */
+    unsigned tokens;
+    bool writing;
+
+    /* settings, from the seed */
+    struct backup_agent_config backups;
+    bool per_member, short_wal, breaks_files, breaks_clocks;
+
+    bool files_broken, clocks_broken; /* at some time */
+};
+
+/* world.c */
+__attribute__((format(printf, 2, 3))) void world_fail(struct world *w, const char *format, ...);
+__attribute__((format(printf, 2, 3))) void world_note(struct world *w, const char *format, ...); /* into the trace */
+
+static inline void world_count(struct world *w, enum recovery_count count)
+{
+    w->result->counts[count]++;
+}
+
+static inline uint64_t world_between(struct world *w, uint64_t least, uint64_t most)
+{
+    return least + random_below(&w->random, most - least + 1);
+}
+
+static inline bool world_one_in(struct world *w, uint64_t n)
+{
+    return random_below(&w->random, n) == 0;
+}
+
+static inline int64_t node_wall_ms(const struct node *n)
+{
+    return WORLD_EPOCH_MS + (int64_t)n->world->now_ms + n->clock_error_ms;
+}
+
+/* Each member's own directory, or the one that all share. */
+static inline unsigned node_folder(const struct node *n)
+{
+    return n->world->per_member ? n->slot : 0;
+}
+
+/* volume.c */
+struct volume volume_new(void);
+struct volume volume_copy(const struct volume *from);
+void volume_free(struct volume *volume);
+struct wal_config volume_wal(const struct world *w, const struct volume *volume);
+void volume_export(struct backend *store, struct buffer *out);
+/* A snapshot into an empty store. at.index 0 = the snapshot's own position. */
+int volume_install(struct snapshot_source *source, struct raft_position at, struct backend *into);
+/* As --initial-cluster lists them. */
+const struct snapshot_restore_member *cluster_members(const struct cluster *c, struct arena *arena);
+const char *cluster_token(const struct cluster *c, struct arena *arena);
+struct volume volume_bootstrap(const struct cluster *c, unsigned slot);
+struct volume volume_join(const struct cluster *c, uint64_t id);
+void volume_force_new(struct world *w, struct volume *volume);
+uint64_t volume_applied_index(const struct volume *volume);
+
+/* node.c */
+void node_start(struct node *n);
+void node_crash(struct node *n); /* no effect if it is down */
+void node_tick(struct node *n);
+
+/* host.c: the backup agent's surroundings */
+void host_start(struct node *n);
+void host_tick(struct node *n);
+void host_free(struct node *n);
+void host_backup_now(struct node *n);
+void host_verify(struct node *n);
+
+/* network.c */
+void network_attach(struct node *n);
+void network_tick(struct cluster *c);
+void network_clear(struct cluster *c);
+
+/* bucket.c */
+void bucket_open(struct world *w);
+void bucket_close(struct world *w);
+struct backup_target *bucket_target(unsigned folder);
+const char *bucket_url(struct arena *arena, const char *path);
+struct object *bucket_find(struct world *w, const char *key); /* may be NULL */
+void bucket_remove(struct world *w, struct object *object);
+
+/* cluster.c */
+void cluster_reset(struct cluster *c); /* stops it, and discards its volumes */
+void cluster_start(struct cluster *c);
+struct node *cluster_leader(struct cluster *c); /* one that serves; may be NULL */
+struct node *cluster_any(struct cluster *c);    /* one that is up; may be NULL */
+void cluster_write(struct cluster *c);
+void cluster_replace_member(struct cluster *c);
+void cluster_add_member(struct cluster *c);
+void world_advance(struct world *w, uint64_t ms);
+
+/* faults.c */
+void faults_strike(struct world *w);
+void faults_heal(struct world *w);
+
+/* restore.c */
+struct restore {
+    /* Which member of which cluster it is for, and what it is made from. */
+    const struct cluster *cluster;
+    unsigned slot, folder;
+    bool from_save;
+    struct backup_request request;
+    uint64_t bump;
+    bool copies_noticed; /* the cluster has had the time and the WAL to notice files that a copy of it wrote */
+
+    /* out */
+    char error[400]; /* "" = it has succeeded */
+    bool warned;
+    struct volume volume; /* the caller's; without an incarnation */
+    struct snapshot_restore_result result;
+    uint64_t lineage;
+    char backup[BACKUP_NAME_BYTES];
+    struct backup_point reached;
+    struct backup_aim pinned;   /* with `backup`: what the other members are told to restore */
+    struct incarnation *writer; /* of the last file that it has used */
+    struct incarnation *source; /* the oracle's verdict: it is source->states[state] */
+    size_t state;
+};
+bool restore_run(struct world *w, struct restore *r); /* and checks the result */
+void restore_choose_request(struct world *w, struct restore *r);
+
+/* save.c */
+void save_snapshot(struct node *n);
+
+/* check.c */
+void check_contact(struct node *from, struct node *to);
+void check_written(struct world *w, const struct object *object);
+void check_removal(struct world *w, const struct object *object);
+void check_restore(struct world *w, struct restore *r);
+void check_spans(struct world *w, unsigned folder);
+/* True if the folder holds nothing but this incarnation and the ancestors that it has plainly replaced. */
+bool check_is_unambiguous(struct world *w, unsigned folder, const struct incarnation *incarnation);
+
+/* scenario.c */
+void scenario_run(struct world *w);
+
+#endif
