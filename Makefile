@@ -49,24 +49,26 @@ LDFLAGS  += -Wl,--gc-sections -pthread
 LDFLAGS  += $(if $(SANITIZE),,$(if $(filter x86_64%,$(shell $(CC) -dumpmachine)),-Wl$(comma)-z$(comma)pack-relative-relocs))
 LDLIBS   := -luv -lprotobuf-c -lnghttp2 -llmdb -lssl -lcrypto -lcrypt -lz -lzstd -lyaml -lresolv -lm
 
+# Sources are found at any depth: $(call files,DIRECTORIES,PATTERN).
+files = $(sort $(shell find $(1) -name '$(2)'))
+LIB_DIRS := $(filter-out build data deploy docs tests chaos cmd,$(patsubst %/,%,$(wildcard */)))
+
 # --- generated code -------------------------------------------------------------------------------------------------
 GEN    := build/gen
-PROTOS := $(sort $(wildcard kv/*.proto raft/*.proto raft/wal/*.proto core/health/*.proto core/backup/*.proto grpc/*.proto cmd/proxy/*.proto))
+PROTOS := $(call files,$(LIB_DIRS) cmd,*.proto)
 GEN_C  := $(PROTOS:%.proto=$(GEN)/%.pb-c.c)
 GEN_H  := $(PROTOS:%.proto=$(GEN)/%.pb-c.h)
 
 # --- sources --------------------------------------------------------------------------------------------------------
-LIB_DIRS := base base/net raft raft/wal raft/peer kv kv/auth kv/index kv/lease kv/watch kv/backend core core/health core/member \
-            core/backup grpc grpc/service grpc/http snapshot snapshot/object snapshot/backup
-LIB_C    := $(sort $(foreach d,$(LIB_DIRS),$(wildcard $(d)/*.c)))
-CMD_C    := $(sort $(filter-out %/main.c,$(wildcard cmd/*.c cmd/*/*.c)))
-SIM_C    := $(sort $(filter-out %/main.c,$(wildcard chaos/*/*.c)))
-UNIT_C   := $(sort $(wildcard tests/unit/*/*_test.c tests/unit/*/*/*_test.c tests/unit/*_test.c))
-FUZZ_C   := $(sort $(wildcard tests/fuzz/*_fuzz.c))
+LIB_C    := $(call files,$(LIB_DIRS),*.c)
+CMD_C    := $(filter-out %/main.c,$(call files,cmd,*.c))
+SIM_C    := $(filter-out %/main.c,$(call files,chaos,*.c))
+UNIT_C   := $(call files,tests/unit,*_test.c)
+FUZZ_C   := $(call files,tests/fuzz,*_fuzz.c)
 BENCH_C  := $(sort $(wildcard tests/bench/*.c))
-SUPPORT_C := $(sort $(wildcard tests/support/*.c))
+SUPPORT_C := $(call files,tests/support,*.c)
 
-PLANTED_C := $(if $(CANARIES),$(shell grep -l 'base/canary.h' $(LIB_C)) $(wildcard chaos/sim/*.c))
+PLANTED_C := $(if $(CANARIES),$(shell grep -l 'base/canary.h' $(LIB_C)) $(call files,chaos/sim,*.c))
 obj = $(patsubst %.c,$(B)/%.o,$(filter $(PLANTED_C),$(1))) $(patsubst %.c,$(SOUND)/%.o,$(filter-out $(PLANTED_C),$(1)))
 LIB_O := $(call obj,$(LIB_C)) $(GEN_C:$(GEN)/%.c=$(SOUND)/gen/%.o)
 LIBKEDGE := $(B)/libkedge.a
@@ -76,13 +78,13 @@ LIBSUPPORT := $(B)/libsupport.a
 NAMES    := kedge kedgectl kedgeutl
 PROGRAMS := $(addprefix $(BIN)/,$(NAMES))
 SIM_BIN  := $(BIN)/kedge-sim
-# T=kv or T=kv/apply: only these.
-UNIT_BIN := $(patsubst %.c,$(B)/%,$(filter $(or $(patsubst %,tests/unit/%%,$(T)),tests/unit/%),$(UNIT_C)))
+# T=kv or T=kv/apply runs only those tests. Without T, all run that have not opted out (tests/select-tests).
+UNIT_RUN := $(if $(T),$(filter $(patsubst %,tests/unit/%%,$(T)),$(UNIT_C)),$(shell tests/select-tests '$(SANITIZE)' $(UNIT_C)))
+UNIT_BIN := $(UNIT_RUN:%.c=$(B)/%)
 FUZZ_BIN := $(FUZZ_C:%.c=$(B)/%)
 LOAD_C    := $(sort $(wildcard tests/bench/load/*.c))
 BENCH_BIN := $(BIN)/bench/load $(BENCH_C:tests/bench/%.c=$(BIN)/bench/%)
-OWN_C    := $(LIB_C) $(wildcard cmd/*.c cmd/*/*.c chaos/*/*.c tests/unit/*_test.c) $(UNIT_C) $(FUZZ_C) $(SUPPORT_C) \
-            $(wildcard tests/bench/*.c tests/bench/*/*.c)
+OWN_C    := $(LIB_C) $(call files,cmd chaos tests/unit tests/fuzz tests/support tests/bench,*.c)
 
 .PHONY: all
 all: $(PROGRAMS) ## build the programs: build/kedge, build/kedgectl, build/kedgeutl
@@ -151,8 +153,10 @@ $(BIN)/bench/%: $(B)/tests/bench/%.o $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
 	@mkdir -p $(@D)
 	$(link) $(LDLIBS)
 
+# There are many unit test programs, and mold links them several times faster than ld.
+FAST_LINKER := $(if $(CROSS),,$(if $(shell command -v mold),-fuse-ld=mold))
 $(B)/tests/unit/%: $(B)/tests/unit/%.o $(LIBSIM) $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
-	$(link) -lcmocka $(LDLIBS)
+	$(link) $(FAST_LINKER) -lcmocka $(LDLIBS)
 
 $(B)/tests/fuzz/%: $(B)/tests/fuzz/%.o $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
 	$(link) -fsanitize=fuzzer $(LDLIBS)
@@ -199,7 +203,7 @@ unit-programs: $(UNIT_BIN)
 
 .PHONY: e2e
 e2e: $(PROGRAMS) ## real processes under real clients
-	@KEDGE_BIN=$(BIN) tests/run-e2e $(strip $(E2E))
+	@KEDGE_BIN=$(BIN) SANITIZE=$(SANITIZE) tests/run-e2e $(strip $(E2E))
 
 .PHONY: interop
 interop: $(PROGRAMS) ## against the official programs (needs Go 1.26; skipped without)
@@ -234,7 +238,7 @@ fuzz-run: $(FUZZ_BIN)
 	@tests/run-fuzz $(SECONDS) $(FUZZ_BIN)
 
 .PHONY: prove
-prove: all ## tier two: the full numbers, for the note of an issue
+prove: all ## every test at full length, including those that are too slow for CI (hours)
 	@tests/prove
 
 .PHONY: fresh
@@ -246,8 +250,12 @@ image: ## the steps of deploy/Dockerfile without Docker, and what comes out trie
 	@tests/image
 
 # --- source ---------------------------------------------------------------------------------------------------------
-.PHONY: lint tidy structure circles manifests docs
-lint: structure circles manifests tidy ## clang-tidy, directions of includes, folders, manifests for Kubernetes
+.PHONY: lint tidy tidy-quick lint-scripts structure circles manifests docs
+lint: structure circles manifests tidy lint-scripts ## all linters and structure checks
+
+lint-scripts: ## ruff, mypy, shellcheck and go vet on files that are not in tests/lint/exempt-files
+	@tests/lint/scripts_test
+	@tests/lint/scripts
 
 circles: all ## files of a folder that use each other in a circle
 	@tests/lint/circles_test
@@ -273,9 +281,17 @@ $(B)/tidy/%.ok: %.c $(B)/%.o .clang-tidy
 	@tests/lint/tidy $< $(CPPFLAGS) $(STD) $(WARNINGS) $(TIDY_DEPTH)
 	@touch $@
 
+# Without the static analyzer, which takes most of the time. This also reports clang's compiler warnings.
+tidy-quick: $(OWN_C:%.c=$(B)/tidy-quick/%.ok) ## clang-tidy on every C file, without the static analyzer
+	@echo "tidy-quick: $(words $(OWN_C)) files, no findings"
+$(B)/tidy-quick/%.ok: %.c $(call files,$(LIB_DIRS) cmd chaos tests,*.h) $(GEN_H) .clang-tidy
+	@mkdir -p $(@D)
+	@clang-tidy-14 --quiet '--checks=-clang-analyzer-*,clang-diagnostic-*' $< -- $(CPPFLAGS) $(STD) $(WARNINGS) >$@ 2>&1 || \
+	    { cat $@; exit 1; }
+
 docs: all ## run the commands that README.md and docs/ show
 	@tests/docs/run_test
-	@tests/docs/run README.md $(wildcard docs/*.md)
+	@tests/docs/run $(if $(KEDGE_TEST_ALLOWED_SKIPS),--no-skip) README.md $(call files,docs,*.md)
 
 # For editors and clang's tools: how each file is compiled.
 build/compile_commands.json: Makefile $(OWN_C)
@@ -319,4 +335,4 @@ clean: ## remove build/
 
 .PHONY: help
 help: ## this list
-	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)

@@ -54,13 +54,15 @@ def test_old_ones_go_unless_they_are_kept(folder, store):
         store.plan({"remove": "AccessDenied"}, times=1000)
         for _ in range(2):
             said(member, "backup", "now")
-        store.fault = lambda kind: None
+        warning = "the destination does not allow the removal of old backups"
+        wait_for("the warning", lambda: warning in member.output(1000))
         check_equal("the store keeps them", len(whole(store, "pruned")), 4)
-        check_equal("which is said once", member.output(1000).count("keeps backups that are not needed"), 1)
+        check_equal("which is said once", member.output(1000).count(warning), 1)
         status = json.loads(said(member, "backup", "status", "-w", "json"))
         check("failures" not in status[0]["Status"], status)
     finally:
         member.close()
+        store.fault = lambda kind: None
 
 
 def test_tools_take_urls(member, store, folder):

@@ -38,9 +38,9 @@ ASKED = [
 class Terminal:
     """A shell at a terminal, with kedgectl's completion loaded."""
 
-    def __init__(self, shell, folder):
+    def __init__(self, shell, folder, kind):
         arguments = {"bash": ["--norc", "--noprofile"], "zsh": ["-f"], "fish": ["--no-config"]}[shell]
-        environment = {"TERM": "dumb", "PATH": f"{BIN}:{os.environ['PATH']}", "HOME": folder}
+        environment = {"TERM": kind, "PATH": f"{BIN}:{os.environ['PATH']}", "HOME": folder}
         setup = {
             "bash": "PS1='> '; source <(kedgectl completion bash)",
             "zsh": "autoload -U compinit; compinit -u -D; unsetopt automenu; PS1='> '; source <(kedgectl completion zsh)",
@@ -72,7 +72,8 @@ def at_a_terminal(shell):
         raise Skipped(f"no {shell}")
     with tempfile.TemporaryDirectory(prefix="kedge-completion.", dir="/tmp") as folder:
         for typed, expected in TYPED:
-            terminal = Terminal(shell, folder)
+            # fish lists candidates only on a terminal that can move its cursor.
+            terminal = Terminal(shell, folder, "vt100" if shell == "fish" and typed.endswith(" ") else "dumb")
             try:
                 # The echo of what is typed comes first: only the rest of it shows that it was completed.
                 rest = expected[len(typed):] if expected.startswith(typed) else expected

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Members that hold different data: each of the three checks finds who is wrong. Two snapshots with as many revisions but
-another value are restored, one of them for a single member."""
+another value are restored, one of them for a single member. etcdutl restores them, because members that kedgeutl restored from
+different data refuse each other before any of these checks runs."""
 
 import json
 import os
@@ -10,7 +11,7 @@ import programs
 import tally
 from cluster import Cluster
 from member import Member
-from programs import kedgectl, kedgeutl
+from programs import ETCDUTL, kedgectl
 from tally import check, check_equal, wait_for
 
 
@@ -31,9 +32,9 @@ def restored(folder, *flags):
     cluster = Cluster(3, *flags)
     good, bad = snapshot(folder, "good"), snapshot(folder, "bad")
     for member in cluster.members:
-        done = kedgeutl("snapshot", "restore", bad if member is cluster.members[2] else good, f"--data-dir={member.data}",
-                        f"--name={member.name}", f"--initial-cluster={cluster.initial()}",
-                        f"--initial-advertise-peer-urls={member.peer_url}")
+        done = programs.run(ETCDUTL, "snapshot", "restore", bad if member is cluster.members[2] else good,
+                            f"--data-dir={member.data}", f"--name={member.name}", f"--initial-cluster={cluster.initial()}",
+                            f"--initial-advertise-peer-urls={member.peer_url}")
         check_equal("restore", done.status, 0)
     return cluster
 
@@ -101,6 +102,8 @@ def test_who_differs_from_the_others_does_not_begin_to_serve(folder):
         cluster.close()
 
 
+if not programs.is_there(ETCDUTL):
+    tally.skip_all("etcdutl is not built (tests/interop/build.sh)")
 for test in tally.scenarios(globals()):
     with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as place:
         tally.scenario(test, place)

@@ -1,3 +1,3 @@
 #!/bin/sh
-# SIGKILL under load in short form; .ci/run does 20 rounds, make prove 200.
+# SIGKILL under load in short form; make prove does 200 rounds.
 exec "$(dirname "$0")/kill" --rounds "${KILL_ROUNDS:-5}"

@@ -1,4 +1,5 @@
 #!/usr/bin/python3
+# Only in make prove: it needs Kubernetes, which takes ten minutes to build.
 """A namespace was deleted by mistake: an API server on `kedgeutl open` gives its objects back, while the real one goes on."""
 
 import datetime

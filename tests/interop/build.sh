@@ -1,11 +1,12 @@
 #!/bin/sh
 # Builds the official etcd, etcdctl and etcdutl, at the version that go.mod
-# pins, servers of 3.5 and 3.6 (the folders etcd35 and etcd36 hold their pins),
-# and the runners (differential, faults) into build/interop/bin/. The official
-# programs are built only if missing or if the pins changed; the runners always
-# go through the compiler's cache.
+# pins, and the runners (differential, faults) into build/interop/bin/. The
+# official programs are built only if missing or if the pins changed; the
+# runners always go through the compiler's cache.
 #
 #   build.sh              all of these
+#   build.sh older        etcd 3.5 and 3.6 as well (etcd35/ and etcd36/ hold
+#                         their pins), for the tests in migrate/
 #   build.sh kubernetes   Kubernetes' control plane as well (ten minutes, the
 #                         folder kubernetes holds its pins), for
 #                         tests/e2e/control_plane_test.py
@@ -37,11 +38,13 @@ official() {
 	fi
 }
 
-official etcd35 etcd35 go.etcd.io/etcd/server/v3 # of older versions, for ./migrate
-official etcd36 etcd36 go.etcd.io/etcd/server/v3
 official etcd . go.etcd.io/etcd/server/v3
 official etcdctl . go.etcd.io/etcd/etcdctl/v3
 official etcdutl . go.etcd.io/etcd/etcdutl/v3
+if [ "${1:-}" = older ]; then
+	official etcd35 etcd35 go.etcd.io/etcd/server/v3
+	official etcd36 etcd36 go.etcd.io/etcd/server/v3
+fi
 if [ "${1:-}" = kubernetes ]; then
 	for name in kube-apiserver kube-controller-manager kube-scheduler kubectl; do
 		official $name kubernetes k8s.io/kubernetes/cmd/$name

@@ -1,3 +1,4 @@
+/* Only in make prove with the thread sanitizer: it is slow and uses one thread. */
 #include "base/canary.h"
 #include "base/log.h"
 #include "chaos/sim/sim.h"

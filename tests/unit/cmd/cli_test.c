@@ -73,7 +73,7 @@ static const struct cli_command commands[] = {
     {"need", "Group", "", "Needs things", NULL, do_flags, false, false, false, run_need},
     {"later", "Group", "", "Will do it", "It comes with the rest.", do_flags, false, false, true, NULL},
 };
-static const struct cli_program program = {"prog", "etcdprog", "A program.", "PROG", globals, commands, 6, false};
+static const struct cli_program program = {"prog", "etcdprog", "A program.", "PROG", globals, commands, 6, NULL, false};
 static const struct cli_program *current = &program;
 
 static char output[65536];

@@ -74,7 +74,7 @@ static void test_a_crash_in_a_compaction_of_tombstones_never_sets_the_revision_b
         struct kv_bed bed;
         kv_bed_open(&bed, NULL);
         for (int i = 0; i < 20; i++) {
-            char key[8];
+            char key[16];
             snprintf(key, sizeof key, "k%d", i);
             kv_bed_put(&bed, key, "v", 0);
             kv_bed_commit(&bed);
