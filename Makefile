@@ -153,10 +153,11 @@ $(BIN)/bench/%: $(B)/tests/bench/%.o $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
 	@mkdir -p $(@D)
 	$(link) $(LDLIBS)
 
-# There are many unit test programs, and mold links them several times faster than ld.
+# There are many unit test programs, and mold links them several times faster than ld. Programs that mold 1.10 links
+# with packed relocations do not start.
 FAST_LINKER := $(if $(CROSS),,$(if $(shell command -v mold),-fuse-ld=mold))
 $(B)/tests/unit/%: $(B)/tests/unit/%.o $(LIBSIM) $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
-	$(link) $(FAST_LINKER) -lcmocka $(LDLIBS)
+	$(filter-out %pack-relative-relocs,$(link)) $(FAST_LINKER) -lcmocka $(LDLIBS)
 
 $(B)/tests/fuzz/%: $(B)/tests/fuzz/%.o $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
 	$(link) -fsanitize=fuzzer $(LDLIBS)

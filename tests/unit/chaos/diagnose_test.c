@@ -1,4 +1,4 @@
-/* Only in make prove with the thread sanitizer: it is slow and uses one thread. */
+/* Only in make prove with the thread sanitizer: the simulator is slow and schedules all work itself. */
 #include "chaos/sim/diagnose.h"
 
 #include <setjmp.h>

@@ -1,12 +1,28 @@
 /* Floods: memory stays bounded, the connection that floods ends, others go on. */
 #include "base/check.h"
 #include "tests/support/http2_bed.h"
+#include <dlfcn.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
 
 #include <cmocka.h>
+
+/* nghttp2 limits resets per second, and a slow or busy machine cannot send them that fast. This replaces the C library's
+ * function and stops the clock for nghttp2 only, so that the result depends on the number of resets alone. */
+int clock_gettime(clockid_t clock_id, struct timespec *tp)
+{
+    Dl_info caller;
+    if (dladdr(__builtin_return_address(0), &caller) != 0 && strstr(caller.dli_fname, "libnghttp2") != NULL) {
+        *tp = (struct timespec){.tv_sec = 1};
+        return 0;
+    }
+    return (int)syscall(SYS_clock_gettime, clock_id, tp);
+}
 
 /* CVE-2023-44487 */
 static void test_thousands_of_resets_are_ordinary_work(void **state)

@@ -1,6 +1,5 @@
 /* Random requests, on the state machine in small slices and on its dumb twin: every answer must be the same, at every
  * revision, over compactions and crashes. */
-/* Only in make prove with the thread sanitizer: it is slow and uses one thread. */
 #include "base/check.h"
 #include "tests/support/kv_run.h"
 
