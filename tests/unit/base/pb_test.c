@@ -1,3 +1,4 @@
+/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "base/error.h"
 #include "base/pb.h"
 #include "kv/rpc.pb-c.h"

@@ -1,4 +1,5 @@
 /* Several members: what one is told when leadership moves, whoever was asked. */
+/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "tests/support/cluster_bed.h"
 
 #include "kv/watch/watch.h"

@@ -1,5 +1,6 @@
 /* A member that was away so long that the log does not reach back any more gets an image, and goes on with it in one
  * turn: its readers and watchers notice nothing. */
+/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,5 +1,6 @@
 /* Changes of the membership through the core of one of several members: what is refused before it is proposed, one
  * change at a time, promotions that the leader is asked for, the cluster's version. */
+/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "tests/support/cluster_bed.h"
 
 #include <inttypes.h>

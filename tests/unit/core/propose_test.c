@@ -1,4 +1,5 @@
 /* Proposals: acknowledged when durable and applied, each ended exactly once, whatever happens meanwhile. */
+/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "base/pb.h"
 #include "tests/support/core_bed.h"
 

@@ -1,4 +1,5 @@
 /* Reads: linearizable ones wait for a read index and for apply; hashes; nothing is answered twice or forgotten. */
+/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "tests/support/core_bed.h"
 
 #include <setjmp.h>

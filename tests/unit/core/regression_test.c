@@ -1,4 +1,5 @@
 /* What went wrong in etcd once, by the ids of tests/data/etcd/regressions.tsv: the rows that several cores can show. */
+/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "tests/support/cluster_bed.h"
 
 #include <setjmp.h>

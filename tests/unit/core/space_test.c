@@ -1,4 +1,5 @@
 /* Lack of space: the quota's alarm is the operator's to end, the full disk's ends by itself. */
+/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "tests/support/cluster_bed.h"
 
 #include <setjmp.h>

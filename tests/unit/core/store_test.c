@@ -1,4 +1,5 @@
 /* Late commits and checkpoints. */
+/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "tests/support/core_bed.h"
 
 #include <setjmp.h>

@@ -1,5 +1,6 @@
 /* Images: what etcd wrote is read, what we write is read back, whatever is damaged is refused with file offset and
  * reason or gives out the same rows. KEDGE_IMAGE_OUT=DIR keeps the written ones, for the official programs. */
+/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,5 +1,6 @@
 /* Restores: what a directory has in it; what is refused, and that nothing of it stays; and a small snapshot damaged in
  * more than two thousand ways. */
+/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,5 @@
 /* What killed processes, power losses and failing calls leave of a log. */
+/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "base/error.h"
 #include "tests/support/wal_bed.h"
 #include <errno.h>
