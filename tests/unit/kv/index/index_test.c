@@ -375,7 +375,8 @@ static void test_a_compaction_looks_only_at_what_has_a_past(void **state)
     size_t dropped;
     char text[16];
     for (unsigned i = 0; i < MANY; i++) {
-        struct index_change change = {.main = ++main, .created = main, .version = 1, .len = 10};
+        main++;
+        struct index_change change = {.main = main, .created = main, .version = 1, .len = 10};
         snprintf(text, sizeof text, "%08u", i);
         keys[i] = index_put(index, NULL, bytes_str(text), &change);
     }
