@@ -1,4 +1,5 @@
 #!/usr/bin/python3
+# Only in make prove with the thread sanitizer: it takes minutes in that build.
 """kedgectl undelete against a model: random puts, deletes, range deletes, lease revocations and re-creations, on kedge and on
 etcd. UNDELETE_SEEDS="1 2 3" chooses the seeds."""
 

@@ -1,4 +1,5 @@
 #!/usr/bin/python3
+# Only in make prove with the thread sanitizer: it takes minutes in that build.
 """kedgectl undelete: refusals, limits, races, interruptions, authentication, times and backups."""
 
 import os

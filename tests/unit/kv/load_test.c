@@ -1,4 +1,5 @@
 /* A state machine from rows that were read while its store was opened, against one that reads them itself. */
+/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "base/random.h"
 #include "kv/index/index_image.h"
 #include "kv/kv.h"

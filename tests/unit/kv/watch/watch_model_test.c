@@ -1,4 +1,5 @@
 /* Random histories against a dumb model: slow readers, compactions, cancellations, replaced stores. */
+/* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "tests/support/watch_bed.h"
 #include <setjmp.h>
 #include <stdarg.h>
