@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { SPAN_SAMPLES = 60 };
+enum { SPAN_SAMPLES = 60, STALE_MS = 2000 };
 
 /* --- files -------------------------------------------------------------------------------------------------------- */
 
@@ -106,6 +106,10 @@ void check_removal(struct world *w, const struct object *o)
     if (!is_manifest(o) && !is_segment(o)) {
         if (has_other_half(w, o)) {
             world_fail(w, "%s was removed although it has a manifest", o->key);
+        } else if (!are_copies(o->writer, remover) &&
+                   first_backup(w, node_folder(w->bucket.caller), o->writer) != NULL) {
+            world_fail(w, "incarnation %u removed %s, which is of incarnation %u", remover->number, o->key,
+                       o->writer->number);
         }
         return;
     }
@@ -148,7 +152,8 @@ static struct incarnation *find_source(struct world *w, const struct restore *r,
     return NULL;
 }
 
-/* --force-new-cluster gives up what the lost members had archived, but not what they archive afterwards. */
+/* --force-new-cluster gives up what the lost members had archived, but not what they archive afterwards.
+ * A drill on an old copy of a data directory looks the same, so the restore must warn. */
 static bool was_given_up(const struct world *w, const struct restore *r, const struct object *o)
 {
     for (const struct incarnation *i = r->source; i->parent != NULL; i = i->parent) {
@@ -183,7 +188,7 @@ static void check_latest(struct world *w, const struct restore *r)
         }
         bool included = revision_of(o) <= r->result.source_revision && history_has(r->source, state_of(o));
         bool moved_on = r->request.lineage != 0 && r->source->lineage_count > 1; /* to another lineage */
-        if (!included && !moved_on && !is_of_unnoticed_copy(r, o) && !was_given_up(w, r, o)) {
+        if (!included && !moved_on && !is_of_unnoticed_copy(r, o) && !(r->warned && was_given_up(w, r, o))) {
             world_fail(w, "the latest state is revision %" PRId64 " of %s %u, and silently lacks %s of %s %u",
                        r->result.source_revision, r->source->is_drill ? "drill" : "incarnation", r->source->number,
                        o->key, o->writer->is_drill ? "drill" : "incarnation", o->writer->number);
@@ -207,6 +212,20 @@ static void check_revision(struct world *w, const struct restore *r)
             world_fail(w, "revision %" PRId64 " was silently taken from incarnation %u, but %s of %u has another one",
                        revision, r->source->number, o->key, o->writer->number);
         }
+    }
+}
+
+/* A known limit, which is only counted: a member that lagged dates writes by when it applied them. */
+static void check_time(struct world *w, const struct restore *r, const struct state *state)
+{
+    uint64_t aim_ms = (uint64_t)(r->request.aim.time_s * 1000 - WORLD_EPOCH_MS);
+    if (r->state >= r->source->inherited && state->time_ms > aim_ms) {
+        world_fail(w, "a restore to a time gave revision %" PRId64 ", which was written later", state->revision);
+    }
+    if (r->state + 1 >= r->source->inherited && state != history_last(r->source) &&
+        state[1].time_ms + STALE_MS < aim_ms) {
+        world_count(w, RECOVERY_STALE);
+        world_note(w, "it lacks a write from %" PRIu64 " ms before that time", aim_ms - state[1].time_ms);
     }
 }
 
@@ -248,9 +267,8 @@ void check_restore(struct world *w, struct restore *r)
         check_revision(w, r);
     } else if (backup_aim_is_latest(aim) && !(r->request.allow_incomplete && r->warned)) {
         check_latest(w, r);
-    } else if (aim.time_s != 0 && !w->clocks_broken && r->state >= r->source->inherited &&
-               WORLD_EPOCH_MS + (int64_t)state->time_ms > aim.time_s * 1000) {
-        world_fail(w, "a restore to a time gave revision %" PRId64 ", which was written later", restored.revision);
+    } else if (aim.time_s != 0 && !w->clocks_broken) {
+        check_time(w, r, state);
     }
 }
 

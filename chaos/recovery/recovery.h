@@ -26,6 +26,7 @@
     X(REFUSED, NULL, "refused")                                                                                        \
     X(REQUIRED, NULL, "had to succeed")                                                                                \
     X(REPLAYED, NULL, "replayed WAL segments")                                                                         \
+    X(STALE, NULL, "to a time lacked earlier writes")                                                                  \
     X(SECONDS_PLANNED, NULL, "seconds of spans planned")                                                               \
     X(WRITES, "work", "writes acknowledged")                                                                           \
     X(BACKUPS, NULL, "backups")                                                                                        \

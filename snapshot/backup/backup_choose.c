@@ -250,6 +250,23 @@ static void add_warning(struct arena *arena, struct backup_plan *plan, const cha
     plan->warning = plan->warning == NULL ? warning : arena_printf(arena, "%s; %s", plan->warning, warning);
 }
 
+/* A cluster that was forced from an old copy of a data directory, for a drill, looks like a real recovery. */
+static void warn_of_given_up(struct arena *arena, const struct backup_catalog *catalog, struct backup_plan *plan)
+{
+    const struct backup_lineage *child = plan->lineage, *parent;
+    for (size_t i = 0; i < catalog->count && (parent = parent_of(catalog, child)) != NULL; i++, child = parent) {
+        if (child->about.origin == KV_LINEAGE_FORCE_NEW && parent->end.revision > child->about.fork_revision) {
+            add_warning(arena, plan,
+                        arena_printf(arena,
+                                     "--force-new-cluster started lineage %" PRIx64 " at revision %" PRId64
+                                     ", but its parent reached revision %" PRId64
+                                     ". To restore the parent instead, pass --lineage %" PRIx64,
+                                     child->about.id, child->about.fork_revision, parent->end.revision,
+                                     parent->about.id));
+        }
+    }
+}
+
 const char *backup_choose(struct arena *arena, const struct backup_catalog *catalog,
                           const struct backup_request *request, struct backup_plan *out)
 {
@@ -273,6 +290,9 @@ const char *backup_choose(struct arena *arena, const struct backup_catalog *cata
     const char *orphan = error == NULL ? newer_orphan(catalog, out) : NULL;
     if (error == NULL && unreadable != NULL) {
         add_warning(arena, out, unreadable);
+    }
+    if (error == NULL && request->lineage == 0 && request->backup == NULL && backup_aim_is_latest(request->aim)) {
+        warn_of_given_up(arena, catalog, out);
     }
     if (orphan != NULL) {
         add_warning(arena, out,

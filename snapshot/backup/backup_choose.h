@@ -4,7 +4,8 @@
  * A lineage has replaced its parent if all of this holds:
  *   - It took the parent's place: it has the parent's cluster id, or one of its peer URLs. A drill runs elsewhere.
  *   - The parent has written nothing to the destination since the lineage took its first backup.
- *   - The parent has no revisions after the fork. --force-new-cluster is exempt: it gives those up on purpose.
+ *   - The parent has no revisions after the fork. --force-new-cluster is exempt: it gives those up on purpose, and
+ *     the restore warns of that.
  * The lineages that nothing has replaced are the heads. A point before a head started belongs to its ancestors, so several
  * heads can still agree on one answer. */
 #ifndef SNAPSHOT_BACKUP_BACKUP_CHOOSE_H

@@ -71,6 +71,9 @@ static int remove_orphans(struct backup_store *store, const struct backup_catalo
                           int64_t until_s, struct backup_removal *removal)
 {
     int error = 0;
+    if (catalog->count > 1 || catalog->unreadable_count > 0) {
+        return 0; /* without its manifest, a snapshot could be of any lineage */
+    }
     for (size_t i = 0; i < catalog->orphan_count && error == 0; i++) {
         int64_t time_s;
         if (backup_name_parse(catalog->orphans[i], &time_s) && time_s >= from_s && time_s < until_s) {

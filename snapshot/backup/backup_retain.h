@@ -13,7 +13,8 @@ struct backup_removal {
 };
 
 /* Removes the backups that the policy does not keep; a segment goes with the backup that it follows. Also removes
- * unfinished backups that are more than a day older than now_s, unless they predate the lineage. */
+ * unfinished backups that are more than a day older than now_s, unless they predate the lineage or the destination holds
+ * another one. */
 int backup_retain(struct backup_store *store, const struct backup_catalog *catalog,
                   const struct backup_lineage *lineage, const struct backup_keep *keep, int64_t now_s,
                   struct backup_removal *removal);
