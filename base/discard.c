@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/folder.h"
 #include "base/mailbox.h"
+#include "base/thread.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -61,7 +62,6 @@ static void cut_down(int fd, const char *path)
 static void *run(void *arg)
 {
     struct list files, *node;
-    pthread_setname_np(pthread_self(), "discard");
     list_init(&files);
     while (mailbox_wait(&box, &files)) {
         while ((node = list_pop_front(&files)) != NULL) {
@@ -79,9 +79,8 @@ static void *run(void *arg)
 /* It ends with the process, which frees what is left. */
 static void start(void)
 {
-    pthread_t thread;
     mailbox_init(&box, NULL, NULL);
-    started = pthread_create(&thread, NULL, run, NULL) == 0 && pthread_detach(thread) == 0;
+    started = thread_try_start(NULL, "discard", run, NULL) == 0;
 }
 
 void discard_close(int fd, const char *path)

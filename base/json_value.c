@@ -38,27 +38,32 @@ static uint32_t hex4(const uint8_t *p)
     return v;
 }
 
-/* At "uXXXX". The second half of a pair is looked for up to `limit`, the end of the text. */
+/* After the first half of a surrogate pair. The second half is looked for up to `limit`, the end of the text. */
+static enum json_string join_pair(const uint8_t **at, const uint8_t *limit, uint32_t *c)
+{
+    if (limit - *at < 6) {
+        return JSON_STRING_SHORT;
+    }
+    uint32_t low = *c < 0xdc00 && (*at)[0] == '\\' && (*at)[1] == 'u' ? hex4(*at + 2) : 0;
+    if (low < 0xdc00 || low > 0xdfff) {
+        return JSON_STRING_SURROGATE;
+    }
+    *at += 6;
+    *c = 0x10000 + ((*c - 0xd800) << 10) + (low - 0xdc00);
+    return JSON_STRING_OK;
+}
+
+/* At "uXXXX". */
 static enum json_string unicode(const uint8_t **at, const uint8_t *limit, struct buffer *out, struct bytes *escape)
 {
     uint32_t c = hex4(*at + 1);
     *at += 5;
-    if (c >= 0xd800 && c < 0xe000) {
-        if (limit - *at < 6) {
-            return JSON_STRING_SHORT;
-        }
-        *escape = bytes_of(*at, 6);
-        if (c >= 0xdc00 || (*at)[0] != '\\' || (*at)[1] != 'u') {
-            return JSON_STRING_SURROGATE;
-        }
-        uint32_t low = hex4(*at + 2);
-        if (low < 0xdc00 || low > 0xdfff) {
-            return JSON_STRING_SURROGATE;
-        }
-        *at += 6;
-        c = 0x10000 + ((c - 0xd800) << 10) + (low - 0xdc00);
+    enum json_string result = c >= 0xd800 && c < 0xe000 ? join_pair(at, limit, &c) : JSON_STRING_OK;
+    if (result != JSON_STRING_OK && escape != NULL) {
+        *escape = bytes_of(*at, result == JSON_STRING_SURROGATE ? 6 : 0);
+        return result;
     }
-    put_utf8(out, c);
+    put_utf8(out, result == JSON_STRING_OK ? c : 0xfffd);
     return JSON_STRING_OK;
 }
 

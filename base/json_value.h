@@ -8,7 +8,7 @@ enum json_string { JSON_STRING_OK, JSON_STRING_NOT_UTF8, JSON_STRING_SURROGATE, 
 
 /* Appends what stands between the quotes, escapes resolved. `quoted` was scanned (base/json_scan.h). A \u escape
  * must be no surrogate, or a pair: else *escape is where it begins; SHORT = fewer than six bytes are left for the
- * pair. */
+ * pair. With `escape` NULL, a lone surrogate becomes U+FFFD instead. */
 enum json_string json_value_string(struct bytes quoted, struct buffer *out, struct bytes *escape);
 
 /* Decodes base64 in place: the result is shorter. Either alphabet, but not both; with padding, or, if the length is no

@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/thread.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -62,7 +63,7 @@ static void ahead_begin(struct slabs *slabs)
 {
     struct slabs_ahead *ahead = mem_alloc(sizeof *ahead);
     ahead->region = region_map(true);
-    if (pthread_create(&ahead->thread, NULL, touch, ahead->region) == 0) {
+    if (thread_try_start(&ahead->thread, "prefault", touch, ahead->region) == 0) {
         slabs->ahead = ahead;
         return;
     }

@@ -7,6 +7,7 @@
  * here the physical deletes come later, so those rows are told by a second look: the newest of their key up to C. */
 #include "base/crc32c.h"
 #include "base/hash128.h"
+#include "base/json_field.h"
 #include "kv/compact_hash.h"
 #include "kv/kv_impl.h"
 #include "kv/view.h"
@@ -375,30 +376,15 @@ size_t kv_compact_hashes(const struct kv *kv, int64_t after, struct kv_hash_resu
     return count;
 }
 
-/* A number of the answer; Go leaves out those that are 0. */
-static int64_t number_of_page(struct bytes page, const char *key)
-{
-    const uint8_t *at = page.len == 0 ? NULL : memmem(page.data, page.len, key, strlen(key));
-    const uint8_t *end = page.data + page.len;
-    if (at == NULL) {
-        return 0;
-    }
-    at += strlen(key);
-    bool negative = at < end && *at == '-';
-    uint64_t value = 0;
-    for (at += negative; at < end && *at >= '0' && *at <= '9'; at++) {
-        value = value * 10 + (uint64_t)(*at - '0');
-    }
-    return (int64_t)(negative ? 0 - value : value);
-}
-
 bool kv_hash_of_page(struct bytes page, struct kv_hash_result *out)
 {
+    struct arena arena = {0};
     *out = (struct kv_hash_result){
-        .hash = (uint32_t)number_of_page(page, "\"hash\":"),
-        .compact_revision = number_of_page(page, "\"compact_revision\":"),
-        .hash_revision = number_of_page(page, "\"hash_revision\":"),
-        .current_revision = number_of_page(page, "\"revision\":"),
+        .hash = (uint32_t)json_field_integer(page, "hash", &arena),
+        .compact_revision = json_field_integer(page, "compact_revision", &arena),
+        .hash_revision = json_field_integer(page, "hash_revision", &arena),
+        .current_revision = json_field_integer(json_field(page, "header", &arena), "revision", &arena),
     };
+    arena_free(&arena);
     return out->current_revision > 0;
 }

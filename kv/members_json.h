@@ -14,7 +14,7 @@ struct members_json {
 };
 
 /* Reads any JSON object with these fields as Go would: names without regard to case, unknown ones skipped, last one
- * wins. 0 or ERR_MALFORMED (also for nesting deeper than 64). */
+ * wins. 0 or ERR_MALFORMED. */
 int members_json_read(struct bytes text, struct arena *arena, struct members_json *out);
 
 /* An array of them, as a peer answers GET /members. */

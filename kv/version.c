@@ -1,6 +1,7 @@
 #include "kv/version.h"
 #include "base/check.h"
 #include "base/gojson.h"
+#include "base/json_field.h"
 #include "base/version.h"
 #include "kv/kv_impl.h"
 
@@ -66,21 +67,17 @@ static bool set_cluster(struct versions *versions, struct bytes text)
 
 /* --- loading ------------------------------------------------------------------------------------------------------ */
 
-/* {"target-version":"3.6.0","enabled":true}: only what kedge and etcd write there is understood. */
+/* {"target-version":"3.6.0","enabled":true} */
 static int load_downgrade(struct versions *versions, struct bytes value)
 {
-    const struct bytes head = bytes_str("{\"target-version\":\"");
-    if (!bytes_begins(value, head)) {
-        return ERR_CORRUPT_DATA;
-    }
-    struct bytes rest = bytes_skip(value, head.len);
-    const uint8_t *quote = rest.len == 0 ? NULL : memchr(rest.data, '"', rest.len);
-    if (quote == NULL || !set_text(versions->downgrade_target, bytes_of(rest.data, (size_t)(quote - rest.data)))) {
-        return ERR_CORRUPT_DATA;
-    }
-    rest = bytes_of(quote, (size_t)(rest.data + rest.len - quote));
-    versions->downgrade_enabled = bytes_equal(rest, bytes_str("\",\"enabled\":true}"));
-    return versions->downgrade_enabled || bytes_equal(rest, bytes_str("\",\"enabled\":false}")) ? 0 : ERR_CORRUPT_DATA;
+    struct arena arena = {0};
+    const char *target = json_field_string(value, "target-version", &arena);
+    struct bytes enabled = json_field(value, "enabled", &arena);
+    versions->downgrade_enabled = json_is(enabled, "true");
+    bool valid = target != NULL && set_text(versions->downgrade_target, bytes_str(target)) &&
+                 (versions->downgrade_enabled || json_is(enabled, "false"));
+    arena_free(&arena);
+    return valid ? 0 : ERR_CORRUPT_DATA;
 }
 
 int version_load_cluster(struct versions *versions, struct bytes key, struct bytes value)
@@ -133,15 +130,11 @@ bool version_set_downgrade(struct kv *kv, const Membershippb__DowngradeInfoSetRe
 
 bool kv_version_of_page(struct bytes page, const char *field, unsigned *major, unsigned *minor)
 {
-    char key[32];
-    int n = snprintf(key, sizeof key, "\"%s\":\"", field);
-    const uint8_t *at = page.len == 0 ? NULL : memmem(page.data, page.len, key, (size_t)n);
-    if (at == NULL) {
-        return false;
-    }
-    at += n;
-    const uint8_t *end = memchr(at, '"', (size_t)(page.data + page.len - at));
-    return end != NULL && version_parse(bytes_of(at, (size_t)(end - at)), major, minor);
+    struct arena arena = {0};
+    const char *version = json_field_string(page, field, &arena);
+    bool found = version != NULL && version_parse(bytes_str(version), major, minor);
+    arena_free(&arena);
+    return found;
 }
 
 const char *kv_cluster_version(const struct kv *kv)

@@ -1,6 +1,7 @@
 #include "snapshot/build_commit.h"
 
 #include "base/check.h"
+#include "base/thread.h"
 #include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -83,7 +84,7 @@ void build_commit_begin(struct build_commit *c, struct backend *store, const cha
     c->file = path == NULL ? -1 : open(path, O_RDONLY | O_CLOEXEC);
     pthread_mutex_init(&c->lock, NULL);
     pthread_cond_init(&c->changed, NULL);
-    c->threaded = threaded && pthread_create(&c->thread, NULL, run, c) == 0;
+    c->threaded = threaded && thread_try_start(&c->thread, "store-build", run, c) == 0;
 }
 
 void build_commit_add(struct build_commit *c, enum backend_table table, struct bytes key, struct bytes value)

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/digest.h"
 #include "base/error.h"
+#include "base/thread.h"
 #include <openssl/evp.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -53,7 +54,7 @@ struct snapshot_checksum *snapshot_checksum_begin(struct snapshot_source *source
     struct snapshot_checksum *c = mem_zalloc(sizeof *c);
     CHECK(source->size >= SNAPSHOT_CHECKSUM_BYTES);
     c->source = source;
-    if (pthread_create(&c->thread, NULL, run, c) != 0) {
+    if (thread_try_start(&c->thread, "checksum", run, c) != 0) {
         free(c);
         return NULL;
     }

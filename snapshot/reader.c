@@ -203,11 +203,6 @@ bool snapshot_reader_is_no_database(const struct snapshot_reader *r)
     return r->no_database;
 }
 
-bool snapshot_reader_has_checksum(const struct snapshot_reader *r)
-{
-    return r->has_checksum;
-}
-
 uint64_t snapshot_reader_bytes(const struct snapshot_reader *r)
 {
     return r->meta.high_water * r->meta.page_bytes;

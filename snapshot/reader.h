@@ -35,9 +35,7 @@ const char *snapshot_reader_reason(const struct snapshot_reader *r);
 /* No meta page was good: this is no database at all (etcd's "invalid database"). */
 bool snapshot_reader_is_no_database(const struct snapshot_reader *r);
 
-/* Once the first step did not fail: is there a SHA-256 at the end (bbolt.md: size % 512 == 32)? Pages in use, in bytes;
- * bytes of the image that were read so far. */
-bool snapshot_reader_has_checksum(const struct snapshot_reader *r);
+/* Once the first step has succeeded: the bytes of the pages in use, and the bytes of the file read so far. */
 uint64_t snapshot_reader_bytes(const struct snapshot_reader *r);
 uint64_t snapshot_reader_progress(const struct snapshot_reader *r);
 

@@ -1,5 +1,6 @@
 #include "snapshot/restore_place.h"
 
+#include "base/atomic_file.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/folder.h"
@@ -289,7 +290,7 @@ static int sync_dir(struct restore_place *p, const char *path)
 
 static int rename_durably(struct restore_place *p, const char *from, const char *to)
 {
-    return rename(from, to) == 0 && folder_sync_of(to) == 0 ? 0 : failed(p, to);
+    return atomic_file_commit(-1, from, to, ATOMIC_FILE_REPLACE) == 0 ? 0 : failed(p, to);
 }
 
 static int place_log(struct restore_place *p)

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/net/address.h"
 #include "base/size.h"
+#include "base/thread.h"
 #include "cmd/kedge/member.h"
 #include "grpc/service/audit_hold.h"
 #include <stdlib.h>
@@ -244,7 +245,7 @@ void audit_log_start(struct audit_log *log, struct loop *loop, const struct conf
     }
     pthread_mutex_init(&log->lock, NULL);
     pthread_cond_init(&log->more, NULL);
-    CHECK(pthread_create(&log->thread, NULL, run, log) == 0);
+    thread_start(&log->thread, "audit", run, log);
     if (log->audit.strict) {
         log->hook.run = settle;
         loop_hook_add(loop, &log->hook);

@@ -1,5 +1,6 @@
 #include "cmd/kedge/auto_tls.h"
 
+#include "base/atomic_file.h"
 #include "base/check.h"
 #include "base/folder.h"
 #include <errno.h>
@@ -104,8 +105,8 @@ static FILE *create(const char *part, mode_t mode)
 
 static void settle(FILE *file, bool written, const char *part, const char *path)
 {
-    bool whole = written && fflush(file) == 0 && fsync(fileno(file)) == 0;
-    if (fclose(file) != 0 || !whole || rename(part, path) != 0 || folder_sync_of(path) != 0) {
+    bool whole = written && fflush(file) == 0 && atomic_file_commit(fileno(file), part, path, ATOMIC_FILE_REPLACE) == 0;
+    if (!whole || fclose(file) != 0) {
         give_up(path);
     }
 }

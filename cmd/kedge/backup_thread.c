@@ -2,6 +2,7 @@
 #include "cmd/kedge/backup.h"
 
 #include "base/check.h"
+#include "base/thread.h"
 #include <time.h>
 
 #define STOP_S 2
@@ -50,11 +51,7 @@ void backup_thread_start(struct backup_thread *thread, struct loop *loop)
     mailbox_init(&thread->finished, wake, loop);
     thread->hook.run = deliver;
     loop_hook_add(loop, &thread->hook);
-    int failed = pthread_create(&thread->thread, NULL, run, thread);
-    if (failed != 0) {
-        log_fatal("failed to start a thread", log_str("error", strerror(failed)));
-    }
-    pthread_setname_np(thread->thread, "backups");
+    thread_start(&thread->thread, "backups", run, thread);
 }
 
 void backup_thread_post(struct backup_thread *thread, struct backup_job *job)

@@ -1,6 +1,7 @@
 #include "cmd/kedge/convert.h"
 
 #include "base/arena.h"
+#include "base/atomic_file.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/error.h"
@@ -208,11 +209,11 @@ static int place(struct convert *c)
 {
     int error = keep_original(c);
     FAILPOINT(convertBeforeRename);
-    if (error == 0 && rename(c->built, c->config->store_path) != 0) {
+    if (error == 0 && atomic_file_commit(-1, c->built, c->config->store_path, ATOMIC_FILE_REPLACE) != 0) {
         error = refuse_errno(c, "cannot rename the new store");
     }
     FAILPOINT(convertAfterRename);
-    return error != 0 ? error : sync_folder(c);
+    return error;
 }
 
 /* --- all of it ---------------------------------------------------------------------------------------------------- */

@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "core/member/checkpoint.h"
 #include "core/member/store_jobs.h"
 #include <malloc.h>
@@ -416,14 +417,10 @@ static void wake_loop(void *loop)
     loop_wake(loop);
 }
 
-static void thread_start(struct engine_thread *thread, const char *name, void *(*run)(void *), struct engine *engine)
+static void start_thread(struct engine_thread *thread, const char *name, void *(*run)(void *), struct engine *engine)
 {
     mailbox_init(&thread->box, NULL, NULL);
-    int failed = pthread_create(&thread->thread, NULL, run, engine);
-    if (failed != 0) {
-        log_fatal("failed to start a thread", log_str("error", strerror(failed)));
-    }
-    pthread_setname_np(thread->thread, name);
+    thread_start(&thread->thread, name, run, engine);
 }
 
 static void thread_stop(struct engine_thread *thread)
@@ -465,10 +462,10 @@ void engine_start(struct engine *engine, struct loop *loop, const struct log_job
     for (size_t i = 0; i < LOG_WORKS; i++) {
         engine->log_works[i].scale = &HISTOGRAM_DISK;
     }
-    thread_start(&engine->log, "log", log_thread, engine);
-    thread_start(&engine->store, "store", store_thread, engine);
-    thread_start(&engine->worker, "worker", worker_thread, engine);
-    thread_start(&engine->builder, "builder", builder_thread, engine);
+    start_thread(&engine->log, "log", log_thread, engine);
+    start_thread(&engine->store, "store", store_thread, engine);
+    start_thread(&engine->worker, "worker", worker_thread, engine);
+    start_thread(&engine->builder, "builder", builder_thread, engine);
 }
 
 void engine_attach(struct engine *engine, struct core *core)

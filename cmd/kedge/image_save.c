@@ -1,9 +1,9 @@
 #include "cmd/kedge/image_save.h"
 
+#include "base/atomic_file.h"
 #include "base/check.h"
 #include "base/discard.h"
 #include "base/error.h"
-#include "base/folder.h"
 #include "base/write_all.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -37,7 +37,7 @@ static int save(struct image_save *in)
     uint64_t begun_ns = clock_monotonic_ns();
     bool synced = fsync(in->file) == 0;
     histogram_observe(&in->peers->image_syncs, clock_monotonic_ns() - begun_ns);
-    bool saved = synced && rename(in->temporary, in->final) == 0 && folder_sync(in->peers->member->snap_dir) == 0;
+    bool saved = synced && atomic_file_commit(-1, in->temporary, in->final, ATOMIC_FILE_REPLACE) == 0;
     return saved ? 0 : errno;
 }
 

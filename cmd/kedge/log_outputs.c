@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/net/address.h"
+#include "base/thread.h"
 #include "cmd/kedge/flags.h"
 #include "cmd/kedge/log_file.h"
 #include <errno.h>
@@ -109,7 +110,6 @@ const char *log_outputs_begin(struct config *c)
         return error;
     }
     struct outputs *outputs = mem_zalloc(sizeof *outputs); /* the thread has it until the process ends */
-    pthread_t thread;
     int ends[2];
     error = open_files(c, outputs, &rotation);
     if (error != NULL) {
@@ -119,8 +119,7 @@ const char *log_outputs_begin(struct config *c)
     (void)fcntl(ends[1], F_SETPIPE_SZ, PIPE_BYTES); /* refused: a smaller one does */
     outputs->from = ends[0];
     the_outputs = outputs;
-    CHECK(pthread_create(&thread, NULL, pass_on, outputs) == 0);
-    pthread_detach(thread);
+    thread_start(NULL, "log-outputs", pass_on, outputs);
     log_output(ends[1]);
     log_at_end(drain);
     return NULL;

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/mailbox.h"
 #include "base/net/address.h"
+#include "base/thread.h"
 #include <errno.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -103,10 +104,7 @@ void notify_begin(void)
     manager.stopping.text = "STOPPING=1";
     mailbox_init(&manager.words, NULL, NULL);
     notify_busy(true);
-    int failed = pthread_create(&manager.thread, NULL, run, NULL);
-    if (failed != 0) {
-        log_fatal("failed to start a thread", log_str("error", strerror(failed)));
-    }
+    thread_start(&manager.thread, "notify", run, NULL);
 }
 
 void notify_busy(bool busy)

@@ -1,5 +1,6 @@
 #include "cmd/kedge/readable_file.h"
 
+#include "base/atomic_file.h"
 #include "base/discard.h"
 #include "base/error.h"
 #include "base/folder.h"
@@ -56,7 +57,9 @@ static int place(struct readable_file *file)
         close(file->held);
         file->held = -1;
     }
-    failed = failed != 0 ? failed : discard_rename(file->next.path, db) == 0 && folder_sync_of(db) == 0 ? 0 : errno;
+    failed = failed != 0                                                                   ? failed
+             : atomic_file_commit(-1, file->next.path, db, ATOMIC_FILE_REPLACE_LARGE) == 0 ? 0
+                                                                                           : errno;
     free(db);
     if (failed != 0) {
         return fail(file, failed);

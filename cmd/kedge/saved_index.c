@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/settle.h"
+#include "base/thread.h"
 #include "base/write_all.h"
 #include "kv/index/index_image.h"
 #include <errno.h>
@@ -60,8 +61,7 @@ struct saved_index *saved_index_begin(const char *snap_dir)
     }
     struct saved_index *saved = mem_zalloc(sizeof *saved);
     saved->fd = fd;
-    int error = pthread_create(&saved->thread, NULL, run, saved);
-    CHECK(error == 0, "cannot start a thread: %s", strerror(error));
+    thread_start(&saved->thread, "index-cache", run, saved);
     return saved;
 }
 

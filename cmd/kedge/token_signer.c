@@ -5,7 +5,6 @@
 #include "base/gojson.h"
 #include "base/gotext.h"
 #include "base/json_field.h"
-#include "base/json_scan.h"
 #include "base/json_value.h"
 #include "base/log.h"
 #include "cmd/kedge/token_key.h"
@@ -79,11 +78,9 @@ static bool number_of(struct bytes value, struct arena *arena, double *out)
 
 static bool read_claims(struct bytes claims, struct arena *arena, struct remembered *out)
 {
-    size_t len;
     double revision;
-    const char *reason;
     struct bytes written = json_field(claims, "revision", arena);
-    out->user = json_scan(claims, arena, &len, &reason) == 0 ? json_field_string(claims, "username", arena) : NULL;
+    out->user = json_field_string(claims, "username", arena);
     if (out->user == NULL || written.len == 0 || !number_of(written, arena, &revision) || revision < 0 ||
         revision >= 0x1p63 || !number_of(json_field(claims, "exp", arena), arena, &out->until_s) ||
         !number_of(json_field(claims, "nbf", arena), arena, &out->from_s)) {

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/thread.h"
 #include <pthread.h>
 
 /* Without a leader a member still tells what it knows: that is when people want to see who is there. */
@@ -103,7 +104,7 @@ struct endpoint_answer *endpoints_ask(struct session *s, const char *const *endp
     for (size_t i = 0; i < count; i++) {
         answers[i].endpoint = endpoints[i];
         tasks[i] = (struct task){.session = s, .question = question, .answer = &answers[i]};
-        CHECK(pthread_create(&tasks[i].thread, NULL, run, &tasks[i]) == 0, "no thread for %s", endpoints[i]);
+        thread_start(&tasks[i].thread, "endpoint", run, &tasks[i]);
     }
     for (size_t i = 0; i < count; i++) {
         pthread_join(tasks[i].thread, NULL);

@@ -1,9 +1,10 @@
 #include "cmd/kedgectl/save_file.h"
 
+#include "base/atomic_file.h"
 #include "base/check.h"
-#include "base/folder.h"
 #include "base/net/address.h"
 #include "base/settle.h"
+#include "base/thread.h"
 #include "base/write_all.h"
 #include "cmd/kedgectl/ending.h"
 #include "cmd/kedgectl/save_target.h"
@@ -145,7 +146,7 @@ static void *sync_thread(void *arg)
 void save_file_sync_begin(struct save_file *f)
 {
     CHECK(!f->syncing);
-    f->syncing = pthread_create(&f->syncer, NULL, sync_thread, f) == 0;
+    f->syncing = thread_try_start(&f->syncer, "sync", sync_thread, f) == 0;
 }
 
 static void sync_end(struct save_file *f)
@@ -167,18 +168,12 @@ const char *save_file_read(struct save_file *f, struct snapshot_file *out)
 
 /* --- the end ------------------------------------------------------------------------------------------------------ */
 
-static const char *sync_folder(const struct save_file *f)
-{
-    bool synced = folder_sync_of(f->file) == 0 || errno == EINVAL; /* some file systems have nothing to sync */
-    return synced ? NULL : failed(f, "could not sync the snapshot's folder", errno);
-}
-
 static const char *give_name(struct save_file *f)
 {
     sigset_t before;
     const char *error = NULL;
     ending_block(&before); /* once it has its name, FILE.part may be another save's */
-    if (rename(f->part, f->file) != 0) {
+    if (atomic_file_commit(-1, f->part, f->file, ATOMIC_FILE_REPLACE) != 0) {
         error = arena_printf(f->arena, "could not rename %s to %s (%s)", f->part, f->file, address_error(errno));
     } else {
         part_now = NULL;
@@ -196,7 +191,7 @@ static const char *commit_named(struct save_file *f)
     }
     close(f->fd); /* the lock goes with it */
     f->fd = -1;
-    return sync_folder(f);
+    return NULL;
 }
 
 const char *save_file_commit(struct save_file *f)

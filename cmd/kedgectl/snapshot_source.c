@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include <pthread.h>
 
 enum { BEHIND_ENTRIES = 1000 }; /* more than what may come between two members' answers */
@@ -119,7 +120,7 @@ const char *snapshot_source_choose(struct session *session)
     for (size_t i = 0; i < count; i++) {
         sources[i].session = session;
         sources[i].endpoint = session->endpoints[i];
-        CHECK(pthread_create(&sources[i].thread, NULL, ask, &sources[i]) == 0);
+        thread_start(&sources[i].thread, "endpoint", ask, &sources[i]);
     }
     for (size_t i = 0; i < count; i++) {
         pthread_join(sources[i].thread, NULL);

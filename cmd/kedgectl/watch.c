@@ -4,6 +4,7 @@
 #include "base/gotext.h"
 #include "base/mailbox.h"
 #include "base/pb.h"
+#include "base/thread.h"
 #include "cmd/kedgectl/lines.h"
 #include "cmd/kedgectl/ops.h"
 #include "cmd/kedgectl/session.h"
@@ -442,16 +443,13 @@ static void take_lines(struct watching *w)
 static int start(struct watching *w, struct cli_call *call, const struct watch_args *args)
 {
     struct loop *loop = client_loop(w->session->client);
-    pthread_t reader;
     list_init(&w->watchers);
     w->reopen.fire = on_reopen;
     mailbox_init(&w->lines, wake_loop, loop);
     if (!w->interactive) {
         add_watcher(w, args);
-    } else if (pthread_create(&reader, NULL, read_lines, w) != 0) {
-        return cli_fail(CLI_ERROR, "no thread to read standard input");
     } else {
-        pthread_detach(reader);
+        thread_start(NULL, "stdin", read_lines, w);
     }
     open_stream(w);
     while (!w->done) {

@@ -1,5 +1,6 @@
 #include "cmd/kedgeutl/export_files.h"
 
+#include "base/atomic_file.h"
 #include "base/folder.h"
 #include "base/write_all.h"
 #include <dirent.h>
@@ -196,15 +197,6 @@ static bool sync_folder(struct export_files *files, const char *path)
     return folder_sync(path) == 0 || export_files_failed(files, "cannot sync", path);
 }
 
-static const char *parent_of(struct export_files *files)
-{
-    const char *slash = strrchr(files->out, '/');
-    if (slash == NULL) {
-        return ".";
-    }
-    return slash == files->out ? "/" : arena_printf(files->arena, "%.*s", (int)(slash - files->out), files->out);
-}
-
 bool export_files_end(struct export_files *files)
 {
     static const char *const folders[] = {"member/snap", "member/wal", "member", "."};
@@ -215,11 +207,11 @@ bool export_files_end(struct export_files *files)
             return false;
         }
     }
-    if (rename(from, to) != 0) {
+    if (atomic_file_commit(-1, from, to, ATOMIC_FILE_REPLACE) != 0) {
         return export_files_failed(files, "cannot rename to", to);
     }
     if (files->inside) {
         rmdir(files->part);
     }
-    return sync_folder(files, files->inside ? files->out : parent_of(files));
+    return true;
 }

@@ -4,6 +4,7 @@
  * that held a complete store: anything less there is damage, and is refused before LMDB (which would quietly make a new
  * store of an empty file) gets to see it. The lock is flock on the file itself: it goes with the inode through the
  * rename, and the kernel drops it with the process. */
+#include "base/atomic_file.h"
 #include "base/check.h"
 #include "base/discard.h"
 #include "base/error.h"
@@ -155,9 +156,7 @@ static int create(const struct backend_lmdb_config *config, const char *path_new
     }
     int rc = ftruncate(*fd, 0) == 0 ? 0 : errno; /* what an earlier try left */
     rc = rc != 0 ? rc : build_new(path_new, config);
-    rc = rc != 0 ? rc : fsync(*fd) == 0 ? 0 : errno;
-    rc = rc != 0 ? rc : rename(path_new, config->path) == 0 ? 0 : errno;
-    rc = rc != 0 ? rc : folder_sync_of(config->path) == 0 ? 0 : errno;
+    rc = rc != 0 ? rc : atomic_file_commit(*fd, path_new, config->path, ATOMIC_FILE_REPLACE) == 0 ? 0 : errno;
     if (rc != 0) {
         return lmdb_refuse(reason, lmdb_error(rc), "%s: cannot create: %s", config->path, mdb_strerror(rc));
     }

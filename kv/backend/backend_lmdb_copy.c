@@ -7,6 +7,7 @@
 #include "base/folder.h"
 #include "base/log.h"
 #include "base/settle.h"
+#include "base/thread.h"
 #include "base/write_all.h"
 #include "kv/backend/backend_lmdb_impl.h"
 #include <errno.h>
@@ -70,7 +71,7 @@ static int copy(struct lmdb *l, int fd, const atomic_bool *give_up)
     }
     fcntl(ends[0], F_SETPIPE_SZ, READ);
     struct copier c = {.l = l, .pipe = ends[1]};
-    int rc = pthread_create(&thread, NULL, copy_pages, &c);
+    int rc = thread_try_start(&thread, "store-copy", copy_pages, &c);
     if (rc != 0) {
         close(ends[0]);
         close(ends[1]);

@@ -3,6 +3,7 @@
  *
  * While the kernel is at it, no thread of the process gets memory or gives any back. So beside a server's work it is
  * one thread, and little at a time. */
+#include "base/thread.h"
 #include "kv/backend/backend_lmdb_impl.h"
 #include <errno.h>
 #include <stdatomic.h>
@@ -60,7 +61,7 @@ size_t lmdb_populate(uint8_t *map, size_t len, bool beside_others, const atomic_
     long processors = sysconf(_SC_NPROCESSORS_ONLN);
     size_t pieces = beside_others ? 1 : (len + PIECE - 1) / PIECE, count = 0;
     while (count + 1 < THREADS && count + 1 < pieces && (long)count + 1 < processors &&
-           pthread_create(&threads[count], NULL, run, &p) == 0) {
+           thread_try_start(&threads[count], "store-read", run, &p) == 0) {
         count++;
     }
     run(&p);

@@ -2,6 +2,7 @@
  * once for many rows; the rows themselves are in the cache of the one that has just checked them. */
 #include "kv/backend/backend_lmdb_rows.h"
 #include "base/check.h"
+#include "base/thread.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -104,8 +105,7 @@ int lmdb_rows_run(int (*work)(void *arg, struct lmdb_rows *rows), void *work_arg
     }
     pthread_mutex_init(&r->lock, NULL);
     pthread_cond_init(&r->changed, NULL);
-    int error = pthread_create(&thread, NULL, run, r);
-    CHECK(error == 0, "cannot start a thread: %s", strerror(error));
+    thread_start(&thread, "store-verify", run, r);
     take_all(r);
     pthread_join(thread, NULL);
     int result = r->result;

@@ -1,5 +1,6 @@
 /* GET /raft/probing every 4 s: how long a round trip takes, and how far the clocks are apart. */
 #include "base/clock.h"
+#include "base/json_field.h"
 #include "base/rfc3339.h"
 #include "raft/peer/peer_impl.h"
 
@@ -8,14 +9,13 @@
 /* "Now":"2026-11-23T02:06:30.123456789Z"; false if it isn't there. */
 static bool parse_now(const char *answer, int64_t *out_ns)
 {
-    static const char name[] = "\"Now\":\"";
-    const char *text = strstr(answer, name);
-    int64_t seconds, nanoseconds;
-    if (text == NULL || rfc3339_parse(text + strlen(name), &seconds, &nanoseconds) == NULL) {
-        return false;
-    }
+    struct arena arena = {0};
+    const char *text = json_field_string(bytes_str(answer), "Now", &arena);
+    int64_t seconds = 0, nanoseconds = 0;
+    bool found = text != NULL && rfc3339_parse(text, &seconds, &nanoseconds) != NULL;
     *out_ns = seconds * 1000000000 + nanoseconds;
-    return true;
+    arena_free(&arena);
+    return found;
 }
 
 static void on_data(struct http1_client *client, struct bytes data)

@@ -5,11 +5,10 @@
  * what is read back from memory says nothing about the disk. */
 #include "snapshot/backup/backup_target.h"
 
+#include "base/atomic_file.h"
 #include "base/check.h"
 #include "base/discard.h"
 #include "base/error.h"
-#include "base/failpoint.h"
-#include "base/folder.h"
 #include "base/list.h"
 #include "base/settle.h"
 #include "base/write_all.h"
@@ -208,11 +207,6 @@ static void close_source(struct backup_target *target, struct snapshot_source *s
 
 /* --- writing ------------------------------------------------------------------------------------------------------ */
 
-static int sync_directory(struct directory *d)
-{
-    return folder_sync(d->path) == 0 ? 0 : failed(d, "sync", NULL);
-}
-
 static void drop(struct directory *d)
 {
     if (d->fd >= 0) {
@@ -314,36 +308,18 @@ static int finish(struct backup_target *target)
     return 0;
 }
 
-/* False with errno: also if there is a file of the new name. */
-static bool rename_to_new(const char *from, const char *to)
-{
-    if (link(from, to) == 0) {
-        FAILPOINT(backupTwoNames);
-        unlink(from);
-        return true;
-    }
-    if (errno != EPERM && errno != EOPNOTSUPP && errno != ENOSYS) {
-        return false;
-    }
-    if (access(to, F_OK) == 0) { /* a file system without hard links */
-        errno = EEXIST;
-        return false;
-    }
-    return rename(from, to) == 0;
-}
-
 static int commit(struct backup_target *target)
 {
     struct directory *d = of(target);
     char *from = inside(d, d->part), *to = inside(d, d->name);
-    int error = rename_to_new(from, to) ? 0 : failed(d, "give its name to", d->part);
+    int error = atomic_file_commit(-1, from, to, ATOMIC_FILE_NEW) == 0 ? 0 : failed(d, "give its name to", d->part);
     free(from);
     free(to);
     if (error != 0) {
         return error;
     }
     drop(d);
-    return sync_directory(d);
+    return 0;
 }
 
 static int put(struct backup_target *target, const char *name, struct bytes content)
@@ -360,7 +336,7 @@ static int put(struct backup_target *target, const char *name, struct bytes cont
         error = errno != 0 ? failed(&writer, "write", part) : finish(&writer.target);
         if (error != 0) {
             memcpy(d->target.reason, writer.target.reason, sizeof d->target.reason);
-        } else if (rename(from, to) != 0) {
+        } else if (atomic_file_commit(-1, from, to, ATOMIC_FILE_REPLACE) != 0) {
             error = failed(d, "rename", part);
         }
         if (error != 0) {
@@ -371,7 +347,7 @@ static int put(struct backup_target *target, const char *name, struct bytes cont
     free(part);
     free(from);
     free(to);
-    return error != 0 ? error : sync_directory(d);
+    return error;
 }
 
 static int remove_item(struct backup_target *target, const char *name)

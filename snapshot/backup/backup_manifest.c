@@ -1,6 +1,8 @@
 #include "snapshot/backup/backup_manifest.h"
 
 #include "base/crc32c.h"
+#include "base/gojson.h"
+#include "base/json_field.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -196,17 +198,9 @@ int64_t backup_manifest_since_s(const struct backup_manifest *note)
 
 static void print_text(struct buffer *out, const char *name, const char *text)
 {
-    buffer_printf(out, "  \"%s\": \"", name);
-    for (const uint8_t *p = (const uint8_t *)text; *p != '\0'; p++) {
-        if (*p == '"' || *p == '\\') {
-            buffer_printf(out, "\\%c", *p);
-        } else if (*p < 0x20 || *p == 0x7f) {
-            buffer_printf(out, "\\u%04x", *p);
-        } else {
-            buffer_append(out, p, 1);
-        }
-    }
-    buffer_printf(out, "\",\n");
+    buffer_printf(out, "  \"%s\": ", name);
+    gojson_string(out, bytes_str(text));
+    buffer_printf(out, ",\n");
 }
 
 static void print_id(struct buffer *out, const char *name, uint64_t id)
@@ -266,99 +260,6 @@ void backup_manifest_print(const struct backup_manifest *note, struct buffer *ou
     buffer_printf(out, "  \"durationMs\": %" PRIu64 "\n}\n", note->duration_ms);
 }
 
-struct text {
-    const uint8_t *p, *end;
-};
-
-static void skip_space(struct text *t)
-{
-    while (t->p < t->end && (*t->p == ' ' || *t->p == '\n' || *t->p == '\r' || *t->p == '\t')) {
-        t->p++;
-    }
-}
-
-static bool take(struct text *t, char c)
-{
-    skip_space(t);
-    if (t->p == t->end || *t->p != (uint8_t)c) {
-        return false;
-    }
-    t->p++;
-    return true;
-}
-
-/* The four digits behind \u, of which this file writes none above 7f; others become a question mark. */
-static bool take_escape(struct text *t, char *out)
-{
-    static const char names[] = "\"\\/bfnrt", means[] = "\"\\/\b\f\n\r\t";
-    if (t->p == t->end) {
-        return false;
-    }
-    uint8_t c = *t->p++;
-    const char *name = strchr(names, c);
-    if (c != '\0' && name != NULL) {
-        *out = means[name - names];
-        return true;
-    }
-    unsigned code = 0;
-    for (int i = 0; c == 'u' && i < 4; i++) {
-        if (t->p == t->end) {
-            return false;
-        }
-        const char *digits = "0123456789abcdef", *digit = strchr(digits, *t->p | 0x20);
-        if (*t->p == '\0' || digit == NULL) {
-            return false;
-        }
-        code = code * 16 + (unsigned)(digit - digits);
-        t->p++;
-    }
-    *out = code > 0 && code < 0x80 ? (char)code : '?';
-    return c == 'u';
-}
-
-/* A string, cut off where `out` ends. */
-static bool take_string(struct text *t, char *out, size_t room)
-{
-    size_t len = 0;
-    if (!take(t, '"')) {
-        return false;
-    }
-    while (t->p < t->end && *t->p != '"') {
-        char c = (char)*t->p++;
-        if ((uint8_t)c < 0x20 || (c == '\\' && !take_escape(t, &c))) {
-            return false;
-        }
-        if (len + 1 < room) {
-            out[len++] = c;
-        }
-    }
-    out[len] = '\0';
-    return t->p < t->end && *t->p++ == '"';
-}
-
-/* A value: its text, without quotes. */
-static bool take_value(struct text *t, char *out, size_t room)
-{
-    skip_space(t);
-    if (t->p < t->end && *t->p == '"') {
-        return take_string(t, out, room);
-    }
-    size_t len = 0;
-    while (t->p < t->end && strchr(",}] \n\r\t", *t->p) == NULL) {
-        if (*t->p == '{' || *t->p == '[' || *t->p < 0x20 || len + 1 >= room) {
-            return false;
-        }
-        out[len++] = (char)*t->p++;
-    }
-    out[len] = '\0';
-    return len > 0;
-}
-
-static void copy(char *to, size_t room, const char *from)
-{
-    snprintf(to, room, "%s", from);
-}
-
 static enum kv_lineage_origin origin_named(const char *name)
 {
     enum kv_lineage_origin origin = KV_LINEAGE_LEGACY;
@@ -413,7 +314,7 @@ static void take_field(struct backup_manifest *note, const char *name, const cha
         } else if (fields[i].id != NULL) {
             *fields[i].id = strtoull(value, NULL, 16);
         } else {
-            copy(fields[i].text, fields[i].room, value);
+            snprintf(fields[i].text, fields[i].room, "%s", value);
         }
     }
     if (strcmp(name, "hash") == 0) {
@@ -444,19 +345,19 @@ static bool is_intact(struct bytes text, const struct backup_manifest *manifest)
 
 bool backup_manifest_parse(struct bytes text, struct backup_manifest *out)
 {
-    struct text t = {text.data, text.data + text.len};
-    char name[32], value[BACKUP_MOMENTS_BYTES];
+    struct arena arena = {0};
+    struct json_reader reader;
+    struct bytes value;
+    const char *name;
     int64_t time_s;
+    bool valid = text.len <= BACKUP_MANIFEST_MAX_BYTES && json_open(&reader, text, '{', &arena);
     *out = (struct backup_manifest){0};
-    if (text.len == 0 || text.len > BACKUP_MANIFEST_MAX_BYTES || !take(&t, '{')) {
-        return false;
+    while (valid && json_next(&reader, &name, &value)) {
+        const char *string = json_string(value, &arena);
+        take_field(out, name,
+                   string != NULL ? string : arena_printf(&arena, "%.*s", (int)value.len, (const char *)value.data));
     }
-    do {
-        if (!take_string(&t, name, sizeof name) || !take(&t, ':') || !take_value(&t, value, sizeof value)) {
-            return false;
-        }
-        take_field(out, name, value);
-    } while (take(&t, ','));
-    return take(&t, '}') && backup_name_parse(out->name, &time_s) && out->revision >= 0 && out->slot_s >= 0 &&
+    arena_free(&arena);
+    return valid && backup_name_parse(out->name, &time_s) && out->revision >= 0 && out->slot_s >= 0 &&
            out->time_s >= 0 && out->time_s < INT64_C(253402300800) && is_intact(text, out);
 }

@@ -18,7 +18,8 @@ static void try_note(struct bytes text)
         CHECK(backup_manifest_name_of(note.name, beside));
         backup_manifest_print(&note, &printed);
         CHECK(backup_manifest_parse(buffer_bytes(&printed), &again));
-        CHECK(strcmp(again.member, note.member) == 0 && again.revision == note.revision && again.hash == note.hash);
+        CHECK(strncmp(again.member, note.member, sizeof note.member - 8) == 0 && /* its end may cut a character */
+              again.revision == note.revision && again.hash == note.hash);
     }
     buffer_free(&printed);
 }

@@ -164,7 +164,7 @@ static void test_a_token_must_say_a_user_and_a_revision(void **state)
     struct auth_signer *reader = must_open(&bed, "jwt,sign-method=HS256,priv-key=@/secret.key");
     for (size_t i = 0; i < sizeof claims / sizeof claims[0]; i++) {
         unsigned char head[64], body[128], sign[64];
-        EVP_EncodeBlock(head, (const unsigned char *)"{\"alg\":\"HS256\" }", 18);
+        EVP_EncodeBlock(head, (const unsigned char *)"{\"alg\":\"HS256\"   }", 18);
         EVP_EncodeBlock(body, (const unsigned char *)claims[i], (int)strlen(claims[i]));
         const char *text = arena_printf(&bed.arena, "%s.%s", (char *)head, (char *)body);
         struct buffer signature = {0};
