@@ -189,7 +189,7 @@ $(OWN): own ;
 endif
 
 # --- tests ----------------------------------------------------------------------------------------------------------
-# What a kind of test consists of is found by name, so that adding one changes nothing here (docs/testing.md).
+# What a kind of test consists of is found by name, so that adding one changes nothing here (docs/internals/testing.md).
 
 .PHONY: check
 check: ## what a change must pass: unit, e2e, a short simulation, structure and documentation

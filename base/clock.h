@@ -1,5 +1,5 @@
 /* The clocks of the machine, in nanoseconds. Only for what is outside of the core: the core is told the time with its
- * events (docs/architecture.md, law 3). */
+ * events (docs/internals/architecture.md, law 3). */
 #ifndef BASE_CLOCK_H
 #define BASE_CLOCK_H
 

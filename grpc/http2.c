@@ -281,7 +281,7 @@ void http2_globals(struct server *server)
     nghttp2_option_set_stream_reset_rate_limit(o, RESET_BURST, RESETS_A_SECOND);
     nghttp2_option_set_max_continuations(o, CONTINUATIONS);
     /* Answers without HPACK's dynamic table: some 50 bytes more on the wire, but a quarter less memory is touched for a
-     * call, and with a thousand connections it is cold memory that costs (docs/performance.md). */
+     * call, and with a thousand connections it is cold memory that costs (docs/reference/performance.md). */
     nghttp2_option_set_max_deflate_dynamic_table_size(o, 0);
     nghttp2_option_set_max_outbound_ack(o, OUTBOUND_FRAMES);
 }

@@ -156,7 +156,7 @@ static bool copy_row(void *arg, struct bytes key, struct bytes value)
         c->ops = mem_realloc(c->ops, c->capacity * sizeof *c->ops);
     }
     c->ops[c->count++] =
-        (struct backend_op){BACKEND_PUT, c->table, arena_copy(&c->arena, key), arena_copy(&c->arena, value)};
+        (struct backend_op){BACKEND_PUT, (uint8_t)c->table, arena_copy(&c->arena, key), arena_copy(&c->arena, value)};
     return true;
 }
 

@@ -105,7 +105,7 @@ const char *flags_check_encryption(struct config *c, const struct flags_given *g
 
 void flags_print_usage(struct buffer *out);    /* the short form, for stderr */
 void flags_print_help(struct buffer *out);     /* every flag */
-void flags_print_markdown(struct buffer *out); /* docs/kedge.md */
+void flags_print_markdown(struct buffer *out); /* docs/reference/kedge.md */
 void flags_print_man(struct buffer *out);      /* the manual page */
 
 #endif

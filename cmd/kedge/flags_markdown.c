@@ -1,4 +1,4 @@
-/* docs/kedge.md, from the table of flags. */
+/* docs/reference/kedge.md, from the table of flags. */
 #include "cmd/kedge/flags.h"
 #include "cmd/proxy/proxy.h"
 

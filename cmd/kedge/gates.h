@@ -1,4 +1,4 @@
-/* Feature gates: switches that etcd's flag --feature-gates sets by name. What each does: docs/kedge.md, made from
+/* Feature gates: switches that etcd's flag --feature-gates sets by name. What each does: docs/reference/kedge.md, made from
  * gates_table. */
 #ifndef CMD_KEDGE_GATES_H
 #define CMD_KEDGE_GATES_H

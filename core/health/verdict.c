@@ -227,7 +227,7 @@ static bool no_leader(const struct look *look)
         return say(look,
                    sentence(look, "No leader%s: %s %s not answer, and %zu of %zu members are needed.", since, away,
                             count == 1 ? "does" : "do", look->needed, look->voters),
-                   "start them; if they are lost for good: docs/trouble.md, no leader");
+                   "start them; if they are lost for good: docs/guides/troubleshooting.md, no leader");
     }
     const struct verdict_member *alone = loneliest(look, &most);
     if (alone != NULL) {
@@ -284,7 +284,7 @@ static bool no_space(const struct look *look)
                quota ? sentence(look, "Writes are refused: the store of %s has reached its quota.",
                                 name_of(first(look, at_quota)))
                      : sentence(look, "Writes are refused: the alarm NOSPACE of %s is on.", name_of(m)),
-               quota ? "kedgectl top says what fills it; docs/trouble.md, no space"
+               quota ? "kedgectl top says what fills it; docs/guides/troubleshooting.md, no space"
                      : "kedgectl alarm disarm, if there is room again");
 }
 
@@ -451,7 +451,7 @@ static bool filling(const struct look *look)
     return m != NULL && say(look,
                             sentence(look, "The store of %s is nearly at its quota: %.0f %% of it.", name_of(m),
                                      100 * (double)m->said->size / (double)m->said->quota),
-                            "kedgectl top says what fills it; docs/trouble.md, no space");
+                            "kedgectl top says what fills it; docs/guides/troubleshooting.md, no space");
 }
 
 static bool restless(const struct look *look)

@@ -1,5 +1,5 @@
 # Each hour: save, verify, name, prune. The schedule, and how many are kept, are the two lines to look at.
-# kedge takes backups by itself as well (--backup-schedule, docs/backup.md); this is for those who want a Job that is seen to fail.
+# kedge takes backups by itself as well (--backup-schedule, docs/guides/backup.md); this is for those who want a Job that is seen to fail.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

@@ -6,7 +6,7 @@ metadata:
   labels: {app.kubernetes.io/name: kedge}
 spec:
   serviceName: kedge-peers
-  # More members: add them with `kedgectl member add` first (docs/cluster.md); a number here is not a membership change.
+  # More members: add them with `kedgectl member add` first (docs/guides/clustering.md); a number here is not a membership change.
   replicas: 3
   # All at once: the first one would wait for the second to be ready, and the second is not started before the first is.
   podManagementPolicy: Parallel

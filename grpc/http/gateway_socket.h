@@ -1,5 +1,5 @@
 /* Websockets at the gateway's streams, for browsers: each message is a request, each line of the answer a message
- * (docs/etcd/grpc.md "Streams"). */
+ * (docs/internals/etcd/grpc.md "Streams"). */
 #ifndef GRPC_HTTP_GATEWAY_SOCKET_H
 #define GRPC_HTTP_GATEWAY_SOCKET_H
 

@@ -40,7 +40,7 @@ struct backup_moment {
     uint64_t index;
 };
 
-void backup_segment_name(struct backup_segment *piece);
+void backup_segment_name(struct backup_segment *segment);
 bool backup_segment_parse(const char *name, struct backup_segment *out); /* false: it is no piece's name */
 
 /* What is in one. Zeroed is empty. */
@@ -55,11 +55,11 @@ void backup_content_free(struct backup_content *content);
 
 /* Writes one, for the store's recipients if it has some; the name is made. room: for the packed one, used again and again;
  * the caller frees it. */
-int backup_segment_put(struct backup_store *store, struct backup_segment *piece, const struct backup_content *content,
+int backup_segment_put(struct backup_store *store, struct backup_segment *segment, const struct backup_content *content,
                        struct buffer *room);
 /* keys (may be NULL): of an encrypted one. ERR_CORRUPT_DATA: it is corrupt. ERR_PERMISSION_DENIED: no key
  * decrypts it. Or the target's error. */
-int backup_segment_get(struct backup_store *store, const struct backup_segment *piece, const struct age_keys *keys,
+int backup_segment_get(struct backup_store *store, const struct backup_segment *segment, const struct age_keys *keys,
                        struct backup_content *out);
 
 /* Compares the file with the CRC in its name; needs no key. ERR_CORRUPT_DATA, or the target's error. */

@@ -2,7 +2,7 @@
  *
  *     build/bench/handshake FOLDER [CONNECTIONS [OF THEM AT A TIME]]
  *
- * FOLDER has ca.crt, server.crt, server.key, client.crt and client.key (docs/tls.md makes them). The client is a process of
+ * FOLDER has ca.crt, server.crt, server.key, client.crt and client.key (docs/guides/tls.md makes them). The client is a process of
  * its own. Where the instructions go:
  *     valgrind --tool=callgrind --toggle-collect=shake_hands build/bench/handshake FOLDER 50 */
 #include "base/check.h"

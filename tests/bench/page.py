@@ -1,4 +1,4 @@
-"""docs/performance.md as tests/bench/run writes it: its tables are made anew, all of them or some; what stands below the marker line
+"""docs/reference/performance.md as tests/bench/run writes it: its tables are made anew, all of them or some; what stands below the marker line
 is kept."""
 import os
 
@@ -9,7 +9,7 @@ kedge beside etcd 3.7.1, three members and one, taking turns on the same machine
 (`tests/bench/load`), values of 256 B. This page is made by
 
 ```sh bench
-tests/bench/run --write docs/performance.md
+tests/bench/run --write docs/reference/performance.md
 ```
 
 `make bench` prints the same without writing it; `tests/bench/run --quick` is one short round; with `--only=tls` one table is made

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """What deploy/kubernetes/ describes, run as processes: the StatefulSet's members with their probes, the CronJob's and the Jobs'
-own scripts, and the kubectl commands of docs/kubernetes.md and docs/backup.md from the pages (kubernetes.py stands in for
+own scripts, and the kubectl commands of docs/guides/kubernetes.md and docs/guides/backup.md from the pages (kubernetes.py stands in for
 Kubernetes)."""
 
 import os
@@ -47,7 +47,7 @@ class Cluster:
         return done.stdout + done.stderr
 
     def page(self, page):
-        script = subprocess.run([f"{ROOT}/tests/docs/run", "--show", "kubernetes", f"{ROOT}/docs/{page}"], check=True,
+        script = subprocess.run([f"{ROOT}/tests/docs/run", "--show", "kubernetes", f"{ROOT}/docs/guides/{page}"], check=True,
                                 capture_output=True, text=True).stdout  # fmt: skip
         before, change, after = script.partition("id=$(")
         self.sh(before)

@@ -1,4 +1,4 @@
-# Each hour a backup in a bucket, read back before it counts: docs/backup.md, "Backups from Kubernetes". How long backups stay is a
+# Each hour a backup in a bucket, read back before it counts: docs/guides/backup.md, "Backups from Kubernetes". How long backups stay is a
 # lifecycle rule of the bucket. It works for an etcd too: it only needs an address.
 #
 # The pod's token, which Kubernetes renews, is exchanged for the bucket's keys: no key lies anywhere. The store's side must know the

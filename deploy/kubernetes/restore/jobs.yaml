@@ -1,4 +1,4 @@
-# A backup becomes the data of all three members: docs/backup.md, "Restore in Kubernetes", has the commands around this.
+# A backup becomes the data of all three members: docs/guides/backup.md, "Restore in Kubernetes", has the commands around this.
 #
 #   kubectl create configmap kedge-restore --from-literal=FILE=kedge-20260101T001700Z-r4711.db --from-literal=TOKEN=kedge-2
 #

@@ -1,6 +1,6 @@
 // Package tls shows certificates, good and bad, to the server under test and to
 // etcd, and compares what the client is told and what the log says: each row of
-// docs/etcd/tls.md's table of refusals.
+// docs/internals/etcd/tls.md's table of refusals.
 package tls
 
 import (

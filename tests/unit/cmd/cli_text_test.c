@@ -278,10 +278,10 @@ static void test_the_documentation_is_what_the_tables_give(void **state)
     (void)state;
     struct buffer text = {0};
     cli_print_markdown(&kedgectl, &text);
-    expect_file("docs/kedgectl.md", &text);
+    expect_file("docs/reference/kedgectl.md", &text);
     text.len = 0;
     cli_print_markdown(&kedgeutl, &text);
-    expect_file("docs/kedgeutl.md", &text);
+    expect_file("docs/reference/kedgeutl.md", &text);
     buffer_free(&text);
 }
 

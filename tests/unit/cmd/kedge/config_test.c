@@ -587,7 +587,7 @@ static void test_the_documentation_is_what_the_table_gives(void **state)
     (void)state;
     static char recorded[65536];
     struct buffer text = {0};
-    const char *path = "docs/kedge.md";
+    const char *path = "docs/reference/kedge.md";
     flags_print_markdown(&text);
     if (getenv("UPDATE_DOCS") != NULL) {
         FILE *file = fopen(path, "w");
