@@ -57,6 +57,10 @@ def check_takeover(site, write):
         filler.leave(disk, 0)
         with Stubs(leader) as stubs:
             wait_for("a full disk", lambda: write(stubs) and "stands aside" in full.output(1000))
+            # A member counts as full while the entries in flight do not fit, and may still have room for small ones
+            # afterwards. It cannot catch up past more than a whole WAL segment.
+            for _ in range(70):
+                write(stubs)
         revision = put(leader, "after", 5)[1]
         fresh = wait_for("a fresh backup", lambda: [b for b in backups(site.backups) if b["revision"] >= revision])
         check(fresh[0]["member"] != full.name, fresh)
