@@ -127,13 +127,13 @@ $(BIN)/kedge $(BIN)/kedgectl $(BIN)/kedgeutl: $(BIN)/%: $(B)/cmd/%/main.o $(LIBC
 	$(link) $(LDLIBS)
 
 # Programs that need no library and no file of the system that runs them. What the linker warns of, that names are looked up with
-# libraries of the same glibc, cmd/alone.h sees to.
+# libraries of the same glibc, base/os/static_init.h sees to.
 STATIC := $(addprefix $(BIN)/static/,$(NAMES))
 .PHONY: static
 static: $(STATIC) ## the same programs without any library, for empty images and foreign containers: build/static/
 $(STATIC): $(BIN)/static/%: $(B)/cmd/%/main.o $(LIBCMD) $(LIBKEDGE)
 	@mkdir -p $(@D)
-	$(link) -s -static-pie -Wl,-u,alone_begin,--no-warnings $(LDLIBS:-luv=-luv_a)
+	$(link) -s -static-pie -Wl,-u,static_init,--no-warnings $(LDLIBS:-luv=-luv_a)
 
 $(BIN)/kedge-sim: $(B)/chaos/sim/main.o $(LIBSIM) $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
 	@mkdir -p $(@D)
@@ -144,7 +144,7 @@ $(BIN)/bench/load: $(call obj,$(LOAD_C)) $(LIBKEDGE)
 	$(link) $(LDLIBS)
 
 # The server without what it notes for `status`, `top` and `history`; of the same objects, so that nothing else differs.
-UNNOTED := traffic_wrote traffic_read authors_note authors_doubt authors_late timeline_note vitals_second
+UNNOTED := traffic_wrote traffic_read write_attribution_note write_attribution_doubt write_attribution_late timeline_note vitals_second
 $(BIN)/bench/unnoted: $(B)/cmd/kedge/main.o $(B)/tests/bench/unnoted.o $(LIBCMD) $(LIBKEDGE)
 	@mkdir -p $(@D)
 	$(link) $(foreach name,$(UNNOTED),-Wl,--wrap=$(name),--defsym=__wrap_$(name)=note_nothing) $(LDLIBS)

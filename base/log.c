@@ -4,9 +4,9 @@
  *   {"level":"info","ts":"2026-01-02T15:04:05.000000Z","caller":"raft/raft.c:10","msg":"…","field":…}
  *   2026-01-02T15:04:05.000000Z<TAB>info<TAB>raft/raft.c:10<TAB>…<TAB>{"field": …} */
 #include "base/log.h"
-#include "base/clock.h"
-#include "base/pb.h"
-#include "base/write_all.h"
+#include "base/os/clock.h"
+#include "base/os/write_all.h"
+#include "base/pb/pb.h"
 
 #include <errno.h>
 #include <inttypes.h>

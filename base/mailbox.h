@@ -3,7 +3,7 @@
 #ifndef BASE_MAILBOX_H
 #define BASE_MAILBOX_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include <pthread.h>
 #include <stdint.h>
 

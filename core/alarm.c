@@ -1,5 +1,5 @@
 /* The NOSPACE alarm of this member: raised through the log when it lacks room that the cluster needs, and taken back
- * when it has some again. While any member's is on, nobody stores more (kv/op.c), so each one speaks for itself alone,
+ * when it has some again. While any member's is on, nobody stores more (kv/mvcc/op.c), so each one speaks for itself alone,
  * and the last to take its own back opens the cluster.
  *
  * Two lacks. A full disk (space.c) raises it only when a quorum has no room without this member. The quota is etcd's:

@@ -234,7 +234,7 @@ bool apply_slice(struct core *core)
         store_applied(core);
     }
     bool purging = kv_purging(core->kv);
-    if (purging && room && kv_purge_step(core->kv, core_budget(core)) == KV_DONE) {
+    if (purging && room && kv_bulk_delete_step(core->kv, core_budget(core)) == KV_DONE) {
         store_applied(core);
     }
     if (core->apply.spent.blocks != NULL) {

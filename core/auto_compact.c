@@ -47,10 +47,10 @@ static void end(struct core *core, int error)
     struct auto_compact *a = &core->auto_compact;
     a->own.in_flight = false;
     error = error == ERR_COMPACTED ? 0 : error;
-    note_add(core, &(struct core_note){.kind = CORE_NOTE_COMPACT_END,
-                                       .revision = a->revision,
-                                       .took_ms = core->now_ms - a->begun_ms,
-                                       .error = error});
+    event_add(core, &(struct core_event){.kind = CORE_EVENT_COMPACT_END,
+                                         .revision = a->revision,
+                                         .took_ms = core->now_ms - a->begun_ms,
+                                         .error = error});
     if (error == 0) {
         a->last_revision = a->revision;
         a->last_ms = core->now_ms;
@@ -77,7 +77,7 @@ static void compact(struct core *core, int64_t revision)
     internal.compaction = &request;
     a->begun_ms = core->now_ms;
     a->revision = revision;
-    note_add(core, &(struct core_note){.kind = CORE_NOTE_COMPACT_BEGIN, .revision = revision});
+    event_add(core, &(struct core_event){.kind = CORE_EVENT_COMPACT_BEGIN, .revision = revision});
     own_propose(core, &a->own, &internal, PROPOSE_LEADING, compacted);
     if (!a->own.in_flight) {
         end(core, ERR_NOT_LEADER);

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/version.h"
-#include "kv/version.h"
+#include "kv/cluster/version.h"
 #include <stdio.h>
 
 #define CHECK_MS 4000

@@ -9,11 +9,12 @@ static void room_slice(struct core *core)
     if (!space_look(core)) {
         return;
     }
-    if (core->space.aside && !core->turned_away) { /* what was asked of this member and is not decided here won't be */
+    if (core->space.degraded &&
+        !core->turned_away) { /* what was asked of this member and is not decided here won't be */
         propose_leader_changed(core);
-        read_stand_aside(core);
+        read_degrade(core);
     }
-    core->turned_away = core->space.aside;
+    core->turned_away = core->space.degraded;
     alarm_slice(core, core->space.full && core->space.quorum_full);
 }
 
@@ -48,15 +49,15 @@ bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms)
     auto_compact_slice(core);
     corrupt_check_slice(core);
     more |= watch_step(core->hub, now_ms, CORE_WATCH_BUDGET);
-    more |= clock_slice(core);
+    more |= lease_expiry_slice(core);
     more |= lease_call_slice(core);
     room_slice(core);
     publish_slice(core);
     view_slice(core);
     install_slice(core);
     store_slice(core);
-    more |= keep_slice(core);
-    more |= forget_slice(core);
+    more |= index_cache_slice(core);
+    more |= log_evict_slice(core);
     more |= kv_tidy(core->kv);
     updates_carry_out(core); /* what the slices proposed */
     core_check(core);
@@ -81,9 +82,9 @@ uint64_t core_deadline(const struct core *core)
     at = earlier(at, view_deadline(core));
     at = earlier(at, install_deadline(core));
     at = earlier(at, defragment_deadline(core));
-    at = earlier(at, forget_deadline(core));
+    at = earlier(at, log_evict_deadline(core));
     at = earlier(at, room_deadline(core));
-    at = earlier(at, clock_deadline(core));
+    at = earlier(at, lease_expiry_deadline(core));
     at = earlier(at, lease_call_deadline(core));
     return earlier(at, publish_deadline(core));
 }
@@ -160,7 +161,7 @@ void core_free(struct core *core)
     install_free(core);
     auto_compact_free(core);
     defragment_free(core);
-    keep_free(core);
+    index_cache_writing_free(core);
     kv_close(core->kv);
     raft_free(core->raft);
     apply_free(core);

@@ -13,12 +13,12 @@
 #ifndef CORE_CORE_H
 #define CORE_CORE_H
 
-#include "base/heap.h"
+#include "base/containers/heap.h"
 #include "core/job.h"
 #include "core/times.h"
+#include "kv/cluster/lineage.h"
 #include "kv/kv.h"
 #include "kv/lease/lease.h"
-#include "kv/lineage.h"
 #include <stdatomic.h>
 
 struct core;
@@ -65,7 +65,7 @@ void core_job_done(struct core *core, struct core_job *job);
 void core_step(struct core *core, const struct raft_message *message);
 /* The transport could not deliver something to a member. */
 void core_unreachable(struct core *core, uint64_t id);
-/* How core_env.send_image ended: the other member has taken the image, or not. */
+/* How core_env.send_snapshot ended: the other member has taken the image, or not. */
 void core_snapshot_reported(struct core *core, uint64_t id, bool taken);
 
 /* The first election after a start comes so much earlier, unless there is a leader (limits.tsv "initial tick
@@ -346,7 +346,7 @@ uint64_t core_cluster_id(const struct core *core);
 bool core_has_leader(const struct core *core); /* that this member keeps up with: not while it stands aside */
 /* Its disk is full, and the others are a quorum that has room. Proposals and linearizable reads end with
  * ERR_MEMBER_FULL: nothing that is written comes here until there is room again. */
-bool core_aside(const struct core *core);
+bool core_degraded(const struct core *core);
 /* Its disk hangs: what it applies waits, and so do linearizable reads. */
 bool core_disk_hangs(const struct core *core);
 /* How far a member is. False if this one does not lead. */
@@ -358,28 +358,28 @@ uint64_t core_next_id(struct core *core); /* a fresh request id (mvcc.md "What g
 void core_header(const struct core *core, Etcdserverpb__ResponseHeader *header, bool revision);
 
 /* What the core has done by itself, for the log: it speaks to nobody. The newest 64 are kept until they are taken. */
-enum core_note_kind {
-    CORE_NOTE_NONE,
-    CORE_NOTE_COMPACT_BEGIN,    /* revision */
-    CORE_NOTE_COMPACT_END,      /* revision, took_ms, error */
-    CORE_NOTE_OWN_HASH_CHANGED, /* own, other: two hashes of the same revision */
-    CORE_NOTE_REVISION_AHEAD,   /* member, own, other: a follower has what its leader hasn't */
-    CORE_NOTE_COMPACT_AHEAD,    /* the same */
-    CORE_NOTE_HASH_DIFFERS,     /* the same */
-    CORE_NOTE_DATA_CHECKED,     /* count: of members that answered */
-    CORE_NOTE_INITIAL_BEGIN,
-    CORE_NOTE_INITIAL_DIFFERS,   /* member, own, other */
-    CORE_NOTE_INITIAL_COMPACTED, /* the same: not to be compared */
-    CORE_NOTE_INITIAL_UNKNOWN,   /* member, own: it did not tell */
-    CORE_NOTE_INITIAL_END,       /* error: this member must not serve */
-    CORE_NOTE_COMPACTIONS_BEGIN,
-    CORE_NOTE_COMPACTIONS_CHECKED, /* count: of hashes */
-    CORE_NOTE_COMPACTION_SAME,     /* count, own */
-    CORE_NOTE_COMPACTION_SKIPPED,  /* count, own: not all could be compared, an older one may do */
-    CORE_NOTE_COMPACTION_DIFFERS,  /* member, own, other, quorum: there is a majority to go by */
+enum core_event_kind {
+    CORE_EVENT_NONE,
+    CORE_EVENT_COMPACT_BEGIN,    /* revision */
+    CORE_EVENT_COMPACT_END,      /* revision, took_ms, error */
+    CORE_EVENT_OWN_HASH_CHANGED, /* own, other: two hashes of the same revision */
+    CORE_EVENT_REVISION_AHEAD,   /* member, own, other: a follower has what its leader hasn't */
+    CORE_EVENT_COMPACT_AHEAD,    /* the same */
+    CORE_EVENT_HASH_DIFFERS,     /* the same */
+    CORE_EVENT_DATA_CHECKED,     /* count: of members that answered */
+    CORE_EVENT_INITIAL_BEGIN,
+    CORE_EVENT_INITIAL_DIFFERS,   /* member, own, other */
+    CORE_EVENT_INITIAL_COMPACTED, /* the same: not to be compared */
+    CORE_EVENT_INITIAL_UNKNOWN,   /* member, own: it did not tell */
+    CORE_EVENT_INITIAL_END,       /* error: this member must not serve */
+    CORE_EVENT_COMPACTIONS_BEGIN,
+    CORE_EVENT_COMPACTIONS_CHECKED, /* count: of hashes */
+    CORE_EVENT_COMPACTION_SAME,     /* count, own */
+    CORE_EVENT_COMPACTION_SKIPPED,  /* count, own: not all could be compared, an older one may do */
+    CORE_EVENT_COMPACTION_DIFFERS,  /* member, own, other, quorum: there is a majority to go by */
 };
-struct core_note {
-    enum core_note_kind kind;
+struct core_event {
+    enum core_event_kind kind;
     uint64_t member;
     struct kv_hash_result own, other;
     int64_t revision;
@@ -388,7 +388,7 @@ struct core_note {
     int error;
     bool quorum;
 };
-bool core_take_note(struct core *core, struct core_note *note); /* false: there is none */
+bool core_take_event(struct core *core, struct core_event *note); /* false: there is none */
 
 #define CORE_READ_RETRY_MS 500 /* mvcc.md "Linearizable reads" */
 
@@ -402,7 +402,7 @@ struct core_stats {
     struct core_pace writes; /* proposals that were made here, until they were applied */
     struct core_pace syncs;  /* of the log: until what was given to it was durable */
     uint64_t proposals_pending, reads_pending, applied_total, commits_total, saves_total, turns_total;
-    uint64_t checkpoints_total, expired_leases_total, images_installed_total;
+    uint64_t checkpoints_total, expired_leases_total, snapshots_installed_total;
     uint64_t leader_changes_total; /* that were seen: a leader became known that was not the one before */
     uint64_t proposals_failed_total, proposals_committed; /* the latter: the commit index */
     uint64_t reads_failed_total, reads_slow_total;        /* read rounds: ended by a new leader; by their time */

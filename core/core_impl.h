@@ -86,7 +86,7 @@ struct core {
     struct cluster_version version;
 };
 
-/* facts.c */
+/* accessors.c */
 void core_job_start(struct core *core, struct core_job *job);
 uint64_t core_clock_ns(const struct core *core); /* for core/times.h */
 bool core_late(const struct core *core);         /* core_env.late */
@@ -143,7 +143,7 @@ void forwarded_stand(struct core *core); /* after something was applied */
 /* updates.c: raft's updates */
 void updates_carry_out(struct core *core);
 
-/* saves.c: what they want in the log */
+/* wal_jobs.c: what they want in the log */
 void save_update(struct core *core, const struct raft_update *update);
 void save_commit(struct core *core);        /* a commit index that waits for the next save goes now */
 void save_forget_commit(struct core *core); /* it needs no saving any more */
@@ -151,9 +151,9 @@ uint64_t save_logged_ns(const struct core *core, uint64_t index); /* 0 = it is t
 void save_stamp(struct core *core); /* the time of what became durable since the last turn ends */
 void save_free(struct core *core);
 
-/* forget.c: the log's memory */
-bool forget_slice(struct core *core);
-uint64_t forget_deadline(const struct core *core);
+/* log_evict.c: the log's memory */
+bool log_evict_slice(struct core *core);
+uint64_t log_evict_deadline(const struct core *core);
 
 /* install.c */
 void install_begin(struct core *core, const struct raft_message *message);
@@ -173,7 +173,7 @@ static inline uint64_t install_commit(const struct core *core)
 }
 
 /* image.c */
-void image_wanted(struct core *core, const struct raft_message *message);
+void snapshot_wanted(struct core *core, const struct raft_message *message);
 
 /* apply.c */
 bool apply_slice(struct core *core);
@@ -185,7 +185,7 @@ void read_cancel(struct core *core, struct core_request *barrier);
 void read_ask(struct core *core);
 void read_answered(struct core *core, const struct raft_read *read);
 void read_leader_changed(struct core *core);
-void read_stand_aside(struct core *core);
+void read_degrade(struct core *core);
 void read_ask_again(struct core *core); /* what was lost, now that somebody can answer */
 bool read_serve(struct core *core);
 bool read_retry(struct core *core); /* true: more have timed out */
@@ -219,13 +219,13 @@ uint64_t defragment_deadline(const struct core *core);
 void defragment_fail_all(struct core *core, int error);
 void defragment_free(struct core *core);
 
-/* keep.c */
-bool keep_slice(struct core *core);
-static inline void keep_forget(struct core *core) /* the state machine is another one now */
+/* index_cache.c */
+bool index_cache_slice(struct core *core);
+static inline void index_cache_reset(struct core *core) /* the state machine is another one now */
 {
     core->keep.kv = NULL;
 }
-void keep_free(struct core *core);
+void index_cache_writing_free(struct core *core);
 
 /* view.c */
 void view_init(struct core *core);
@@ -261,13 +261,13 @@ uint64_t corrupt_check_deadline(const struct core *core);
 void corrupt_check_stop(struct core *core);
 bool corrupt_initial_over(const struct core *core); /* clients may be served */
 
-/* note.c */
-void note_add(struct core *core, const struct core_note *note);
+/* events.c */
+void event_add(struct core *core, const struct core_event *note);
 
-/* clock.c: the leader's lease clock */
+/* lease_expiry.c: the leader's lease clock */
 void clock_leader_changed(struct core *core, bool leader);
-bool clock_slice(struct core *core);
-uint64_t clock_deadline(const struct core *core);
+bool lease_expiry_slice(struct core *core);
+uint64_t lease_expiry_deadline(const struct core *core);
 
 /* lease_call.c */
 void lease_call_init(struct core *core);

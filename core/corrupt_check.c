@@ -58,16 +58,16 @@ static bool comparable(const struct kv_hash_result *own, const struct kv_hash_re
 }
 
 /* What is wrong with a member, by the leader's data before and after it was asked. */
-static enum core_note_kind judge(const struct corrupt_check *check, const struct kv_hash_result *peer)
+static enum core_event_kind judge(const struct corrupt_check *check, const struct kv_hash_result *peer)
 {
     const struct kv_hash_result *before = &check->data.before, *after = &check->data.after;
     if (peer->current_revision > after->current_revision) {
-        return CORE_NOTE_REVISION_AHEAD;
+        return CORE_EVENT_REVISION_AHEAD;
     }
     if (peer->compact_revision > after->compact_revision) {
-        return CORE_NOTE_COMPACT_AHEAD;
+        return CORE_EVENT_COMPACT_AHEAD;
     }
-    return comparable(before, peer) && peer->hash != before->hash ? CORE_NOTE_HASH_DIFFERS : CORE_NOTE_NONE;
+    return comparable(before, peer) && peer->hash != before->hash ? CORE_EVENT_HASH_DIFFERS : CORE_EVENT_NONE;
 }
 
 /* Only the first that differs is accused: with the leader itself wrong, everybody would be. */
@@ -77,27 +77,28 @@ static void compare_data(struct core *core)
     bool accused = !same_store(&check->data.before, &check->data.after);
     size_t checked = 0;
     if (accused) {
-        note_add(core, &(struct core_note){
-                           .kind = CORE_NOTE_OWN_HASH_CHANGED, .own = check->data.before, .other = check->data.after});
+        event_add(core, &(struct core_event){.kind = CORE_EVENT_OWN_HASH_CHANGED,
+                                             .own = check->data.before,
+                                             .other = check->data.after});
         accuse(core, core->config.member_id);
     }
     for (size_t i = 0; i < check->data.peers.count; i++) {
         const struct peer_hash *peer = &check->data.peers.peers[i];
-        enum core_note_kind wrong = peer->answered ? judge(check, &peer->result) : CORE_NOTE_NONE;
+        enum core_event_kind wrong = peer->answered ? judge(check, &peer->result) : CORE_EVENT_NONE;
         checked += peer->answered;
-        if (wrong == CORE_NOTE_NONE) {
+        if (wrong == CORE_EVENT_NONE) {
             continue;
         }
-        struct core_note note = {
+        struct core_event note = {
             .kind = wrong, .member = peer->call.to, .own = check->data.after, .other = peer->result};
         note.own.hash = check->data.before.hash;
-        note_add(core, &note);
+        event_add(core, &note);
         if (!accused) {
             accuse(core, peer->call.to);
             accused = true;
         }
     }
-    note_add(core, &(struct core_note){.kind = CORE_NOTE_DATA_CHECKED, .count = checked});
+    event_add(core, &(struct core_event){.kind = CORE_EVENT_DATA_CHECKED, .count = checked});
 }
 
 /* --- before a member serves anybody: its own data beside the others' ----------------------------------------------- */
@@ -105,7 +106,7 @@ static void compare_data(struct core *core)
 static void end_initial(struct core *core, int error)
 {
     core->corrupt_check.initial = error == 0 ? INITIAL_OVER : INITIAL_FAILED;
-    note_add(core, &(struct core_note){.kind = CORE_NOTE_INITIAL_END, .error = error});
+    event_add(core, &(struct core_event){.kind = CORE_EVENT_INITIAL_END, .error = error});
     end_round(core);
 }
 
@@ -117,18 +118,18 @@ static void compare_initial(struct core *core)
     int error = 0;
     for (size_t i = 0; i < check->data.peers.count; i++) {
         const struct peer_hash *peer = &check->data.peers.peers[i];
-        struct core_note note = {
-            .kind = CORE_NOTE_INITIAL_UNKNOWN, .member = peer->call.to, .own = *own, .other = peer->result};
+        struct core_event note = {
+            .kind = CORE_EVENT_INITIAL_UNKNOWN, .member = peer->call.to, .own = *own, .other = peer->result};
         if (peer->answered && peer->result.hash == own->hash) {
             continue;
         }
         if (peer->answered && comparable(own, &peer->result)) {
-            note.kind = CORE_NOTE_INITIAL_DIFFERS;
+            note.kind = CORE_EVENT_INITIAL_DIFFERS;
             error = ERR_CORRUPT;
         } else if (peer->answered) {
-            note.kind = CORE_NOTE_INITIAL_COMPACTED;
+            note.kind = CORE_EVENT_INITIAL_COMPACTED;
         }
-        note_add(core, &note);
+        event_add(core, &note);
     }
     end_initial(core, error);
 }
@@ -218,7 +219,7 @@ static void ask_peers(struct core *core)
 static void end_compactions(struct core *core)
 {
     struct corrupt_check *check = &core->corrupt_check;
-    note_add(core, &(struct core_note){.kind = CORE_NOTE_COMPACTIONS_CHECKED, .count = check->compactions.at});
+    event_add(core, &(struct core_event){.kind = CORE_EVENT_COMPACTIONS_CHECKED, .count = check->compactions.at});
     peer_hashes_free(&check->compactions.peers);
     check->compactions.running = false;
     check->compactions.due_ms = core->now_ms + core->config.compact_hash_check_ms;
@@ -259,21 +260,21 @@ static void accuse_minority(struct core *core, const struct kv_hash_result *own)
         if (!same_compaction(peer, own) || (any && with_hash(check, own, peer->result.hash) >= quorum)) {
             continue;
         }
-        note_add(core, &(struct core_note){.kind = CORE_NOTE_COMPACTION_DIFFERS,
-                                           .member = peer->call.to,
-                                           .own = *own,
-                                           .other = peer->result,
-                                           .quorum = any});
+        event_add(core, &(struct core_event){.kind = CORE_EVENT_COMPACTION_DIFFERS,
+                                             .member = peer->call.to,
+                                             .own = *own,
+                                             .other = peer->result,
+                                             .quorum = any});
         if (any) {
             accuse(core, peer->call.to);
         }
     }
     if (any && !own_good) {
-        note_add(core, &(struct core_note){.kind = CORE_NOTE_COMPACTION_DIFFERS,
-                                           .member = core->config.member_id,
-                                           .own = *own,
-                                           .other = *own,
-                                           .quorum = true});
+        event_add(core, &(struct core_event){.kind = CORE_EVENT_COMPACTION_DIFFERS,
+                                             .member = core->config.member_id,
+                                             .own = *own,
+                                             .other = *own,
+                                             .quorum = true});
     }
 }
 
@@ -291,11 +292,11 @@ static bool compare_compaction(struct core *core, const struct kv_hash_result *o
         return true;
     }
     if (compared < peers->count) {
-        note_add(core, &(struct core_note){.kind = CORE_NOTE_COMPACTION_SKIPPED, .count = compared, .own = *own});
+        event_add(core, &(struct core_event){.kind = CORE_EVENT_COMPACTION_SKIPPED, .count = compared, .own = *own});
         return false;
     }
     check->compactions.latest = own->hash_revision;
-    note_add(core, &(struct core_note){.kind = CORE_NOTE_COMPACTION_SAME, .count = compared, .own = *own});
+    event_add(core, &(struct core_event){.kind = CORE_EVENT_COMPACTION_SAME, .count = compared, .own = *own});
     return true;
 }
 
@@ -337,7 +338,7 @@ static void begin_compactions(struct core *core)
     check->compactions.at = 0;
     check->compactions.count =
         kv_compact_hashes(core->kv, check->compactions.latest, check->compactions.own, CORRUPT_COMPACTIONS);
-    note_add(core, &(struct core_note){.kind = CORE_NOTE_COMPACTIONS_BEGIN});
+    event_add(core, &(struct core_event){.kind = CORE_EVENT_COMPACTIONS_BEGIN});
     next_compaction(core);
 }
 
@@ -360,7 +361,7 @@ void corrupt_check_slice(struct core *core)
     if (core->config.initial_corrupt_check && check->initial == INITIAL_NONE) {
         check->initial = INITIAL_RUNS;
         check->data.running = true;
-        note_add(core, &(struct core_note){.kind = CORE_NOTE_INITIAL_BEGIN});
+        event_add(core, &(struct core_event){.kind = CORE_EVENT_INITIAL_BEGIN});
         take_hash(core, &check->data.before, ask_peers);
     }
     if (is_due(core, core->config.corrupt_check_ms, check->data.running, &check->data.due_ms)) {

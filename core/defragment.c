@@ -1,5 +1,5 @@
 /* Free space goes back to the file system: the environment copies what is in use to a new file while the store goes on,
- * brings it up to date, and gives it the store's name (cmd/kedge/defragment.h); then, in one turn, the core goes over
+ * brings it up to date, and gives it the store's name (server/storage/defragment.h); then, in one turn, the core goes over
  * to it. Batches that come back before this job are in both files, and those behind it in the new one, where they are
  * read from the turn on in which they leave `pending`. Reads go on in whichever file they began in; the old one is
  * closed when the last of them has ended.

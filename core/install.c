@@ -49,16 +49,16 @@ static void over(struct core *core)
     core->install.stage = INSTALL_NONE;
 }
 
-static void drop_image(struct core *core, struct raft_position at)
+static void drop_snapshot(struct core *core, struct raft_position at)
 {
-    if (core->env->drop_image != NULL) {
-        core->env->drop_image(core->env, at);
+    if (core->env->drop_snapshot != NULL) {
+        core->env->drop_snapshot(core->env, at);
     }
 }
 
 static void give_up(struct core *core)
 {
-    drop_image(core, core->install.at);
+    drop_snapshot(core, core->install.at);
     if (core->install.kv != NULL) {
         core->env->retire(core->env, core->install.kv);
     }
@@ -73,7 +73,7 @@ static void swap(struct core *core)
     const struct raft_position at = core->install.at;
     CHECK(kv_applied_index(kv) == at.index && at.index >= core->applied);
     compact_drop_hash(core);
-    keep_forget(core);
+    index_cache_reset(core);
     core->kv = kv;
     core->applied = at.index;
     core->commit = core->commit > at.index ? core->commit : at.index;
@@ -85,7 +85,7 @@ static void swap(struct core *core)
     kv_set_watch(kv, core->hub);
     watch_set_source(core->hub, kv_watch_source(kv));
     watch_restore(core->hub);
-    core->stats.images_installed_total++;
+    core->stats.snapshots_installed_total++;
     over(core);
     retire(core, old);
     store_applied(core);
@@ -174,7 +174,7 @@ void install_step(struct core *core, const struct raft_message *message)
     bool wanted = !before && raft_status(core->raft).installing;
     bool in_use = core->install.stage != INSTALL_NONE && core->install.at.index == message->snapshot.index;
     if (!wanted && !in_use) {
-        drop_image(core, message->snapshot);
+        drop_snapshot(core, message->snapshot);
     }
 }
 

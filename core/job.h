@@ -6,7 +6,7 @@
 #ifndef CORE_JOB_H
 #define CORE_JOB_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "kv/backend/backend.h"
 #include "raft/raft.h"
 
@@ -107,7 +107,7 @@ struct core_space {
 };
 
 struct core_view; /* core/core.h */
-struct kv_piece;
+struct kv_cache_chunk;
 
 /* A request to another member's peer port: POST /leases, POST /members/promote/ID, GET /version … (peer.md
  * "Endpoints"). The caller owns it and fills the first part, which lives until done. */
@@ -160,11 +160,11 @@ struct core_env {
     void (*heap_freed)(struct core_env *env);
     /* The image that arrived at this position is of no use (any more): another one is being installed, the log has what
      * it holds, or it could not be installed. NULL = nothing is to be done. */
-    void (*drop_image)(struct core_env *env, struct raft_position at);
+    void (*drop_snapshot)(struct core_env *env, struct raft_position at);
 
     /* A piece of the index for a later start (kv/kv.h), one at a time, on any thread. Not 0: it could not be kept. NULL =
      * nobody keeps any. */
-    int (*keep_piece)(struct core_env *env, const struct kv_piece *piece);
+    int (*write_index_cache)(struct core_env *env, const struct kv_cache_chunk *piece);
 
     /* --- other members. A member that is always alone leaves these NULL. None of them may call the core back before it
      * returns. --- */
@@ -176,7 +176,7 @@ struct core_env {
      * (copied before it returns). snapshot_data is the environment's to make (the v2 JSON). The view is the
      * environment's, which sets its callbacks, closes it, and frees it (heap) in `closed`; core_snapshot_reported
      * follows exactly once. */
-    void (*send_image)(struct core_env *env, const struct raft_message *message, struct core_view *view);
+    void (*send_snapshot)(struct core_env *env, const struct raft_message *message, struct core_view *view);
     /* kv_members changed (an applied change of members, an installed image): connections are to be aligned with it. */
     void (*members_changed)(struct core_env *env);
     /* Since when this member reaches another one without interruption, on the clock of core_turn; 0 = it does not. */

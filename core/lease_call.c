@@ -7,7 +7,7 @@
 #include "core/core_impl.h"
 
 #include "base/check.h"
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include "kv/lease.pb-c.h"
 
 #define RETRY_MS 50                          /* etcd's throttle between two tries */

@@ -1,12 +1,12 @@
 /* Changes of the membership on their way into the log, and leadership handed over (mvcc.md "Membership", "MoveLeader").
  *
  * What etcd checks before it proposes is checked here; what depends on the log alone is checked when the entry is
- * applied (kv/members.c). Raft takes one change at a time and drops a second one silently, so that its proposer waits
+ * applied (kv/cluster/members.c). Raft takes one change at a time and drops a second one silently, so that its proposer waits
  * in vain: here the next one waits until the first was applied. */
 #include "core/core_impl.h"
 
 #include "base/check.h"
-#include "kv/members_json.h"
+#include "kv/cluster/members_json.h"
 #include "raft/codec.h"
 #include "raft/ids.h"
 

@@ -90,7 +90,7 @@ struct elected {
     bool is_news; /* those who wait have still to be told */
 };
 
-/* saves.c */
+/* wal_jobs.c */
 struct saves {
     struct core_job *spare;        /* a small pool */
     struct raft_hard_state commit; /* commit-only state that rides on the next save */
@@ -112,7 +112,7 @@ struct log_read {
     bool out;
 };
 
-/* forget.c: what of the log was applied long ago */
+/* log_evict.c: what of the log was applied long ago */
 struct forget {
     uint64_t index, recent; /* what was applied at the last two looks; up to `index` it leaves memory */
     uint64_t due_ms;        /* the next look */
@@ -159,10 +159,10 @@ struct repacks {
     bool out, wanted;
 };
 
-/* keep.c: the index for a later start */
+/* index_cache.c: the index for a later start */
 struct keep {
     struct core_job job;
-    struct kv_piece piece;
+    struct kv_cache_chunk piece;
     struct kv *kv;          /* whose index it is of; NULL = one that was replaced meanwhile */
     uint64_t not_before_ms; /* after a piece that could not be kept, on a full disk for one, a new index begins */
     bool out;
@@ -268,15 +268,15 @@ struct corrupt_check {
     struct core_own alarm;
 };
 
-#define CORE_NOTES 64
+#define CORE_EVENTS 64
 
-/* note.c */
+/* events.c */
 struct notes {
-    struct core_note items[CORE_NOTES];
+    struct core_event items[CORE_EVENTS];
     size_t first, count;
 };
 
-/* clock.c: the leader's lease clock */
+/* lease_expiry.c: the leader's lease clock */
 struct lease_clock {
     uint64_t expiry_due_ms;
     size_t expiries_out;
@@ -288,9 +288,9 @@ struct lease_clock {
 
 /* space.c: room */
 struct space {
-    bool disk_full;          /* the store's last commit found no space */
-    bool full;               /* raft was told so: the store or the log has no room */
-    bool aside, quorum_full; /* as raft_status had it at the last look */
+    bool disk_full;             /* the store's last commit found no space */
+    bool full;                  /* raft was told so: the store or the log has no room */
+    bool degraded, quorum_full; /* as raft_status had it at the last look */
     uint64_t check_ms;
 };
 

@@ -3,7 +3,7 @@
 #include "core/core_impl.h"
 
 #include "base/check.h"
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include "kv/raft_internal.pb-c.h"
 
 /* Fields of an InternalRaftRequest and its RequestHeader: their numbers, and whether a length or a number follows. */

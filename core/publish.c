@@ -1,5 +1,5 @@
 /* At each start a member publishes its name and client URLs through the log. It serves clients once that entry is applied
- * and the cluster's version is known (grpc.md, "Ports"). The same entry carries the lineage (kv/lineage.h), so a member
+ * and the cluster's version is known (grpc.md, "Ports"). The same entry carries the lineage (kv/cluster/lineage.h), so a member
  * publishes again whenever it has something to say about that. */
 #include "core/core_impl.h"
 

@@ -15,7 +15,7 @@ enum read_state { READ_NONE, READ_BARRIER, READ_READY, READ_RUNNING, READ_OPEN }
 
 int core_barrier(struct core *core, struct core_request *request)
 {
-    if (core->stopping || core->space.aside) {
+    if (core->stopping || core->space.degraded) {
         return core->stopping ? ERR_STOPPED : ERR_MEMBER_FULL;
     }
     if (core->reads.gathering == NULL) {
@@ -462,7 +462,7 @@ static void end_barriers(struct core *core, int error)
 }
 
 /* What they wait for doesn't come here. */
-void read_stand_aside(struct core *core)
+void read_degrade(struct core *core)
 {
     end_barriers(core, ERR_MEMBER_FULL);
 }

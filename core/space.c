@@ -33,7 +33,7 @@ static void look(struct core *core)
         raft_set_full(core->raft, full);
     }
     struct raft_status status = raft_status(core->raft);
-    core->space.aside = status.aside && status.role != RAFT_LEADER; /* a leader serves until it has handed over */
+    core->space.degraded = status.degraded && status.role != RAFT_LEADER; /* a leader serves until it has handed over */
     core->space.quorum_full = status.quorum_full;
 }
 
@@ -64,7 +64,7 @@ static int admit_room(struct core *core, const Etcdserverpb__InternalRaftRequest
 /* In etcd's order: the quota (which raises the alarm), too many, the size; what its appliers refuse comes last. */
 int space_admit(struct core *core, const Etcdserverpb__InternalRaftRequest *internal, size_t bytes)
 {
-    if (core->space.aside) {
+    if (core->space.degraded) {
         return ERR_MEMBER_FULL;
     }
     bool over_quota = false;
@@ -112,9 +112,9 @@ bool space_look(struct core *core)
     return true;
 }
 
-bool core_aside(const struct core *core)
+bool core_degraded(const struct core *core)
 {
-    return core->space.aside;
+    return core->space.degraded;
 }
 
 bool core_member_full(const struct core *core, uint64_t id)

@@ -5,7 +5,7 @@
 #ifndef CORE_TIMES_H
 #define CORE_TIMES_H
 
-#include "base/histogram.h"
+#include "base/containers/histogram.h"
 #include <protobuf-c/protobuf-c.h>
 #include <stdbool.h>
 

@@ -66,8 +66,8 @@ static void take_up(struct core *core, const struct raft_update *update)
 {
     save_update(core, update);
     send(core, update->messages, update->message_count);
-    for (size_t i = 0; i < update->image_count && core->env->send_image != NULL; i++) {
-        image_wanted(core, &update->images[i]);
+    for (size_t i = 0; i < update->image_count && core->env->send_snapshot != NULL; i++) {
+        snapshot_wanted(core, &update->images[i]);
     }
     if (update->soft_changed) {
         soft_state(core, update);

@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "kv/backend/backend_overlay.h"
-#include "kv/view.h"
+#include "kv/mvcc/view.h"
 
 #define MAX_VIEWS 2
 #define MAX_CLIENT_VIEWS 1

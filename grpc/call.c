@@ -1,6 +1,6 @@
 #include "grpc/call.h"
 #include "base/check.h"
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include <stdarg.h>
 #include <stdio.h>
 

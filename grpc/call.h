@@ -28,8 +28,8 @@
 
 #include "base/arena.h"
 #include "base/bytes.h"
+#include "base/containers/list.h"
 #include "base/error.h"
-#include "base/list.h"
 #include <protobuf-c/protobuf-c.h>
 #include <sys/types.h>
 

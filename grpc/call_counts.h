@@ -4,7 +4,7 @@
 #ifndef GRPC_CALL_COUNTS_H
 #define GRPC_CALL_COUNTS_H
 
-#include "base/histogram.h"
+#include "base/containers/histogram.h"
 #include "grpc/call.h"
 
 #define CALL_CODES 17

@@ -7,7 +7,7 @@
 #define GRPC_LONG_REQUEST_H
 
 #include "base/net/loop.h"
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include "grpc/call.h"
 
 #define LONG_REQUEST_BYTES ((size_t)16 * 1024)

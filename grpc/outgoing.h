@@ -3,7 +3,7 @@
 #define GRPC_OUTGOING_H
 
 #include "base/bytes.h"
-#include "base/list.h"
+#include "base/containers/list.h"
 
 struct outgoing_segment {
     struct list node;

@@ -36,19 +36,19 @@ static uint8_t *room_of(struct pool_block *block)
 
 static size_t room_for(size_t step)
 {
-    return step == IN_FRONT ? FRONT_BYTES - 2 * HEAD : ROOMS_BYTES - FRONT_BYTES - HEAD;
+    return step == IN_FRONT ? FRONT_BYTES - 2 * HEAD : FRAME_BUFFER_BYTES - FRONT_BYTES - HEAD;
 }
 
 void pool_session_begin(struct pool *pool)
 {
-    pool->room = rooms_take(&pool->rooms);
+    pool->room = frame_buffers_take(&pool->rooms);
     pool->in_front = pool->behind = false;
 }
 
 static void leave_room(struct pool *pool, uint8_t *room)
 {
     if (--*(size_t *)(void *)room == 0) {
-        rooms_give(&pool->rooms, room);
+        frame_buffers_give(&pool->rooms, room);
     }
 }
 
@@ -173,6 +173,6 @@ void pool_free(struct pool *pool)
             free(block);
         }
     }
-    rooms_free(&pool->rooms);
+    frame_buffers_free(&pool->rooms);
     *pool = (struct pool){0};
 }

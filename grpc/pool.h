@@ -7,7 +7,7 @@
 #ifndef GRPC_POOL_H
 #define GRPC_POOL_H
 
-#include "grpc/rooms.h"
+#include "grpc/frame_buffers.h"
 #include <nghttp2/nghttp2.h>
 #include <stdbool.h>
 
@@ -20,7 +20,7 @@ struct pool_block;
 struct pool {
     struct pool_block *free[POOL_SIZES];
     size_t kept_bytes;
-    struct rooms rooms;
+    struct frame_buffers rooms;
     void *room;            /* of the session that is being made */
     bool in_front, behind; /* what of it is taken */
     nghttp2_mem mem;

@@ -9,7 +9,7 @@
 #ifndef GRPC_SERVER_H
 #define GRPC_SERVER_H
 
-#include "base/net/http1.h"
+#include "base/net/http/http1.h"
 #include "base/net/loop.h"
 #include "grpc/call.h"
 

@@ -128,7 +128,7 @@ enum stream_phase {
     STREAM_ENDED,     /* the service is done with it; the answer goes out */
 };
 
-struct page; /* grpc/page.h */
+struct page; /* grpc/http_request.h */
 
 struct stream_header {
     struct stream_header *next;

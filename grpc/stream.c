@@ -1,8 +1,8 @@
 /* A call over an HTTP/2 stream: its life, and the receiving side. */
 #include "base/check.h"
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include "grpc/gzip.h"
-#include "grpc/page.h"
+#include "grpc/http_request.h"
 #include <stdlib.h>
 
 /* Streams kept for later calls, with the smallest block of their arena. */

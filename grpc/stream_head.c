@@ -1,6 +1,6 @@
 /* The head of a request: what its headers say, and the refusals that need no more than them, in grpc-go's order and
  * words (grpc.md, table of faults). */
-#include "grpc/page.h"
+#include "grpc/http_request.h"
 #include "grpc/text.h"
 #include <stdio.h>
 

@@ -2,8 +2,8 @@
  *
  * A unary answer is HEADERS, DATA, HEADERS (trailers); all but the DATA's payload is by reference to constants. */
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/pb.h"
+#include "base/os/clock.h"
+#include "base/pb/pb.h"
 #include "grpc/gzip.h"
 #include "grpc/server_impl.h"
 #include "grpc/text.h"

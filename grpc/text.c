@@ -1,6 +1,6 @@
 #include "grpc/text.h"
 #include "base/error.h"
-#include "base/gotext.h"
+#include "base/text/gotext.h"
 #include <inttypes.h>
 #include <stdio.h>
 

@@ -1,11 +1,11 @@
 /* One entry of the log through the state machine (mvcc.md "What goes through raft"). Decides by the log alone: the same
  * entries give the same state on every member, whoever waits for the answer. */
 #include "base/check.h"
-#include "base/pb.h"
-#include "kv/apply_v2.h"
-#include "kv/judge.h"
-#include "kv/op.h"
-#include "kv/txn.h"
+#include "base/pb/pb.h"
+#include "kv/authorize.h"
+#include "kv/cluster/apply_v2.h"
+#include "kv/mvcc/op.h"
+#include "kv/mvcc/txn.h"
 #include "raft/raft.pb-c.h"
 
 enum state { STATE_DECODE, STATE_START, STATE_DELETE, STATE_PURGE, STATE_TXN, STATE_REVOKE, STATE_JUDGE };
@@ -174,7 +174,7 @@ static struct work *work_new(struct kv_apply *apply, enum state state)
 
 static int start_delete(struct kv *kv, struct kv_apply *apply)
 {
-    if (purge_fits(kv, apply->request->delete_range, apply->wanted)) {
+    if (bulk_delete_fits(kv, apply->request->delete_range, apply->wanted)) {
         apply->state = STATE_PURGE;
         return KV_MORE;
     }
@@ -186,10 +186,10 @@ static int start_delete(struct kv *kv, struct kv_apply *apply)
     return KV_MORE;
 }
 
-/* Everything that the answer says is true when it is made; what is left to be done is kv_purge_step's. */
+/* Everything that the answer says is true when it is made; what is left to be done is kv_bulk_delete_step's. */
 static int continue_purge(struct kv *kv, struct kv_apply *apply, size_t *budget)
 {
-    if (purge_decide(kv, apply->request->delete_range, budget) == KV_MORE) {
+    if (bulk_delete_decide(kv, apply->request->delete_range, budget) == KV_MORE) {
         return KV_MORE;
     }
     Etcdserverpb__DeleteRangeResponse *response = response_new(apply, DeleteRangeResponse, delete_range_response);
@@ -405,7 +405,7 @@ static int start_allowed(struct kv *kv, struct kv_apply *apply)
 /* Judged by what the log says of users up to here, whoever proposed it at which member. */
 static int continue_judgement(struct kv *kv, struct kv_apply *apply, size_t *budget)
 {
-    int progress = judge_step(apply->work, budget);
+    int progress = authorize_step(apply->work, budget);
     return progress == KV_DONE ? start_allowed(kv, apply) : progress == KV_MORE ? KV_MORE : refuse(apply, progress);
 }
 
@@ -424,7 +424,7 @@ static int start_key_request(struct kv *kv, struct kv_apply *apply)
         who = (struct auth_who){header->username, header->auth_revision};
     }
     int error;
-    apply->work = judge_entry(kv, who, apply->request, apply->arena, &error);
+    apply->work = authorize_entry(kv, who, apply->request, apply->arena, &error);
     if (apply->work == NULL) {
         return error != 0 ? refuse(apply, error) : start_allowed(kv, apply);
     }
@@ -532,8 +532,8 @@ static int proceed(struct kv *kv, struct kv_apply *apply, size_t *budget)
     case STATE_JUDGE:
         return continue_judgement(kv, apply, budget);
     default:
-        if (purge_blocks(kv, apply->request)) {
-            purge_step(kv, budget);
+        if (bulk_delete_blocks(kv, apply->request)) {
+            bulk_delete_step(kv, budget);
             return KV_MORE;
         }
         return start(kv, apply);

@@ -77,7 +77,7 @@ static void check_compactions(const struct kv *kv)
 
 static void check_purge(const struct kv *kv)
 {
-    const struct purge *p = &kv->purge;
+    const struct bulk_delete *p = &kv->purge;
     CHECK((p->main == 0) == (p->batch == NULL), "a purge and its batch go together");
     CHECK(p->main == 0 || (p->main <= kv->revision && p->sub <= p->keys));
 }
@@ -86,13 +86,13 @@ static void check_purge(const struct kv *kv)
  * has taken out of it. */
 static void check_tally(const struct kv *kv)
 {
-    struct index_tally stored = kv->stored_tally, now = index_tally(kv->index);
+    struct index_digest stored = kv->stored_digest, now = index_digest(kv->index);
     list_each(node, &kv->batches.queue)
     {
-        index_tally_join(&stored, &container_of(node, struct batch, node)->tally);
+        index_digest_join(&stored, &container_of(node, struct batch, node)->digest);
     }
-    index_tally_join(&now, &kv->compactions.dropped);
-    CHECK(index_tally_same(&stored, &now), "the store's rows were tallied as %llu changes, the index has %llu",
+    index_digest_join(&now, &kv->compactions.dropped);
+    CHECK(index_digest_same(&stored, &now), "the store's rows were tallied as %llu changes, the index has %llu",
           (unsigned long long)stored.changes, (unsigned long long)now.changes);
 }
 

@@ -15,16 +15,16 @@
 #define KV_KV_H
 
 #include "base/arena.h"
+#include "base/containers/list.h"
 #include "base/error.h"
-#include "base/list.h"
 #include "kv/auth/auth.h"
 #include "kv/backend/backend.h"
 #include "kv/lease/lease.h"
+#include "kv/mvcc/row.h"
 #include "kv/raft_internal.pb-c.h"
-#include "kv/row.h"
 #include "kv/rpc.pb-c.h"
-#include "kv/timeline.h"
-#include "kv/traffic.h"
+#include "kv/usage/timeline.h"
+#include "kv/usage/traffic.h"
 #include "kv/watch/watch.h"
 
 struct kv;
@@ -48,13 +48,13 @@ const struct backend_rows *kv_rows_reader(struct kv_rows *rows);
 void kv_rows_add(struct kv_rows *rows, struct bytes key, struct bytes value);
 void kv_rows_free(struct kv_rows *rows); /* NULL is allowed */
 
-/* Instead of kv_rows_new, for who has an index that an earlier life left (kv_leave_step, index_image_read): the same rows
+/* Instead of kv_rows_new, for who has an index that an earlier life left (kv_index_cache_step, index_cache_read): the same rows
  * are given, and then the image; NULL = there is none after all. It is taken over. kv_open brings it up to what the store
  * has; if it is not the one that the rows make then, it reads them once more. Of rows that were not given the store's own
  * tally tells. */
-struct index_image;
+struct index_cache;
 struct kv_rows *kv_rows_count(void);
-void kv_rows_left(struct kv_rows *rows, struct index_image *image);
+void kv_rows_from_cache(struct kv_rows *rows, struct index_cache *image);
 
 /* For who gives no rows to kv_open, because the store is large, and sees them only behind it. Before anything is applied:
  * rows to be counted, and what they must come to. After the last one: what is wrong with them; NULL = nothing. */
@@ -69,13 +69,13 @@ struct kv_config {
     uint32_t max_request_bytes; /* 0 = 1.5 MiB */
     uint32_t max_learners;      /* 0 = 1; KV_NO_LEARNERS = none */
     struct lease_config lease;
-    struct kv_rows *rows;       /* all of this backend's; kv_open takes them over. NULL = it reads them itself */
-    uint32_t purge_keys;        /* a request that deletes so many keys is carried out behind its answer; 0 = 10,000 */
-    uint64_t leave_changes;     /* kv_leave_due: after so many at the least; 0 = 1,000,000 */
-    uint64_t token_ttl_ms;      /* of simple tokens; 0 = TOKEN_TTL_MS */
-    struct auth_signer *signer; /* of tokens that are signed; NULL = they are simple ones */
-    struct watch_hub *watch;    /* gets the events of each write transaction; NULL = nobody watches (kv_set_watch) */
-    struct traffic *traffic;    /* what is written is counted there; NULL = nowhere */
+    struct kv_rows *rows;         /* all of this backend's; kv_open takes them over. NULL = it reads them itself */
+    uint32_t bulk_delete_keys;    /* a request that deletes so many keys is carried out behind its answer; 0 = 10,000 */
+    uint64_t index_cache_changes; /* kv_index_cache_due: after so many at the least; 0 = 1,000,000 */
+    uint64_t token_ttl_ms;        /* of simple tokens; 0 = TOKEN_TTL_MS */
+    struct auth_signer *signer;   /* of tokens that are signed; NULL = they are simple ones */
+    struct watch_hub *watch;      /* gets the events of each write transaction; NULL = nobody watches (kv_set_watch) */
+    struct traffic *traffic;      /* what is written is counted there; NULL = nowhere */
 };
 
 /* Builds the generation by scanning the backend (an empty backend becomes an empty store at revision 1). The backend
@@ -102,7 +102,7 @@ struct kv_stats {
     } counts;
 };
 struct kv_stats kv_stats(const struct kv *kv);
-/* Who fills the store: its live keys by groups (kv/traffic.h), in the order of their names. Between two steps anything
+/* Who fills the store: its live keys by groups (kv/usage/traffic.h), in the order of their names. Between two steps anything
  * may happen to the keys, and to the generation. A group that has keys of its own beside deeper ones comes in pieces. */
 struct kv_usage {
     struct buffer prefix, at, end;
@@ -143,11 +143,11 @@ void kv_changes_begin(struct kv_changes *changes, struct bytes key, struct bytes
 bool kv_changes_step(struct kv *kv, struct kv_changes *changes, size_t budget); /* true: that was all */
 void kv_changes_end(struct kv_changes *changes);
 
-/* When that was, and how far the store had come at some time: kv/timeline.h. */
+/* When that was, and how far the store had come at some time: kv/usage/timeline.h. */
 int64_t kv_time_of(struct kv *kv, int64_t revision);
 int kv_moment_at(struct kv *kv, int64_t time_s, struct moment *out);
 
-/* A request that would create keys where a quota has no room for more (kv/quota.h): why, in the arena. Else NULL. */
+/* A request that would create keys where a quota has no room for more (kv/usage/quota.h): why, in the arena. Else NULL. */
 const char *kv_over_quota(struct kv *kv, const Etcdserverpb__InternalRaftRequest *request, struct arena *arena);
 
 int64_t kv_revision(const struct kv *kv);
@@ -252,9 +252,9 @@ void kv_apply_begin(struct kv *kv, struct kv_apply *apply);
  * steps see the state before the entry. Entries at or below the stored index only have etcd's in-memory effects. */
 int kv_apply_step(struct kv *kv, struct kv_apply *apply, size_t budget);
 
-/* Works on what a deletion of very many keys left to be done (kv/purge.h), beside the entries behind it. KV_DONE: there
+/* Works on what a deletion of very many keys left to be done (kv/mvcc/bulk_delete.h), beside the entries behind it. KV_DONE: there
  * is nothing (more). */
-int kv_purge_step(struct kv *kv, size_t budget);
+int kv_bulk_delete_step(struct kv *kv, size_t budget);
 bool kv_purging(const struct kv *kv);
 
 /* The request that raises this member's NOSPACE alarm, for core to propose (header.ID is core's to fill). */
@@ -379,28 +379,28 @@ bool kv_repack_wanted(struct kv *kv);
 
 /* --- the index for a later start ---------------------------------------------------------------------------------- */
 
-/* An image of the index (kv/index/index_image.h), piece by piece, and what has to be noted behind it later. */
-struct kv_piece {
-    enum kv_piece_kind {
-        KV_PIECE_FIRST,  /* of a new image: the one before is good until the last piece has come */
-        KV_PIECE_NEXT,   /* of the same */
-        KV_PIECE_BEHIND, /* behind the image that there is */
+/* An image of the index (kv/index/index_cache_format.h), piece by piece, and what has to be noted behind it later. */
+struct kv_cache_chunk {
+    enum kv_cache_chunk_kind {
+        KV_CACHE_CHUNK_FIRST,    /* of a new image: the one before is good until the last piece has come */
+        KV_CACHE_CHUNK_NEXT,     /* of the same */
+        KV_CACHE_CHUNK_APPENDED, /* behind the image that there is */
     } kind;
     bool last;
     struct buffer bytes; /* empty at first; the caller's */
 };
 
-bool kv_is_left(const struct kv *kv); /* is there one that a start could use? */
+bool kv_index_cache_exists(const struct kv *kv); /* is there one that a start could use? */
 /* Has so much changed since that another one is worth its cost? */
-bool kv_leave_due(const struct kv *kv, bool stops);
+bool kv_index_cache_due(const struct kv *kv, bool stops);
 /* Instead of the one that is being made, if there is one. False: something is under way that stands against it. */
-bool kv_leave_begin(struct kv *kv);
+bool kv_index_cache_begin(struct kv *kv);
 /* There will be no more of the one that is being made: the one before stays. No effect if there is none. */
-void kv_leave_stop(struct kv *kv);
-bool kv_leaving(const struct kv *kv); /* one is being made, and can go on; compactions wait */
-/* Works on it. True: the piece is whole. Until kv_left has told what became of it there is no other one. */
-bool kv_leave_step(struct kv *kv, size_t budget, struct kv_piece *piece);
-void kv_left(struct kv *kv, const struct kv_piece *piece, bool kept);
+void kv_index_cache_stop(struct kv *kv);
+bool kv_index_cache_writing(const struct kv *kv); /* one is being made, and can go on; compactions wait */
+/* Works on it. True: the piece is whole. Until kv_index_cache_state has told what became of it there is no other one. */
+bool kv_index_cache_step(struct kv *kv, size_t budget, struct kv_cache_chunk *piece);
+void kv_index_cache_state(struct kv *kv, const struct kv_cache_chunk *piece, bool kept);
 /* Nothing is under way, and the store has all that was applied: an image that is made now is what its rows make. */
 bool kv_all_stored(const struct kv *kv);
 

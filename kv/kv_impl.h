@@ -3,19 +3,19 @@
 #define KV_KV_IMPL_H
 
 #include "base/budget.h"
-#include "kv/alarm.h"
 #include "kv/auth/auth.h"
-#include "kv/batch.h"
-#include "kv/compact.h"
+#include "kv/cluster/alarm.h"
+#include "kv/cluster/lineage.h"
+#include "kv/cluster/members.h"
+#include "kv/cluster/version.h"
 #include "kv/index/index.h"
 #include "kv/kv.h"
-#include "kv/leave.h"
-#include "kv/lineage.h"
-#include "kv/members.h"
-#include "kv/pending.h"
-#include "kv/purge.h"
-#include "kv/quota.h"
-#include "kv/version.h"
+#include "kv/mvcc/batch.h"
+#include "kv/mvcc/bulk_delete.h"
+#include "kv/mvcc/compact.h"
+#include "kv/mvcc/pending.h"
+#include "kv/recovery/index_cache_write.h"
+#include "kv/usage/quota.h"
 
 /* The write transaction of the entry being applied: its changes get revision main, sub 0, 1, 2 … They are in index and
  * pending at once, but readers go by kv->revision, which moves when the transaction ends. */
@@ -40,7 +40,7 @@ struct kv {
     int64_t compact_revision; /* -1 = never compacted */
     uint64_t applied_index, applied_term;
     uint64_t stored_index, stored_term;
-    struct index_tally stored_tally; /* of the rows in the store, without those that compactions are done with */
+    struct index_digest stored_digest; /* of the rows in the store, without those that compactions are done with */
 
     struct kv_write write;
     bool applying; /* an entry is between begin and done */
@@ -50,8 +50,8 @@ struct kv {
     struct batches batches;
     struct list pins; /* of struct kv_pin, ascending revision */
     struct compactions compactions;
-    struct purge purge;
-    struct leaving leaving;
+    struct bulk_delete purge;
+    struct index_cache_writer index_cache;
     struct quotas quotas;
     struct timeline timeline;
     struct kv_counts counts;

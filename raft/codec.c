@@ -1,6 +1,6 @@
 #include "raft/codec.h"
 #include "base/error.h"
-#include "base/wire.h"
+#include "base/pb/wire.h"
 
 /* --- raftpb.Entry: 1 Type, 2 Term, 3 Index, 4 Data ---------------------------------------------------------------- */
 

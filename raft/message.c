@@ -1,7 +1,7 @@
 #include "raft/message.h"
 #include "base/check.h"
 #include "base/error.h"
-#include "base/wire.h"
+#include "base/pb/wire.h"
 #include "raft/codec.h"
 #include <stdlib.h>
 

@@ -330,7 +330,7 @@ struct raft_status raft_status(const struct raft *r)
                                 .installing = r->installing,
                                 .full = r->full,
                                 .hangs = raft_disk_stalled(r),
-                                .aside = raft_aside(r),
+                                .degraded = raft_degraded(r),
                                 .quorum_full = raft_quorum_full(r),
                                 .transferee = r->transferee,
                                 .pending_reads = r->held_reads.count + r->confirming.count + r->asked.count,

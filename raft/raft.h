@@ -225,7 +225,7 @@ struct raft_status {
     bool installing;        /* an image was given out and isn't in place yet */
     bool hangs;             /* its disk: nothing has become durable for an election timeout, though something waits */
     bool full;              /* its disk is (raft_set_full) */
-    bool aside;             /* … and the others do without it */
+    bool degraded;          /* … and the others do without it */
     bool quorum_full;       /* disks are full, and the members that have room and are reached are no quorum */
     uint64_t transferee;    /* RAFT_NONE = no transfer under way */
     uint64_t pending_reads; /* not yet answered */

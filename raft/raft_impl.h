@@ -11,7 +11,7 @@
  *   raft_commit.c, raft_quorum.c
  *   raft_read.c        read index
  *   raft_transfer.c    leadership handed over, also by a leader whose disk hangs or is full
- *   raft_room.c        members whose disks are full
+ *   raft_disk_full.c        members whose disks are full
  *   raft_members.c, raft_conf.c                         members and their changes
  *   raft_snapshot.c    images, both sides
  *   raft_out.c         messages on their way out */
@@ -105,7 +105,7 @@ struct raft {
     uint64_t transfer_due_ms;     /* a leader: gives the transfer up */
     uint64_t disk_since_ms;       /* the WAL owes an answer and gave none since */
     bool lateness_forgiven;       /* once for each due time */
-    bool full, quorum_full;       /* raft_room.c */
+    bool full, quorum_full;       /* raft_disk_full.c */
     unsigned passed_over;         /* how often it has let others stand, since it heard of a leader */
     bool heartbeat_wanted;        /* with the next update */
     bool notice_held;             /* a follower is to be told of a commit at notice_due_ms */
@@ -253,15 +253,15 @@ void raft_transfer_timeout(struct raft *r);
 bool raft_disk_stalled(const struct raft *r);
 void raft_leave(struct raft *r); /* a leader that others should replace */
 
-/* raft_room.c */
+/* raft_disk_full.c */
 bool raft_quorum_full(const struct raft *r);
-bool raft_aside(const struct raft *r);
+bool raft_degraded(const struct raft *r);
 bool raft_passes_over(struct raft *r);            /* instead of standing for election */
 void raft_count_room(struct raft *r);             /* a leader, as it counts its quorum */
 void raft_room_told(struct member *m, bool full); /* a leader: m has said so */
 
 /* raft_snapshot.c */
-void raft_want_image(struct raft *r, struct member *m);
+void raft_want_snapshot(struct raft *r, struct member *m);
 
 /* raft_out.c. Slots are zeroed but for type, to, from and term; filled in before the next is taken. */
 struct raft_message *raft_message_now(struct raft *r, enum raft_message_type type, uint64_t to);

@@ -91,7 +91,7 @@ static void send_appends(struct raft *r, struct member *m)
     }
     while (!m->paused && m->progress.state != RAFT_SNAPSHOT) {
         if (m->progress.next <= r->log.start.index) {
-            raft_want_image(r, m);
+            raft_want_snapshot(r, m);
             return;
         }
         size_t count;

@@ -4,7 +4,7 @@
 #include "raft/raft_impl.h"
 
 /* Only to who was heard of lately: it is a lot of work. */
-void raft_want_image(struct raft *r, struct member *m)
+void raft_want_snapshot(struct raft *r, struct member *m)
 {
     if (r->now_ms >= m->heard_ms + r->election_ms) {
         return;

@@ -119,7 +119,7 @@ static void check_quorum(struct raft *r)
     }
     r->check_due_ms = r->now_ms + r->election_ms;
     r->lateness_forgiven = false;
-    if (raft_aside(r) && r->transferee == RAFT_NONE) {
+    if (raft_degraded(r) && r->transferee == RAFT_NONE) {
         raft_leave(r);
     }
 }

@@ -100,7 +100,7 @@ void raft_transfer_progress(struct raft *r, struct member *m)
 void raft_step_timeout_now(struct raft *r, const struct raft_message *m)
 {
     (void)m;
-    if (r->role == RAFT_FOLLOWER && !raft_aside(r)) {
+    if (r->role == RAFT_FOLLOWER && !raft_degraded(r)) {
         raft_campaign(r, CAMPAIGN_TRANSFER);
     }
 }
@@ -128,7 +128,7 @@ void raft_transfer_timeout(struct raft *r)
 {
     r->transferee = RAFT_NONE;
     r->dirty = true;
-    if (raft_disk_stalled(r) || raft_aside(r)) {
+    if (raft_disk_stalled(r) || raft_degraded(r)) {
         raft_become_follower(r, r->term, RAFT_NONE);
     } else {
         raft_leave_joint(r); /* it may have stood in the way */

@@ -5,7 +5,7 @@
 #ifndef SNAPSHOT_BUILD_H
 #define SNAPSHOT_BUILD_H
 
-#include "snapshot/reader.h"
+#include "snapshot/bbolt/reader.h"
 #include "snapshot/tables.h"
 
 struct snapshot_build_config {

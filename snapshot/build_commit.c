@@ -1,7 +1,7 @@
 #include "snapshot/build_commit.h"
 
 #include "base/check.h"
-#include "base/thread.h"
+#include "base/os/thread.h"
 #include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>

@@ -1,9 +1,9 @@
 #include "snapshot/export.h"
 
 #include "base/check.h"
-#include "base/digest.h"
 #include "base/error.h"
-#include "snapshot/page_tree.h"
+#include "base/os/digest.h"
+#include "snapshot/bbolt/page_tree.h"
 #include <openssl/evp.h>
 #include <stdlib.h>
 

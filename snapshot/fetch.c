@@ -1,8 +1,8 @@
 #include "snapshot/fetch.h"
 
 #include "base/error.h"
-#include "snapshot/object/object_credentials.h"
-#include "snapshot/object/object_read.h"
+#include "snapshot/s3/object_credentials.h"
+#include "snapshot/s3/object_read.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>

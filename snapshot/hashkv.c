@@ -2,8 +2,8 @@
 
 #include "base/crc32c.h"
 #include "base/error.h"
-#include "kv/content.h"
-#include "snapshot/key_notes.h"
+#include "kv/recovery/validate.h"
+#include "snapshot/key_revisions.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -16,8 +16,8 @@ struct work {
     bool hashing; /* the second pass */
     bool in_key;
     enum backend_table table;
-    struct kv_content *content;
-    struct key_notes notes;
+    struct kv_validation *content;
+    struct key_revisions notes;
 };
 
 static int visit_bucket(struct snapshot_visitor *visitor, struct bytes name)
@@ -30,9 +30,9 @@ static int visit_bucket(struct snapshot_visitor *visitor, struct bytes name)
 
 static int note_row(struct work *w, struct bytes key, struct bytes value)
 {
-    int error = w->table == BACKEND_TABLES ? 0 : kv_content_row(w->content, w->table, key, value);
+    int error = w->table == BACKEND_TABLES ? 0 : kv_validation_row(w->content, w->table, key, value);
     if (error == 0 && w->in_key && (int64_t)get_be64(key.data) <= w->to) {
-        key_notes_take(&w->notes, key, value);
+        key_revisions_take(&w->notes, key, value);
     }
     return error;
 }
@@ -40,8 +40,8 @@ static int note_row(struct work *w, struct bytes key, struct bytes value)
 static void hash_row(struct work *w, struct bytes key, struct bytes value)
 {
     int64_t main = (int64_t)get_be64(key.data), compact = w->out->compact_revision;
-    bool left_out = main <= compact && w->notes.live > 0 && !key_notes_is_newest(&w->notes, key, value);
-    if (main > w->to || left_out || (main == compact && key_notes_is_tombstone(key))) {
+    bool left_out = main <= compact && w->notes.live > 0 && !key_revisions_is_newest(&w->notes, key, value);
+    if (main > w->to || left_out || (main == compact && key_revisions_is_tombstone(key))) {
         return;
     }
     w->out->hash = crc32c(w->out->hash, key.data, key.len);
@@ -79,7 +79,7 @@ static int pass(struct work *w, const char *path, const struct age_keys *keys)
         if (*reason != '\0') {
             snprintf(w->out->reason, sizeof w->out->reason, "%s", reason);
         } else {
-            snprintf(w->out->reason, sizeof w->out->reason, "%s: %s", path, kv_content_reason(w->content));
+            snprintf(w->out->reason, sizeof w->out->reason, "%s: %s", path, kv_validation_reason(w->content));
         }
     }
     snapshot_input_close(input);
@@ -88,8 +88,8 @@ static int pass(struct work *w, const char *path, const struct age_keys *keys)
 
 static int find_revision(struct work *w, int64_t revision)
 {
-    struct kv_content_facts facts;
-    kv_content_facts(w->content, &facts);
+    struct kv_validation_facts facts;
+    kv_validation_facts(w->content, &facts);
     w->out->compact_revision = facts.compact_revision;
     w->out->revision = revision == 0 ? facts.revision : revision;
     if (revision > 0 && revision < facts.compact_revision) {
@@ -103,17 +103,17 @@ int snapshot_hashkv(const char *path, const struct age_keys *keys, int64_t revis
     struct work w = {.visitor = {.bucket = visit_bucket, .row = visit_row},
                      .out = out,
                      .to = revision == 0 ? INT64_MAX : revision,
-                     .content = kv_content_new()};
+                     .content = kv_validation_new()};
     *out = (struct snapshot_hashkv){0};
     int error = pass(&w, path, keys);
-    key_notes_settle(&w.notes);
+    key_revisions_settle(&w.notes);
     error = error != 0 ? error : find_revision(&w, revision);
     if (error == 0) {
         w.hashing = true;
         out->hash = crc32c(0, (const uint8_t *)"key", 3);
         error = pass(&w, path, keys);
     }
-    key_notes_free(&w.notes);
-    kv_content_free(w.content);
+    key_revisions_free(&w.notes);
+    kv_validation_free(w.content);
     return error;
 }

@@ -2,11 +2,11 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "kv/backend/lmdb_file.h"
-#include "snapshot/checksum.h"
+#include "kv/backend/lmdb/lmdb_file.h"
+#include "snapshot/bbolt/checksum.h"
 #include "snapshot/fetch.h"
-#include "snapshot/object/object_url.h"
-#include "snapshot/wrapping.h"
+#include "snapshot/s3/object_url.h"
+#include "snapshot/stream/wrapping.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>

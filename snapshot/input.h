@@ -4,10 +4,10 @@
  *   SNAPSHOT_INPUT_BBOLT   bbolt without: the `db` of an etcd, an image between members
  *   SNAPSHOT_INPUT_LMDB    the `db` of a kedge, of a member that is stopped, or a copy; each of its rows has a checksum
  *
- * The first two may be packed and encrypted as the server stores its backups (snapshot/wrapping.h).
+ * The first two may be packed and encrypted as the server stores its backups (snapshot/stream/wrapping.h).
  *
  * All give out the same: etcd's buckets by name, each with its rows by key. Nothing in the file is believed before it
- * was checked (snapshot/reader.h, kv/backend/lmdb_check.h). A db of kedge is locked while it is read, shared; one that
+ * was checked (snapshot/bbolt/reader.h, kv/backend/lmdb/lmdb_check.h). A db of kedge is locked while it is read, shared; one that
  * a member has open is refused. What is read is not changed.
  *
  * The file may lie elsewhere: then it is fetched first (snapshot/fetch.h).
@@ -16,8 +16,8 @@
 #ifndef SNAPSHOT_INPUT_H
 #define SNAPSHOT_INPUT_H
 
-#include "snapshot/age.h"
-#include "snapshot/reader.h"
+#include "snapshot/bbolt/reader.h"
+#include "snapshot/stream/age.h"
 
 enum snapshot_input_kind { SNAPSHOT_INPUT_BACKUP, SNAPSHOT_INPUT_BBOLT, SNAPSHOT_INPUT_LMDB };
 

@@ -1,8 +1,8 @@
 #include "snapshot/install.h"
 
 #include "base/error.h"
+#include "snapshot/bbolt/reader.h"
 #include "snapshot/build.h"
-#include "snapshot/reader.h"
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>

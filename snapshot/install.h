@@ -1,4 +1,4 @@
-/* An image as a store: reads a bbolt file (snapshot/reader.h) and writes a new LMDB file beside the one in use. The new
+/* An image as a store: reads a bbolt file (snapshot/bbolt/reader.h) and writes a new LMDB file beside the one in use. The new
  * file is whole and synced, or not there: whatever fails leaves nothing behind. While it is built it has no position,
  * so that half of one is never taken for a store.
  *
@@ -8,7 +8,7 @@
 #ifndef SNAPSHOT_INSTALL_H
 #define SNAPSHOT_INSTALL_H
 
-#include "snapshot/source.h"
+#include "snapshot/stream/source.h"
 #include "snapshot/tables.h"
 
 struct snapshot_install_config {

@@ -4,9 +4,9 @@
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "base/hash128.h"
-#include "kv/content.h"
-#include "kv/cut.h"
-#include "kv/lineage.h"
+#include "kv/cluster/lineage.h"
+#include "kv/recovery/as_of_revision.h"
+#include "kv/recovery/validate.h"
 #include "snapshot/build.h"
 #include "snapshot/restore_log.h"
 #include "snapshot/restore_place.h"
@@ -26,9 +26,9 @@ struct snapshot_restore {
     enum backend_table table; /* of the bucket that comes; BACKEND_TABLES = none of etcd's */
     bool seen[BACKEND_TABLES + 1];
     struct snapshot_status_visitor status;
-    struct kv_content *content;
-    struct kv_cut *cut; /* NULL = the file as it is */
-    uint32_t data_crc;  /* of the rows that count for the fingerprint */
+    struct kv_validation *content;
+    struct kv_as_of *cut; /* NULL = the file as it is */
+    uint32_t data_crc;    /* of the rows that count for the fingerprint */
 
     /* not of a dry restore: */
     struct restore_place place;
@@ -141,11 +141,11 @@ static bool is_data(enum backend_table table)
 static int visit_row(struct snapshot_visitor *visitor, struct bytes key, struct bytes value)
 {
     struct snapshot_restore *r = (struct snapshot_restore *)visitor;
-    if ((r->cut != NULL && r->table != BACKEND_TABLES && !kv_cut_keeps(r->cut, r->table, key, value)) ||
+    if ((r->cut != NULL && r->table != BACKEND_TABLES && !kv_as_of_keeps(r->cut, r->table, key, value)) ||
         (r->config.no_leases && r->table == BACKEND_LEASE)) {
         return 0;
     }
-    int error = r->table == BACKEND_TABLES ? 0 : kv_content_row(r->content, r->table, key, value);
+    int error = r->table == BACKEND_TABLES ? 0 : kv_validation_row(r->content, r->table, key, value);
     if (error != 0) {
         return error;
     }
@@ -158,7 +158,7 @@ static int visit_row(struct snapshot_visitor *visitor, struct bytes key, struct 
 
 /* --- the end ------------------------------------------------------------------------------------------------------ */
 
-static int judge(struct snapshot_restore *r, const struct kv_content_facts *facts)
+static int judge(struct snapshot_restore *r, const struct kv_validation_facts *facts)
 {
     uint64_t by = r->config.bump_revision;
     if (!r->seen[BACKEND_KEY] || !r->seen[BACKEND_META]) {
@@ -170,10 +170,10 @@ static int judge(struct snapshot_restore *r, const struct kv_content_facts *fact
                     r->config.file, facts->cluster_version);
     }
     int64_t at = r->config.at_revision;
-    if (r->cut != NULL && (at > kv_cut_last(r->cut) || at < facts->compact_revision)) {
+    if (r->cut != NULL && (at > kv_as_of_last(r->cut) || at < facts->compact_revision)) {
         return fail(r, ERR_INVALID, "%s: it has no revision %lld: it reaches from %lld to %lld", r->config.file,
                     (long long)at, (long long)(facts->compact_revision > 0 ? facts->compact_revision : 1),
-                    (long long)kv_cut_last(r->cut));
+                    (long long)kv_as_of_last(r->cut));
     }
     if (by > (uint64_t)(INT64_MAX - facts->revision)) {
         return fail(r, ERR_INVALID, "revision %lld and %llu more is beyond what a revision can be",
@@ -195,7 +195,7 @@ static uint64_t fingerprint(const struct snapshot_restore *r)
     return hash[0] | UINT64_C(1) << 63; /* never one of the reserved values */
 }
 
-static void take_facts(struct snapshot_restore *r, const struct kv_content_facts *facts)
+static void take_facts(struct snapshot_restore *r, const struct kv_validation_facts *facts)
 {
     struct snapshot_restore_result *result = &r->result;
     uint64_t by = r->config.bump_revision;
@@ -234,7 +234,7 @@ static int write_log(struct snapshot_restore *r)
 
 static int write_directory(struct snapshot_restore *r)
 {
-    int error = r->cut == NULL || r->config.no_leases ? 0 : kv_cut_leases(r->cut, add_row, r->build);
+    int error = r->cut == NULL || r->config.no_leases ? 0 : kv_as_of_leases(r->cut, add_row, r->build);
     for (size_t i = 0; i < r->log.row_count && error == 0; i++) {
         error = snapshot_build_add(r->build, &r->log.rows[i]);
     }
@@ -253,8 +253,8 @@ static int write_directory(struct snapshot_restore *r)
 
 static int finish(struct snapshot_restore *r)
 {
-    struct kv_content_facts facts;
-    kv_content_facts(r->content, &facts);
+    struct kv_validation_facts facts;
+    kv_validation_facts(r->content, &facts);
     int error = judge(r, &facts);
     if (error == 0) {
         take_facts(r, &facts);
@@ -270,8 +270,8 @@ struct snapshot_restore *snapshot_restore_new(const struct snapshot_restore_conf
     r->visitor = (struct snapshot_visitor){.bucket = visit_bucket, .row = visit_row};
     r->config = *config;
     r->table = BACKEND_TABLES;
-    r->content = kv_content_new();
-    r->cut = config->at_revision == 0 ? NULL : kv_cut_new(config->at_revision);
+    r->content = kv_validation_new();
+    r->cut = config->at_revision == 0 ? NULL : kv_as_of_new(config->at_revision);
     snapshot_status_begin(&r->status);
     r->status.no_keys = config->no_keys;
     return r;
@@ -313,7 +313,7 @@ static void find_reason(struct snapshot_restore *r)
     } else if (*text != '\0') {
         fail(r, 0, "%s", text);
     } else {
-        text = r->status.reason != NULL ? r->status.reason : kv_content_reason(r->content);
+        text = r->status.reason != NULL ? r->status.reason : kv_validation_reason(r->content);
         fail(r, 0, "%s: %s", r->config.file, text);
     }
 }
@@ -360,7 +360,7 @@ void snapshot_restore_free(struct snapshot_restore *r)
         restore_log_free(&r->log);
     }
     snapshot_status_free(&r->status);
-    kv_content_free(r->content);
-    kv_cut_free(r->cut);
+    kv_validation_free(r->content);
+    kv_as_of_free(r->cut);
     free(r);
 }

@@ -18,7 +18,7 @@
 
 struct wal_config;
 
-/* One of --initial-cluster. Names and URLs were checked by the caller (base/url.h); URLs are written as they stand. */
+/* One of --initial-cluster. Names and URLs were checked by the caller (base/text/url.h); URLs are written as they stand. */
 struct snapshot_restore_member {
     const char *name;
     const char *const *peer_urls;
@@ -38,11 +38,11 @@ struct snapshot_restore_config {
      * again that it has seen with something else in it. 0 = revisions go on where the file ends. */
     uint64_t bump_revision;
     /* The store as it was at this revision, which must lie between the file's last compaction and its end. Leases that
-     * ended since are granted again (kv/cut.h); users, roles and alarms are the file's. 0 = as it is. */
+     * ended since are granted again (kv/recovery/as_of_revision.h); users, roles and alarms are the file's. 0 = as it is. */
     int64_t at_revision;
     bool no_leases; /* keys keep their values and no lease ever ends: for a look at the past */
 
-    uint64_t parent_lineage; /* of the backup (kv/lineage.h); 0 = unknown */
+    uint64_t parent_lineage; /* of the backup (kv/cluster/lineage.h); 0 = unknown */
 
     bool no_keys; /* does not count keys, which takes memory for each */
     bool dry_run; /* nothing of what follows is looked at */
@@ -77,8 +77,9 @@ struct snapshot_restore_result {
     int64_t compact_revision; /* -1 = never compacted */
     uint64_t leases, users, roles, alarms, old_members;
     bool auth_enabled;
-    bool kubernetes;      /* it has keys under /registry/: clients that cannot bear revisions to go back */
-    uint64_t fingerprint; /* of the restored data: members with different ones refuse each other (kv/lineage.h) */
+    bool kubernetes; /* it has keys under /registry/: clients that cannot bear revisions to go back */
+    uint64_t
+        fingerprint; /* of the restored data: members with different ones refuse each other (kv/cluster/lineage.h) */
     /* Not of a dry restore: */
     uint64_t cluster_id, member_id;
 };

@@ -2,8 +2,8 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "kv/marks.h"
-#include "kv/members_json.h"
+#include "kv/cluster/members_json.h"
+#include "kv/recovery/store_meta.h"
 #include "raft/ids.h"
 #include "raft/wal/snap_file.h"
 #include "raft/wal/wal.h"

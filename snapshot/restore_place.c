@@ -1,9 +1,9 @@
 #include "snapshot/restore_place.h"
 
-#include "base/atomic_file.h"
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "base/folder.h"
+#include "base/os/atomic_file.h"
+#include "base/os/dir.h"
 #include "raft/wal/wal.h"
 #include <dirent.h>
 #include <errno.h>
@@ -285,7 +285,7 @@ int restore_place_make(struct restore_place *p)
 
 static int sync_dir(struct restore_place *p, const char *path)
 {
-    return folder_sync(path) == 0 ? 0 : failed(p, path);
+    return dir_sync(path) == 0 ? 0 : failed(p, path);
 }
 
 static int rename_durably(struct restore_place *p, const char *from, const char *to)

@@ -2,7 +2,7 @@
 
 #include "base/crc32c.h"
 #include "base/error.h"
-#include "snapshot/key_notes.h"
+#include "snapshot/key_revisions.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -21,12 +21,12 @@ static int note_revision(struct snapshot_status_visitor *v, struct bytes key, st
     if (key.len != PUT && (key.len != TOMBSTONE || key.data[PUT] != 't')) {
         return refuse(v, "a key of bucket key is no revision");
     }
-    if (!key_notes_key(value, &name)) {
+    if (!key_revisions_key(value, &name)) {
         return refuse(v, "a value of bucket key is no KeyValue");
     }
     v->status.revision = (int64_t)get_be64(key.data);
     if (!v->no_keys) {
-        key_notes_take(v->keys, key, value);
+        key_revisions_take(v->keys, key, value);
     }
     return 0;
 }
@@ -68,14 +68,14 @@ void snapshot_status_begin(struct snapshot_status_visitor *v)
 
 void snapshot_status_end(struct snapshot_status_visitor *v, uint64_t bytes)
 {
-    key_notes_settle(v->keys);
+    key_revisions_settle(v->keys);
     v->status.keys = v->keys->live;
     v->status.size = bytes;
 }
 
 void snapshot_status_free(struct snapshot_status_visitor *v)
 {
-    key_notes_free(v->keys);
+    key_revisions_free(v->keys);
     free(v->keys);
     v->keys = NULL;
 }

@@ -3,7 +3,7 @@
 #ifndef SNAPSHOT_STATUS_H
 #define SNAPSHOT_STATUS_H
 
-#include "snapshot/reader.h"
+#include "snapshot/bbolt/reader.h"
 
 struct snapshot_status {
     uint32_t hash;    /* over all buckets */
@@ -21,7 +21,7 @@ struct snapshot_status_visitor {
 
     /* private */
     enum { STATUS_OTHER, STATUS_KEY, STATUS_META } bucket;
-    struct key_notes *keys;
+    struct key_revisions *keys;
 };
 
 void snapshot_status_begin(struct snapshot_status_visitor *v);

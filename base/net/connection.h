@@ -6,7 +6,7 @@
  * not asked again until that is gone. So a peer that does not read costs one buffer, and the protocol sees it as
  * produce not being called.
  *
- * Between socket and protocol stands `transport`: plain read(2)/write(2) here, or TLS (base/net/tls.h).
+ * Between socket and protocol stands `transport`: plain read(2)/write(2) here, or TLS (base/net/tls/tls.h).
  *
  * Thread: the loop's. */
 #ifndef BASE_NET_CONNECTION_H

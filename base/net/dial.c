@@ -1,6 +1,6 @@
 #include "base/net/dial.h"
 #include "base/bytes.h"
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>

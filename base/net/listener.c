@@ -1,7 +1,7 @@
 #include "base/net/listener.h"
 #include "base/log.h"
 #include "base/net/address.h"
-#include "base/net/tls.h"
+#include "base/net/tls/tls.h"
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>

@@ -13,9 +13,9 @@
 #ifndef BASE_NET_LOOP_H
 #define BASE_NET_LOOP_H
 
-#include "base/clock.h"
-#include "base/heap.h"
-#include "base/list.h"
+#include "base/containers/heap.h"
+#include "base/containers/list.h"
+#include "base/os/clock.h"
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>

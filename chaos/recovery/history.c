@@ -1,9 +1,9 @@
 #include "chaos/recovery/history.h"
 
 #include "base/check.h"
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include "kv/kv.h"
-#include "kv/row.h"
+#include "kv/mvcc/row.h"
 #include <stdlib.h>
 
 static void add_state(struct incarnation *i, struct state state)

@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "raft/peer/peer.h"
-#include "tests/support/core_bed.h"
+#include "tests/support/core_fixture.h"
 #include <stdlib.h>
 
 struct packet {
@@ -66,7 +66,7 @@ static void send_messages(struct core_env *env, const struct raft_message *messa
 
 static void send_snapshot(struct core_env *env, const struct raft_message *message, struct core_view *view)
 {
-    core_bed_export(view->read, &enqueue(of_env(env), message)->snapshot);
+    core_fixture_export(view->read, &enqueue(of_env(env), message)->snapshot);
     core_view_close(view);
 }
 
@@ -146,7 +146,7 @@ static void answer(struct node *from, struct core_peer_call *call)
 void network_attach(struct node *n)
 {
     n->env.send = send_messages;
-    n->env.send_image = send_snapshot;
+    n->env.send_snapshot = send_snapshot;
     n->env.active_since_ms = active_since_ms;
     n->env.peer_call = start_call;
     n->env.peer_call_cancel = cancel_call;

@@ -7,7 +7,7 @@
 #include "core/member/checkpoint.h"
 #include "core/member/history.h"
 #include "core/member/store_jobs.h"
-#include "kv/marks.h"
+#include "kv/recovery/store_meta.h"
 #include "tests/support/memory_fs.h"
 #include <inttypes.h>
 
@@ -49,7 +49,7 @@ static void retire(struct core_env *env, struct kv *kv)
     backend_close(store);
 }
 
-/* As cmd/kedge/peers.c: the transport learns the fingerprint at the start, and when the members change. */
+/* As server/cluster/peers.c: the transport learns the fingerprint at the start, and when the members change. */
 static void members_changed(struct core_env *env)
 {
     struct node *n = of_env(env);

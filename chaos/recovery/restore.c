@@ -2,7 +2,7 @@
 #include "chaos/recovery/world_impl.h"
 
 #include "core/backup/rebuild.h"
-#include "snapshot/wrapping.h"
+#include "snapshot/stream/wrapping.h"
 #include <inttypes.h>
 #include <stdio.h>
 

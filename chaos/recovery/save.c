@@ -2,7 +2,7 @@
  * the new one. */
 #include "chaos/recovery/world_impl.h"
 
-#include "cmd/kedgectl/save_bucket.h"
+#include "cmd/kedgectl/snapshot/save_bucket.h"
 
 /* The steps of the command. `valid`: the verdict of its verification. */
 static bool save(struct bytes snapshot, bool valid)

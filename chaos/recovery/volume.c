@@ -2,10 +2,10 @@
 #include "chaos/recovery/world_impl.h"
 
 #include "base/check.h"
-#include "cmd/kedge/force_new.h"
 #include "raft/ids.h"
+#include "server/startup/force_new.h"
 #include "snapshot/install.h"
-#include "tests/support/core_bed.h"
+#include "tests/support/core_fixture.h"
 #include "tests/support/memory_fs.h"
 
 struct volume volume_new(void)
@@ -66,7 +66,7 @@ void volume_export(struct backend *store, struct buffer *out)
 {
     struct backend_read *read;
     CHECK(backend_read_begin(store, &read) == 0);
-    core_bed_export(read, out);
+    core_fixture_export(read, out);
     backend_read_end(read);
 }
 

@@ -8,8 +8,8 @@
 #include "core/backup/agent.h"
 #include "core/member/log_jobs.h"
 #include "snapshot/backup/backup_choose.h"
-#include "snapshot/object/object_store.h"
 #include "snapshot/restore.h"
+#include "snapshot/s3/object_store.h"
 
 #define WORLD_EPOCH_MS INT64_C(1700000000000)
 #define SAVED_KEY "saves/latest.db"

@@ -2,7 +2,7 @@
  * must apply the same one there. At that moment a quorum must have it on its disks: only then may anybody be told. The
  * common log is all that the model is fed with; after each turn a member's revision must be the model's as of the
  * same entry, so that an entry applied twice, or not at all, shows at once. */
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include "chaos/sim/sim_impl.h"
 #include <inttypes.h>
 #include <stdlib.h>

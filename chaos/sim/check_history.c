@@ -16,7 +16,7 @@
  *
  * What ended without an answer (a crash, a timeout) may have happened at any time since it began, once, or never. What
  * was answered must be in the log when the turn is over that answered it. */
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include "chaos/sim/sim_impl.h"
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #include "chaos/sim/diagnose.h"
 
 #include "chaos/sim/sim_impl.h"
-#include "core/health/verdict.h"
+#include "core/health/diagnosis.h"
 #include "core/health/vitals.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,43 +41,43 @@ static void note_second(struct patient *p)
     }
 }
 
-static struct verdict judge(struct patient *p, struct arena *arena)
+static struct diagnosis judge(struct patient *p, struct arena *arena)
 {
-    struct verdict_member members[SIM_MEMBERS_MAX] = {{0}};
+    struct diagnosis_member members[SIM_MEMBERS_MAX] = {{0}};
     for (unsigned i = 0; i < p->sim->member_count; i++) {
         const struct sim_member *m = &p->sim->members[i];
-        members[i] = (struct verdict_member){.id = m->id, .name = name_of(m)};
+        members[i] = (struct diagnosis_member){.id = m->id, .name = name_of(m)};
         if (sim_member_awake(m)) {
             members[i].said = vitals_tell(&p->vitals[i], arena);
             members[i].clock_ahead_ms = m->wall_ms;
         }
     }
-    return verdict_of(arena, members, p->sim->member_count);
+    return diagnose(arena, members, p->sim->member_count);
 }
 
 /* Lets a second pass; then `is` looks at the sentence. */
-static bool second_passes(struct patient *p, bool (*is)(const struct patient *p, const struct verdict *verdict),
+static bool second_passes(struct patient *p, bool (*is)(const struct patient *p, const struct diagnosis *diagnosis),
                           char *sentence, size_t size)
 {
     struct arena arena = {0};
     sim_pass(p->sim, p->sim->now_ms + 1000, NULL);
     note_second(p);
-    const struct verdict verdict = judge(p, &arena);
-    bool good = is(p, &verdict);
-    snprintf(sentence, size, "%s", verdict.sentence);
+    const struct diagnosis diagnosis = judge(p, &arena);
+    bool good = is(p, &diagnosis);
+    snprintf(sentence, size, "%s", diagnosis.sentence);
     arena_free(&arena);
     return good;
 }
 
-static bool is_well(const struct patient *p, const struct verdict *verdict)
+static bool is_well(const struct patient *p, const struct diagnosis *diagnosis)
 {
     (void)p;
-    return verdict->healthy;
+    return diagnosis->healthy;
 }
 
-static bool is_named(const struct patient *p, const struct verdict *verdict)
+static bool is_named(const struct patient *p, const struct diagnosis *diagnosis)
 {
-    return !verdict->healthy && strstr(verdict->sentence, p->expected) != NULL;
+    return !diagnosis->healthy && strstr(diagnosis->sentence, p->expected) != NULL;
 }
 
 /* --- troubles ----------------------------------------------------------------------------------------------------- */
@@ -254,12 +254,12 @@ static void restart(struct patient *p, struct sim_member *m)
 }
 
 /* Or what everybody sees who has restarted it: that it is away, or that they elect another leader. */
-static bool is_well_but_for_the_restart(const struct patient *p, const struct verdict *verdict)
+static bool is_well_but_for_the_restart(const struct patient *p, const struct diagnosis *diagnosis)
 {
     char away[100];
     snprintf(away, sizeof away, "The cluster works without %s, which does not answer.", name_of(p->one));
-    return verdict->healthy || strcmp(verdict->sentence, away) == 0 ||
-           strstr(verdict->sentence, "they elect one") != NULL;
+    return diagnosis->healthy || strcmp(diagnosis->sentence, away) == 0 ||
+           strstr(diagnosis->sentence, "they elect one") != NULL;
 }
 
 /* The second after which the one that was restarted last counts as well again. */

@@ -1,4 +1,4 @@
-/* Does the sentence (core/health/verdict.h) name what is wrong? The simulator knows, for it has broken it: three members at
+/* Does the sentence (core/health/diagnosis.h) name what is wrong? The simulator knows, for it has broken it: three members at
  * work are well for a while, then one thing happens to them and stays so. */
 #ifndef CHAOS_SIM_DIAGNOSE_H
 #define CHAOS_SIM_DIAGNOSE_H

@@ -2,8 +2,8 @@
  * random while in virtual time. A job is done at one moment and reported at a later one; a crash may come in between. */
 #include "base/check.h"
 #include "base/error.h"
-#include "chaos/sim/image.h"
 #include "chaos/sim/sim_impl.h"
+#include "chaos/sim/snapshot.h"
 #include "core/member/checkpoint.h"
 #include "core/member/store_jobs.h"
 #include "tests/support/memory_fs.h"
@@ -215,7 +215,7 @@ static bool late(struct core_env *env)
 
 void sim_jobs_init(struct sim_member *m)
 {
-    m->env = (struct core_env){.start = start, .space = space, .late = late, .keep_piece = sim_index_keep};
+    m->env = (struct core_env){.start = start, .space = space, .late = late, .write_index_cache = sim_index_keep};
     sim_net_env(&m->env);
     queue_init(&m->log_queue);
     queue_init(&m->store_queue);

@@ -1,8 +1,8 @@
 /* A member's life: put together from its disk by the code that the server starts with (core/member/), taken apart by a
  * crash. */
 #include "base/error.h"
-#include "chaos/sim/image.h"
 #include "chaos/sim/sim_impl.h"
+#include "chaos/sim/snapshot.h"
 #include "core/member/assemble.h"
 #include "core/member/history.h"
 #include "raft/ids.h"
@@ -132,8 +132,8 @@ struct kv_config sim_kv_config(const struct sim_member *m)
 {
     return (struct kv_config){
         .member_id = m->id,
-        .purge_keys = m->sim->config.seed % 2 == 0 ? 2 : 0,
-        .leave_changes = 1 + m->sim->config.seed % 100,
+        .bulk_delete_keys = m->sim->config.seed % 2 == 0 ? 2 : 0,
+        .index_cache_changes = 1 + m->sim->config.seed % 100,
         .lease = {.min_ttl_s = 2,
                   .retry_ms = 5000 + 2 * SIM_ELECTION_MS,
                   .checkpoint_interval_ms = m->sim->lease_checkpoints ? 200 : 0,
@@ -142,16 +142,16 @@ struct kv_config sim_kv_config(const struct sim_member *m)
 }
 
 struct received_images {
-    struct history_images images;
+    struct history_snapshots images;
     struct sim_member *member;
 };
 
-static int build_image(struct history_images *images, struct core_install *install)
+static int build_image(struct history_snapshots *images, struct core_install *install)
 {
     return sim_image_build(container_of(images, struct received_images, images)->member, install->at, &install->kv);
 }
 
-static int place_image(struct history_images *images, const struct core_install *install)
+static int place_image(struct history_snapshots *images, const struct core_install *install)
 {
     sim_image_place(container_of(images, struct received_images, images)->member, install->at);
     return 0;
@@ -168,11 +168,11 @@ static bool open_state(struct sim_member *m)
         sim_index_judge(m);
     }
     if (!went_well(m, error, "the store cannot be used", reason) ||
-        history_take_image(&m->kv, &m->contents, &received.images) != 0) {
+        history_take_snapshot(&m->kv, &m->contents, &received.images) != 0) {
         return false;
     }
     m->sim->result->indexes += m->left_index.len > 0;
-    m->sim->result->indexes_used += kv_is_left(m->kv);
+    m->sim->result->indexes_used += kv_index_cache_exists(m->kv);
     m->backend = kv_backend(m->kv);
     sim_image_remove_files(m);
     enum history history = history_check(m->kv, &m->contents, m->wal);

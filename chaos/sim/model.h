@@ -4,8 +4,8 @@
 #define CHAOS_SIM_MODEL_H
 
 #include "chaos/sim/model_auth.h"
+#include "kv/mvcc/row.h"
 #include "kv/raft_internal.pb-c.h"
-#include "kv/row.h"
 
 enum { MODEL_KEYS = 24, MODEL_KEY_LEN = 3, MODEL_VALUE_MAX = 24 };
 

@@ -113,7 +113,7 @@ static int judge_put(const struct asking *a, const Etcdserverpb__PutRequest *put
     return error != 0 ? error : permit_lease(a, put->lease);
 }
 
-static int judge_txn(const struct asking *a, const Etcdserverpb__TxnRequest *txn);
+static int authorize_txn(const struct asking *a, const Etcdserverpb__TxnRequest *txn);
 
 static int judge_operation(const struct asking *a, const Etcdserverpb__RequestOp *op)
 {
@@ -125,13 +125,13 @@ static int judge_operation(const struct asking *a, const Etcdserverpb__RequestOp
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
         return permit(a, MODEL_READ, op->request_range->key, op->request_range->range_end);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
-        return judge_txn(a, op->request_txn);
+        return authorize_txn(a, op->request_txn);
     default:
         return 0;
     }
 }
 
-static int judge_txn(const struct asking *a, const Etcdserverpb__TxnRequest *txn)
+static int authorize_txn(const struct asking *a, const Etcdserverpb__TxnRequest *txn)
 {
     int error = 0;
     for (size_t i = 0; error == 0 && i < txn->n_compare; i++) {
@@ -154,7 +154,7 @@ int model_auth_judge(const struct model *m, const Etcdserverpb__InternalRaftRequ
                              .revision = header == NULL ? 0 : header->auth_revision};
     return !m->auth.enabled                ? 0
            : request->put != NULL          ? judge_put(&a, request->put)
-           : request->txn != NULL          ? judge_txn(&a, request->txn)
+           : request->txn != NULL          ? authorize_txn(&a, request->txn)
            : request->lease_revoke != NULL ? permit_lease(&a, request->lease_revoke->id)
            : request->delete_range != NULL
                ? permit(&a, MODEL_WRITE, request->delete_range->key, request->delete_range->range_end)

@@ -3,8 +3,8 @@
  * come late, twice (but for proposals: a stream repeats nothing, and nobody looks for doubled ones), or after what was
  * sent later. A cut link swallows everything, also what is under way; the sender sometimes notices. */
 #include "base/check.h"
-#include "chaos/sim/image.h"
 #include "chaos/sim/sim_impl.h"
+#include "chaos/sim/snapshot.h"
 #include "raft/message.h"
 #include <stdlib.h>
 

@@ -1,8 +1,8 @@
 /* Requests to another member's peer port: keepalives and questions for leases, promotions, versions (core_env.peer_call
- * on one side, what grpc/http/peer_pages.c answers on the other). Way there, work, way back, each late by a while; a
+ * on one side, what grpc/http/peer_endpoints.c answers on the other). Way there, work, way back, each late by a while; a
  * cut link, a crash on either side or time running out ends one at any point, and nobody knows how far it got. */
 #include "base/error.h"
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include "chaos/sim/sim_impl.h"
 #include "kv/lease.pb-c.h"
 #include <inttypes.h>

@@ -4,8 +4,8 @@
 #include "base/budget.h"
 #include "base/check.h"
 #include "base/error.h"
-#include "chaos/sim/image.h"
 #include "chaos/sim/sim_impl.h"
+#include "chaos/sim/snapshot.h"
 #include "tests/support/memory_fs.h"
 #include <stdarg.h>
 #include <stdio.h>

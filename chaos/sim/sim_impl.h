@@ -2,7 +2,7 @@
  *
  *   run.c          virtual time: storms, calm, the quiet end
  *   life.c         a member put together from its disk, taken apart by a crash
- *   left_index.c   the index, from one life to another
+ *   index_cache.c   the index, from one life to another
  *   member.c       a member's clock, its turn, who is there
  *   jobs.c         the core's world: jobs carried out as the server does it, each late by a random while
  *   net.c          messages on their way, links that are cut
@@ -19,7 +19,7 @@
 #define CHAOS_SIM_SIM_IMPL_H
 
 #include "base/arena.h"
-#include "base/heap.h"
+#include "base/containers/heap.h"
 #include "base/random.h"
 #include "chaos/sim/archive.h"
 #include "chaos/sim/check.h"
@@ -255,8 +255,8 @@ void sim_life_start(struct sim_member *m); /* m->crashed when the disk gave out;
 void sim_life_crash(struct sim_member *m);
 void sim_life_stop(struct sim_member *m); /* an orderly end, after core_stopped */
 void sim_life_end(struct sim_member *m);  /* removed from the cluster: its disk goes too */
-/* left_index.c */
-int sim_index_keep(struct core_env *env, const struct kv_piece *piece); /* core_env.keep_piece */
+/* index_cache.c */
+int sim_index_keep(struct core_env *env, const struct kv_cache_chunk *piece); /* core_env.write_index_cache */
 void sim_index_leave(struct sim_member *m);
 struct kv_rows *sim_index_rows(struct sim_member *m); /* for kv_open */
 void sim_index_judge(struct sim_member *m);           /* behind it */

@@ -1,6 +1,6 @@
 /* Clients that watch. Each has one stream with a few watches; it reads late and little, sometimes not at all for a
  * while, and after a crash resumes each watch behind the last revision that it was sent, as client libraries do. */
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include "chaos/sim/sim_impl.h"
 #include <stdlib.h>
 

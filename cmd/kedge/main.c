@@ -1,11 +1,11 @@
 /* The server's program: reads the configuration, then assembles and runs the member, or what stands in front of some. */
+#include "base/cli/env_sanitize.h"
 #include "base/log.h"
-#include "cmd/kedge/config.h"
-#include "cmd/kedge/descriptors.h"
-#include "cmd/kedge/flags.h"
-#include "cmd/kedge/serve.h"
-#include "cmd/proxy/proxy.h"
-#include "cmd/saved.h"
+#include "server/config/config.h"
+#include "server/config/flags.h"
+#include "server/fd_limits.h"
+#include "server/proxy/proxy.h"
+#include "server/serve.h"
 #include <signal.h>
 #include <unistd.h>
 
@@ -42,15 +42,15 @@ int main(int argc, char **argv)
     struct config config;
     log_never_wait();
     end_by_signals();
-    saved_mend_environment(environ);
-    saved_mend_arguments(argc, argv);
+    env_sanitize_environment(environ);
+    env_sanitize_arguments(argc, argv);
     if (proxy_is_meant(argc, argv)) {
         return cli_main(&proxy_commands, argc, argv, environ);
     }
     int status = config_load(&config, argc, argv, environ);
     if (status == CONFIG_SERVE) {
         flags_hide_secrets(argc, argv);
-        descriptors_raise();
+        fd_limits_raise();
         end(serve(&config));
     }
     log_finish();

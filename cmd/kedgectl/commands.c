@@ -2,7 +2,7 @@
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgectl/verbs.h"
 #include "cmd/kedgeutl/identity.h"
-#include "cmd/kedgeutl/past.h"
+#include "cmd/kedgeutl/restore_point.h"
 
 #define KV "Key-value commands"
 #define MAINTENANCE "Cluster maintenance commands"
@@ -187,7 +187,7 @@ static const struct cli_flag history_flags[] = {
 static const struct cli_flag undelete_flags[] = {
     BOOL("prefix", "all keys that start with <key>"),
     {"from", 0, CLI_STRING, "", NULL, false, "read the keys from a snapshot file, a backup directory or s3://BUCKET/PREFIX"},
-    PAST_FLAGS,
+    RESTORE_POINT_FLAGS,
     IDENTITY_FLAG,
     BOOL("dry-run", "print what would be restored, and write nothing"),
     BOOL("force", "allow keys under /registry/, which belong to Kubernetes"),

@@ -2,7 +2,7 @@
 #ifndef CMD_KEDGECTL_VERBS_H
 #define CMD_KEDGECTL_VERBS_H
 
-#include "cmd/cli.h"
+#include "base/cli/cli.h"
 
 cli_run verb_get, verb_put, verb_del, verb_undelete, verb_txn, verb_watch, verb_compaction;
 cli_run verb_lease_grant, verb_lease_revoke, verb_lease_timetolive, verb_lease_list, verb_lease_keep_alive;

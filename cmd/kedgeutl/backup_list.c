@@ -1,6 +1,6 @@
 /* backup list: the lineages in a destination, their backups, the time spans that can be restored, and the gaps. */
-#include "base/gojson.h"
-#include "base/human.h"
+#include "base/text/gojson.h"
+#include "base/text/human.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/destination.h"
 #include "cmd/kedgeutl/formats.h"

@@ -1,5 +1,5 @@
 /* backup prune: removes a lineage, or its old backups. A running cluster only ever prunes its own lineage. */
-#include "base/gotext.h"
+#include "base/text/gotext.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/destination.h"
 #include "snapshot/backup/backup_retain.h"
@@ -58,7 +58,7 @@ static bool is_current_successor(const struct backup_catalog *catalog, const str
 }
 
 static int check_request(struct cli_call *call, const struct backup_catalog *catalog,
-                         const struct backup_lineage *lineage, struct backup_keep *keep)
+                         const struct backup_lineage *lineage, struct backup_policy *keep)
 {
     const char *policy = cli_string(call, "keep");
     if (lineage == NULL) {
@@ -70,7 +70,7 @@ static int check_request(struct cli_call *call, const struct backup_catalog *cat
                         "nothing was removed, because a manifest is unreadable and may belong to this lineage");
     }
     if (cli_given(call, "keep")) {
-        const char *error = *policy == '\0' ? "it is empty" : backup_keep_parse(&call->arena, policy, keep);
+        const char *error = *policy == '\0' ? "it is empty" : backup_policy_parse(&call->arena, policy, keep);
         return error == NULL ? CLI_OK
                              : cli_fail(CLI_BAD_ARGS, "--keep %s: %s", gotext_quoted(&call->arena, policy), error);
     }
@@ -95,7 +95,7 @@ static int prune(struct cli_call *call, struct destination *destination, const s
 {
     const struct backup_catalog *catalog = &destination->catalog;
     struct pruning p = {.removal = {.dry_run = cli_bool(call, "dry-run"), .removed = removed}, .json = json};
-    struct backup_keep keep;
+    struct backup_policy keep;
     lineage = lineage == NULL && catalog->count == 1 && cli_given(call, "keep") ? catalog->lineages : lineage;
     int status = check_request(call, catalog, lineage, &keep);
     if (status != CLI_OK) {

@@ -1,5 +1,5 @@
 /* backup verify: reads the backups of a destination with their WAL segments, as a restore would. Writes nothing. */
-#include "base/gojson.h"
+#include "base/text/gojson.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/destination.h"
 #include "cmd/kedgeutl/identity.h"

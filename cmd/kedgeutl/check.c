@@ -2,7 +2,7 @@
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/data.h"
 #include "kv/backend/backend.h"
-#include "kv/backend/lmdb_check.h"
+#include "kv/backend/lmdb/lmdb_check.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>

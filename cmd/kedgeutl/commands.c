@@ -1,5 +1,5 @@
 #include "cmd/kedgeutl/commands.h"
-#include "cmd/version.h"
+#include "base/cli/version_text.h"
 
 #define UTILITY "Commands"
 

@@ -2,7 +2,7 @@
 #ifndef CMD_KEDGEUTL_COMMANDS_H
 #define CMD_KEDGEUTL_COMMANDS_H
 
-#include "cmd/cli.h"
+#include "base/cli/cli.h"
 
 extern const struct cli_program kedgeutl;
 

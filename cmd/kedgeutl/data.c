@@ -1,7 +1,7 @@
 #include "cmd/kedgeutl/data.h"
 #include "base/error.h"
-#include "cmd/kedge/readable_file.h"
-#include "snapshot/source.h"
+#include "server/migrate/etcd_readable_file.h"
+#include "snapshot/stream/source.h"
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>

@@ -1,11 +1,11 @@
 /* defrag: the store of a stopped member, written anew without free pages. The new file stands beside the old one until
  * it is whole and synced, and takes its name in one step; whatever ends this before leaves the old one as it was. */
-#include "base/clock.h"
 #include "base/error.h"
-#include "base/human.h"
 #include "base/log.h"
 #include "base/net/loop.h"
-#include "cmd/kedgectl/printer.h"
+#include "base/os/clock.h"
+#include "base/text/human.h"
+#include "cmd/common/output/printer.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/data.h"
 #include "cmd/kedgeutl/formats.h"

@@ -1,8 +1,8 @@
 #include "cmd/kedgeutl/destination.h"
 
-#include "base/gotext.h"
-#include "snapshot/object/object_credentials.h"
-#include "snapshot/object/object_url.h"
+#include "base/text/gotext.h"
+#include "snapshot/s3/object_credentials.h"
+#include "snapshot/s3/object_url.h"
 #include <stdio.h>
 
 const char *destination_connect(struct arena *arena, const char *where, struct destination *out)
@@ -96,7 +96,7 @@ const char *destination_path(struct arena *arena, const char *where, const char 
 const char *destination_of(struct arena *arena, const char *path, const char **name)
 {
     if (object_url_is_one(path)) {
-        return object_url_folder(arena, path, name);
+        return object_url_parent(arena, path, name);
     }
     const char *slash = strrchr(path, '/');
     *name = slash == NULL ? path : slash + 1;

@@ -2,7 +2,7 @@
 #ifndef CMD_KEDGEUTL_DESTINATION_H
 #define CMD_KEDGEUTL_DESTINATION_H
 
-#include "cmd/cli.h"
+#include "base/cli/cli.h"
 #include "snapshot/backup/backup_choose.h"
 
 #define LINEAGE_FLAG                                                                                                   \

@@ -1,10 +1,10 @@
 /* diff: which keys were created, deleted and changed between two moments, each of a backup or a server. */
-#include "base/gojson.h"
+#include "base/text/gojson.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/diff_side.h"
 #include "cmd/kedgeutl/formats.h"
 #include "cmd/kedgeutl/identity.h"
-#include "cmd/kedgeutl/past.h"
+#include "cmd/kedgeutl/restore_point.h"
 #include <stdio.h>
 
 #define TEXT(name, help)                                                                                               \
@@ -16,7 +16,7 @@ const struct cli_flag commands_diff_flags[] = {
     TEXT("prefix", "only keys that begin with this"),
     {"values", 0, CLI_BOOL, "false", NULL, false, "print values too"},
     IDENTITY_FLAG,
-    PAST_CHOICE_FLAGS,
+    RESTORE_POINT_CHOICE_FLAGS,
     TEXT("cacert", "of a server: file with the authorities that sign it; else the system's"),
     TEXT("cert", "of a server: file with the client's certificate"),
     TEXT("key", "of a server: file with the client's key"),

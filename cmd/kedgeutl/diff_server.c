@@ -1,6 +1,6 @@
 /* A server's side, etcd's or kedge's: pages of keys, all at the revision of the first one. */
 #include "base/hash128.h"
-#include "cmd/kedgectl/session.h"
+#include "cmd/common/session.h"
 #include "cmd/kedgeutl/diff_side.h"
 #include "grpc/insight.pb-c.h"
 

@@ -2,10 +2,10 @@
 #include "cmd/kedgeutl/diff_side.h"
 
 #include "base/error.h"
-#include "base/gotext.h"
 #include "base/hash128.h"
+#include "base/text/gotext.h"
 #include "cmd/kedgeutl/formats.h"
-#include "cmd/kedgeutl/past.h"
+#include "cmd/kedgeutl/restore_point.h"
 #include "snapshot/input.h"
 #include <stdlib.h>
 #include <unistd.h>
@@ -14,7 +14,7 @@
 
 struct scan {
     struct snapshot_visitor visitor; /* first */
-    struct kv_content *content;
+    struct kv_validation *content;
     enum backend_table table; /* BACKEND_TABLES: none of etcd's */
     int64_t to;
     diff_side_visitor *visit;
@@ -72,7 +72,7 @@ static int visit_row(struct snapshot_visitor *visitor, struct bytes name, struct
     struct revision at;
     struct row_fields fields;
     bool gone;
-    int error = r->table == BACKEND_TABLES ? 0 : kv_content_row(r->content, r->table, name, value);
+    int error = r->table == BACKEND_TABLES ? 0 : kv_validation_row(r->content, r->table, name, value);
     if (error != 0 || r->table != BACKEND_KEY) {
         return error;
     }
@@ -103,7 +103,7 @@ static void take_change(void *arg, int64_t revision, bool tombstone, const struc
     }
 }
 
-static int check_reach(const char *path, int64_t revision, const struct kv_content_facts *facts)
+static int check_reach(const char *path, int64_t revision, const struct kv_validation_facts *facts)
 {
     int64_t from = facts->compact_revision > 0 ? facts->compact_revision : 1;
     return revision == 0 || (revision >= from && revision <= facts->revision)
@@ -112,11 +112,11 @@ static int check_reach(const char *path, int64_t revision, const struct kv_conte
                           (long long)from, (long long)facts->revision);
 }
 
-int diff_side_scan(struct cli_call *call, const struct past *past, diff_side_visitor *visit, void *arg,
-                   struct kv_content_facts *facts)
+int diff_side_scan(struct cli_call *call, const struct restore_point *past, diff_side_visitor *visit, void *arg,
+                   struct kv_validation_facts *facts)
 {
     struct scan scan = {.visitor = {.bucket = visit_bucket, .row = visit_row},
-                        .content = kv_content_new(),
+                        .content = kv_validation_new(),
                         .table = BACKEND_TABLES,
                         .to = past->at_revision == 0 ? INT64_MAX : past->at_revision,
                         .visit = visit,
@@ -128,14 +128,14 @@ int diff_side_scan(struct cli_call *call, const struct past *past, diff_side_vis
     while (result == SNAPSHOT_MORE) {
         result = snapshot_input_step(input, &scan.visitor, STEP_ROWS);
     }
-    kv_content_facts(scan.content, facts);
+    kv_validation_facts(scan.content, facts);
     const char *reason = snapshot_input_reason(input);
     if (result < 0 && *reason == '\0') {
-        reason = arena_printf(&call->arena, "%s: %s", past->file, kv_content_reason(scan.content));
+        reason = arena_printf(&call->arena, "%s: %s", past->file, kv_validation_reason(scan.content));
     }
     int status = result >= 0 ? CLI_OK : cli_fail(CLI_ERROR, "%s", reason);
     snapshot_input_close(input);
-    kv_content_free(scan.content);
+    kv_validation_free(scan.content);
     return status;
 }
 
@@ -144,13 +144,13 @@ static int by_name(const void *a, const void *b)
     return bytes_compare((*(struct diff_key *const *)a)->key, (*(struct diff_key *const *)b)->key);
 }
 
-static int read_backup(struct cli_call *call, const struct past *past, struct bytes prefix, bool values,
+static int read_backup(struct cli_call *call, const struct restore_point *past, struct bytes prefix, bool values,
                        struct diff_side *out)
 {
     const char *path = past->file;
     int64_t revision = past->at_revision;
     struct reading r = {.call = call, .prefix = prefix, .values = values, .side = out};
-    struct kv_content_facts facts;
+    struct kv_validation_facts facts;
     keymap_init(&r.keys, 0);
     int status = diff_side_scan(call, past, take_change, &r, &facts);
     keymap_free(&r.keys);
@@ -188,7 +188,7 @@ static const char *split(struct cli_call *call, const char *what, struct backup_
     }
     if (gotext_int(&call->arena, at + 1, 10, 64, &number) == NULL) {
         aim->revision = number;
-    } else if (past_time(at + 1, &number)) {
+    } else if (restore_point_time(at + 1, &number)) {
         aim->time_s = number;
     } else {
         return what;
@@ -198,7 +198,7 @@ static const char *split(struct cli_call *call, const char *what, struct backup_
 
 int diff_side_read(struct cli_call *call, const char *what, struct bytes prefix, bool values, struct diff_side *out)
 {
-    struct past past = {0};
+    struct restore_point past = {0};
     const char *name = split(call, what, &past.aim);
     *out = (struct diff_side){0};
     if (lacks_scheme(name)) {
@@ -210,9 +210,9 @@ int diff_side_read(struct cli_call *call, const char *what, struct bytes prefix,
         return cli_fail(CLI_ERROR, "a server's earlier moments are named by @REVISION, which kedgectl history tells");
     }
     int status = server ? diff_server_read(call, name, past.aim.revision, prefix, values, out)
-                        : past_reach(call, name, NULL, &past);
+                        : restore_point_reach(call, name, NULL, &past);
     status = server || status != CLI_OK ? status : read_backup(call, &past, prefix, values, out);
-    past_end(&past);
+    restore_point_end(&past);
     if (out->count > 0) {
         qsort(out->keys, out->count, sizeof *out->keys, by_name);
     }

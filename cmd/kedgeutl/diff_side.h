@@ -3,10 +3,10 @@
 #ifndef CMD_KEDGEUTL_DIFF_SIDE_H
 #define CMD_KEDGEUTL_DIFF_SIDE_H
 
-#include "base/keymap.h"
-#include "cmd/cli.h"
-#include "kv/content.h"
-#include "kv/row.h"
+#include "base/cli/cli.h"
+#include "base/containers/keymap.h"
+#include "kv/mvcc/row.h"
+#include "kv/recovery/validate.h"
 
 struct diff_key {
     struct keymap_node node;
@@ -18,7 +18,7 @@ struct diff_key {
 };
 
 struct backup_manifest;
-struct past;
+struct restore_point;
 
 struct diff_side {
     int64_t revision;
@@ -38,8 +38,8 @@ int64_t diff_side_time(const struct diff_side *side, const struct diff_key *key)
 /* Calls `visit` for each change in a backup, oldest first, up to past->at_revision. The caller checks in *facts that the
  * backup has that revision. CLI_OK, or the exit status after a message. */
 typedef void diff_side_visitor(void *arg, int64_t revision, bool tombstone, const struct row_fields *row);
-int diff_side_scan(struct cli_call *call, const struct past *past, diff_side_visitor *visit, void *arg,
-                   struct kv_content_facts *facts);
+int diff_side_scan(struct cli_call *call, const struct restore_point *past, diff_side_visitor *visit, void *arg,
+                   struct kv_validation_facts *facts);
 
 /* diff_server.c */
 int diff_server_read(struct cli_call *call, const char *url, int64_t revision, struct bytes prefix, bool values,

@@ -3,10 +3,10 @@
  * that starts on it goes on where kedge stopped. */
 #include "snapshot/export.h"
 #include "base/error.h"
-#include "cmd/kedge/generation.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/export_files.h"
 #include "raft/wal/wal.h"
+#include "server/storage/generation.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -93,7 +93,7 @@ static int read_log(struct export *e)
     return error == 0 ? CLI_OK : fail(e, e->wal_dir, reason != NULL ? reason : mem_strdup(error_text(error)));
 }
 
-/* What kedge asks at its start (cmd/kedge/member.c). A log that begins above the store has an image beside it, which
+/* What kedge asks at its start (server/member.c). A log that begins above the store has an image beside it, which
  * etcd takes over as kedge would. */
 static int check_fit(struct export *e)
 {

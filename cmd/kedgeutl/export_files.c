@@ -1,8 +1,8 @@
 #include "cmd/kedgeutl/export_files.h"
 
-#include "base/atomic_file.h"
-#include "base/folder.h"
-#include "base/write_all.h"
+#include "base/os/atomic_file.h"
+#include "base/os/dir.h"
+#include "base/os/write_all.h"
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -194,7 +194,7 @@ bool export_files_copy(struct export_files *files, const char *from, const char 
 
 static bool sync_folder(struct export_files *files, const char *path)
 {
-    return folder_sync(path) == 0 || export_files_failed(files, "cannot sync", path);
+    return dir_sync(path) == 0 || export_files_failed(files, "cannot sync", path);
 }
 
 bool export_files_end(struct export_files *files)

@@ -2,9 +2,9 @@
 #ifndef CMD_KEDGEUTL_FORMATS_H
 #define CMD_KEDGEUTL_FORMATS_H
 
-#include "cmd/cli.h"
-#include "cmd/kedgectl/printer.h"
-#include "cmd/kedgectl/table.h"
+#include "base/cli/cli.h"
+#include "cmd/common/output/printer.h"
+#include "cmd/common/output/table.h"
 
 /* --write-out, for a command that has all formats but protobuf. CLI_OK, or the exit status after a message. */
 int formats_find(struct cli_call *call, enum print_format *format);

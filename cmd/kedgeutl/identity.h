@@ -2,8 +2,8 @@
 #ifndef CMD_KEDGEUTL_IDENTITY_H
 #define CMD_KEDGEUTL_IDENTITY_H
 
-#include "cmd/cli.h"
-#include "snapshot/age.h"
+#include "base/cli/cli.h"
+#include "snapshot/stream/age.h"
 
 #define IDENTITY_FLAG                                                                                                  \
     {                                                                                                                  \

@@ -1,10 +1,10 @@
+#include "base/cli/env_sanitize.h"
 #include "cmd/kedgeutl/commands.h"
-#include "cmd/saved.h"
 #include <unistd.h>
 
 int main(int argc, char **argv)
 {
-    saved_mend_environment(environ);
-    saved_mend_arguments(argc, argv);
+    env_sanitize_environment(environ);
+    env_sanitize_arguments(argc, argv);
     return cli_main(&kedgeutl, argc, argv, environ);
 }

@@ -2,12 +2,12 @@
  * nothing differs in the store but the version's own row, which 3.5 does not have; and the log holds nothing that 3.5
  * does not know, whatever kedge wrote to it. */
 #include "base/error.h"
-#include "base/gotext.h"
 #include "base/log.h"
+#include "base/text/gotext.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/data.h"
 #include "cmd/kedgeutl/formats.h"
-#include "kv/version.h"
+#include "kv/cluster/version.h"
 #include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>

@@ -2,10 +2,10 @@
  *
  * It is a restore into a folder of its own below the temporary one, and a kedge on it. Leases are left out, so that nothing
  * ends while somebody looks. A command that was killed leaves its folder; the next one removes it. */
-#include "base/gotext.h"
+#include "base/text/gotext.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/identity.h"
-#include "cmd/kedgeutl/past.h"
+#include "cmd/kedgeutl/restore_point.h"
 #include "snapshot/restore.h"
 #include <arpa/inet.h>
 #include <errno.h>
@@ -27,7 +27,7 @@
 enum { STEP_ROWS = 100000 };
 
 const struct cli_flag commands_open_flags[] = {
-    PAST_FLAGS,
+    RESTORE_POINT_FLAGS,
     {"listen", 0, CLI_STRING, "127.0.0.1:12379", NULL, false, "address of loopback for clients"},
     {"wait", 0, CLI_DURATION, "10m", NULL, false, "how long the server may take to begin: a large store is read whole"},
     IDENTITY_FLAG,
@@ -185,7 +185,8 @@ static const char *serve(struct scratch *p, const char *listen, const struct soc
 
 /* --- the command -------------------------------------------------------------------------------------------------- */
 
-static const char *restore(struct cli_call *call, const struct scratch *p, const struct past *past, int64_t *revision)
+static const char *restore(struct cli_call *call, const struct scratch *p, const struct restore_point *past,
+                           int64_t *revision)
 {
     static const char *const urls[] = {"http://127.0.0.1:1"};
     static const struct snapshot_restore_member member = {"open", urls, 1};
@@ -210,19 +211,20 @@ static const char *restore(struct cli_call *call, const struct scratch *p, const
     }
     *revision = snapshot_restore_result(restore)->revision;
     const char *error =
-        progress < 0 ? arena_printf(p->arena, "%s%s", snapshot_restore_reason(restore), past_hint(call, past)) : NULL;
+        progress < 0 ? arena_printf(p->arena, "%s%s", snapshot_restore_reason(restore), restore_point_hint(call, past))
+                     : NULL;
     snapshot_restore_free(restore);
     return error;
 }
 
-static const char *open_past(struct cli_call *call, const struct past *past, struct scratch *place)
+static const char *open_past(struct cli_call *call, const struct restore_point *past, struct scratch *place)
 {
     struct sockaddr_in address;
     int64_t revision;
     const char *listen = cli_string(call, "listen"), *error = take_address(&call->arena, listen, &address);
     error = error != NULL ? error : restore(call, place, past, &revision);
     if (error == NULL && past->backup != NULL) {
-        fprintf(stderr, "Opened %s.\n", past_describe(&call->arena, past, revision));
+        fprintf(stderr, "Opened %s.\n", restore_point_describe(&call->arena, past, revision));
     }
     return error != NULL || ending != 0
                ? error
@@ -233,7 +235,7 @@ int commands_open(struct cli_call *call)
 {
     struct scratch place = {.arena = &call->arena};
     struct sockaddr_in ignored;
-    struct past past = {0};
+    struct restore_point past = {0};
     if (call->arg_count != 1) {
         return cli_fail(CLI_BAD_ARGS, "open takes one backup, or the folder that a server writes its backups to");
     }
@@ -245,11 +247,12 @@ int commands_open(struct cli_call *call)
     signal(SIGTERM, on_ending);
     signal(SIGHUP, on_ending);
     error = scratch_make(&place);
-    int status = error != NULL ? cli_fail(CLI_ERROR, "%s", error) : past_find(call, place.path, &ending, &past);
+    int status =
+        error != NULL ? cli_fail(CLI_ERROR, "%s", error) : restore_point_find(call, place.path, &ending, &past);
     if (status == CLI_OK) {
         error = open_past(call, &past, &place);
     }
-    past_end(&past);
+    restore_point_end(&past);
     const char *left = scratch_remove(&place);
     error = error != NULL ? error : left;
     return status != CLI_OK || error == NULL ? status : cli_fail(CLI_ERROR, "%s", error);

@@ -1,14 +1,14 @@
 /* snapshot restore: flags, refusals and log lines of etcdutl (etcdutl.tsv, output.tsv) around snapshot/restore.h. */
 #include "snapshot/restore.h"
 #include "base/error.h"
-#include "base/gojson.h"
-#include "base/gotext.h"
-#include "base/human.h"
-#include "cmd/kedge/config.h"
+#include "base/text/gojson.h"
+#include "base/text/gotext.h"
+#include "base/text/human.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/formats.h"
 #include "cmd/kedgeutl/identity.h"
 #include "cmd/kedgeutl/restore_report.h"
+#include "server/config/config.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,7 +29,7 @@ const struct cli_flag commands_restore_flags[] = {
     {"bump-revision", 0, CLI_STRING, "0", NULL, false,
      "add this to the latest revision; auto: add a multiple of 1000000000 and mark it compacted"},
     {"mark-compacted", 0, CLI_BOOL, "false", NULL, false, "mark all revisions up to there as compacted"},
-    PAST_FLAGS,
+    RESTORE_POINT_FLAGS,
     {"raft-index", 0, CLI_INT64, "0", NULL, false,
      "use the data as of this Raft index, as an earlier restore printed it"},
     IDENTITY_FLAG,
@@ -152,8 +152,8 @@ static void log_hint(const struct snapshot_restore_config *config, const struct 
     }
 }
 
-static void print_dry(struct cli_call *call, const struct snapshot_restore_config *config, const struct past *past,
-                      const struct snapshot_restore_result *r)
+static void print_dry(struct cli_call *call, const struct snapshot_restore_config *config,
+                      const struct restore_point *past, const struct snapshot_restore_result *r)
 {
     const struct snapshot_status *s = &r->status;
     enum print_format format = PRINT_SIMPLE;
@@ -186,7 +186,7 @@ static void print_dry(struct cli_call *call, const struct snapshot_restore_confi
            (unsigned long long)s->keys, (long long)r->revision, (unsigned long long)r->leases,
            (unsigned long long)r->users, human_bytes(&call->arena, s->size));
     if (past->backup != NULL) {
-        printf("It is %s.\n", past_describe(&call->arena, past, r->source_revision));
+        printf("It is %s.\n", restore_point_describe(&call->arena, past, r->source_revision));
     }
     if (config->bump_revision == 0) {
         printf("%s " HINT "\n", r->kubernetes ? "It is of Kubernetes:" : "Note:");
@@ -210,7 +210,7 @@ static const char *hint_of_kind(const struct snapshot_restore_config *config, co
                  : cli_advice(" (it does not begin as a snapshot does: is it the right file?)");
 }
 
-static int run(struct cli_call *call, const struct snapshot_restore_config *config, const struct past *past)
+static int run(struct cli_call *call, const struct snapshot_restore_config *config, const struct restore_point *past)
 {
     struct snapshot_restore *restore = snapshot_restore_new(config);
     int progress, status = CLI_OK;
@@ -219,8 +219,9 @@ static int run(struct cli_call *call, const struct snapshot_restore_config *conf
     const struct snapshot_restore_result *result = snapshot_restore_result(restore);
     if (progress != SNAPSHOT_DONE) {
         const char *reason = snapshot_restore_reason(restore);
-        status = cli_fail(CLI_ERROR, "%s%s%s", reason, hint_of_kind(config, reason),
-                          progress == ERR_CORRUPT_DATA || past->plan.lineage == NULL ? past_hint(call, past) : "");
+        status =
+            cli_fail(CLI_ERROR, "%s%s%s", reason, hint_of_kind(config, reason),
+                     progress == ERR_CORRUPT_DATA || past->plan.lineage == NULL ? restore_point_hint(call, past) : "");
     } else if (config->dry_run) {
         print_dry(call, config, past, result);
     } else {
@@ -247,7 +248,7 @@ static const char *beside(struct arena *arena, const char *data_dir)
 static int find_aim(struct cli_call *call, struct backup_aim *aim)
 {
     int64_t index = cli_number(call, "raft-index");
-    int status = past_aim(call, aim);
+    int status = restore_point_aim(call, aim);
     if (status == CLI_OK && (index < 0 || (index > 0 && !backup_aim_is_latest(*aim)))) {
         return cli_fail(CLI_BAD_ARGS,
                         "--raft-index takes a positive number, and cannot be used with --revision or --at");
@@ -261,10 +262,10 @@ static int find_aim(struct cli_call *call, struct backup_aim *aim)
 
 static int restore_past(struct cli_call *call, struct snapshot_restore_config *config)
 {
-    struct past past = {0};
+    struct restore_point past = {0};
     int status = find_aim(call, &past.aim);
     const char *store = config->dry_run ? NULL : beside(&call->arena, config->data_dir);
-    status = status != CLI_OK ? status : past_reach(call, call->args[0], store, &past);
+    status = status != CLI_OK ? status : restore_point_reach(call, call->args[0], store, &past);
     if (status == CLI_OK) {
         config->file = past.file;
         config->keys = past.keys;
@@ -276,7 +277,7 @@ static int restore_past(struct cli_call *call, struct snapshot_restore_config *c
         }
         status = run(call, config, &past);
     }
-    past_end(&past);
+    restore_point_end(&past);
     return status;
 }
 

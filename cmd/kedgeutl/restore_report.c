@@ -25,7 +25,8 @@ static void append_flag(struct buffer *out, const char *name, const char *value)
 }
 
 /* "Latest", a time and `auto` can each mean something else a minute later, so the command names their results. */
-static void append_point(struct buffer *out, const struct snapshot_restore_config *config, const struct past *past)
+static void append_point(struct buffer *out, const struct snapshot_restore_config *config,
+                         const struct restore_point *past)
 {
     if (past->plan.lineage != NULL) {
         append_flag(out, "backup", past->backup->name);
@@ -57,7 +58,7 @@ static void append_given_flags(struct buffer *out, struct cli_call *call)
 }
 
 static void append_command(struct buffer *out, struct cli_call *call, const struct snapshot_restore_config *config,
-                           const struct past *past, const struct snapshot_restore_member *member)
+                           const struct restore_point *past, const struct snapshot_restore_member *member)
 {
     const char *source = call->args[0], *urls = member->peer_urls[0];
     for (size_t i = 1; i < member->peer_url_count; i++) {
@@ -76,12 +77,12 @@ static void append_command(struct buffer *out, struct cli_call *call, const stru
     buffer_printf(out, "\n");
 }
 
-void restore_report(struct cli_call *call, const struct snapshot_restore_config *config, const struct past *past,
-                    const struct snapshot_restore_result *result)
+void restore_report(struct cli_call *call, const struct snapshot_restore_config *config,
+                    const struct restore_point *past, const struct snapshot_restore_result *result)
 {
     struct buffer out = {0};
     buffer_printf(&out, "Restored %s. Fingerprint: %" PRIx64 ".\n",
-                  past_describe(&call->arena, past, result->source_revision), result->fingerprint);
+                  restore_point_describe(&call->arena, past, result->source_revision), result->fingerprint);
     if (config->member_count > 1) {
         buffer_printf(
             &out, "Members with different fingerprints refuse each other. To give the others the same data, run:\n");

@@ -3,11 +3,11 @@
 #ifndef CMD_KEDGEUTL_RESTORE_REPORT_H
 #define CMD_KEDGEUTL_RESTORE_REPORT_H
 
-#include "cmd/kedgeutl/past.h"
+#include "cmd/kedgeutl/restore_point.h"
 #include "snapshot/restore.h"
 
 /* To standard error: etcdutl prints nothing on standard output. */
-void restore_report(struct cli_call *call, const struct snapshot_restore_config *config, const struct past *past,
-                    const struct snapshot_restore_result *result);
+void restore_report(struct cli_call *call, const struct snapshot_restore_config *config,
+                    const struct restore_point *past, const struct snapshot_restore_result *result);
 
 #endif

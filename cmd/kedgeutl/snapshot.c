@@ -1,8 +1,8 @@
 /* snapshot status: what a backup holds, in the words of etcdutl (output.tsv). Where etcdutl dies of a damaged file, the
  * place of the damage is told; a checksum at the end that is wrong is told too (etcdutl leaves that to restore). */
 #include "base/error.h"
-#include "base/gojson.h"
-#include "base/human.h"
+#include "base/text/gojson.h"
+#include "base/text/human.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/formats.h"
 #include "cmd/kedgeutl/identity.h"

@@ -1,8 +1,8 @@
 /* Prints the manual page of a program, made from its table of commands or flags. Runs when kedge is built; it is not
  * installed itself. */
-#include "cmd/kedge/flags.h"
 #include "cmd/kedgectl/verbs.h"
 #include "cmd/kedgeutl/commands.h"
+#include "server/config/flags.h"
 #include <stdio.h>
 
 int main(int argc, char **argv)

@@ -12,8 +12,8 @@
 #include "core/core.h"
 #include "raft/wal/wal.h"
 #include "snapshot/backup/backup_catalog.h"
-#include "snapshot/backup/backup_keep.h"
-#include "snapshot/backup/backup_lead.h"
+#include "snapshot/backup/backup_coordinator.h"
+#include "snapshot/backup/backup_policy.h"
 
 /* A lane runs its jobs in order. Each has its own target. */
 enum backup_lane { BACKUP_LANE_WRITE, BACKUP_LANE_READ, BACKUP_LANE_ARCHIVE, BACKUP_LANES };
@@ -48,7 +48,7 @@ struct backup_agent_config {
     const char *name, *destination;              /* for manifests and the log; they outlive the agent */
     struct backup_target *targets[BACKUP_LANES]; /* the host's; all NULL if the member has no destination */
     struct backup_schedule schedule;
-    struct backup_keep keep;
+    struct backup_policy keep;
     struct age_recipients recipients;
     bool zstd;
     uint64_t archive_interval_ms; /* 0 = the WAL is not archived */

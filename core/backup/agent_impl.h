@@ -29,7 +29,7 @@ struct backup_agent {
     bool wants_backup; /* outside the schedule; the archiver orders it */
 
     /* orders.c */
-    struct backup_lead lead;
+    struct backup_coordinator lead;
     struct list orders;              /* on their way to other members */
     struct list requests;            /* of backup_now.node: waiting for a permit */
     uint64_t seen_term, seen_number; /* of the last order that came */

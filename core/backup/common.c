@@ -27,7 +27,7 @@ void agent_failed(struct backup_agent *agent, const char *message, const char *e
 
 void agent_slot_taken(struct backup_agent *agent, int64_t slot_s)
 {
-    agent->last_slot_s = backup_lead_later_s(agent->last_slot_s, slot_s, agent_wall_s(agent));
+    agent->last_slot_s = backup_coordinator_later_s(agent->last_slot_s, slot_s, agent_wall_s(agent));
 }
 
 const struct backup_lineage *agent_lineage_in(const struct backup_catalog *catalog, const struct kv_lineage *lineage)

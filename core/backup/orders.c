@@ -1,9 +1,9 @@
 /* What goes between the members: the leader's orders, the reports that answer them, and requests for a permit to take a
- * backup outside the schedule. All are POSTs to the peer port (orders.proto). backup_lead.h decides. */
+ * backup outside the schedule. All are POSTs to the peer port (orders.proto). backup_coordinator.h decides. */
 #include "core/backup/agent_impl.h"
 
 #include "base/error.h"
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include "core/backup/orders.pb-c.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -59,7 +59,7 @@ static const char *why_unable(const struct backup_agent *agent)
                : run_since_s(agent->run) == 0 ? "this member is still cleaning up after its last backup"
                                               : "this member is already taking a backup";
     }
-    return core_aside(core)        ? "this member's disk is full, so its data is behind: use another member"
+    return core_degraded(core)     ? "this member's disk is full, so its data is behind: use another member"
            : core_disk_hangs(core) ? "this member's disk does not respond, so its data is behind: use another member"
                                    : NULL;
 }
@@ -143,7 +143,7 @@ int backup_agent_serve(struct backup_agent *agent, bool is_order, struct bytes b
         status = serve_order(agent, said, arena, response);
     } else {
         Kedgepb__BackupGrant grant = KEDGEPB__BACKUP_GRANT__INIT;
-        grant.run = backup_lead_request(&agent->lead, said->from, agent_now_ms(agent), &grant.busy);
+        grant.run = backup_coordinator_request(&agent->lead, said->from, agent_now_ms(agent), &grant.busy);
         *response = pb_pack(&grant.base, arena);
     }
     agent_wake(agent);
@@ -175,7 +175,7 @@ static void order_answered(struct core_peer_call *call)
                                         .last_s = said->last};
         agent_slot_taken(agent, report.last_s);
     }
-    backup_lead_answer(&agent->lead, call->to, sent->term, &report, agent_now_ms(agent));
+    backup_coordinator_answer(&agent->lead, call->to, sent->term, &report, agent_now_ms(agent));
     free_order(sent);
     agent_wake(agent);
 }
@@ -219,18 +219,18 @@ static void give_orders(struct backup_agent *agent)
     struct backup_peer peers[BACKUP_PEERS];
     struct backup_order orders[BACKUP_PEERS];
     struct raft_status status = core_raft_status(agent->config.core);
-    const struct backup_lead_facts facts = {.now_ms = agent_now_ms(agent),
-                                            .wall_s = agent_wall_s(agent),
-                                            .leads = status.role == RAFT_LEADER,
-                                            .term = status.term,
-                                            .peers = peers,
-                                            .count = list_peers(agent, peers)};
-    backup_lead_learn(&agent->lead, agent->last_slot_s, facts.wall_s);
-    size_t count = backup_lead_turn(&agent->lead, &facts, orders);
+    const struct backup_coordinator_facts facts = {.now_ms = agent_now_ms(agent),
+                                                   .wall_s = agent_wall_s(agent),
+                                                   .leads = status.role == RAFT_LEADER,
+                                                   .term = status.term,
+                                                   .peers = peers,
+                                                   .count = list_peers(agent, peers)};
+    backup_coordinator_learn(&agent->lead, agent->last_slot_s, facts.wall_s);
+    size_t count = backup_coordinator_turn(&agent->lead, &facts, orders);
     for (size_t i = 0; i < count; i++) {
         if (orders[i].to == own_id(agent)) {
             struct backup_report report = obey(agent, &orders[i], own_id(agent));
-            backup_lead_answer(&agent->lead, orders[i].to, orders[i].term, &report, facts.now_ms);
+            backup_coordinator_answer(&agent->lead, orders[i].to, orders[i].term, &report, facts.now_ms);
         } else {
             send_order(agent, &orders[i]);
         }
@@ -252,7 +252,7 @@ static void report_missed(struct backup_agent *agent)
 static uint64_t lead_deadline(const struct backup_agent *agent)
 {
     int64_t wall_ms = agent->config.host->wall_ms(agent->config.host);
-    uint64_t wait_ms = backup_lead_wait_ms(&agent->lead, wall_ms / 1000);
+    uint64_t wait_ms = backup_coordinator_wait_ms(&agent->lead, wall_ms / 1000);
     if (wait_ms == UINT64_MAX) {
         return UINT64_MAX;
     }
@@ -315,7 +315,7 @@ static void ask_leader(struct backup_now *now)
     struct raft_status status = core_raft_status(agent->config.core);
     uint64_t busy = 0;
     if (status.leader == own_id(agent) || status.leader == RAFT_NONE) {
-        uint64_t run = backup_lead_request(&agent->lead, own_id(agent), agent_now_ms(agent), &busy);
+        uint64_t run = backup_coordinator_request(&agent->lead, own_id(agent), agent_now_ms(agent), &busy);
         decided(now, run, busy);
         return;
     }

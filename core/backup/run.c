@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "core/member/image_feed.h"
+#include "core/member/snapshot_stream.h"
 #include "snapshot/backup/backup_proof.h"
 #include "snapshot/backup/backup_retain.h"
 #include <stdio.h>
@@ -45,7 +45,7 @@ struct backup_run {
     /* The lane's while a job is out. */
     struct backup_job job;
     struct backup_writer writer;
-    struct image_piece piece;
+    struct snapshot_chunk piece;
     bool slot_taken;    /* by a member that died before it could report that */
     uint64_t end_index; /* of the lineage in the destination */
     struct backup_tips tips;
@@ -58,7 +58,7 @@ struct backup_run {
     atomic_bool cancel;
 
     struct core_request barrier;
-    struct image_feed feed;
+    struct snapshot_stream feed;
     bool feeding, closing; /* the feed is not closed yet; it is about to be */
     bool writable;         /* the target is ready for the first piece */
 };
@@ -131,11 +131,11 @@ static int write_job(struct backup_job *job)
 {
     struct backup_run *run = of_job(job);
     struct backup_host *host = run->agent->config.host;
-    struct image_piece *piece = &run->piece;
+    struct snapshot_chunk *piece = &run->piece;
     int error = 0;
     FAILPOINT(backupWrite);
     if (host->pace != NULL) {
-        host->pace(host, piece->count * IMAGE_BLOB_BYTES);
+        host->pace(host, piece->count * SNAPSHOT_BLOB_BYTES);
     }
     for (size_t i = 0; i < piece->count && error == 0; i++) {
         error = backup_writer_write(&run->writer, shared_bytes(piece->blobs[i]));
@@ -189,7 +189,7 @@ static int clean_job(struct backup_job *job)
 void run_free(struct backup_run *run)
 {
     backup_writer_abort(&run->writer);
-    image_piece_free(&run->piece);
+    snapshot_chunk_free(&run->piece);
     free(run);
 }
 
@@ -218,7 +218,7 @@ static void close_feed(struct backup_run *run)
 {
     if (run->feeding && !run->closing) {
         run->closing = true;
-        image_feed_close(&run->feed);
+        snapshot_stream_close(&run->feed);
     }
 }
 
@@ -340,39 +340,39 @@ static void written(struct backup_job *job)
 
 static void write_next(struct backup_run *run)
 {
-    image_piece_free(&run->piece);
-    if (image_feed_take(&run->feed, &run->piece)) {
+    snapshot_chunk_free(&run->piece);
+    if (snapshot_stream_take(&run->feed, &run->piece)) {
         post(run, write_job, written);
     }
 }
 
-static struct backup_run *of_feed(struct image_feed *feed)
+static struct backup_run *of_feed(struct snapshot_stream *feed)
 {
     return container_of(feed, struct backup_run, feed);
 }
 
-static void feed_opened(struct image_feed *feed)
+static void feed_opened(struct snapshot_stream *feed)
 {
     struct backup_run *run = of_feed(feed);
     describe_view(&run->writer.manifest, core_kv(run->agent->config.core), feed->view, agent_wall_s(run->agent));
     post(run, begin_job, written);
 }
 
-static void feed_ready(struct image_feed *feed)
+static void feed_ready(struct snapshot_stream *feed)
 {
     if (of_feed(feed)->writable) {
         write_next(of_feed(feed));
     }
 }
 
-static void feed_failed(struct image_feed *feed, int error)
+static void feed_failed(struct snapshot_stream *feed, int error)
 {
     fail(of_feed(feed), error == ERR_STOPPED   ? "the member is stopping"
                         : error == ERR_TIMEOUT ? "the backup has made no progress for 30 s"
                                                : error_text(error));
 }
 
-static void feed_closed(struct image_feed *feed)
+static void feed_closed(struct snapshot_stream *feed)
 {
     of_feed(feed)->feeding = false;
     settle(of_feed(feed));
@@ -380,11 +380,11 @@ static void feed_closed(struct image_feed *feed)
 
 static void start_copy(struct backup_run *run)
 {
-    static const struct image_target target = {
+    static const struct snapshot_consumer target = {
         .opened = feed_opened, .ready = feed_ready, .failed = feed_failed, .closed = feed_closed};
     run->phase = PHASE_COPY;
-    run->feed = (struct image_feed){.target = &target, .piece_blobs = PIECE_BLOBS, .checksum = true};
-    run->feeding = image_feed_open(&run->feed, run->agent->config.core) == 0;
+    run->feed = (struct snapshot_stream){.target = &target, .piece_blobs = PIECE_BLOBS, .checksum = true};
+    run->feeding = snapshot_stream_open(&run->feed, run->agent->config.core) == 0;
     if (!run->feeding) {
         fail(run, "the member is stopping");
     }
@@ -524,7 +524,7 @@ static void see_progress(struct backup_run *run)
         run->moved = moved;
         run->job_since_ms = agent_now_ms(run->agent);
         if (run->feeding && !run->closing) {
-            image_feed_progress(&run->feed);
+            snapshot_stream_progress(&run->feed);
         }
     }
 }

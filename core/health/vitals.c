@@ -1,7 +1,7 @@
 #include "core/health/vitals.h"
 
 #include "base/version.h"
-#include "core/health/verdict.h"
+#include "core/health/diagnosis.h"
 #include "raft/raft.h"
 #include <inttypes.h>
 #include <stdarg.h>
@@ -115,7 +115,7 @@ static void notice_disk(struct vitals *v, const struct raft_status *raft)
     uint64_t since_ms = last->syncs.since_ms;
     double ms = mean(&before->syncs, &last->syncs);
     double waits_ms = since_ms == 0 ? 0 : (double)(core_now_ms(v->core) - since_ms);
-    bool slow = verdict_slow_disk(ms, waits_ms);
+    bool slow = diagnosis_slow_disk(ms, waits_ms);
     if (slow && !v->told.slow) {
         vitals_happened(v, "the log's disk is slow: a sync takes %.0f ms", ms > waits_ms ? ms : waits_ms);
     } else if (!slow && v->told.slow) {
@@ -134,14 +134,14 @@ static void notice_work(struct vitals *v, const struct core_stats *stats)
     if (compacted > v->told.compact_revision && v->count > 0) {
         vitals_happened(v, "the history was compacted up to revision %" PRId64, compacted);
     }
-    if (stats->images_installed_total > v->told.images) {
+    if (stats->snapshots_installed_total > v->told.images) {
         vitals_happened(v, "the store came anew from the leader: this member was far behind");
     }
     if (stats->defragments_total > v->told.copies) {
         vitals_happened(v, "the store's free space was given back");
     }
     v->told.compact_revision = compacted;
-    v->told.images = stats->images_installed_total;
+    v->told.images = stats->snapshots_installed_total;
     v->told.copies = stats->defragments_total;
 }
 

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "kv/marks.h"
+#include "kv/recovery/store_meta.h"
 
 /* Up to which entry a restore made the store, while it was never started. 0 = another store. */
 static uint64_t restored_index(struct backend_read *read)
@@ -69,7 +69,7 @@ enum history history_check(const struct kv *kv, const struct wal_contents *log, 
     return history;
 }
 
-int history_take_image(struct kv **kv, const struct wal_contents *log, struct history_images *images)
+int history_take_snapshot(struct kv **kv, const struct wal_contents *log, struct history_snapshots *images)
 {
     struct core_install install = {.at = log->snapshot};
     if (install.at.index <= kv_applied_index(*kv)) {

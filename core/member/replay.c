@@ -30,7 +30,7 @@ static void run_apply(struct replay *r, struct kv_apply *apply)
     kv_apply_begin(r->kv, apply);
     int progress;
     while ((progress = kv_apply_step(r->kv, apply, KV_BUDGET)) == KV_MORE) {
-        kv_purge_step(r->kv, KV_BUDGET); /* it may wait for the end of a large deletion */
+        kv_bulk_delete_step(r->kv, KV_BUDGET); /* it may wait for the end of a large deletion */
     }
     CHECK(progress == KV_DONE, "entry %llu: %s", (unsigned long long)apply->index, error_name(progress));
     if (apply->effects & KV_EFFECT_CLUSTER_VERSION) {
@@ -55,7 +55,7 @@ static int commit(struct replay *r)
 {
     struct backend_batch batch;
     int error = 0;
-    while (kv_purge_step(r->kv, KV_BUDGET) == KV_MORE) {
+    while (kv_bulk_delete_step(r->kv, KV_BUDGET) == KV_MORE) {
     }
     compact(r->kv);
     while (error == 0 && kv_batch_close(r->kv, &batch)) {

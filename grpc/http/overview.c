@@ -1,8 +1,8 @@
 #include "grpc/http/overview.h"
 
-#include "base/gotext.h"
-#include "base/human.h"
-#include "core/health/verdict.h"
+#include "base/text/gotext.h"
+#include "base/text/human.h"
+#include "core/health/diagnosis.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,23 +25,23 @@ struct paper {
 
 /* --- the sentence ------------------------------------------------------------------------------------------------- */
 
-static struct verdict_member *members_of(struct arena *arena, const Kedgepb__Overview *o)
+static struct diagnosis_member *members_of(struct arena *arena, const Kedgepb__Overview *o)
 {
-    struct verdict_member *members = arena_zalloc(arena, (o->n_members + 1) * sizeof *members);
+    struct diagnosis_member *members = arena_zalloc(arena, (o->n_members + 1) * sizeof *members);
     for (size_t i = 0; i < o->n_members; i++) {
         const Kedgepb__MemberOverview *m = o->members[i];
-        members[i] = (struct verdict_member){
+        members[i] = (struct diagnosis_member){
             .id = m->id, .name = m->name, .learner = m->learner, .said = m->said, .clock_ahead_ms = m->clock_ahead_ms};
     }
     return members;
 }
 
-void overview_judge(Kedgepb__Overview *o, struct arena *arena)
+void overview_diagnose(Kedgepb__Overview *o, struct arena *arena)
 {
-    const struct verdict verdict = verdict_of(arena, members_of(arena, o), o->n_members);
-    o->healthy = verdict.healthy;
-    o->sentence = (char *)(uintptr_t)verdict.sentence;
-    o->next = (char *)(uintptr_t)verdict.next;
+    const struct diagnosis diagnosis = diagnose(arena, members_of(arena, o), o->n_members);
+    o->healthy = diagnosis.healthy;
+    o->sentence = (char *)(uintptr_t)diagnosis.sentence;
+    o->next = (char *)(uintptr_t)diagnosis.next;
 }
 
 /* --- tables ------------------------------------------------------------------------------------------------------- */
@@ -191,7 +191,7 @@ static void print_members(struct paper *p, const Kedgepb__Overview *o)
 {
     static const char *const headings[] = {
         "name", "role", "for", "behind", "sync ms (normal)", "write ms (normal)", "writes/s", "store", "version"};
-    uint64_t leader = verdict_leader(members_of(&p->arena, o), o->n_members), newest = 0;
+    uint64_t leader = diagnosis_leader(members_of(&p->arena, o), o->n_members), newest = 0;
     for (size_t i = 0; i < o->n_members; i++) {
         const Kedgepb__Vitals *said = o->members[i]->said;
         newest = said != NULL && said->applied > newest ? said->applied : newest;

@@ -9,7 +9,7 @@ struct arena;
 struct buffer;
 
 /* The sentence, from what the members have said. Texts lie in the arena. */
-void overview_judge(Kedgepb__Overview *overview, struct arena *arena);
+void overview_diagnose(Kedgepb__Overview *overview, struct arena *arena);
 
 /* By name, as people look for them. */
 void overview_sort_members(Kedgepb__Overview *overview);

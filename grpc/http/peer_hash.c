@@ -1,9 +1,9 @@
 /* GET /members/hashkv: a member asks another for its hash at a revision, as JSON in the request's body. */
-#include "grpc/http/peer_pages.h"
+#include "grpc/http/peer_endpoints.h"
 
 #include "base/error.h"
-#include "base/pb.h"
-#include "grpc/http/json.h"
+#include "base/pb/pb.h"
+#include "grpc/gateway/json.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -16,7 +16,7 @@ struct hash_page {
 static void answer(struct hash_page *page, const struct kv_hash_result *result)
 {
     struct http1_request *request = page->request;
-    peer_pages_cluster_id(page->core, request);
+    peer_endpoints_cluster_id(page->core, request);
     http1_respond_text(request, 200, "application/json",
                        arena_printf(&request->arena,
                                     "{\"header\":{\"revision\":%" PRId64 "},\"hash\":%" PRIu32
@@ -70,7 +70,7 @@ static bool read_revision(struct http1_request *request, int64_t *revision)
 void peer_hash_kv(struct core *core, struct http1_request *request)
 {
     int64_t revision;
-    if (!peer_pages_same_cluster(core, request, true)) {
+    if (!peer_endpoints_same_cluster(core, request, true)) {
         http1_error(request, 412, "cluster ID mismatch");
         return;
     }

@@ -1,9 +1,9 @@
 /* POST /leases and /leases/internal: a follower passes a keepalive, or a question for the time to live, on to the
  * leader, who alone has the lease clock (mvcc.md "Leases"). */
-#include "grpc/http/peer_pages.h"
+#include "grpc/http/peer_endpoints.h"
 
 #include "base/error.h"
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include "kv/lease.pb-c.h"
 #include "kv/lease/lease_query.h"
 

@@ -2,12 +2,12 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "base/pb.h"
-#include "grpc/http/health_page.h"
-#include "grpc/http/json.h"
+#include "base/pb/pb.h"
+#include "grpc/gateway/json.h"
+#include "grpc/http/health_endpoint.h"
 #include "grpc/http/overview.h"
-#include "grpc/service/activity.h"
-#include "grpc/service/stages.h"
+#include "grpc/service/observe/activity.h"
+#include "grpc/service/observe/stages.h"
 #include <stdlib.h>
 
 #define PEER_PATH "/kedge/vitals"
@@ -101,7 +101,7 @@ static void respond(const struct status_page *page, struct http1_request *reques
 /* All that was asked for is there. */
 static void conclude(struct status_page *page)
 {
-    overview_judge(page->overview, &page->arena);
+    overview_diagnose(page->overview, &page->arena);
     page->gathering = false;
     page->gathered_ms = loop_now_ms(page->services->loop);
     struct list *node;

@@ -8,9 +8,9 @@
 #ifndef GRPC_HTTP_STATUS_PAGE_H
 #define GRPC_HTTP_STATUS_PAGE_H
 
-#include "base/net/http1.h"
+#include "base/net/http/http1.h"
 #include "core/health/vitals.h"
-#include "grpc/service/usage.h"
+#include "grpc/service/observe/usage.h"
 
 struct status_peer;
 

@@ -1,8 +1,8 @@
 #include "grpc/service/access.h"
 
 #include "base/check.h"
-#include "base/url.h"
-#include "grpc/service/audit_hold.h"
+#include "base/text/url.h"
+#include "grpc/service/observe/audit_hold.h"
 #include "grpc/service/services.h"
 #include <stdlib.h>
 
@@ -20,16 +20,16 @@ static int member_urls(const ProtobufCMessage *message)
 }
 
 static const struct access_rule rules[] = {
-    {"/etcdserverpb.KV/Range", ACCESS_JUDGED, NULL},
-    {"/etcdserverpb.KV/RangeStream", ACCESS_JUDGED, NULL},
-    {"/etcdserverpb.KV/Put", ACCESS_JUDGED, NULL},
-    {"/etcdserverpb.KV/DeleteRange", ACCESS_JUDGED, NULL},
-    {"/etcdserverpb.KV/Txn", ACCESS_JUDGED, NULL},
+    {"/etcdserverpb.KV/Range", ACCESS_BY_PERMISSIONS, NULL},
+    {"/etcdserverpb.KV/RangeStream", ACCESS_BY_PERMISSIONS, NULL},
+    {"/etcdserverpb.KV/Put", ACCESS_BY_PERMISSIONS, NULL},
+    {"/etcdserverpb.KV/DeleteRange", ACCESS_BY_PERMISSIONS, NULL},
+    {"/etcdserverpb.KV/Txn", ACCESS_BY_PERMISSIONS, NULL},
     {"/etcdserverpb.KV/Compact", ACCESS_ROOT, NULL},
-    {"/etcdserverpb.Watch/Watch", ACCESS_JUDGED, NULL},
+    {"/etcdserverpb.Watch/Watch", ACCESS_BY_PERMISSIONS, NULL},
     {"/etcdserverpb.Lease/LeaseGrant", ACCESS_USER, NULL},
     {"/etcdserverpb.Lease/LeaseRevoke", ACCESS_USER, NULL},
-    {"/etcdserverpb.Lease/LeaseKeepAlive", ACCESS_JUDGED, NULL},
+    {"/etcdserverpb.Lease/LeaseKeepAlive", ACCESS_BY_PERMISSIONS, NULL},
     {"/etcdserverpb.Lease/LeaseTimeToLive", ACCESS_USER, NULL},
     {"/etcdserverpb.Lease/LeaseLeases", ACCESS_USER, NULL},
     {"/etcdserverpb.Cluster/MemberList", ACCESS_USER, NULL},
@@ -45,31 +45,32 @@ static const struct access_rule rules[] = {
     {"/etcdserverpb.Maintenance/Snapshot", ACCESS_LOCAL, NULL},
     {"/etcdserverpb.Maintenance/MoveLeader", ACCESS_ROOT, NULL},
     {"/etcdserverpb.Maintenance/Downgrade", ACCESS_ROOT, NULL},
-    {"/etcdserverpb.Auth/AuthStatus", ACCESS_JUDGED, NULL}, /* nobody needs to be anybody, but a bad token is one */
+    {"/etcdserverpb.Auth/AuthStatus", ACCESS_BY_PERMISSIONS,
+     NULL}, /* nobody needs to be anybody, but a bad token is one */
     {"/etcdserverpb.Auth/Authenticate", ACCESS_FREE, NULL},
-    {"/etcdserverpb.Auth/AuthEnable", ACCESS_JUDGED, NULL},
-    {"/etcdserverpb.Auth/AuthDisable", ACCESS_JUDGED, NULL},
+    {"/etcdserverpb.Auth/AuthEnable", ACCESS_BY_PERMISSIONS, NULL},
+    {"/etcdserverpb.Auth/AuthDisable", ACCESS_BY_PERMISSIONS, NULL},
     {"/etcdserverpb.Auth/UserAdd", ACCESS_ROOT, NULL}, /* before a password is hashed for nothing */
-    {"/etcdserverpb.Auth/UserGet", ACCESS_JUDGED, NULL},
-    {"/etcdserverpb.Auth/UserList", ACCESS_JUDGED, NULL},
-    {"/etcdserverpb.Auth/UserDelete", ACCESS_JUDGED, NULL},
+    {"/etcdserverpb.Auth/UserGet", ACCESS_BY_PERMISSIONS, NULL},
+    {"/etcdserverpb.Auth/UserList", ACCESS_BY_PERMISSIONS, NULL},
+    {"/etcdserverpb.Auth/UserDelete", ACCESS_BY_PERMISSIONS, NULL},
     {"/etcdserverpb.Auth/UserChangePassword", ACCESS_ROOT, NULL},
-    {"/etcdserverpb.Auth/UserGrantRole", ACCESS_JUDGED, NULL},
-    {"/etcdserverpb.Auth/UserRevokeRole", ACCESS_JUDGED, NULL},
-    {"/etcdserverpb.Auth/RoleAdd", ACCESS_JUDGED, NULL},
-    {"/etcdserverpb.Auth/RoleGet", ACCESS_JUDGED, NULL},
-    {"/etcdserverpb.Auth/RoleList", ACCESS_JUDGED, NULL},
-    {"/etcdserverpb.Auth/RoleDelete", ACCESS_JUDGED, NULL},
-    {"/etcdserverpb.Auth/RoleGrantPermission", ACCESS_JUDGED, NULL},
-    {"/etcdserverpb.Auth/RoleRevokePermission", ACCESS_JUDGED, NULL},
+    {"/etcdserverpb.Auth/UserGrantRole", ACCESS_BY_PERMISSIONS, NULL},
+    {"/etcdserverpb.Auth/UserRevokeRole", ACCESS_BY_PERMISSIONS, NULL},
+    {"/etcdserverpb.Auth/RoleAdd", ACCESS_BY_PERMISSIONS, NULL},
+    {"/etcdserverpb.Auth/RoleGet", ACCESS_BY_PERMISSIONS, NULL},
+    {"/etcdserverpb.Auth/RoleList", ACCESS_BY_PERMISSIONS, NULL},
+    {"/etcdserverpb.Auth/RoleDelete", ACCESS_BY_PERMISSIONS, NULL},
+    {"/etcdserverpb.Auth/RoleGrantPermission", ACCESS_BY_PERMISSIONS, NULL},
+    {"/etcdserverpb.Auth/RoleRevokePermission", ACCESS_BY_PERMISSIONS, NULL},
     /* Their steps are requests to this member's own KV, Lease and Watch, for whoever calls. */
-    {"/v3lockpb.Lock/Lock", ACCESS_JUDGED, NULL},
-    {"/v3lockpb.Lock/Unlock", ACCESS_JUDGED, NULL},
-    {"/v3electionpb.Election/Campaign", ACCESS_JUDGED, NULL},
-    {"/v3electionpb.Election/Proclaim", ACCESS_JUDGED, NULL},
-    {"/v3electionpb.Election/Leader", ACCESS_JUDGED, NULL},
-    {"/v3electionpb.Election/Observe", ACCESS_JUDGED, NULL},
-    {"/v3electionpb.Election/Resign", ACCESS_JUDGED, NULL},
+    {"/v3lockpb.Lock/Lock", ACCESS_BY_PERMISSIONS, NULL},
+    {"/v3lockpb.Lock/Unlock", ACCESS_BY_PERMISSIONS, NULL},
+    {"/v3electionpb.Election/Campaign", ACCESS_BY_PERMISSIONS, NULL},
+    {"/v3electionpb.Election/Proclaim", ACCESS_BY_PERMISSIONS, NULL},
+    {"/v3electionpb.Election/Leader", ACCESS_BY_PERMISSIONS, NULL},
+    {"/v3electionpb.Election/Observe", ACCESS_BY_PERMISSIONS, NULL},
+    {"/v3electionpb.Election/Resign", ACCESS_BY_PERMISSIONS, NULL},
     {"/grpc.health.v1.Health/Check", ACCESS_FREE, NULL},
     {"/grpc.health.v1.Health/List", ACCESS_FREE, NULL},
     {"/grpc.health.v1.Health/Watch", ACCESS_FREE, NULL},
@@ -213,8 +214,8 @@ struct door {
     void *service;
 };
 
-struct access_doors {
-    struct access_doors *next;
+struct access_routes {
+    struct access_routes *next;
     struct door items[];
 };
 
@@ -250,7 +251,7 @@ static int judge(const struct door *door, struct call *call, const ProtobufCMess
     int error = 0;
     switch (needs(door->rule, request)) {
     case ACCESS_FREE:
-    case ACCESS_JUDGED:
+    case ACCESS_BY_PERMISSIONS:
         return 0;
     case ACCESS_USER:
         return access_user(door->services, call, &who);
@@ -349,7 +350,7 @@ static void arrive(struct door *door, struct call *call, const ProtobufCMessage 
                    (rule->before != NULL && rule->before(request) != 0);
     if (!is_free && (needs(rule, request) == ACCESS_ROOT || ahead(door->services, call))) {
         wait(door, call, request);
-    } else if (is_free || rule->needs == ACCESS_JUDGED) {
+    } else if (is_free || rule->needs == ACCESS_BY_PERMISSIONS) {
         enter(door, call, request);
     } else {
         judge_and_enter(door, call, request);
@@ -371,11 +372,11 @@ static void arrive_stream(void *door, struct call *call)
 void access_route(struct services *services, struct server *server, const struct call_route *routes, size_t count,
                   void *service)
 {
-    struct access_doors *doors = mem_zalloc(sizeof *doors + count * sizeof doors->items[0]);
-    doors->next = services->doors;
-    services->doors = doors;
+    struct access_routes *guarded_routes = mem_zalloc(sizeof *guarded_routes + count * sizeof guarded_routes->items[0]);
+    guarded_routes->next = services->guarded_routes;
+    services->guarded_routes = guarded_routes;
     for (size_t i = 0; i < count; i++) {
-        struct door *door = &doors->items[i];
+        struct door *door = &guarded_routes->items[i];
         *door = (struct door){.route = routes[i],
                               .inner = &routes[i],
                               .rule = access_find(routes[i].path),
@@ -391,9 +392,9 @@ void access_route(struct services *services, struct server *server, const struct
 void access_free(struct services *services)
 {
     buffer_free(&services->bearer.name);
-    while (services->doors != NULL) {
-        struct access_doors *doors = services->doors;
-        services->doors = doors->next;
-        free(doors);
+    while (services->guarded_routes != NULL) {
+        struct access_routes *guarded_routes = services->guarded_routes;
+        services->guarded_routes = guarded_routes->next;
+        free(guarded_routes);
     }
 }

@@ -15,12 +15,12 @@ struct services;
 struct server;
 
 enum access {
-    ACCESS_FREE,   /* nobody is asked who it is */
-    ACCESS_JUDGED, /* by its keys or its user: when the entry is applied, when the read is made, or by each message */
-    ACCESS_USER,   /* any user */
-    ACCESS_ALARM,  /* any user for a question, ACCESS_ROOT for a change */
-    ACCESS_ROOT,   /* the role `root`, as the whole cluster knows it when the call comes */
-    ACCESS_LOCAL,  /* the role `root`, as this member knows it: for what only this member has and does */
+    ACCESS_FREE,           /* nobody is asked who it is */
+    ACCESS_BY_PERMISSIONS, /* by its keys or its user: when the entry is applied, when the read is made, or by each message */
+    ACCESS_USER,           /* any user */
+    ACCESS_ALARM,          /* any user for a question, ACCESS_ROOT for a change */
+    ACCESS_ROOT,           /* the role `root`, as the whole cluster knows it when the call comes */
+    ACCESS_LOCAL,          /* the role `root`, as this member knows it: for what only this member has and does */
 };
 
 struct access_rule {

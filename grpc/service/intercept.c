@@ -2,7 +2,7 @@
  * hasleader) is not served without one. */
 #include "grpc/service/services.h"
 
-#include "base/pb.h"
+#include "base/pb/pb.h"
 
 #define NO_LEADER_PERIODS 3 /* election timeouts: limits.tsv "no-leader periods before streams are cut" */
 
@@ -16,7 +16,7 @@ static void leaderless_too_long(struct loop_timer *timer)
 {
     struct services *services = container_of(timer, struct services, no_leader);
     if (!core_has_leader(services->core)) {
-        services->forsaken = true;
+        services->long_leaderless = true;
         server_cut_streams(services->server, wants_leader, ERR_NO_LEADER);
     }
 }
@@ -33,7 +33,7 @@ void service_watch_leader(struct services *services)
         loop_timer_set(services->loop, &services->no_leader,
                        loop_now_ms(services->loop) + NO_LEADER_PERIODS * (uint64_t)services->election_ms);
     } else {
-        services->forsaken = false;
+        services->long_leaderless = false;
         loop_timer_stop(services->loop, &services->no_leader);
     }
 }

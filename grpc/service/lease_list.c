@@ -4,7 +4,7 @@
 #include "grpc/service/lease_list.h"
 
 #include "base/check.h"
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include "kv/lease/lease_query.h"
 #include <stdlib.h>
 

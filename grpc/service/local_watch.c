@@ -1,7 +1,7 @@
 #include "grpc/service/local_watch.h"
 
 #include "base/check.h"
-#include "base/pb.h"
+#include "base/pb/pb.h"
 
 #define PULL_BYTES ((size_t)4096) /* a message or more: whoever holds the watch gets little more after that */
 #define PREFIX_BYTES 5            /* before each message: 0, and its length */

@@ -1,6 +1,6 @@
 #include "grpc/service/long_reply.h"
 
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include <stdlib.h>
 
 #define LONG_BYTES ((size_t)128 * 1024) /* of the message's memory */

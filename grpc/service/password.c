@@ -1,8 +1,8 @@
 #include "grpc/service/password.h"
 
 #include "base/check.h"
+#include "base/containers/list.h"
 #include "base/error.h"
-#include "base/list.h"
 #include "base/net/loop.h"
 #include <crypt.h>
 #include <openssl/crypto.h>

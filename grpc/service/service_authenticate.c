@@ -50,14 +50,14 @@ static void tell_failure(struct authenticate_call *a, int error)
     if (error != ERR_AUTH_FAILED && error != ERR_NO_PASSWORD_USER) {
         return;
     }
-    if (services->strangers_told_ms != 0 && now_ms - services->strangers_told_ms < 1000) {
-        services->strangers_untold++;
+    if (services->auth_failure_logged_ms != 0 && now_ms - services->auth_failure_logged_ms < 1000) {
+        services->auth_failures_unlogged++;
         return;
     }
     log_warn("invalid authentication was requested", log_str("user", a->name), log_str("remote", a->call->peer),
-             log_str("error", error_text(error)), log_uint("others", services->strangers_untold));
-    services->strangers_told_ms = now_ms;
-    services->strangers_untold = 0;
+             log_str("error", error_text(error)), log_uint("others", services->auth_failures_unlogged));
+    services->auth_failure_logged_ms = now_ms;
+    services->auth_failures_unlogged = 0;
 }
 
 static void fail(struct authenticate_call *a, int error)

@@ -1,7 +1,7 @@
 /* etcdserverpb.Cluster: who is in the cluster, and changes of that. Each answer lists the members as they are after it;
  * none carries a revision (grpc.md). */
 #include "base/check.h"
-#include "base/url.h"
+#include "base/text/url.h"
 #include "grpc/service/services.h"
 
 struct cluster_call {

@@ -3,8 +3,8 @@
  * (core/cluster_version.c), and members of the lower version may join. */
 #include "grpc/service/services.h"
 
+#include "kv/cluster/version.h"
 #include "kv/raft_internal.pb-c.h"
-#include "kv/version.h"
 #include <inttypes.h>
 
 struct downgrade {

@@ -1,6 +1,6 @@
-/* v3electionpb.Election: an election is a contest (grpc/service/contest.h) whose keys have a value, the contender's
+/* v3electionpb.Election: an election is a contest (grpc/service/lock_queue.h) whose keys have a value, the contender's
  * proposal. */
-#include "grpc/service/contest.h"
+#include "grpc/service/lock_queue.h"
 #include "grpc/v3election.pb-c.h"
 
 #define OBSERVE_CLOSED "election: observe closed early"
@@ -12,19 +12,19 @@ static struct bytes view(ProtobufCBinaryData data)
 
 /* --- what only who leads may do: a txn on condition that its key is still the one it was elected by --------------- */
 
-static void lead(struct contest *c, Etcdserverpb__RequestOp *op, contest_step *then)
+static void lead(struct lock_queue *c, Etcdserverpb__RequestOp *op, lock_queue_step *then)
 {
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
-    Etcdserverpb__Compare *compare = contest_created_at(c, c->key, c->revision);
+    Etcdserverpb__Compare *compare = lock_queue_created_at(c, c->key, c->revision);
     txn.compare = &compare;
     txn.success = &op;
     txn.n_compare = txn.n_success = 1;
-    contest_txn(c, &txn, then);
+    lock_queue_txn(c, &txn, then);
 }
 
 /* --- Campaign ----------------------------------------------------------------------------------------------------- */
 
-static void elected(struct contest *c)
+static void elected(struct lock_queue *c)
 {
     const V3electionpb__CampaignRequest *request = c->owner;
     V3electionpb__CampaignResponse response = V3ELECTIONPB__CAMPAIGN_RESPONSE__INIT;
@@ -35,86 +35,87 @@ static void elected(struct contest *c)
     leader.key = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)c->key.data, .len = c->key.len};
     leader.rev = c->revision;
     leader.lease = c->lease;
-    contest_reply(c, &response.base);
+    lock_queue_reply(c, &response.base);
 }
 
 /* This session had stood with another proposal. */
-static void proposed_anew(struct contest *c, const ProtobufCMessage *response)
+static void proposed_anew(struct lock_queue *c, const ProtobufCMessage *response)
 {
-    if (contest_succeeded(response)) {
-        contest_wait(c, elected);
+    if (lock_queue_succeeded(response)) {
+        lock_queue_wait(c, elected);
     } else {
-        contest_fail(c, ERR_ELECTION_NOT_LEADER);
+        lock_queue_fail(c, ERR_ELECTION_NOT_LEADER);
     }
 }
 
-static void entered(struct contest *c, const ProtobufCMessage *response)
+static void entered(struct lock_queue *c, const ProtobufCMessage *response)
 {
     const V3electionpb__CampaignRequest *request = c->owner;
-    const Mvccpb__KeyValue *own = contest_found(response, 0);
-    c->header = *contest_header(response);
+    const Mvccpb__KeyValue *own = lock_queue_found(response, 0);
+    c->header = *lock_queue_header(response);
     c->revision = own == NULL ? c->header.revision : own->create_revision;
     if (own != NULL && !bytes_equal(view(own->value), view(request->value))) {
         c->placed = true;
-        lead(c, contest_put(c, c->key, view(request->value)), proposed_anew);
+        lead(c, lock_queue_put(c, c->key, view(request->value)), proposed_anew);
     } else {
-        contest_wait(c, elected);
+        lock_queue_wait(c, elected);
     }
 }
 
-static void stand(struct contest *c)
+static void stand(struct lock_queue *c)
 {
     const V3electionpb__CampaignRequest *request = c->owner;
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
-    contest_name_key(c);
-    Etcdserverpb__Compare *absent = contest_created_at(c, c->key, 0);
-    Etcdserverpb__RequestOp *success = contest_put(c, c->key, view(request->value)), *failure = contest_get(c, c->key);
+    lock_queue_name_key(c);
+    Etcdserverpb__Compare *absent = lock_queue_created_at(c, c->key, 0);
+    Etcdserverpb__RequestOp *success = lock_queue_put(c, c->key, view(request->value)),
+                            *failure = lock_queue_get(c, c->key);
     txn.compare = &absent;
     txn.success = &success;
     txn.failure = &failure;
     txn.n_compare = txn.n_success = txn.n_failure = 1;
-    contest_txn(c, &txn, entered);
+    lock_queue_txn(c, &txn, entered);
 }
 
 static void campaign(void *service, struct call *call, const ProtobufCMessage *message)
 {
     const V3electionpb__CampaignRequest *request = (const V3electionpb__CampaignRequest *)message;
-    struct contest *c = contest_new(service, call, request->name);
+    struct lock_queue *c = lock_queue_new(service, call, request->name);
     c->owner = (void *)(uintptr_t)request;
-    contest_session(c, request->lease, stand);
+    lock_queue_session(c, request->lease, stand);
 }
 
 /* --- Proclaim, Resign --------------------------------------------------------------------------------------------- */
 
 static void resume(struct services *services, struct call *call, const V3electionpb__LeaderKey *leader,
-                   const ProtobufCMessage *request, contest_next *next)
+                   const ProtobufCMessage *request, lock_queue_next *next)
 {
     if (leader == NULL) {
         call_fail(call, ERR_MISSING_LEADER_KEY);
         return;
     }
-    struct contest *c = contest_new(services, call, leader->name);
+    struct lock_queue *c = lock_queue_new(services, call, leader->name);
     c->key = view(leader->key);
     c->revision = leader->rev;
     c->owner = (void *)(uintptr_t)request;
-    contest_session(c, leader->lease, next);
+    lock_queue_session(c, leader->lease, next);
 }
 
-static void proclaimed(struct contest *c, const ProtobufCMessage *response)
+static void proclaimed(struct lock_queue *c, const ProtobufCMessage *response)
 {
-    if (!contest_succeeded(response)) {
-        contest_fail(c, ERR_ELECTION_NOT_LEADER);
+    if (!lock_queue_succeeded(response)) {
+        lock_queue_fail(c, ERR_ELECTION_NOT_LEADER);
         return;
     }
     V3electionpb__ProclaimResponse answer = V3ELECTIONPB__PROCLAIM_RESPONSE__INIT;
-    answer.header = contest_header(response);
-    contest_reply(c, &answer.base);
+    answer.header = lock_queue_header(response);
+    lock_queue_reply(c, &answer.base);
 }
 
-static void put_value(struct contest *c)
+static void put_value(struct lock_queue *c)
 {
     const V3electionpb__ProclaimRequest *request = c->owner;
-    lead(c, contest_put(c, c->key, view(request->value)), proclaimed);
+    lead(c, lock_queue_put(c, c->key, view(request->value)), proclaimed);
 }
 
 static void proclaim(void *service, struct call *call, const ProtobufCMessage *message)
@@ -122,16 +123,16 @@ static void proclaim(void *service, struct call *call, const ProtobufCMessage *m
     resume(service, call, ((const V3electionpb__ProclaimRequest *)message)->leader, message, put_value);
 }
 
-static void resigned(struct contest *c, const ProtobufCMessage *response)
+static void resigned(struct lock_queue *c, const ProtobufCMessage *response)
 {
     V3electionpb__ResignResponse answer = V3ELECTIONPB__RESIGN_RESPONSE__INIT;
-    answer.header = contest_header(response);
-    contest_reply(c, &answer.base);
+    answer.header = lock_queue_header(response);
+    lock_queue_reply(c, &answer.base);
 }
 
-static void delete_key(struct contest *c)
+static void delete_key(struct lock_queue *c)
 {
-    lead(c, contest_delete_op(c, c->key), resigned);
+    lead(c, lock_queue_delete_op(c, c->key), resigned);
 }
 
 static void resign(void *service, struct call *call, const ProtobufCMessage *message)
@@ -141,30 +142,30 @@ static void resign(void *service, struct call *call, const ProtobufCMessage *mes
 
 /* --- Leader ------------------------------------------------------------------------------------------------------- */
 
-static void answer_leader(struct contest *c, const ProtobufCMessage *response)
+static void answer_leader(struct lock_queue *c, const ProtobufCMessage *response)
 {
     V3electionpb__LeaderResponse answer = V3ELECTIONPB__LEADER_RESPONSE__INIT;
-    const Mvccpb__KeyValue *kv = contest_found(response, 0);
+    const Mvccpb__KeyValue *kv = lock_queue_found(response, 0);
     if (kv == NULL) {
-        contest_fail(c, ERR_ELECTION_NO_LEADER);
+        lock_queue_fail(c, ERR_ELECTION_NO_LEADER);
         return;
     }
-    answer.header = contest_header(response);
+    answer.header = lock_queue_header(response);
     answer.kv = (Mvccpb__KeyValue *)(uintptr_t)kv;
-    contest_reply(c, &answer.base);
+    lock_queue_reply(c, &answer.base);
 }
 
 static void leader(void *service, struct call *call, const ProtobufCMessage *message)
 {
-    struct contest *c = contest_new(service, call, ((const V3electionpb__LeaderRequest *)message)->name);
-    contest_read(c, contest_oldest(c), answer_leader);
+    struct lock_queue *c = lock_queue_new(service, call, ((const V3electionpb__LeaderRequest *)message)->name);
+    lock_queue_read(c, lock_queue_oldest(c), answer_leader);
 }
 
 /* --- Observe: the leader's key is followed until it is deleted, then the next one is looked for ------------------- */
 
-static void find_leader(struct contest *c);
+static void find_leader(struct lock_queue *c);
 
-static void tell(struct contest *c, const Etcdserverpb__ResponseHeader *header, const Mvccpb__KeyValue *kv)
+static void tell(struct lock_queue *c, const Etcdserverpb__ResponseHeader *header, const Mvccpb__KeyValue *kv)
 {
     V3electionpb__LeaderResponse answer = V3ELECTIONPB__LEADER_RESPONSE__INIT;
     answer.header = (Etcdserverpb__ResponseHeader *)(uintptr_t)header;
@@ -173,20 +174,20 @@ static void tell(struct contest *c, const Etcdserverpb__ResponseHeader *header, 
     local_watch_hold(&c->watch, !call_writable(c->call));
 }
 
-static void follow(struct contest *c, ProtobufCBinaryData key, int64_t from);
+static void follow(struct lock_queue *c, ProtobufCBinaryData key, int64_t from);
 
 /* A response about the leader's key. */
 static void followed(struct local_watch *watch, const Etcdserverpb__WatchResponse *response)
 {
-    struct contest *c = container_of(watch, struct contest, watch);
+    struct lock_queue *c = container_of(watch, struct lock_queue, watch);
     if (response->canceled) {
-        contest_fail_text(c, OBSERVE_CLOSED);
+        lock_queue_fail_text(c, OBSERVE_CLOSED);
         return;
     }
     for (size_t i = 0; i < response->n_events; i++) {
         const Mvccpb__Event *event = response->events[i];
-        if (!contest_may_see(c, view(event->kv->key), (struct bytes){0})) {
-            contest_fail(c, ERR_PERMISSION_DENIED);
+        if (!lock_queue_may_see(c, view(event->kv->key), (struct bytes){0})) {
+            lock_queue_fail(c, ERR_PERMISSION_DENIED);
             return;
         }
         if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) {
@@ -201,15 +202,15 @@ static void followed(struct local_watch *watch, const Etcdserverpb__WatchRespons
 /* Nobody led: the first key put under the prefix. */
 static void appeared(struct local_watch *watch, const Etcdserverpb__WatchResponse *response)
 {
-    struct contest *c = container_of(watch, struct contest, watch);
+    struct lock_queue *c = container_of(watch, struct lock_queue, watch);
     if (response->canceled) {
-        contest_fail_text(c, OBSERVE_CLOSED);
+        lock_queue_fail_text(c, OBSERVE_CLOSED);
         return;
     }
     for (size_t i = 0; i < response->n_events; i++) {
         const Mvccpb__KeyValue *kv = response->events[i]->kv;
-        if (!contest_may_see(c, view(kv->key), (struct bytes){0})) {
-            contest_fail(c, ERR_PERMISSION_DENIED);
+        if (!lock_queue_may_see(c, view(kv->key), (struct bytes){0})) {
+            lock_queue_fail(c, ERR_PERMISSION_DENIED);
             return;
         }
         if (response->events[i]->type == MVCCPB__EVENT__EVENT_TYPE__PUT) {
@@ -223,41 +224,41 @@ static void appeared(struct local_watch *watch, const Etcdserverpb__WatchRespons
     }
 }
 
-static void follow(struct contest *c, ProtobufCBinaryData key, int64_t from)
+static void follow(struct lock_queue *c, ProtobufCBinaryData key, int64_t from)
 {
     const struct watch_request request = {.key = view(key), .start_revision = from};
-    contest_watch(c, &request, followed);
+    lock_queue_watch(c, &request, followed);
 }
 
-static void found(struct contest *c, const ProtobufCMessage *response)
+static void found(struct lock_queue *c, const ProtobufCMessage *response)
 {
-    const Mvccpb__KeyValue *kv = contest_found(response, 0);
-    const Etcdserverpb__ResponseHeader *header = contest_header(response);
+    const Mvccpb__KeyValue *kv = lock_queue_found(response, 0);
+    const Etcdserverpb__ResponseHeader *header = lock_queue_header(response);
     if (kv != NULL) {
         tell(c, header, kv);
         follow(c, kv->key, header->revision + 1);
         return;
     }
     struct watch_request request = {.key = c->prefix, .start_revision = header->revision};
-    request.range_end = contest_prefix_end(c);
-    contest_watch(c, &request, appeared);
+    request.range_end = lock_queue_prefix_end(c);
+    lock_queue_watch(c, &request, appeared);
 }
 
-static void find_leader(struct contest *c)
+static void find_leader(struct lock_queue *c)
 {
-    contest_clear(c);
-    contest_read(c, contest_oldest(c), found);
+    lock_queue_clear(c);
+    lock_queue_read(c, lock_queue_oldest(c), found);
 }
 
 static void has_room(struct call *call)
 {
-    struct contest *c = call->state;
+    struct lock_queue *c = call->state;
     local_watch_hold(&c->watch, false);
 }
 
 static void observe(void *service, struct call *call, const ProtobufCMessage *message)
 {
-    struct contest *c = contest_new(service, call, ((const V3electionpb__LeaderRequest *)message)->name);
+    struct lock_queue *c = lock_queue_new(service, call, ((const V3electionpb__LeaderRequest *)message)->name);
     c->on_writable = has_room;
     find_leader(c);
 }

@@ -9,7 +9,7 @@ typedef Grpc__Health__V1__HealthCheckResponse__ServingStatus health_state;
 
 static bool serves(const struct services *services)
 {
-    return !services->forsaken && !core_aside(services->core) && !core_disk_hangs(services->core);
+    return !services->long_leaderless && !core_degraded(services->core) && !core_disk_hangs(services->core);
 }
 
 static health_state state_of(const struct services *services, const char *name)

@@ -1,7 +1,7 @@
 /* kedgepb.Insight/History: what happened to keys, who did it, and when. The changes are the store's; who made them is
- * known to the member that answered it (grpc/service/authors.h), so a client asks all of them. */
+ * known to the member that answered it (grpc/service/observe/write_attribution.h), so a client asks all of them. */
 #include "grpc/insight.pb-c.h"
-#include "grpc/service/authors.h"
+#include "grpc/service/observe/write_attribution.h"
 #include "grpc/service/services.h"
 #include <stdlib.h>
 
@@ -94,7 +94,7 @@ static int64_t lease_behind(struct kv *kv, const Kedgepb__Change *change)
 
 static void complete(struct history_call *h, Kedgepb__Change *change)
 {
-    const struct author *author = authors_find(h->services->authors, change->revision);
+    const struct author *author = write_attribution_find(h->services->authors, change->revision);
     struct kv *kv = core_kv(h->services->core);
     change->lease = lease_behind(kv, change);
     change->time = kv_time_of(kv, change->revision);

@@ -1,7 +1,7 @@
 /* kedgepb.Insight: who fills the store, who floods it. */
 #include "core/health/vitals.h"
-#include "grpc/service/activity.h"
-#include "grpc/service/usage.h"
+#include "grpc/service/observe/activity.h"
+#include "grpc/service/observe/usage.h"
 
 #define DEFAULT_LIMIT 50
 

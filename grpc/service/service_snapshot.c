@@ -1,20 +1,20 @@
 /* Maintenance.Snapshot: the store as a bbolt file, in messages of 32 KiB, and its SHA-256 in a last one (bbolt.md
- * "Snapshot stream and file"). It is made while it goes out (core/member/image_feed.h). */
-#include "base/clock.h"
+ * "Snapshot stream and file"). It is made while it goes out (core/member/snapshot_stream.h). */
+#include "base/os/clock.h"
 #include "grpc/service/services.h"
 
 #include "base/check.h"
 #include "base/log.h"
-#include "core/member/image_feed.h"
+#include "core/member/snapshot_stream.h"
 #include <stdlib.h>
 
 /* Not in the call's arena: the feed may outlive the call. */
 struct snapshot_call {
-    struct image_feed feed;
+    struct snapshot_stream feed;
     struct call *call; /* NULL: it is over */
     bool begun;
     uint64_t remaining, begun_ns;
-    struct image_piece piece;
+    struct snapshot_chunk piece;
     size_t sent; /* of its blobs */
 };
 
@@ -41,28 +41,28 @@ static void send_blob(struct snapshot_call *s, struct bytes blob, struct shared 
     const struct call_part parts[] = {
         {.bytes = bytes_of(head, head_len)}, {.bytes = blob, .owner = owner}, {.bytes = bytes_of(tail, tail_len)}};
     call_send(s->call, parts, 3);
-    image_feed_progress(&s->feed);
+    snapshot_stream_progress(&s->feed);
 }
 
 /* The client has all of it. */
 static void send_checksum(struct snapshot_call *s)
 {
     struct call *call = s->call;
-    log_info("successfully sent database snapshot to client", log_uint("total-bytes", image_feed_bytes(&s->feed)),
+    log_info("successfully sent database snapshot to client", log_uint("total-bytes", snapshot_stream_bytes(&s->feed)),
              log_duration("took", clock_monotonic_ns() - s->begun_ns),
              log_str("storage-version", s->feed.view->storage_version), log_str("remote", call->peer));
     send_blob(s, bytes_of(s->piece.checksum, sizeof s->piece.checksum), NULL);
     s->call = NULL;
-    image_feed_close(&s->feed);
+    snapshot_stream_close(&s->feed);
     call_finish(call, GRPC_OK, "");
 }
 
 /* False: it is not made yet. */
 static bool next_piece(struct snapshot_call *s)
 {
-    image_piece_free(&s->piece);
+    snapshot_chunk_free(&s->piece);
     s->sent = 0;
-    return image_feed_take(&s->feed, &s->piece);
+    return snapshot_stream_take(&s->feed, &s->piece);
 }
 
 /* As much as the stream has room for. */
@@ -86,17 +86,17 @@ static void send_blobs(struct snapshot_call *s)
 
 /* --- the feed ----------------------------------------------------------------------------------------------------- */
 
-static struct snapshot_call *of_feed(struct image_feed *feed)
+static struct snapshot_call *of_feed(struct snapshot_stream *feed)
 {
     return container_of(feed, struct snapshot_call, feed);
 }
 
-static void ready(struct image_feed *feed)
+static void ready(struct snapshot_stream *feed)
 {
     struct snapshot_call *s = of_feed(feed);
     if (!s->begun) {
         s->begun = true;
-        s->remaining = image_feed_bytes(feed);
+        s->remaining = snapshot_stream_bytes(feed);
         log_info("sending database snapshot to client", log_uint("total-bytes", s->remaining),
                  log_str("storage-version", feed->view->storage_version), log_str("remote", s->call->peer));
     }
@@ -112,11 +112,11 @@ static struct call *break_off(struct snapshot_call *s, const char *why)
                  log_str("remote", call->peer), log_str("error", why));
     }
     s->call = NULL;
-    image_feed_close(&s->feed);
+    snapshot_stream_close(&s->feed);
     return call;
 }
 
-static void failed(struct image_feed *feed, int error)
+static void failed(struct snapshot_stream *feed, int error)
 {
     if (error == ERR_TIMEOUT && !of_feed(feed)->begun) {
         const char *why = "the member's disk does not respond: take the snapshot from another member";
@@ -129,10 +129,10 @@ static void failed(struct image_feed *feed, int error)
     }
 }
 
-static void closed(struct image_feed *feed)
+static void closed(struct snapshot_stream *feed)
 {
     struct snapshot_call *s = of_feed(feed);
-    image_piece_free(&s->piece);
+    snapshot_chunk_free(&s->piece);
     free(s);
 }
 
@@ -151,21 +151,21 @@ static void writable(struct call *call)
 void service_snapshot(void *service, struct call *call, const ProtobufCMessage *message)
 {
     static const struct call_handler handler = {.on_cancel = cancelled, .on_writable = writable};
-    static const struct image_target target = {.ready = ready, .failed = failed, .closed = closed};
+    static const struct snapshot_consumer target = {.ready = ready, .failed = failed, .closed = closed};
     (void)message;
     struct services *services = service;
     /* The others go on without this member, so its snapshot would lack their writes. Without a leader it may be all that is left. */
-    if (core_aside(services->core) && core_raft_status(services->core).leader != RAFT_NONE) {
+    if (core_degraded(services->core) && core_raft_status(services->core).leader != RAFT_NONE) {
         call_fail(call, ERR_MEMBER_FULL);
         return;
     }
     struct snapshot_call *s = mem_zalloc(sizeof *s);
     s->call = call;
     s->begun_ns = clock_monotonic_ns();
-    s->feed = (struct image_feed){.target = &target, .piece_blobs = IMAGE_PIECE_BLOBS, .checksum = true};
+    s->feed = (struct snapshot_stream){.target = &target, .piece_blobs = SNAPSHOT_CHUNK_BLOBS, .checksum = true};
     call->state = s;
     call->handler = &handler;
-    int error = image_feed_open(&s->feed, services->core);
+    int error = snapshot_stream_open(&s->feed, services->core);
     if (error != 0) {
         free(s);
         call_fail(call, error);

@@ -18,7 +18,7 @@ struct watch_call {
     struct watch_out out;
     bool ready, held;
 
-    struct list open;  /* in services->watches, or in services->unjudged since users have changed */
+    struct list open;  /* in services->watches, or in services->to_reauthorize since users have changed */
     size_t judge_left; /* of its watchers */
     bool judged;       /* false: nothing is pulled */
 };
@@ -122,8 +122,8 @@ static void users_changed(struct services *services)
         return;
     }
     services->watches_as_of = now;
-    list_splice(&services->unjudged, &services->watches);
-    list_each(node, &services->unjudged)
+    list_splice(&services->to_reauthorize, &services->watches);
+    list_each(node, &services->to_reauthorize)
     {
         struct watch_call *watch = container_of(node, struct watch_call, open);
         watch->judged = now == 0;
@@ -135,11 +135,11 @@ static void users_changed(struct services *services)
 static void judge_some(struct services *services)
 {
     users_changed(services);
-    while (!list_empty(&services->unjudged) && !loop_late(services->loop, LOOP_WORK_NS)) {
-        struct watch_call *watch = list_first(&services->unjudged, struct watch_call, open);
+    while (!list_empty(&services->to_reauthorize) && !loop_late(services->loop, LOOP_WORK_NS)) {
+        struct watch_call *watch = list_first(&services->to_reauthorize, struct watch_call, open);
         const char *reason = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
         if (!watch->judged &&
-            !watch_judge(watch->stream, &watch->judge_left, may_go_on, watch, reason, JUDGE_AT_ONCE)) {
+            !watch_authorize(watch->stream, &watch->judge_left, may_go_on, watch, reason, JUDGE_AT_ONCE)) {
             continue;
         }
         watch->judged = true;
@@ -169,13 +169,13 @@ bool service_watch_run(struct services *services)
     }
     list_splice(&now, &services->watching); /* those that had to wait go first */
     list_splice(&services->watching, &now);
-    return !list_empty(&services->watching) || !list_empty(&services->unjudged);
+    return !list_empty(&services->watching) || !list_empty(&services->to_reauthorize);
 }
 
 void service_watch_each(const struct services *services,
                         void (*visit)(void *arg, const char *peer, const struct watch_stream_facts *facts), void *arg)
 {
-    const struct list *both[] = {&services->watches, &services->unjudged};
+    const struct list *both[] = {&services->watches, &services->to_reauthorize};
     for (size_t i = 0; i < 2; i++) {
         list_each(node, both[i])
         {

@@ -1,6 +1,6 @@
 /* A call that writes: proposed, and answered with what comes of it. */
-#include "grpc/service/authors.h"
 #include "grpc/service/long_reply.h"
+#include "grpc/service/observe/write_attribution.h"
 #include "grpc/service/service_range.h"
 
 /* The revision that this answer brought about; 0 = it has changed nothing, or nobody can tell. */
@@ -33,7 +33,7 @@ static void note_author(const struct service_write *write, const ProtobufCMessag
 {
     write->call->revision = response == NULL ? 0 : made(response);
     if (write->call->revision > 0) {
-        authors_note(write->services->authors, write->call->revision, write->call);
+        write_attribution_note(write->services->authors, write->call->revision, write->call);
     }
 }
 
@@ -57,7 +57,7 @@ static void written(struct core_request *request, int error, ProtobufCMessage *r
     write->call->stage_ns[CALL_LOGGED] = request->logged_ns;
     note_author(write, response);
     if (error != 0 && request->agreed_ns == 0) { /* else it was applied, and has changed nothing */
-        authors_doubt(write->services->authors, request->id, write->call);
+        write_attribution_doubt(write->services->authors, request->id, write->call);
     }
     if (error != 0) {
         call_fail(write->call, error);
@@ -72,7 +72,7 @@ static void write_cancelled(struct call *call, int reason)
 {
     (void)reason;
     struct service_write *write = call->state;
-    authors_doubt(write->services->authors, write->request.id, call);
+    write_attribution_doubt(write->services->authors, write->request.id, call);
     core_cancel(write->services->core, &write->request);
 }
 

@@ -1,7 +1,7 @@
 #include "grpc/service/services.h"
 
-#include "grpc/service/authors.h"
-#include "grpc/service/contest.h"
+#include "grpc/service/lock_queue.h"
+#include "grpc/service/observe/write_attribution.h"
 #include "grpc/service/password.h"
 
 static bool run(struct loop_hook *hook)
@@ -39,7 +39,7 @@ void services_observe(void *owner, const struct call *call, enum grpc_code code,
 
 void services_applied_late(struct services *services, uint64_t request_id, int64_t revision)
 {
-    authors_late(services->authors, request_id, revision);
+    write_attribution_late(services->authors, request_id, revision);
 }
 
 void services_register(struct services *services, struct server *server)
@@ -47,14 +47,14 @@ void services_register(struct services *services, struct server *server)
     list_init(&services->tasks);
     list_init(&services->watching);
     list_init(&services->watches);
-    list_init(&services->unjudged);
-    list_init(&services->contests);
+    list_init(&services->to_reauthorize);
+    list_init(&services->lock_queues);
     list_init(&services->health);
     services->serving = true;
     services->server = server;
     services->election_ms = services->election_ms == 0 ? 1000 : services->election_ms;
     services->passwords = passwords_new(services->loop, services->bcrypt_cost, server_work_count(server));
-    services->authors = authors_new(services->loop->now_ns);
+    services->authors = write_attribution_new(services->loop->now_ns);
     slow_init(&services->slow, services->loop);
     client_counts_init(&services->counts);
     services->hook.run = run;
@@ -74,7 +74,7 @@ void services_register(struct services *services, struct server *server)
 void services_stop(struct services *services)
 {
     services->stopping = true;
-    contest_stop_all(services);
+    lock_queue_stop_all(services);
 }
 
 void services_close(struct services *services)
@@ -88,6 +88,6 @@ void services_free(struct services *services)
 {
     access_free(services);
     passwords_free(services->passwords);
-    authors_free(services->authors);
+    write_attribution_free(services->authors);
     trace_export_free(services->trace.to);
 }

@@ -8,11 +8,11 @@
 #include "core/core.h"
 #include "grpc/server.h"
 #include "grpc/service/access.h"
-#include "grpc/service/audit.h"
-#include "grpc/service/client_counts.h"
-#include "grpc/service/slow.h"
-#include "grpc/service/stages.h"
-#include "grpc/service/trace.h"
+#include "grpc/service/observe/audit.h"
+#include "grpc/service/observe/client_counts.h"
+#include "grpc/service/observe/slow.h"
+#include "grpc/service/observe/stages.h"
+#include "grpc/service/observe/trace.h"
 
 struct vitals;
 
@@ -34,23 +34,23 @@ struct services {
     /* private */
     struct server *server;
     struct stages stages; /* of writes */
-    struct access_doors *doors;
+    struct access_routes *guarded_routes;
     struct access_bearer bearer;
     uint64_t caught_up_alike; /* call.alike of the last one whose token was not ahead of this member */
-    uint64_t strangers_told_ms, strangers_untold; /* failures to authenticate */
+    uint64_t auth_failure_logged_ms, auth_failures_unlogged; /* failures to authenticate */
     struct passwords *passwords;
-    struct authors *authors;
+    struct write_attribution *authors;
     struct loop_hook hook;
-    struct loop_timer no_leader; /* runs while there is none */
-    bool leaderless, forsaken;   /* there is no leader; and has been none for long */
-    bool serving;                /* as health has told it */
-    struct list health;          /* who wants to hear of that: of service_health.c */
-    struct list tasks;           /* of service_task.node */
-    struct list watching;        /* watch streams with something to pull */
-    struct list watches;         /* all of them, but for those */
-    struct list unjudged;        /* … that users and permissions have changed for */
-    uint64_t watches_as_of;      /* the revision of these, 0 = authentication was off */
-    struct list contests;        /* of contest.node */
+    struct loop_timer no_leader;      /* runs while there is none */
+    bool leaderless, long_leaderless; /* there is no leader; and has been none for long */
+    bool serving;                     /* as health has told it */
+    struct list health;               /* who wants to hear of that: of service_health.c */
+    struct list tasks;                /* of service_task.node */
+    struct list watching;             /* watch streams with something to pull */
+    struct list watches;              /* all of them, but for those */
+    struct list to_reauthorize;       /* … that users and permissions have changed for */
+    uint64_t watches_as_of;           /* the revision of these, 0 = authentication was off */
+    struct list lock_queues;          /* of contest.node */
     bool stopping;
 };
 

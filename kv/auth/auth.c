@@ -1,6 +1,6 @@
 #include "kv/auth/auth_impl.h"
 
-#include "base/pb.h"
+#include "base/pb/pb.h"
 
 /* --- begin and end ------------------------------------------------------------------------------------------------ */
 

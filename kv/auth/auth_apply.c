@@ -1,5 +1,5 @@
 /* Entries about users and roles, judged as etcd 3.7.1's auth store judges them (server/auth/store.go). */
-#include "base/base64.h"
+#include "base/text/base64.h"
 #include "kv/auth/auth_impl.h"
 
 #include "base/check.h"

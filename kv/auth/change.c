@@ -1,7 +1,7 @@
 /* Changes wait here until somebody tells of them: a user's row as it was and as it is now says which roles he had. */
 #include "kv/auth/auth_impl.h"
 
-#include "base/pb.h"
+#include "base/pb/pb.h"
 
 static struct shared *row_of_user(const struct auth *auth, const Etcdserverpb__InternalRaftRequest *r)
 {

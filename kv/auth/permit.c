@@ -3,7 +3,7 @@
 #include "kv/auth/auth_impl.h"
 
 #include "base/check.h"
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include <stdlib.h>
 
 struct ranges {

@@ -1,6 +1,6 @@
 #include "kv/auth/token.h"
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include <stdlib.h>
 
 #define TIDY_AT_ONCE 16 /* each call makes at most one */

@@ -4,7 +4,7 @@
 #ifndef KV_AUTH_TOKEN_H
 #define KV_AUTH_TOKEN_H
 
-#include "base/keymap.h"
+#include "base/containers/keymap.h"
 
 #define TOKEN_PREFIX_LETTERS 16
 #define TOKEN_TTL_MS ((uint64_t)300000) /* --auth-token-ttl */

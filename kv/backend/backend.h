@@ -11,7 +11,7 @@
 #define KV_BACKEND_BACKEND_H
 
 #include "base/bytes.h"
-#include "base/list.h"
+#include "base/containers/list.h"
 #include <stdatomic.h>
 
 /* etcd's buckets (backend.md) and kedge's own table, which is never exported and in no hash. */
@@ -129,7 +129,7 @@ int backend_repack(struct backend *b, size_t budget_bytes, struct buffer *cursor
 /* All reads and views must have ended. NULL is allowed. */
 void backend_close(struct backend *b);
 
-/* --- LMDB (kv/backend/backend_lmdb.c) ----------------------------------------------------------------------------- */
+/* --- LMDB (kv/backend/lmdb/backend_lmdb.c) ----------------------------------------------------------------------------- */
 
 /* An open walks all pages and rows of the file. Whoever needs all rows of table `key` gets them meanwhile and is spared
  * a scan: each once, whole, in order. Two threads share the work: one looks at a row right after its checksum and notes
@@ -189,7 +189,7 @@ int backend_lmdb_copy(struct backend *b, const char *path, const atomic_bool *gi
 void backend_lmdb_hold_size(struct backend *b, bool hold);
 
 /* Walks all pages and rows of a file that nobody has open (it takes no lock). 0, ERR_CORRUPT_DATA, ERR_ABSENT, ERR_IO;
- * *out (kv/backend/lmdb_check.h) says what is wrong and where, or what is there. For `kedgeutl check`. */
+ * *out (kv/backend/lmdb/lmdb_check.h) says what is wrong and where, or what is there. For `kedgeutl check`. */
 struct lmdb_check;
 int backend_check_file(const char *path, struct lmdb_check *out);
 

@@ -14,7 +14,7 @@ struct index *index_new(void)
     index->revisions = 0;
     index->past = index->due = NULL;
     index->compacting = false;
-    index->doom = (struct index_doom){.main = INT64_MAX};
+    index->doom = (struct index_range_delete){.main = INT64_MAX};
     index->births = 0;
     index->ring_floor = 0;
     return index;
@@ -267,19 +267,19 @@ const struct index_change *index_change_before(const struct index_key *key, int6
 
 /* --- a range that died at once ------------------------------------------------------------------------------------ */
 
-void index_doom(struct index *index, const struct index_range *range, int64_t main)
+void index_range_delete(struct index *index, const struct index_range *range, int64_t main)
 {
     CHECK(index->doom.main == INT64_MAX && range->end.len > 0, "a range is doomed already, or this is none");
-    index->doom = (struct index_doom){.range = *range, .main = main};
+    index->doom = (struct index_range_delete){.range = *range, .main = main};
     index->ring_floor = main;
 }
 
-void index_doom_end(struct index *index)
+void index_range_delete_end(struct index *index)
 {
-    index->doom = (struct index_doom){.main = INT64_MAX};
+    index->doom = (struct index_range_delete){.main = INT64_MAX};
 }
 
-bool index_doomed(const struct index *index, struct bytes key)
+bool index_range_deleted(const struct index *index, struct bytes key)
 {
     return index->doom.main != INT64_MAX && index_range_has(&index->doom.range, key);
 }
@@ -288,7 +288,7 @@ const struct index_change *index_at(const struct index *index, const struct inde
 {
     const struct index_change *change = index_change_at(key, main);
     bool live = change != NULL && index_change_live(change);
-    return live && !(main >= index->doom.main && index_doomed(index, index_key_bytes(key))) ? change : NULL;
+    return live && !(main >= index->doom.main && index_range_deleted(index, index_key_bytes(key))) ? change : NULL;
 }
 
 static bool end_is_open(struct bytes end)
@@ -363,7 +363,7 @@ struct index_sum index_measure(const struct index *index, const struct index_ran
     struct index_sum start, end;
     if (range->end.len == 0) {
         const struct index_key *key = index_find(index, range->key);
-        return key == NULL || index_doomed(index, range->key) ? (struct index_sum){0} : index_key_sum(key);
+        return key == NULL || index_range_deleted(index, range->key) ? (struct index_sum){0} : index_key_sum(key);
     }
     range_sums(index, range, &start, &end);
     return sum_less(end, start);

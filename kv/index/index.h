@@ -13,7 +13,7 @@
 #define KV_INDEX_INDEX_H
 
 #include "base/bytes.h"
-#include "kv/row.h"
+#include "kv/mvcc/row.h"
 
 /* One change of a key. */
 struct index_change {
@@ -126,11 +126,11 @@ enum index_counted index_count_at(const struct index *index, const struct index_
                                   struct index_count *count, size_t *budget);
 
 /* All live keys of this range die at `main`, for all who read and count, at once. Their tombstones are put one by one
- * afterwards, and nothing else is put into the range until index_doom_end. One range at a time, with an end; its bytes
+ * afterwards, and nothing else is put into the range until index_range_delete_end. One range at a time, with an end; its bytes
  * are the caller's until then. */
-void index_doom(struct index *index, const struct index_range *range, int64_t main);
-void index_doom_end(struct index *index);
-bool index_doomed(const struct index *index, struct bytes key); /* is it in such a range? */
+void index_range_delete(struct index *index, const struct index_range *range, int64_t main);
+void index_range_delete_end(struct index *index);
+bool index_range_deleted(const struct index *index, struct bytes key); /* is it in such a range? */
 
 /* A walk in key order, over live and dead keys alike. Puts do not disturb it. Before a compaction may run, it is
  * paused: then it goes on behind the last key it gave, whatever happened to that one. */

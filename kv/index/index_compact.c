@@ -1,6 +1,6 @@
 /* Taking out of the index what a compaction drops: of the keys with a past alone, which are in a list. */
 #include "base/check.h"
-#include "base/memory.h"
+#include "base/os/memory.h"
 #include "kv/index/index_impl.h"
 
 #include <stdlib.h>

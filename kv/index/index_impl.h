@@ -24,14 +24,14 @@ struct birth {
     bool born; /* else died */
 };
 
-struct index_doom {
+struct index_range_delete {
     struct index_range range;
     int64_t main; /* INT64_MAX = none */
 };
 
 struct index {
     struct tree tree;
-    struct index_doom doom;
+    struct index_range_delete doom;
     uint64_t revisions;
     struct index_key *past; /* the keys that a compaction has to look at */
     struct index_key *due;  /* those of them that the one under way has not looked at yet */

@@ -4,7 +4,7 @@
  * With a million keys each look into the table misses the cache, so index_load_expect has the slot fetched some rows
  * ahead of index_load_add. The hash's high bits are the slot, so that a table that grows is copied in order. */
 #include "base/check.h"
-#include "base/memory.h"
+#include "base/os/memory.h"
 #include "kv/index/index_impl.h"
 
 #include <stdlib.h>

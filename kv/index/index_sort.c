@@ -1,7 +1,7 @@
 /* Sorting all keys of a store at once. Most of a comparison's time would be the way to the two keys in memory; so each
  * key is read for the eight bytes behind what all keys begin with, and these numbers are sorted a byte at a time
  * without a comparison. Keys that are equal in them are a group, sorted in the same way by what follows. */
-#include "base/memory.h"
+#include "base/os/memory.h"
 #include "kv/index/index_impl.h"
 
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #ifndef KV_INDEX_INDEX_TREE_H
 #define KV_INDEX_INDEX_TREE_H
 
-#include "base/slabs.h"
+#include "base/containers/slabs.h"
 #include "kv/index/index.h"
 
 #define TREE_FANOUT 64

@@ -14,7 +14,7 @@
 
 #include "base/arena.h"
 #include "base/bytes.h"
-#include "base/list.h"
+#include "base/containers/list.h"
 
 #define LEASE_TTL_MAX_S 9000000000LL /* a grant above it is ERR_LEASE_TTL_TOO_LARGE */
 #define LEASE_FOREVER UINT64_MAX     /* a deadline that never comes */
@@ -107,7 +107,7 @@ int lease_info(const struct lease_table *t, int64_t id, uint64_t now_ms, struct 
 /* This member leads: call it when the own term's empty entry is applied. Each lease gets now + extend_ms + remaining
  * TTL (of its checkpoint, or full). The work is done by lease_promote_step in slices; until a lease's turn has come it
  * does not expire. etcd spreads the expiries of 1,000 leases and more to 750 a second, so that a million would take 22
- * minutes; here the leader has few revocations on their way at a time (core/clock.c), however many are due. */
+ * minutes; here the leader has few revocations on their way at a time (core/lease_expiry.c), however many are due. */
 void lease_promote(struct lease_table *t, uint64_t now_ms, uint64_t extend_ms);
 /* true = more to do. */
 bool lease_promote_step(struct lease_table *t, size_t budget);

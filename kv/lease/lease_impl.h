@@ -2,10 +2,10 @@
 #ifndef KV_LEASE_LEASE_IMPL_H
 #define KV_LEASE_LEASE_IMPL_H
 
+#include "base/containers/heap.h"
+#include "base/containers/keymap.h"
+#include "base/containers/sort.h"
 #include "base/error.h"
-#include "base/heap.h"
-#include "base/keymap.h"
-#include "base/sort.h"
 #include "kv/lease/lease.h"
 #include "kv/lease/lease_row.h"
 

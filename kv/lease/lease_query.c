@@ -6,7 +6,7 @@
 
 #include "base/budget.h"
 #include "base/check.h"
-#include "base/sort.h"
+#include "base/containers/sort.h"
 #include "kv/lease/lease_impl.h"
 #include <stdlib.h>
 

@@ -125,7 +125,8 @@ void watch_cancel(struct watch_stream *s, int64_t watch_id);
  * those that may not go on with {canceled, cancel_reason}. In slices: *left is SIZE_MAX at first; true = all were asked.
  * What was queued for one that ends is not sent. */
 typedef bool watch_may(void *arg, struct bytes key, struct bytes range_end);
-bool watch_judge(struct watch_stream *s, size_t *left, watch_may *may, void *arg, const char *reason, size_t budget);
+bool watch_authorize(struct watch_stream *s, size_t *left, watch_may *may, void *arg, const char *reason,
+                     size_t budget);
 /* WatchProgressRequest: one response with id -1 if all watchers of the stream are synced and none starts in the future,
  * else nothing. */
 void watch_progress(struct watch_stream *s);

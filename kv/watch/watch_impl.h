@@ -20,10 +20,10 @@
 #ifndef KV_WATCH_WATCH_IMPL_H
 #define KV_WATCH_WATCH_IMPL_H
 
+#include "base/containers/heap.h"
+#include "base/containers/keymap.h"
+#include "base/containers/list.h"
 #include "base/error.h"
-#include "base/heap.h"
-#include "base/keymap.h"
-#include "base/list.h"
 #include "base/random.h"
 #include "kv/watch/watch.h"
 

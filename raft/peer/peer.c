@@ -102,12 +102,12 @@ const struct peer_counts *peer_counts(const struct peer_transport *t, uint64_t i
     return peer == NULL ? NULL : &peer->counts;
 }
 
-void peer_image_begins(struct peer_images *images)
+void peer_snapshot_begins(struct peer_snapshots *images)
 {
     images->under_way++;
 }
 
-void peer_image_ends(struct peer_images *images, bool good, uint64_t took_ms)
+void peer_snapshot_ends(struct peer_snapshots *images, bool good, uint64_t took_ms)
 {
     images->under_way -= images->under_way > 0; /* a member that came back meanwhile has new counts */
     images->good += good;

@@ -21,12 +21,12 @@
 #ifndef RAFT_PEER_PEER_H
 #define RAFT_PEER_PEER_H
 
-#include "base/histogram.h"
-#include "base/net/http1.h"
+#include "base/containers/histogram.h"
+#include "base/net/http/http1.h"
 #include "raft/message.h"
 
 struct peer_transport;
-struct peer_image;
+struct peer_snapshot;
 
 /* --- what the transport tells its owner ------------------------------------------------------------------------------
  * All get `owner`. None may be NULL. */
@@ -36,7 +36,7 @@ struct peer_events {
     void (*message)(void *owner, const struct raft_message *message);
     /* Something for this member was dropped or lost. At most once for each member and turn. For core_unreachable. */
     void (*unreachable)(void *owner, uint64_t id);
-    /* What became of an image that was given to peer_send_image: exactly once for each. */
+    /* What became of an image that was given to peer_send_snapshot: exactly once for each. */
     void (*snapshot_reported)(void *owner, uint64_t id, bool ok);
     /* Another member says that this one was removed from the cluster: it stops for good. May come several times. */
     void (*removed)(void *owner);
@@ -45,26 +45,26 @@ struct peer_events {
 
     /* An image arrives (POST /raft/snapshot). begin: image->message is the MsgSnap; 0 = go on; an error (of
      * base/error.h) refuses it with 500. Then data as it comes, in order, valid during the call only; false = enough
-     * for now, nothing comes until peer_image_more. When all is there, finish: save it (fsync, rename) and hand the
-     * message to raft; call peer_image_done once that is done, in the callback or later. abort: the connection was lost
-     * or the transport closes before peer_image_done: drop what was written; the image is gone when it returns. */
-    int (*image_begin)(void *owner, struct peer_image *image);
-    bool (*image_data)(void *owner, struct peer_image *image, struct bytes data);
-    void (*image_finish)(void *owner, struct peer_image *image);
-    void (*image_abort)(void *owner, struct peer_image *image);
+     * for now, nothing comes until peer_snapshot_more. When all is there, finish: save it (fsync, rename) and hand the
+     * message to raft; call peer_snapshot_done once that is done, in the callback or later. abort: the connection was lost
+     * or the transport closes before peer_snapshot_done: drop what was written; the image is gone when it returns. */
+    int (*snapshot_begin)(void *owner, struct peer_snapshot *image);
+    bool (*snapshot_data)(void *owner, struct peer_snapshot *image, struct bytes data);
+    void (*snapshot_finish)(void *owner, struct peer_snapshot *image);
+    void (*snapshot_abort)(void *owner, struct peer_snapshot *image);
 };
 
-/* An image on its way in. The transport's; gone after peer_image_done, or image_abort. */
-struct peer_image {
+/* An image on its way in. The transport's; gone after peer_snapshot_done, or snapshot_abort. */
+struct peer_snapshot {
     const struct raft_message *message; /* with position, configuration and the v2 JSON */
     uint64_t received_bytes;            /* of the database so far */
     void *state;                        /* the owner's */
 };
 
-void peer_image_more(struct peer_image *image); /* after image_data returned false: go on */
-/* The end: 0 = saved and handed to raft: 204. Otherwise 500, at any time since image_begin returned 0. reason: what
+void peer_snapshot_more(struct peer_snapshot *image); /* after snapshot_data returned false: go on */
+/* The end: 0 = saved and handed to raft: 204. Otherwise 500, at any time since snapshot_begin returned 0. reason: what
  * could not be done ("no space left on device"), NULL = error_text(error). */
-void peer_image_done(struct peer_image *image, int error, const char *reason);
+void peer_snapshot_done(struct peer_snapshot *image, int error, const char *reason);
 
 /* --- the object --------------------------------------------------------------------------------------------------- */
 
@@ -113,10 +113,10 @@ struct peer_counts {
     uint64_t received_failures; /* messages that made no sense */
     uint64_t disconnects;       /* how often it was reached no more */
     struct histogram trips;     /* of probes */
-    struct peer_images {
+    struct peer_snapshots {
         uint64_t good, failed, under_way;
         struct histogram took; /* the good ones */
-    } images_out, images_in;
+    } snapshots_out, snapshots_in;
 };
 const struct peer_counts *peer_counts(const struct peer_transport *t, uint64_t id); /* NULL = unknown */
 /* Round trip of the last probe in nanoseconds, 0 = none yet. */
@@ -129,7 +129,7 @@ struct peer_source {
     /* Up to cap bytes into out: > 0 how many; 0 = the end; ERR_AGAIN = a worker is still at it: peer_source_ready says
      * when; another error breaks the transfer off. Called on the loop as the connection takes them. */
     ssize_t (*read)(struct peer_source *source, uint8_t *out, size_t cap);
-    /* The transport is done with it, for better or worse. Exactly once, maybe inside peer_send_image or
+    /* The transport is done with it, for better or worse. Exactly once, maybe inside peer_send_snapshot or
      * peer_transport_free; snapshot_reported comes after it. */
     void (*close)(struct peer_source *source);
     bool size_known;
@@ -140,7 +140,7 @@ struct peer_source {
 /* message: a RAFT_MSG_SNAPSHOT, copied. The source stays until close; snapshot_reported follows once. At most 16 at a
  * time (peer.md); more, or to a member that is not there, are reported as failed in the next turn. A receiver that
  * takes nothing for 30 s, or doesn't answer within 5 s after the last byte, has failed. */
-void peer_send_image(struct peer_transport *t, const struct raft_message *message, struct peer_source *source);
+void peer_send_snapshot(struct peer_transport *t, const struct raft_message *message, struct peer_source *source);
 void peer_source_ready(struct peer_source *source);
 /* Breaks the transfer off in the next turn, whether or not the receiver takes anything. */
 void peer_source_give_up(struct peer_source *source);

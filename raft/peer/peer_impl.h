@@ -7,8 +7,8 @@
  *     stream_in.c    a stream that this member has asked for: it dials, reads and dials again
  *     pipeline.c     POST /raft
  *     post_in.c      the other side of it
- *     image_out.c    POST /raft/snapshot, sending
- *     image_in.c     POST /raft/snapshot, receiving
+ *     snapshot_out.c    POST /raft/snapshot, sending
+ *     snapshot_in.c     POST /raft/snapshot, receiving
  *     probe.c        GET /raft/probing
  *     call.c         whatever else is asked of other members
  *     admit.c        headers and versions, both ways
@@ -17,8 +17,8 @@
 #define RAFT_PEER_PEER_IMPL_H
 
 #include "base/log.h"
-#include "base/net/http1_client.h"
-#include "base/url.h"
+#include "base/net/http/http1_client.h"
+#include "base/text/url.h"
 #include "raft/peer/peer.h"
 #include "raft/peer/stream_codec.h"
 
@@ -27,13 +27,13 @@
 #define PEER_PIPELINE_QUEUE 64
 #define PEER_PIPELINE_SLOTS 4
 #define PEER_QUEUE_BYTES ((size_t)64 << 20) /* of entries in one queue; a larger message goes if it is alone */
-#define PEER_IMAGES_MAX 16
+#define PEER_SNAPSHOTS_MAX 16
 #define PEER_REMOTES_MAX 64
 #define PEER_REDIAL_MS 100
 #define PEER_DEADLINE_MS 5000
 #define PEER_LINK_HEARTBEAT_MS 1666
 #define PEER_PROBE_MS 4000
-#define PEER_IMAGE_IDLE_MS 30000
+#define PEER_SNAPSHOT_IDLE_MS 30000
 #define PEER_ENVELOPE_BYTES ((uint64_t)64 << 20) /* of the message before a database */
 
 struct peer;
@@ -173,10 +173,10 @@ struct peer_transport {
     char cluster_hex[20];
     struct list peers;
     size_t remote_count;
-    struct list images_out, images_in, posts_in, calls, spare_calls;
+    struct list snapshots_out, snapshots_in, posts_in, calls, spare_calls;
     size_t spare_call_count;
     size_t post_bytes; /* of bodies of /raft that are not all there yet */
-    size_t image_out_count;
+    size_t snapshot_out_count;
     struct peer_pool pool;
     struct loop_timer probe_timer;
     struct loop_later telling; /* what is unreachable */
@@ -187,8 +187,8 @@ struct peer_transport {
 /* peer.c */
 struct peer *peer_find(const struct peer_transport *t, uint64_t id); /* members and remotes; NULL = unknown */
 void peer_unreachable(struct peer *peer);                            /* told at the end of the turn */
-void peer_image_begins(struct peer_images *images);
-void peer_image_ends(struct peer_images *images, bool good, uint64_t took_ms);
+void peer_snapshot_begins(struct peer_snapshots *images);
+void peer_snapshot_ends(struct peer_snapshots *images, bool good, uint64_t took_ms);
 void peer_active(struct peer *peer);
 void peer_inactive(struct peer *peer, const char *action, const char *why);
 /* A message has come, from whom `from` says, by the connection of somebody else maybe. 0, or ERR_MALFORMED: it makes no
@@ -218,11 +218,11 @@ void peer_not_processed(struct http1_request *request);
 /* post_in.c */
 void post_in_take(struct peer_transport *t, struct http1_request *request);
 void post_in_close_all(struct peer_transport *t);
-/* image_in.c */
-void image_in_take(struct peer_transport *t, struct http1_request *request);
-void image_in_close_all(struct peer_transport *t);
-/* image_out.c; of a peer, NULL = all */
-void image_out_close(struct peer_transport *t, const struct peer *peer);
+/* snapshot_in.c */
+void snapshot_in_take(struct peer_transport *t, struct http1_request *request);
+void snapshot_in_close_all(struct peer_transport *t);
+/* snapshot_out.c; of a peer, NULL = all */
+void snapshot_out_close(struct peer_transport *t, const struct peer *peer);
 /* call.c */
 void call_close_all(struct peer_transport *t);
 

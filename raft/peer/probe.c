@@ -1,7 +1,7 @@
 /* GET /raft/probing every 4 s: how long a round trip takes, and how far the clocks are apart. */
-#include "base/clock.h"
-#include "base/json_field.h"
-#include "base/rfc3339.h"
+#include "base/os/clock.h"
+#include "base/text/json_field.h"
+#include "base/text/rfc3339.h"
 #include "raft/peer/peer_impl.h"
 
 #define DRIFT_NS INT64_C(1000000000) /* that much is worth a warning */

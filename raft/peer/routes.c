@@ -90,7 +90,7 @@ bool peer_take(void *owner, struct http1_request *request)
     }
     if (peer_admit(t, request)) {
         meet(t, request);
-        (post ? post_in_take : image_in_take)(t, request);
+        (post ? post_in_take : snapshot_in_take)(t, request);
     }
     return true;
 }

@@ -55,7 +55,7 @@ static struct peer *new_peer(struct peer_transport *t, uint64_t id, const char *
     peer->id = id;
     peer->remote = remote;
     peer->counts.trips.scale = &HISTOGRAM_QUICK;
-    peer->counts.images_out.took.scale = peer->counts.images_in.took.scale = &HISTOGRAM_IMAGE;
+    peer->counts.snapshots_out.took.scale = peer->counts.snapshots_in.took.scale = &HISTOGRAM_SNAPSHOT;
     snprintf(peer->hex, sizeof peer->hex, "%" PRIx64, id);
     if (!set_urls(peer, urls)) {
         arena_free(&peer->arena);
@@ -82,7 +82,7 @@ static void close_peer(struct peer *peer)
         probe_close(&peer->probe);
     }
     pipeline_close(&peer->pipeline);
-    image_out_close(t, peer);
+    snapshot_out_close(t, peer);
     loop_later(t->config.loop, &peer->freeing, free_peer);
 }
 
@@ -186,8 +186,8 @@ struct peer_transport *peer_transport_new(const struct peer_config *config)
     t->urls = mem_strdup(config->urls);
     snprintf(t->cluster_hex, sizeof t->cluster_hex, "%" PRIx64, config->cluster_id);
     list_init(&t->peers);
-    list_init(&t->images_out);
-    list_init(&t->images_in);
+    list_init(&t->snapshots_out);
+    list_init(&t->snapshots_in);
     list_init(&t->posts_in);
     list_init(&t->calls);
     list_init(&t->spare_calls);
@@ -228,8 +228,8 @@ void peer_transport_free(struct peer_transport *t)
     if (t == NULL) {
         return;
     }
-    image_out_close(t, NULL);
-    image_in_close_all(t);
+    snapshot_out_close(t, NULL);
+    snapshot_in_close_all(t);
     post_in_close_all(t);
     call_close_all(t);
     free_peers(t);

@@ -1,7 +1,7 @@
 #include "raft/wal/snap_file.h"
 #include "base/crc32c.h"
 #include "base/error.h"
-#include "base/wire.h"
+#include "base/pb/wire.h"
 #include "raft/codec.h"
 #include "raft/wal/wal_impl.h"
 #include <errno.h>
@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 /* "tmp" first: etcd too removes such leftovers at its start (wal.md "Data dir"). Not all that begins with it is one: a
- * file of that kind may be an image that is being received (cmd/kedge/image_save.c). */
+ * file of that kind may be an image that is being received (server/cluster/snapshot_receive.c). */
 #define TEMPORARY "tmp-"
 
 enum { SUFFIX_AT = 33, NAME_BYTES = 39 }; /* %016x-%016x.snap and the final NUL */

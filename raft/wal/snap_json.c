@@ -3,7 +3,7 @@
  * index of its own, counted from 1, and is an event of the history (wal.md ".snap file"). */
 #include "raft/wal/snap_file.h"
 
-#include "base/gojson.h"
+#include "base/text/gojson.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

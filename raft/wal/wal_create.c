@@ -1,7 +1,7 @@
 /* A new log. It is complete and durable under a temporary name before its first segment gets its own, so a crash leaves
  * either no log or one with everything in it that a new cluster begins with. */
 #include "base/error.h"
-#include "base/wire.h"
+#include "base/pb/wire.h"
 #include "raft/wal/wal_impl.h"
 #include <errno.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 #include "base/error.h"
-#include "base/wire.h"
+#include "base/pb/wire.h"
 #include "raft/codec.h"
 #include "raft/wal/wal_impl.h"
 

@@ -1,7 +1,7 @@
 #include "raft/wal/wal_excerpt.h"
 
+#include "base/containers/list.h"
 #include "base/error.h"
-#include "base/list.h"
 #include "raft/wal/wal_impl.h"
 #include <inttypes.h>
 

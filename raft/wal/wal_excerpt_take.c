@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/error.h"
-#include "base/wire.h"
+#include "base/pb/wire.h"
 #include "raft/codec.h"
 #include "raft/wal/wal_excerpt.h"
 #include "raft/wal/wal_impl.h"

@@ -1,7 +1,7 @@
 /* The real file layer. */
 #include "base/check.h"
-#include "base/discard.h"
-#include "base/folder.h"
+#include "base/os/deferred_unlink.h"
+#include "base/os/dir.h"
 #include "raft/wal/wal_fs.h"
 #include "raft/wal/wal_fs_append.h"
 #include <dirent.h>
@@ -76,13 +76,13 @@ static int posix_rename(const struct wal_fs *fs, const char *from, const char *t
 static int posix_unlink(const struct wal_fs *fs, const char *path)
 {
     (void)fs;
-    return result(discard_unlink(path));
+    return result(deferred_unlink(path));
 }
 
 static int posix_sync_dir(const struct wal_fs *fs, const char *path)
 {
     (void)fs;
-    return result(folder_sync(path));
+    return result(dir_sync(path));
 }
 
 /* btrfs writes to new blocks each time, also where some were allocated, unless a file is told otherwise while it is
@@ -193,7 +193,7 @@ static bool room_for(int fd, uint64_t end)
 {
     struct stat st;
     uint64_t has = fstat(fd, &st) < 0 ? end : (uint64_t)st.st_blocks * 512;
-    return end <= has || end - has <= folder_room(fd);
+    return end <= has || end - has <= dir_free_bytes(fd);
 }
 
 static int posix_allocate(struct wal_file *file, uint64_t offset, uint64_t len)

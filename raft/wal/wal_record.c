@@ -1,6 +1,6 @@
 #include "raft/wal/wal_record.h"
 #include "base/error.h"
-#include "base/wire.h"
+#include "base/pb/wire.h"
 
 enum { SECTOR = 512 };
 

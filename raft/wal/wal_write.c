@@ -9,7 +9,7 @@
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "base/wire.h"
+#include "base/pb/wire.h"
 #include "raft/codec.h"
 #include "raft/wal/wal_impl.h"
 #include <errno.h>

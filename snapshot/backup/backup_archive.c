@@ -3,7 +3,7 @@
 #include "base/error.h"
 #include "snapshot/backup/backup_plan.h"
 #include "snapshot/backup/backup_proof.h"
-#include "snapshot/zstd.h"
+#include "snapshot/stream/zstd.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

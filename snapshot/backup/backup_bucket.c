@@ -5,13 +5,13 @@
 
 #include "base/canary.h"
 #include "base/check.h"
+#include "base/containers/list.h"
 #include "base/error.h"
-#include "base/list.h"
 #include "base/log.h"
-#include "base/rfc3339.h"
-#include "snapshot/object/object_list.h"
-#include "snapshot/object/object_read.h"
-#include "snapshot/object/object_xml.h"
+#include "base/text/rfc3339.h"
+#include "snapshot/s3/object_list.h"
+#include "snapshot/s3/object_read.h"
+#include "snapshot/s3/object_xml.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* What a destination holds: its backups and WAL segments, sorted into lineages (kv/lineage.h). The catalog comes from one
+/* What a destination holds: its backups and WAL segments, sorted into lineages (kv/cluster/lineage.h). The catalog comes from one
  * listing and from the manifests; no snapshot and no segment is read. Retention, verification, the archiver and every
  * restore work from it. */
 #ifndef SNAPSHOT_BACKUP_BACKUP_CATALOG_H

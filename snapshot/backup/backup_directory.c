@@ -5,13 +5,13 @@
  * what is read back from memory says nothing about the disk. */
 #include "snapshot/backup/backup_target.h"
 
-#include "base/atomic_file.h"
 #include "base/check.h"
-#include "base/discard.h"
+#include "base/containers/list.h"
 #include "base/error.h"
-#include "base/list.h"
-#include "base/settle.h"
-#include "base/write_all.h"
+#include "base/os/atomic_file.h"
+#include "base/os/deferred_unlink.h"
+#include "base/os/write_all.h"
+#include "base/os/writeback.h"
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -224,7 +224,7 @@ static void abort_writing(struct backup_target *target)
     if (d->part != NULL) {
         char *path = inside(d, d->part);
         unlink(path);
-        discard_close(d->fd, path);
+        deferred_unlink_close(d->fd, path);
         d->fd = -1;
         free(path);
         drop(d);
@@ -278,10 +278,10 @@ static int begin(struct backup_target *target, const char *name)
 /* Piece by piece, for the log may be on the same disk. */
 static int settle(struct directory *d)
 {
-    if (d->written - d->settled < SETTLE_BYTES) {
+    if (d->written - d->settled < WRITEBACK_BYTES) {
         return 0;
     }
-    errno = settle_file(d->fd, d->settled, d->written);
+    errno = writeback_file(d->fd, d->settled, d->written);
     if (errno != 0) {
         return failed(d, "write", d->part);
     }
@@ -332,7 +332,7 @@ static int put(struct backup_target *target, const char *name, struct bytes cont
     if (writer.fd < 0) {
         error = failed(d, "create", part);
     } else {
-        errno = ftruncate(writer.fd, 0) != 0 ? errno : settle_write(writer.fd, content.data, content.len);
+        errno = ftruncate(writer.fd, 0) != 0 ? errno : writeback_write(writer.fd, content.data, content.len);
         error = errno != 0 ? failed(&writer, "write", part) : finish(&writer.target);
         if (error != 0) {
             memcpy(d->target.reason, writer.target.reason, sizeof d->target.reason);
@@ -354,7 +354,7 @@ static int remove_item(struct backup_target *target, const char *name)
 {
     struct directory *d = of(target);
     char *path = inside(d, name);
-    int error = discard_unlink(path) != 0 && errno != ENOENT ? failed(d, "remove", name) : 0;
+    int error = deferred_unlink(path) != 0 && errno != ENOENT ? failed(d, "remove", name) : 0;
     free(path);
     return error;
 }

@@ -1,8 +1,8 @@
 #include "snapshot/backup/backup_manifest.h"
 
 #include "base/crc32c.h"
-#include "base/gojson.h"
-#include "base/json_field.h"
+#include "base/text/gojson.h"
+#include "base/text/json_field.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -8,7 +8,7 @@
 #define SNAPSHOT_BACKUP_BACKUP_MANIFEST_H
 
 #include "base/bytes.h"
-#include "kv/lineage.h"
+#include "kv/cluster/lineage.h"
 
 enum { BACKUP_TIME_BYTES = 32, BACKUP_MOMENTS_BYTES = 1536, BACKUP_NAME_BYTES = 64, BACKUP_MANIFEST_MAX_BYTES = 16384 };
 

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define CLOCK_SKEW_S 60 /* as in kv/timeline.h: a clock that steps back by more is a wrong clock */
+#define CLOCK_SKEW_S 60 /* as in kv/usage/timeline.h: a clock that steps back by more is a wrong clock */
 
 const char *backup_time_text(struct arena *arena, int64_t time_s)
 {

@@ -2,7 +2,7 @@
  * is read. backup_choose.h finds the lineage.
  *
  * A backup also has its own history since the last compaction. A point in that history is reached without the WAL, by
- * cutting the backup's store at a revision (kv/cut.h). */
+ * cutting the backup's store at a revision (kv/recovery/as_of_revision.h). */
 #ifndef SNAPSHOT_BACKUP_BACKUP_PLAN_H
 #define SNAPSHOT_BACKUP_BACKUP_PLAN_H
 

@@ -84,7 +84,7 @@ static int remove_orphans(struct backup_store *store, const struct backup_catalo
 }
 
 int backup_retain(struct backup_store *store, const struct backup_catalog *catalog,
-                  const struct backup_lineage *lineage, const struct backup_keep *keep, int64_t now_s,
+                  const struct backup_lineage *lineage, const struct backup_policy *keep, int64_t now_s,
                   struct backup_removal *removal)
 {
     struct backup_age *ages = mem_zalloc((lineage->backup_count + 1) * sizeof *ages);
@@ -92,7 +92,7 @@ int backup_retain(struct backup_store *store, const struct backup_catalog *catal
         const struct backup_manifest *backup = &lineage->backups[i];
         ages[i] = (struct backup_age){.time_s = backup->time_s, .good = backup_manifest_is_good(backup)};
     }
-    backup_keep_choose(keep, ages, lineage->backup_count);
+    backup_policy_choose(keep, ages, lineage->backup_count);
     /* A backup whose manifest is unreadable may need any of the segments. */
     int segments = catalog->unreadable_count > 0 ? 0 : remove_segments(store, lineage, ages, removal);
     int error = segments == ERR_PERMISSION_DENIED ? 0 : segments;

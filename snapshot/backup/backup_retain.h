@@ -4,7 +4,7 @@
 #define SNAPSHOT_BACKUP_BACKUP_RETAIN_H
 
 #include "snapshot/backup/backup_catalog.h"
-#include "snapshot/backup/backup_keep.h"
+#include "snapshot/backup/backup_policy.h"
 
 struct backup_removal {
     bool dry_run;
@@ -16,7 +16,7 @@ struct backup_removal {
  * unfinished backups that are more than a day older than now_s, unless they predate the lineage or the destination holds
  * another one. */
 int backup_retain(struct backup_store *store, const struct backup_catalog *catalog,
-                  const struct backup_lineage *lineage, const struct backup_keep *keep, int64_t now_s,
+                  const struct backup_lineage *lineage, const struct backup_policy *keep, int64_t now_s,
                   struct backup_removal *removal);
 
 /* Removes everything of the lineage. */

@@ -1,6 +1,6 @@
 #include "snapshot/backup/backup_schedule.h"
 
-#include "base/gotext.h"
+#include "base/text/gotext.h"
 #include <strings.h>
 #include <time.h>
 

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/error.h"
-#include "snapshot/wrapping.h"
+#include "snapshot/stream/wrapping.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,12 +1,12 @@
 /* A new backup. What is written counts only after it was read back; its note is written after it has its name. */
 #include "snapshot/backup/backup_store.h"
-#include "base/digest.h"
+#include "base/os/digest.h"
 
 #include "base/check.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "snapshot/backup/backup_verify.h"
-#include "snapshot/zstd.h"
+#include "snapshot/stream/zstd.h"
 #include <openssl/crypto.h>
 #include <stdio.h>
 #include <stdlib.h>

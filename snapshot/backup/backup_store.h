@@ -6,9 +6,9 @@
 #ifndef SNAPSHOT_BACKUP_BACKUP_STORE_H
 #define SNAPSHOT_BACKUP_BACKUP_STORE_H
 
-#include "snapshot/age.h"
 #include "snapshot/backup/backup_manifest.h"
 #include "snapshot/backup/backup_target.h"
+#include "snapshot/stream/age.h"
 #include <openssl/evp.h>
 #include <stdatomic.h>
 

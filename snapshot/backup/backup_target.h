@@ -7,7 +7,7 @@
 #ifndef SNAPSHOT_BACKUP_BACKUP_TARGET_H
 #define SNAPSHOT_BACKUP_BACKUP_TARGET_H
 
-#include "snapshot/source.h"
+#include "snapshot/stream/source.h"
 #include <stdatomic.h>
 
 struct backup_item {
@@ -62,8 +62,8 @@ struct backup_target {
     atomic_uint moved;
 };
 
-/* A directory, or the URL of a folder in a bucket, which object_url_parse has taken (snapshot/object/object_url.h).
- * credentials: for a bucket (snapshot/object/object_credentials.h). */
+/* A directory, or the URL of a folder in a bucket, which object_url_parse has taken (snapshot/s3/object_url.h).
+ * credentials: for a bucket (snapshot/s3/object_credentials.h). */
 struct backup_target *backup_target_new(const char *where, const char *credentials);
 
 /* A directory that exists (it is never made: a file system that is not mounted must not look like an empty target). */

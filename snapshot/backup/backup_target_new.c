@@ -1,6 +1,6 @@
 #include "snapshot/backup/backup_target.h"
 
-#include "snapshot/object/object_url.h"
+#include "snapshot/s3/object_url.h"
 
 struct backup_target *backup_target_new(const char *where, const char *credentials)
 {

@@ -1,8 +1,8 @@
 #include "snapshot/backup/backup_verify.h"
 
 #include "base/check.h"
-#include "base/digest.h"
 #include "base/error.h"
+#include "base/os/digest.h"
 #include "snapshot/restore.h"
 #include <openssl/evp.h>
 #include <stdio.h>

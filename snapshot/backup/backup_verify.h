@@ -2,8 +2,8 @@
 #ifndef SNAPSHOT_BACKUP_BACKUP_VERIFY_H
 #define SNAPSHOT_BACKUP_BACKUP_VERIFY_H
 
-#include "snapshot/age.h"
 #include "snapshot/backup/backup_target.h"
+#include "snapshot/stream/age.h"
 #include <openssl/evp.h>
 #include <stdatomic.h>
 

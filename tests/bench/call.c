@@ -7,8 +7,8 @@
  *     valgrind --tool=cachegrind --cache-sim=yes --LL=1048576,16,64 build/bench/call 1000 1 20
  * for two lengths, and divide the difference by the difference in calls. */
 #include "base/check.h"
-#include "base/clock.h"
-#include "grpc/client.h"
+#include "base/os/clock.h"
+#include "grpc/client/client.h"
 #include "grpc/server.h"
 #include "kv/rpc.pb-c.h"
 #include <pthread.h>

@@ -4,8 +4,8 @@
 #include "base/error.h"
 #include "base/random.h"
 #include "core/member/replay.h"
-#include "kv/left.h"
-#include "kv/row.h"
+#include "kv/mvcc/row.h"
+#include "kv/recovery/index_cache_load.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,7 +16,7 @@ struct filling {
     struct backend *store;
     struct raft_position at;
     int64_t revision; /* the last one */
-    struct index_tally tally;
+    struct index_digest digest;
     struct random random;
     struct backend_op ops[BATCH_ROWS + 1];
 };
@@ -67,7 +67,7 @@ static const struct row *make_row(struct filling *f, struct arena *arena, size_t
                                       .version = 1};
     const struct row *row = row_new(arena, (struct revision){.main = main}, false, &fields);
     const struct index_change change = {.main = main, .created = main, .version = 1, .len = row->len};
-    index_tally_add(&f->tally, index_hash(row_key(row)), &change);
+    index_digest_add(&f->digest, index_hash(row_key(row)), &change);
     return row;
 }
 
@@ -76,7 +76,7 @@ static uint64_t commit_some(struct filling *f, size_t value_bytes)
 {
     struct arena arena = {0};
     struct backend_batch batch = {.ops = f->ops, .index = f->at.index, .term = f->at.term};
-    uint8_t tally_row[LEFT_TALLY_SIZE];
+    uint8_t tally_row[INDEX_DIGEST_ROW_SIZE];
     uint64_t bytes = 0;
     while (bytes < BATCH_BYTES && batch.count < BATCH_ROWS) {
         const struct row *row = make_row(f, &arena, value_bytes);
@@ -86,7 +86,7 @@ static uint64_t commit_some(struct filling *f, size_t value_bytes)
                                                     .value = row_bytes(row)};
         bytes += row->len;
     }
-    f->ops[batch.count++] = left_tally_row(f->at.index, &f->tally, &(struct left_drops){0}, tally_row);
+    f->ops[batch.count++] = index_digest_row(f->at.index, &f->digest, &(struct compaction_progress){0}, tally_row);
     CHECK(backend_commit(f->store, &batch) == 0);
     arena_free(&arena);
     return bytes;

@@ -7,7 +7,7 @@
  *     valgrind --tool=callgrind --toggle-collect=shake_hands build/bench/handshake FOLDER 50 */
 #include "base/check.h"
 #include "base/net/listener.h"
-#include "base/net/tls.h"
+#include "base/net/tls/tls.h"
 #include <fcntl.h>
 #include <malloc.h>
 #include <netinet/in.h>

@@ -3,10 +3,10 @@
  * and prints time and CPU. */
 #include "base/check.h"
 #include "base/error.h"
-#include "cmd/kedge/saved_index.h"
 #include "kv/backend/backend.h"
 #include "kv/kv.h"
-#include "kv/left.h"
+#include "kv/recovery/index_cache_load.h"
+#include "server/storage/index_cache_file.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -46,22 +46,22 @@ static struct row *make_row(struct arena *arena, uint64_t i, uint64_t keys, stru
     return row_new(arena, (struct revision){.main = main}, false, &fields);
 }
 
-static void tally(struct index_tally *to, const struct row *row, uint64_t keys)
+static void digest(struct index_digest *to, const struct row *row, uint64_t keys)
 {
     uint64_t i = (uint64_t)row->revision.main - 2;
     const struct index_change change = {.main = row->revision.main,
                                         .created = (int64_t)(i % keys) + 2,
                                         .version = (int64_t)(i / keys) + 1,
                                         .len = row->len};
-    index_tally_add(to, index_hash(row_key(row)), &change);
+    index_digest_add(to, index_hash(row_key(row)), &change);
 }
 
 static void fill(const char *path, uint64_t keys, size_t value_bytes, uint64_t versions)
 {
     struct backend *backend = open_store(path, NULL, false);
     struct backend_op *ops = mem_alloc((BATCH + 1) * sizeof *ops);
-    struct index_tally all = {0};
-    uint8_t tally_row[LEFT_TALLY_SIZE];
+    struct index_digest all = {0};
+    uint8_t tally_row[INDEX_DIGEST_ROW_SIZE];
     uint8_t *value = mem_zalloc(value_bytes);
     for (uint64_t i = 0; i < keys * versions;) {
         struct arena arena = {0};
@@ -72,10 +72,10 @@ static void fill(const char *path, uint64_t keys, size_t value_bytes, uint64_t v
                                                      .table = BACKEND_KEY,
                                                      .key = bytes_of(row->revision_bytes, row->revision_len),
                                                      .value = row_bytes(row)};
-            tally(&all, row, keys);
+            digest(&all, row, keys);
         }
         batch.index = i;
-        ops[batch.count++] = left_tally_row(i, &all, &(struct left_drops){0}, tally_row);
+        ops[batch.count++] = index_digest_row(i, &all, &(struct compaction_progress){0}, tally_row);
         CHECK(backend_commit(backend, &batch) == 0);
         arena_free(&arena);
     }
@@ -97,10 +97,10 @@ static void store_batches(struct kv *kv, struct backend *backend)
 static void start(const char *folder, const char *path, const char *what)
 {
     double begun = seconds(CLOCK_MONOTONIC), cpu = seconds(CLOCK_PROCESS_CPUTIME_ID);
-    struct saved_index *saved = saved_index_begin(folder);
-    const struct kv_config config = {.member_id = 1, .rows = saved_index_rows(saved)};
+    struct index_cache_reading *saved = index_cache_file_begin(folder);
+    const struct kv_config config = {.member_id = 1, .rows = index_cache_file_rows(saved)};
     struct backend *backend = open_store(path, config.rows, saved != NULL);
-    saved_index_end(saved, config.rows);
+    index_cache_file_end(saved, config.rows);
     double read = seconds(CLOCK_MONOTONIC), read_cpu = seconds(CLOCK_PROCESS_CPUTIME_ID);
     struct kv *kv;
     char *reason = NULL;
@@ -109,7 +109,7 @@ static void start(const char *folder, const char *path, const char *what)
     CHECK(backend_lmdb_check(backend, NULL, NULL, NULL) == 0);
     double checked = seconds(CLOCK_MONOTONIC), checked_cpu = seconds(CLOCK_PROCESS_CPUTIME_ID);
     store_batches(kv, backend);
-    saved_index_write(folder, kv);
+    index_cache_file_write(folder, kv);
     double left = seconds(CLOCK_MONOTONIC), left_cpu = seconds(CLOCK_PROCESS_CPUTIME_ID);
     printf("%s, %llu keys, %llu changes: read %.2f s (%.2f s of CPU), built %.2f s (%.2f), "
            "then checked %.2f s (%.2f), index left %.2f s (%.2f)\n",
@@ -128,7 +128,7 @@ int main(int argc, char **argv)
         fill(path, argc > 2 ? strtoull(argv[2], NULL, 10) : 1000000, argc > 3 ? strtoull(argv[3], NULL, 10) : 32,
              argc > 4 ? strtoull(argv[4], NULL, 10) : 1);
     }
-    char *left = mem_printf("%s/" SAVED_INDEX_NAME, argv[1]);
+    char *left = mem_printf("%s/" INDEX_CACHE_FILE_NAME, argv[1]);
     unlink(left);
     free(left);
     start(argv[1], path, "after a kill");

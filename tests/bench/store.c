@@ -4,7 +4,7 @@
 #include "base/error.h"
 #include "base/random.h"
 #include "kv/backend/backend.h"
-#include "kv/backend/lmdb_check.h"
+#include "kv/backend/lmdb/lmdb_check.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>

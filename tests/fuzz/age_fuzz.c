@@ -2,7 +2,7 @@
  * is damaged. */
 #include "base/check.h"
 #include "base/error.h"
-#include "snapshot/age.h"
+#include "snapshot/stream/age.h"
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -28,7 +28,7 @@ static void try_file(struct bytes sealed, const struct age_keys *keys)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    /* Of tests/unit/snapshot/age_test.c. */
+    /* Of tests/unit/snapshot/stream/age_test.c. */
     static const char identity[] = "AGE-SECRET-KEY-14HLXU30J9PVPVQ8DND5WQJPE5QA63SDT6FPXRTPTVVNLPTLW5YEQWM5GC8";
     struct arena arena = {0};
     struct age_keys keys;

@@ -4,7 +4,7 @@
 #include "base/error.h"
 #include "raft/wal/wal_excerpt.h"
 #include "snapshot/backup/backup_segment.h"
-#include "snapshot/zstd.h"
+#include "snapshot/stream/zstd.h"
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

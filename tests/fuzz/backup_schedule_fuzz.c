@@ -1,7 +1,7 @@
 /* Texts of --backup-schedule and --backup-keep. The first eight bytes are a moment: the slots around it must be in
  * order, and none lie between two that follow each other. */
 #include "base/check.h"
-#include "snapshot/backup/backup_keep.h"
+#include "snapshot/backup/backup_policy.h"
 #include "snapshot/backup/backup_schedule.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -23,13 +23,13 @@ static void try_schedule(const char *text, int64_t at_s)
 static void try_keep(const char *text, int64_t at_s)
 {
     struct arena arena = {0};
-    struct backup_keep keep;
-    if (backup_keep_parse(&arena, text, &keep) == NULL) {
+    struct backup_policy keep;
+    if (backup_policy_parse(&arena, text, &keep) == NULL) {
         struct backup_age ages[20];
         for (int i = 0; i < 20; i++) {
             ages[i] = (struct backup_age){.time_s = at_s - (int64_t)i * i * 3000, .good = i % 3 != 0};
         }
-        backup_keep_choose(&keep, ages, 20);
+        backup_policy_choose(&keep, ages, 20);
         CHECK(ages[1].keep);
     }
     arena_free(&arena);

@@ -1,7 +1,7 @@
 /* --config-file: whatever stands in it is taken or refused with a reason, and never more than a little is allocated. */
 #include "base/check.h"
 #include "base/log.h"
-#include "cmd/kedge/flags.h"
+#include "server/config/flags.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* Any bytes as an HTTP answer: its head, and its chunked body in pieces (the first byte says how large), which must be
  * the body that it is when read at once. */
 #include "base/check.h"
-#include "base/net/http1_parse.h"
+#include "base/net/http/http1_parse.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

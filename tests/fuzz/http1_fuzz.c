@@ -1,6 +1,6 @@
 /* Any bytes at the HTTP/1 server: whole and a byte at a time they are the same requests, and nothing else happens. */
 #include "base/check.h"
-#include "base/net/http1.h"
+#include "base/net/http/http1.h"
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>

@@ -1,8 +1,8 @@
 /* Bodies of the gateway: what the parser produces must be a message, and printing it and reading it again must give the
  * same bytes. The first byte chooses the type. */
 #include "base/check.h"
-#include "base/pb.h"
-#include "grpc/http/json.h"
+#include "base/pb/pb.h"
+#include "grpc/gateway/json.h"
 #include "kv/rpc.pb-c.h"
 #include <stdlib.h>
 

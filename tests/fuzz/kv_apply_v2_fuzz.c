@@ -1,6 +1,6 @@
 /* Any bytes as an entry of etcd's v2 store: taken or not, within bounds of memory. */
 #include "base/check.h"
-#include "kv/apply_v2.h"
+#include "kv/cluster/apply_v2.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

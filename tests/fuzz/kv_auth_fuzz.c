@@ -1,9 +1,9 @@
 /* Entries about users and roles, several in a row (two bytes of length, little-endian, before each): whatever they say,
  * a store that was loaded again has the same users and roles, in order. */
 #include "base/check.h"
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include "kv/auth/auth.h"
-#include "tests/support/kv_bed.h"
+#include "tests/support/kv_fixture.h"
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -24,21 +24,21 @@ static bool wanted(const Etcdserverpb__InternalRaftRequest *r)
            r->auth_role_grant_permission != NULL || r->auth_role_revoke_permission != NULL;
 }
 
-static void apply(struct kv_bed *bed, struct bytes bytes)
+static void apply(struct kv_fixture *bed, struct bytes bytes)
 {
     struct arena arena = {0};
     const Etcdserverpb__InternalRaftRequest *r = (const Etcdserverpb__InternalRaftRequest *)pb_unpack(
         &etcdserverpb__internal_raft_request__descriptor, bytes, &arena, NULL);
     if (r != NULL && wanted(r)) {
         int error;
-        kv_bed_entry(bed, KV_ENTRY_NORMAL, bytes, &error);
-        kv_bed_forget(bed);
+        kv_fixture_entry(bed, KV_ENTRY_NORMAL, bytes, &error);
+        kv_fixture_forget(bed);
     }
     arena_free(&arena);
 }
 
 /* All of it as one text; CHECKs the order of names. */
-static struct buffer contents(struct kv_bed *bed)
+static struct buffer contents(struct kv_fixture *bed)
 {
     struct buffer out = {0};
     struct arena arena = {0};
@@ -69,8 +69,8 @@ static struct buffer contents(struct kv_bed *bed)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct kv_bed bed;
-    kv_bed_open(&bed, NULL);
+    struct kv_fixture bed;
+    kv_fixture_open(&bed, NULL);
     while (size >= 2) {
         size_t len = data[0] | (size_t)data[1] << 8;
         len = len > size - 2 ? size - 2 : len;
@@ -79,12 +79,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         size -= 2 + len;
     }
     struct buffer before = contents(&bed);
-    kv_bed_commit(&bed);
-    kv_bed_crash(&bed, 0);
+    kv_fixture_commit(&bed);
+    kv_fixture_crash(&bed, 0);
     struct buffer after = contents(&bed);
     CHECK(bytes_equal(buffer_bytes(&before), buffer_bytes(&after)));
     buffer_free(&before);
     buffer_free(&after);
-    kv_bed_close(&bed);
+    kv_fixture_close(&bed);
     return 0;
 }

@@ -3,7 +3,7 @@
  * a sound index, and come back the same. */
 #include "base/check.h"
 #include "base/crc32c.h"
-#include "kv/index/index_image.h"
+#include "kv/index/index_cache_format.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -20,7 +20,7 @@ static bool read_piece(void *arg, uint8_t *to, size_t len)
 
 static int64_t lease_of(void *arg, struct bytes key)
 {
-    const struct index_image *image = arg;
+    const struct index_cache *image = arg;
     for (size_t i = 0; i < image->lent_count; i++) {
         if (bytes_equal(index_key_bytes(image->lent[i].key), key)) {
             return image->lent[i].lease;
@@ -29,7 +29,7 @@ static int64_t lease_of(void *arg, struct bytes key)
     return 0;
 }
 
-static void write_image(struct buffer *out, struct index_image *image)
+static void write_image(struct buffer *out, struct index_cache *image)
 {
     struct index_writing w;
     index_writing_begin(&w, image->index, image->revision);
@@ -45,34 +45,34 @@ static void write_image(struct buffer *out, struct index_image *image)
     index_writing_end(&w);
 }
 
-static void read_deaths(const struct index_image *image)
+static void read_deaths(const struct index_cache *image)
 {
-    struct bytes deaths = buffer_bytes(&image->deaths), key;
+    struct bytes tombstones = buffer_bytes(&image->tombstones), key;
     struct index_change tombstone;
-    while (index_death_next(&deaths, &key, &tombstone)) {
-        CHECK(key.len <= image->deaths.len && !index_change_live(&tombstone) && tombstone.main >= 0);
+    while (index_tombstone_next(&tombstones, &key, &tombstone)) {
+        CHECK(key.len <= image->tombstones.len && !index_change_live(&tombstone) && tombstone.main >= 0);
     }
 }
 
 static void read_image(struct bytes bytes)
 {
     struct bytes all = bytes;
-    struct index_image *image = index_image_read(read_piece, &bytes);
+    struct index_cache *image = index_cache_read(read_piece, &bytes);
     if (image == NULL) {
         return;
     }
     CHECK(image->bytes <= all.len);
     index_check(image->index, true);
-    CHECK(index_revisions(image->index) == image->tally.changes);
+    CHECK(index_revisions(image->index) == image->digest.changes);
     read_deaths(image);
     struct buffer out = {0};
     write_image(&out, image);
     struct bytes rest = buffer_bytes(&out);
-    struct index_image *again = index_image_read(read_piece, &rest);
-    CHECK(again != NULL && rest.len == 0 && index_tally_same(&again->tally, &image->tally));
+    struct index_cache *again = index_cache_read(read_piece, &rest);
+    CHECK(again != NULL && rest.len == 0 && index_digest_same(&again->digest, &image->digest));
     CHECK(again->revision == image->revision && again->lent_count <= image->lent_count);
-    index_image_free(again);
-    index_image_free(image);
+    index_cache_free(again);
+    index_cache_free(image);
     buffer_free(&out);
 }
 

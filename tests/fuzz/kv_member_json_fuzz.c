@@ -1,6 +1,6 @@
 /* Any bytes as the JSON of a member, and of a list of them: what is read and written again reads the same. */
 #include "base/check.h"
-#include "kv/members_json.h"
+#include "kv/cluster/members_json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,5 +1,5 @@
 /* A row of the timeline, whatever is in it: looked up by times and revisions. */
-#include "kv/timeline.h"
+#include "kv/usage/timeline.h"
 
 #include <stdlib.h>
 

@@ -5,7 +5,7 @@
  * Input: patches of six bytes: a 24-bit place, a length of 1 to 4 and a mode (set, xor, take from another place),
  * bytes. */
 #include "base/check.h"
-#include "kv/backend/lmdb_check.h"
+#include "kv/backend/lmdb/lmdb_check.h"
 #include "tests/support/store_image.h"
 #include "tests/support/test_file.h"
 #include <stdio.h>

@@ -1,10 +1,10 @@
 /* What a store of objects answers (XML), credentials, and the URL that leads to it. The first byte chooses. Each text that is found lies
  * in the answer, and a list comes to an end. */
 #include "base/check.h"
-#include "snapshot/object/object_credentials_impl.h"
-#include "snapshot/object/object_list.h"
-#include "snapshot/object/object_url.h"
-#include "snapshot/object/object_xml.h"
+#include "snapshot/s3/object_credentials_impl.h"
+#include "snapshot/s3/object_list.h"
+#include "snapshot/s3/object_url.h"
+#include "snapshot/s3/object_xml.h"
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -47,7 +47,7 @@ static void try_url(struct bytes text)
 {
     struct arena arena = {0};
     struct object_url url;
-    struct object_place place;
+    struct object_endpoint place;
     const char *before, *copy = arena_printf(&arena, "%.*s", (int)text.len, (const char *)text.data);
     if (object_url_parse(&arena, copy, &url) == NULL && url.bucket != NULL) {
         CHECK(object_url_place(&arena, &url, url.region, &place, &before) == NULL);

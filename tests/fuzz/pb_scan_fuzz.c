@@ -2,7 +2,7 @@
  * proportion, and what was unpacked is packed again and read alike by this decoder and by protobuf-c's. */
 #include "base/check.h"
 #include "base/error.h"
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include "kv/membership.pb-c.h"
 #include "kv/raft_internal.pb-c.h"
 #include "kv/rpc.pb-c.h"

@@ -14,7 +14,7 @@ static struct loop loop;
 static struct peer_transport *transport;
 static unsigned begun, ended;
 static bool pause_next;
-static struct peer_image *paused;
+static struct peer_snapshot *paused;
 
 static void on_message(void *owner, const struct raft_message *m)
 {
@@ -46,7 +46,7 @@ static bool was_removed(void *owner, uint64_t id)
     return id == 8;
 }
 
-static int on_image(void *owner, struct peer_image *image)
+static int on_image(void *owner, struct peer_snapshot *image)
 {
     (void)owner;
     CHECK(image->message->snapshot_conf != NULL && image->message->snapshot.index != 0);
@@ -57,7 +57,7 @@ static int on_image(void *owner, struct peer_image *image)
     return 0;
 }
 
-static bool on_image_data(void *owner, struct peer_image *image, struct bytes data)
+static bool on_image_data(void *owner, struct peer_snapshot *image, struct bytes data)
 {
     (void)owner;
     CHECK(data.len > 0);
@@ -66,15 +66,15 @@ static bool on_image_data(void *owner, struct peer_image *image, struct bytes da
     return !pause_next;
 }
 
-static void on_image_finish(void *owner, struct peer_image *image)
+static void on_image_finish(void *owner, struct peer_snapshot *image)
 {
     (void)owner;
     ended++;
     paused = paused == image ? NULL : paused;
-    peer_image_done(image, image->received_bytes % 2 == 0 ? 0 : ERR_IO, NULL);
+    peer_snapshot_done(image, image->received_bytes % 2 == 0 ? 0 : ERR_IO, NULL);
 }
 
-static void on_image_abort(void *owner, struct peer_image *image)
+static void on_image_abort(void *owner, struct peer_snapshot *image)
 {
     (void)owner;
     ended++;
@@ -87,10 +87,10 @@ static const struct peer_events events = {
     .snapshot_reported = on_reported,
     .removed = on_removed,
     .was_removed = was_removed,
-    .image_begin = on_image,
-    .image_data = on_image_data,
-    .image_finish = on_image_finish,
-    .image_abort = on_image_abort,
+    .snapshot_begin = on_image,
+    .snapshot_data = on_image_data,
+    .snapshot_finish = on_image_finish,
+    .snapshot_abort = on_image_abort,
 };
 
 static void handle(void *owner, struct http1_request *request)
@@ -130,9 +130,9 @@ static void converse(struct bytes in, size_t step)
         }
         loop_step(&loop, 0);
         if (paused != NULL) {
-            struct peer_image *image = paused;
+            struct peer_snapshot *image = paused;
             paused = NULL;
-            peer_image_more(image);
+            peer_snapshot_more(image);
         }
         while (read(ends[1], answer, sizeof answer) > 0) {
         }
@@ -141,9 +141,9 @@ static void converse(struct bytes in, size_t step)
     close(ends[1]);
     for (int i = 0; i < 8; i++) {
         if (paused != NULL) {
-            struct peer_image *image = paused;
+            struct peer_snapshot *image = paused;
             paused = NULL;
-            peer_image_more(image);
+            peer_snapshot_more(image);
         }
         loop_step(&loop, 0);
     }

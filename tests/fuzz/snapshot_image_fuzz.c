@@ -6,8 +6,8 @@
  * of eight bytes: a 24-bit place, a length of 1 to 4, bytes. */
 #include "base/check.h"
 #include "base/error.h"
+#include "snapshot/bbolt/page.h"
 #include "snapshot/install.h"
-#include "snapshot/page.h"
 #include "snapshot/restore.h"
 #include "tests/support/image_support.h"
 #include <stdlib.h>

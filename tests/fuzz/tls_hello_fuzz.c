@@ -1,6 +1,6 @@
 /* What a client offers: any list of versions, suites and protocols is judged or written down. */
 #include "base/check.h"
-#include "base/net/tls_impl.h"
+#include "base/net/tls/tls_impl.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

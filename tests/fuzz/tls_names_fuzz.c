@@ -1,6 +1,6 @@
 /* Certificates of strangers: whatever their names are, they are compared and written down. */
 #include "base/check.h"
-#include "base/net/tls_impl.h"
+#include "base/net/tls/tls_impl.h"
 #include <openssl/err.h>
 #include <stdlib.h>
 
@@ -8,12 +8,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void refuse(X509 *certificate, const char *host)
 {
-    struct tls_verdict verdict = {0};
+    struct tls_verdict diagnosis = {0};
     if (!tls_names_have(certificate, host)) {
-        tls_names_refuse(&verdict, certificate, host);
-        CHECK(verdict.failure != NULL);
+        tls_names_refuse(&diagnosis, certificate, host);
+        CHECK(diagnosis.failure != NULL);
     }
-    free(verdict.failure);
+    free(diagnosis.failure);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

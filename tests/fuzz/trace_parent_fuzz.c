@@ -1,6 +1,6 @@
 /* A header traceparent: what is taken for one says, written again, what stood there. */
 #include "base/check.h"
-#include "grpc/service/trace.h"
+#include "grpc/service/observe/trace.h"
 #include <stdio.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

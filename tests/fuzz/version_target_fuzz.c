@@ -1,6 +1,6 @@
 /* The version that a client wants to go down to: whatever it is, it is read or refused. */
 #include "base/check.h"
-#include "kv/version.h"
+#include "kv/cluster/version.h"
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

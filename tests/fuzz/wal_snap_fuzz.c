@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/error.h"
-#include "base/wire.h"
+#include "base/pb/wire.h"
 #include "raft/wal/snap_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,6 +1,6 @@
 /* Any bytes as a client's end of a websocket: the same messages however they are cut, and none too long. */
 #include "base/check.h"
-#include "base/net/websocket.h"
+#include "base/net/http/websocket.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
 #ifndef TESTS_SUPPORT_IMAGE_SUPPORT_H
 #define TESTS_SUPPORT_IMAGE_SUPPORT_H
 
-#include "snapshot/reader.h"
+#include "snapshot/bbolt/reader.h"
 #include "snapshot/status.h"
 
 /* A gzip file's content. */

@@ -4,14 +4,14 @@
 #define TESTS_KV_RUN_H
 
 #include "base/random.h"
-#include "tests/support/kv_bed.h"
+#include "tests/support/kv_fixture.h"
 #include "tests/support/kv_model.h"
 
 #define KV_RUN_MAX_ROWS 4096
 
 struct kv_run {
     struct random random;
-    struct kv_bed bed;
+    struct kv_fixture bed;
     struct kv_model model;
     uint64_t seed;
     unsigned step;

@@ -28,7 +28,7 @@ ProtobufCBinaryData kv_run_random_end(struct kv_run *r)
     case 1:
         return (ProtobufCBinaryData){.len = 1, .data = (uint8_t *)""};
     default:
-        return kv_bed_bytes(kv_run_random_key(r));
+        return kv_fixture_bytes(kv_run_random_key(r));
     }
 }
 
@@ -44,7 +44,7 @@ int64_t kv_run_random_revision(struct kv_run *r)
 
 Etcdserverpb__RangeRequest *kv_run_random_range(struct kv_run *r)
 {
-    Etcdserverpb__RangeRequest *q = kv_bed_range_request(&r->bed, kv_run_random_key(r), kv_run_random_end(r));
+    Etcdserverpb__RangeRequest *q = kv_fixture_range_request(&r->bed, kv_run_random_key(r), kv_run_random_end(r));
     q->limit = kv_run_below(r, 2) ? (int64_t)kv_run_below(r, 10) : 0;
     q->revision = kv_run_below(r, 2) ? kv_run_random_revision(r) : 0;
     q->keys_only = kv_run_below(r, 3) == 0;
@@ -64,11 +64,11 @@ Etcdserverpb__PutRequest *kv_run_random_put(struct kv_run *r)
 {
     Etcdserverpb__PutRequest *put = arena_alloc(&r->bed.arena, sizeof *put);
     etcdserverpb__put_request__init(put);
-    put->key = kv_bed_bytes(kv_run_random_key(r));
+    put->key = kv_fixture_bytes(kv_run_random_key(r));
     put->prev_kv = kv_run_below(r, 2) != 0;
     put->ignore_value = kv_run_below(r, 8) == 0;
     put->ignore_lease = kv_run_below(r, 8) == 0;
-    put->value = kv_bed_bytes(put->ignore_value ? "" : text(r, "value-%llu", kv_run_below(r, 5000)));
+    put->value = kv_fixture_bytes(put->ignore_value ? "" : text(r, "value-%llu", kv_run_below(r, 5000)));
     put->lease = put->ignore_lease ? 0 : random_lease(r);
     return put;
 }
@@ -77,7 +77,7 @@ Etcdserverpb__DeleteRangeRequest *kv_run_random_delete(struct kv_run *r)
 {
     Etcdserverpb__DeleteRangeRequest *del = arena_alloc(&r->bed.arena, sizeof *del);
     etcdserverpb__delete_range_request__init(del);
-    del->key = kv_bed_bytes(kv_run_random_key(r));
+    del->key = kv_fixture_bytes(kv_run_random_key(r));
     del->range_end = kv_run_random_end(r);
     del->prev_kv = kv_run_below(r, 2) != 0;
     return del;
@@ -122,7 +122,7 @@ static Etcdserverpb__Compare *random_compare(struct kv_run *r)
 {
     Etcdserverpb__Compare *c = arena_alloc(&r->bed.arena, sizeof *c);
     etcdserverpb__compare__init(c);
-    c->key = kv_bed_bytes(kv_run_random_key(r));
+    c->key = kv_fixture_bytes(kv_run_random_key(r));
     c->range_end = kv_run_below(r, 2) ? (ProtobufCBinaryData){0} : kv_run_random_end(r);
     c->result = (Etcdserverpb__Compare__CompareResult)kv_run_below(r, 4);
     c->target = (Etcdserverpb__Compare__CompareTarget)kv_run_below(r, 5);
@@ -141,7 +141,7 @@ static Etcdserverpb__Compare *random_compare(struct kv_run *r)
         break;
     case 3:
         c->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE;
-        c->value = kv_bed_bytes(text(r, "value-%llu", kv_run_below(r, 5000)));
+        c->value = kv_fixture_bytes(text(r, "value-%llu", kv_run_below(r, 5000)));
         break;
     case 4:
         c->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_LEASE;

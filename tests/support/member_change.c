@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-int member_change(struct kv_bed *bed, int type, uint64_t id, const char *json)
+int member_change(struct kv_fixture *bed, int type, uint64_t id, const char *json)
 {
     int error;
     struct buffer data = {0};
@@ -23,14 +23,14 @@ int member_change(struct kv_bed *bed, int type, uint64_t id, const char *json)
         buffer_append(&data, head, (size_t)(p - head));
         buffer_append(&data, json, strlen(json));
     }
-    kv_bed_entry(bed, KV_ENTRY_CONF_CHANGE, buffer_bytes(&data), &error);
+    kv_fixture_entry(bed, KV_ENTRY_CONF_CHANGE, buffer_bytes(&data), &error);
     buffer_free(&data);
     assert_true(bed->apply.effects & KV_EFFECT_CONF_CHANGE);
     assert_int_equal(bed->apply.conf_change.node_id, error == 0 ? id : 0);
     return error;
 }
 
-void member_change_expect(struct kv_bed *bed, const char *expected)
+void member_change_expect(struct kv_fixture *bed, const char *expected)
 {
     struct buffer text = {0};
     size_t count;

@@ -1,6 +1,6 @@
 #include "tests/support/memory_fs.h"
 #include "base/check.h"
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/random.h"
 #include <errno.h>
 #include <stdlib.h>

@@ -43,10 +43,10 @@ uint64_t words_number(struct words *w, uint64_t otherwise)
     return w->at < w->count ? strtoull(words_next(w), NULL, 10) : otherwise;
 }
 
-struct raft_bed_member *dialogue_member(struct raft_dialogue *d, struct words *w, struct buffer *out)
+struct raft_fixture_member *dialogue_member(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
     uint64_t id = 0;
-    struct raft_bed_member *m = words_next_id(w, &id) && d->bed != NULL ? raft_bed_find(d->bed, id) : NULL;
+    struct raft_fixture_member *m = words_next_id(w, &id) && d->bed != NULL ? raft_fixture_find(d->bed, id) : NULL;
     if (m == NULL) {
         buffer_printf(out, "no member %" PRIx64 "\n", id);
     }
@@ -55,11 +55,11 @@ struct raft_bed_member *dialogue_member(struct raft_dialogue *d, struct words *w
 
 /* --- what follows from a command ---------------------------------------------------------------------------------- */
 
-void dialogue_settle(struct raft_dialogue *d, struct raft_bed_member *m)
+void dialogue_settle(struct raft_dialogue *d, struct raft_fixture_member *m)
 {
-    raft_bed_settle(m);
-    while (m->raft != NULL && !d->slow_disks && (raft_bed_disk(m, 1) || raft_bed_log_read(m))) {
-        raft_bed_settle(m);
+    raft_fixture_settle(m);
+    while (m->raft != NULL && !d->slow_disks && (raft_fixture_disk(m, 1) || raft_fixture_log_read(m))) {
+        raft_fixture_settle(m);
     }
 }
 
@@ -81,7 +81,7 @@ static void cluster(struct raft_dialogue *d, struct words *w, struct buffer *out
     size_t memory = 0;
     uint32_t notice_ms = 0;
     raft_dialogue_end(d);
-    d->bed = raft_bed_new(1);
+    d->bed = raft_fixture_new(1);
     words_ids(w, &conf.voters);
     while (w->at < w->count) {
         if (words_next_is(w, "learners")) {
@@ -96,9 +96,9 @@ static void cluster(struct raft_dialogue *d, struct words *w, struct buffer *out
             w->at++;
         }
     }
-    for (uint64_t id = 1; id < RAFT_BED_MEMBERS; id++) {
+    for (uint64_t id = 1; id < RAFT_FIXTURE_MEMBERS; id++) {
         if (raft_ids_has(&conf.voters, id) || raft_ids_has(&conf.learners, id)) {
-            struct raft_bed_member *m = raft_bed_add_plain(d->bed, id, &conf);
+            struct raft_fixture_member *m = raft_fixture_add_plain(d->bed, id, &conf);
             m->config.pre_vote = pre_vote;
             m->config.log_bytes = memory;
             m->config.notice_ms = notice_ms;
@@ -113,8 +113,8 @@ static void join(struct raft_dialogue *d, struct words *w, struct buffer *out)
     (void)out;
     uint64_t id;
     while (words_next_id(w, &id)) {
-        struct raft_bed_member *m = raft_bed_add_plain(d->bed, id, &d->conf);
-        raft_bed_start(m);
+        struct raft_fixture_member *m = raft_fixture_add_plain(d->bed, id, &d->conf);
+        raft_fixture_start(m);
         dialogue_settle(d, m);
     }
 }
@@ -126,9 +126,9 @@ static void start(struct raft_dialogue *d, struct words *w, struct buffer *out)
     struct raft_ids ids = {0};
     words_ids(w, &ids);
     for (size_t i = 0; i < d->bed->member_count; i++) {
-        struct raft_bed_member *m = &d->bed->members[i];
+        struct raft_fixture_member *m = &d->bed->members[i];
         if (m->raft == NULL && (ids.count == 0 || raft_ids_has(&ids, m->id))) {
-            raft_bed_start(m);
+            raft_fixture_start(m);
             dialogue_settle(d, m);
         }
     }
@@ -138,23 +138,23 @@ static void start(struct raft_dialogue *d, struct words *w, struct buffer *out)
 /* crash 1 [keeping JOBS] */
 static void crash(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
-    struct raft_bed_member *m = dialogue_member(d, w, out);
+    struct raft_fixture_member *m = dialogue_member(d, w, out);
     if (m != NULL) {
-        raft_bed_crash(m, words_next_is(w, "keeping") ? words_number(w, 0) : 0);
+        raft_fixture_crash(m, words_next_is(w, "keeping") ? words_number(w, 0) : 0);
     }
 }
 
 /* disk-of 1 terms 1 1 2 [term T] [vote V] [commit C]: what is on the disk of a member that doesn't run */
 static void disk_of(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
-    struct raft_bed_member *m = dialogue_member(d, w, out);
+    struct raft_fixture_member *m = dialogue_member(d, w, out);
     uint64_t term;
     if (m == NULL) {
         return;
     }
     words_next_is(w, "terms");
     while (words_next_id(w, &term)) {
-        raft_bed_log_append(m, term);
+        raft_fixture_log_append(m, term);
     }
     while (w->at < w->count) {
         if (words_next_is(w, "term")) {
@@ -182,9 +182,9 @@ static void pass(struct raft_dialogue *d, struct words *w, struct buffer *out)
     words_ids(w, &ids);
     for (uint64_t t = 0; t < ms; t += STEP_MS) {
         for (size_t i = 0; i < d->bed->member_count; i++) {
-            struct raft_bed_member *m = &d->bed->members[i];
+            struct raft_fixture_member *m = &d->bed->members[i];
             if (ids.count == 0 || raft_ids_has(&ids, m->id)) {
-                raft_bed_pass(m, ms - t < STEP_MS ? ms - t : STEP_MS);
+                raft_fixture_pass(m, ms - t < STEP_MS ? ms - t : STEP_MS);
                 dialogue_settle(d, m);
             }
         }
@@ -195,9 +195,9 @@ static void pass(struct raft_dialogue *d, struct words *w, struct buffer *out)
 /* pause 1 MS: the member gets no time to run, then all at once */
 static void pause_member(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
-    struct raft_bed_member *m = dialogue_member(d, w, out);
+    struct raft_fixture_member *m = dialogue_member(d, w, out);
     if (m != NULL) {
-        raft_bed_pass(m, words_number(w, 0));
+        raft_fixture_pass(m, words_number(w, 0));
         dialogue_settle(d, m);
     }
 }
@@ -205,10 +205,10 @@ static void pause_member(struct raft_dialogue *d, struct words *w, struct buffer
 /* expire 1: its time passes until it does something else than wait */
 static void expire(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
-    struct raft_bed_member *m = dialogue_member(d, w, out);
+    struct raft_fixture_member *m = dialogue_member(d, w, out);
     enum raft_role before = m == NULL ? RAFT_FOLLOWER : m->role;
     for (int t = 0; m != NULL && t < 4000 && m->role == before; t += STEP_MS) {
-        raft_bed_pass(m, STEP_MS);
+        raft_fixture_pass(m, STEP_MS);
         dialogue_settle(d, m);
     }
 }
@@ -223,7 +223,7 @@ static const char *error_word(int error)
 /* propose 1 [COUNT [BYTES]] */
 static void propose(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
-    struct raft_bed_member *m = dialogue_member(d, w, out);
+    struct raft_fixture_member *m = dialogue_member(d, w, out);
     uint64_t count = words_number(w, 1), bytes = words_number(w, 1);
     for (uint64_t i = 0; m != NULL && i < count; i++) {
         struct raft_position at;
@@ -244,7 +244,7 @@ static void propose(struct raft_dialogue *d, struct words *w, struct buffer *out
 /* change 1 [v2] [auto|implicit|explicit] [add 4] [learner 5] [remove 2] … */
 static void change(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
-    struct raft_bed_member *m = dialogue_member(d, w, out);
+    struct raft_fixture_member *m = dialogue_member(d, w, out);
     struct raft_conf_change_v2 c = {0};
     bool v2 = false;
     while (w->at < w->count && c.change_count < RAFT_CHANGES_MAX) {
@@ -265,7 +265,7 @@ static void change(struct raft_dialogue *d, struct words *w, struct buffer *out)
     }
     v2 |= c.transition != RAFT_TRANSITION_AUTO || c.change_count != 1;
     if (m != NULL) {
-        int error = raft_bed_propose_change(m, &c, v2);
+        int error = raft_fixture_propose_change(m, &c, v2);
         if (error != 0) {
             buffer_printf(out, "%" PRIx64 ": %s\n", m->id, error_word(error));
         }
@@ -276,7 +276,7 @@ static void change(struct raft_dialogue *d, struct words *w, struct buffer *out)
 /* read 1 [CONTEXT] */
 static void read_index(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
-    struct raft_bed_member *m = dialogue_member(d, w, out);
+    struct raft_fixture_member *m = dialogue_member(d, w, out);
     if (m != NULL) {
         raft_read_index(m->raft, words_number(w, ++d->contexts));
         dialogue_settle(d, m);
@@ -286,7 +286,7 @@ static void read_index(struct raft_dialogue *d, struct words *w, struct buffer *
 /* transfer 1 2: member 1 is asked to hand over to 2 */
 static void transfer(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
-    struct raft_bed_member *m = dialogue_member(d, w, out);
+    struct raft_fixture_member *m = dialogue_member(d, w, out);
     if (m != NULL) {
         int error = raft_transfer(m->raft, words_number(w, 0));
         if (error != 0) {
@@ -318,9 +318,9 @@ static void applies(struct raft_dialogue *d, struct words *w, struct buffer *out
 /* apply 1 */
 static void apply(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
-    struct raft_bed_member *m = dialogue_member(d, w, out);
+    struct raft_fixture_member *m = dialogue_member(d, w, out);
     if (m != NULL) {
-        raft_bed_apply(m, UINT64_MAX);
+        raft_fixture_apply(m, UINT64_MAX);
         dialogue_settle(d, m);
     }
 }
@@ -328,10 +328,10 @@ static void apply(struct raft_dialogue *d, struct words *w, struct buffer *out)
 /* disk 1 [JOBS] */
 static void disk(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
-    struct raft_bed_member *m = dialogue_member(d, w, out);
+    struct raft_fixture_member *m = dialogue_member(d, w, out);
     if (m != NULL) {
-        raft_bed_disk(m, words_number(w, SIZE_MAX));
-        raft_bed_log_read(m);
+        raft_fixture_disk(m, words_number(w, SIZE_MAX));
+        raft_fixture_log_read(m);
         dialogue_settle(d, m);
     }
 }
@@ -339,10 +339,10 @@ static void disk(struct raft_dialogue *d, struct words *w, struct buffer *out)
 /* compact 1 INDEX: its state machine is stored, its log begins after index */
 static void compact(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
-    struct raft_bed_member *m = dialogue_member(d, w, out);
+    struct raft_fixture_member *m = dialogue_member(d, w, out);
     if (m != NULL) {
-        raft_bed_store(m);
-        raft_bed_compact(m, words_number(w, 0));
+        raft_fixture_store(m);
+        raft_fixture_compact(m, words_number(w, 0));
         dialogue_settle(d, m);
     }
 }
@@ -350,9 +350,9 @@ static void compact(struct raft_dialogue *d, struct words *w, struct buffer *out
 /* install 1 [badly] */
 static void install(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
-    struct raft_bed_member *m = dialogue_member(d, w, out);
+    struct raft_fixture_member *m = dialogue_member(d, w, out);
     if (m != NULL) {
-        raft_bed_install(m, !words_next_is(w, "badly"));
+        raft_fixture_install(m, !words_next_is(w, "badly"));
         dialogue_settle(d, m);
     }
 }
@@ -362,7 +362,7 @@ static void install(struct raft_dialogue *d, struct words *w, struct buffer *out
 static void status(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
     for (size_t i = 0; i < d->bed->member_count; i++) {
-        struct raft_bed_member *m = &d->bed->members[i];
+        struct raft_fixture_member *m = &d->bed->members[i];
         uint64_t only = 0;
         size_t at = w->at;
         bool asked = words_next_id(w, &only);
@@ -381,7 +381,7 @@ static void status(struct raft_dialogue *d, struct words *w, struct buffer *out)
 static void progress(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
     static const char *const states[] = {"probe", "replicate", "snapshot"};
-    struct raft_bed_member *m = dialogue_member(d, w, out);
+    struct raft_fixture_member *m = dialogue_member(d, w, out);
     for (size_t i = 0; m != NULL && i < d->bed->member_count; i++) {
         struct raft_progress p;
         if (raft_progress(m->raft, d->bed->members[i].id, &p)) {
@@ -397,7 +397,7 @@ static void show_log(struct raft_dialogue *d, struct words *w, struct buffer *ou
     uint64_t only = 0;
     bool asked = words_next_id(w, &only);
     for (size_t i = 0; i < d->bed->member_count; i++) {
-        struct raft_bed_member *m = &d->bed->members[i];
+        struct raft_fixture_member *m = &d->bed->members[i];
         if (m->raft == NULL || (asked && m->id != only)) {
             continue;
         }
@@ -412,9 +412,9 @@ static void show_log(struct raft_dialogue *d, struct words *w, struct buffer *ou
 /* members 1: as applied so far */
 static void show_members(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
-    struct raft_bed_member *m = dialogue_member(d, w, out);
+    struct raft_fixture_member *m = dialogue_member(d, w, out);
     if (m != NULL) {
-        raft_bed_describe_conf(out, raft_conf(m->raft));
+        raft_fixture_describe_conf(out, raft_conf(m->raft));
         buffer_printf(out, "\n");
     }
 }
@@ -492,7 +492,7 @@ bool raft_dialogue_command(struct raft_dialogue *d, const char *line, struct buf
 void raft_dialogue_end(struct raft_dialogue *d)
 {
     if (d->bed != NULL) {
-        raft_bed_free(d->bed);
+        raft_fixture_free(d->bed);
     }
     raft_conf_state_free(&d->conf);
     *d = (struct raft_dialogue){0};

@@ -3,13 +3,13 @@
 #ifndef TESTS_SUPPORT_RAFT_DIALOGUE_H
 #define TESTS_SUPPORT_RAFT_DIALOGUE_H
 
-#include "tests/support/raft_bed.h"
+#include "tests/support/raft_fixture.h"
 
 struct raft_dialogue {
-    struct raft_bed *bed;        /* NULL before the first `cluster` */
+    struct raft_fixture *bed;    /* NULL before the first `cluster` */
     struct raft_conf_state conf; /* as the cluster began: what the first entries of a log would say */
     bool slow_disks;             /* jobs wait for `disk` */
-    bool cut[RAFT_BED_MEMBERS + 1][RAFT_BED_MEMBERS + 1];
+    bool cut[RAFT_FIXTURE_MEMBERS + 1][RAFT_FIXTURE_MEMBERS + 1];
     uint64_t contexts;
 };
 

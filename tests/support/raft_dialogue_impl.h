@@ -19,9 +19,9 @@ uint64_t words_number(struct words *w, uint64_t otherwise); /* a decimal one */
 void words_ids(struct words *w, struct raft_ids *ids);      /* as many as there are */
 
 /* The member that the next word names; says so in *out and returns NULL if there is none. */
-struct raft_bed_member *dialogue_member(struct raft_dialogue *d, struct words *w, struct buffer *out);
+struct raft_fixture_member *dialogue_member(struct raft_dialogue *d, struct words *w, struct buffer *out);
 /* What a member's events lead to, its disk included unless disks are slow. */
-void dialogue_settle(struct raft_dialogue *d, struct raft_bed_member *m);
+void dialogue_settle(struct raft_dialogue *d, struct raft_fixture_member *m);
 
 /* Commands about messages: raft_dialogue_network.c. */
 void dialogue_deliver(struct raft_dialogue *d, struct words *w, struct buffer *out);

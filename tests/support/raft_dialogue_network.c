@@ -42,12 +42,12 @@ static bool deliver_picked(struct raft_dialogue *d, const struct pick *p)
         }
         any = true;
         if (d->cut[from][to]) {
-            raft_bed_drop(d->bed, i);
+            raft_fixture_drop(d->bed, i);
         } else {
-            raft_bed_deliver(d->bed, i);
+            raft_fixture_deliver(d->bed, i);
         }
         for (size_t k = 0; k < d->bed->member_count; k++) { /* an image is reported to its sender */
-            struct raft_bed_member *one = &d->bed->members[k];
+            struct raft_fixture_member *one = &d->bed->members[k];
             if (one->id == to || one->id == from) {
                 dialogue_settle(d, one);
             }
@@ -69,7 +69,7 @@ void dialogue_drop(struct raft_dialogue *d, struct words *w, struct buffer *out)
     struct pick p = read_pick(w);
     for (size_t i = d->bed->packet_count; i > 0; i--) {
         if (picked(&p, &d->bed->packets[i - 1]->message)) {
-            raft_bed_drop(d->bed, i - 1);
+            raft_fixture_drop(d->bed, i - 1);
         }
     }
 }
@@ -80,7 +80,7 @@ void dialogue_duplicate(struct raft_dialogue *d, struct words *w, struct buffer 
     struct pick p = read_pick(w);
     for (size_t i = 0, n = d->bed->packet_count; i < n; i++) {
         if (picked(&p, &d->bed->packets[i]->message)) {
-            raft_bed_copy(d->bed, i);
+            raft_fixture_copy(d->bed, i);
         }
     }
 }
@@ -94,7 +94,7 @@ void dialogue_run(struct raft_dialogue *d, struct words *w, struct buffer *out)
     while (more) {
         more = deliver_picked(d, &p);
         for (size_t i = 0; i < d->bed->member_count; i++) {
-            more |= d->bed->members[i].raft != NULL && raft_bed_install(&d->bed->members[i], true);
+            more |= d->bed->members[i].raft != NULL && raft_fixture_install(&d->bed->members[i], true);
             dialogue_settle(d, &d->bed->members[i]);
         }
     }
@@ -106,8 +106,8 @@ void dialogue_cut(struct raft_dialogue *d, struct words *w, struct buffer *out)
     (void)out;
     struct raft_ids ids = {0};
     words_ids(w, &ids);
-    for (uint64_t a = 1; a <= RAFT_BED_MEMBERS; a++) {
-        for (uint64_t b = 1; b <= RAFT_BED_MEMBERS; b++) {
+    for (uint64_t a = 1; a <= RAFT_FIXTURE_MEMBERS; a++) {
+        for (uint64_t b = 1; b <= RAFT_FIXTURE_MEMBERS; b++) {
             d->cut[a][b] |= raft_ids_has(&ids, a) != raft_ids_has(&ids, b);
         }
     }
@@ -126,7 +126,7 @@ void dialogue_mend(struct raft_dialogue *d, struct words *w, struct buffer *out)
 void dialogue_step(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
     struct pick p = read_pick(w);
-    struct raft_bed_member *to = raft_bed_find(d->bed, p.to);
+    struct raft_fixture_member *to = raft_fixture_find(d->bed, p.to);
     struct raft_entry entries[16];
     struct raft_conf_state conf = {0};
     struct raft_message m = {.to = p.to, .from = p.from, .entries = entries, .snapshot_conf = &conf};
@@ -180,7 +180,7 @@ void dialogue_step(struct raft_dialogue *d, struct words *w, struct buffer *out)
 
 void dialogue_unreachable(struct raft_dialogue *d, struct words *w, struct buffer *out)
 {
-    struct raft_bed_member *m = dialogue_member(d, w, out);
+    struct raft_fixture_member *m = dialogue_member(d, w, out);
     if (m != NULL) {
         raft_unreachable(m->raft, words_number(w, 0));
         dialogue_settle(d, m);

@@ -1,6 +1,6 @@
 #include "tests/support/raw_http2.h"
 #include "base/check.h"
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "tests/support/loopback.h"
 #include <errno.h>
 #include <netinet/in.h>

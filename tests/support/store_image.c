@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/error.h"
-#include "kv/backend/backend_lmdb_impl.h"
+#include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include <stdlib.h>
 
 enum { ROWS = 700, BATCHES = 7 };

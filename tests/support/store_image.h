@@ -16,7 +16,7 @@ void store_image_fail_commit(uint8_t *image);
  * error of the first read that failed. */
 int store_image_sum(struct backend *b, uint64_t *sum);
 
-/* The same number, of an image in memory, by kv/backend/lmdb_check.h's walk: 0 and *sum, or ERR_CORRUPT_DATA. */
+/* The same number, of an image in memory, by kv/backend/lmdb/lmdb_check.h's walk: 0 and *sum, or ERR_CORRUPT_DATA. */
 struct lmdb_check;
 int store_image_walk(struct bytes image, uint64_t *sum, struct lmdb_check *out);
 

@@ -1,5 +1,5 @@
 /* Unary calls, one after another for each of many clients. */
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "tests/bench/load/load.h"
 
 #include "base/check.h"

@@ -4,9 +4,9 @@
 #ifndef TESTS_BENCH_LOAD_LOAD_H
 #define TESTS_BENCH_LOAD_LOAD_H
 
-#include "base/net/tls.h"
+#include "base/net/tls/tls.h"
 #include "base/random.h"
-#include "grpc/client.h"
+#include "grpc/client/client.h"
 #include <stdio.h>
 
 enum bench_kind {

@@ -1,5 +1,5 @@
 /* Snapshots, one after another, each taken to its end and thrown away. */
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "tests/bench/load/load.h"
 
 #include <stdio.h>

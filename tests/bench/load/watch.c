@@ -1,10 +1,10 @@
 /* Fan-out: many watchers of one key on some streams, and puts of that key one after another. Latency is from the put's
  * start to the last watcher's event. */
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "tests/bench/load/load.h"
 
 #include "base/check.h"
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include "kv/rpc.pb-c.h"
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,12 +1,12 @@
 /* What is made from the tables of kedgectl, kedgeutl and kedge: usage in 80 columns, documentation, manual pages,
  * completion; and that the tables have every command and flag of etcd's tools (tests/data/etcd/etcdctl.tsv,
  * etcdutl.tsv), with the same shorthand, type and default. */
-#include "cmd/cli.h"
-#include "cmd/cli_list.h"
-#include "cmd/kedge/flags.h"
+#include "base/cli/cli.h"
+#include "base/cli/cli_list.h"
+#include "base/cli/wrap.h"
 #include "cmd/kedgectl/verbs.h"
 #include "cmd/kedgeutl/commands.h"
-#include "cmd/wrap.h"
+#include "server/config/flags.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

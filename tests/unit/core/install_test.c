@@ -8,15 +8,15 @@
 
 #include <cmocka.h>
 
-#include "base/pb.h"
+#include "base/pb/pb.h"
 #include "kv/watch/watch.h"
-#include "tests/support/cluster_bed.h"
-#include "tests/support/kv_bed.h"
+#include "tests/support/cluster_fixture.h"
+#include "tests/support/kv_fixture.h"
 #include <stdio.h>
 #include <stdlib.h>
 
 struct away {
-    struct cluster_bed c;
+    struct cluster_fixture c;
     size_t leader, late;
     unsigned next; /* puts so far */
 };
@@ -28,9 +28,9 @@ static void put_some(struct away *a, unsigned count)
         char key[20], value[20];
         snprintf(key, sizeof key, "k%u", a->next % 20);
         snprintf(value, sizeof value, "v%u", a->next++);
-        assert_int_equal(core_bed_put(&a->c.beds[a->leader], &put, key, value, 0), 0);
+        assert_int_equal(core_fixture_put(&a->c.beds[a->leader], &put, key, value, 0), 0);
         for (unsigned ms = 0; put.ended == 0 && ms < 100; ms++) {
-            cluster_bed_advance(&a->c, 10);
+            cluster_fixture_advance(&a->c, 10);
         }
         assert_int_equal(put.ended, 1);
         assert_int_equal(put.error, 0);
@@ -45,38 +45,38 @@ static void away_open(struct away *a)
         a->c.beds[i].config.snapshot_count = 10;
         a->c.beds[i].forgets_log = true;
     }
-    cluster_bed_open(&a->c, 3);
-    a->leader = cluster_bed_ready(&a->c);
+    cluster_fixture_open(&a->c, 3);
+    a->leader = cluster_fixture_ready(&a->c);
     a->late = (a->leader + 1) % 3;
     put_some(a, 20);
 }
 
-static struct core_bed *late(struct away *a)
+static struct core_fixture *late(struct away *a)
 {
     return &a->c.beds[a->late];
 }
 
 static void leave(struct away *a)
 {
-    cluster_bed_isolate(&a->c, a->late, true);
+    cluster_fixture_isolate(&a->c, a->late, true);
     put_some(a, 60);
 }
 
 static void come_back(struct away *a)
 {
-    cluster_bed_isolate(&a->c, a->late, false);
-    cluster_bed_advance(&a->c, 5000);
+    cluster_fixture_isolate(&a->c, a->late, false);
+    cluster_fixture_advance(&a->c, 5000);
 }
 
 static void assert_same(struct away *a)
 {
-    struct core_bed *leader = &a->c.beds[a->leader];
+    struct core_fixture *leader = &a->c.beds[a->leader];
     assert_int_equal(kv_applied_index(late(a)->kv), kv_applied_index(leader->kv));
     assert_int_equal(kv_revision(late(a)->kv), kv_revision(leader->kv));
     for (unsigned i = 0; i < 20; i++) {
         char key[20];
         snprintf(key, sizeof key, "k%u", i);
-        assert_string_equal(core_bed_value(late(a), key), core_bed_value(leader, key));
+        assert_string_equal(core_fixture_value(late(a), key), core_fixture_value(leader, key));
     }
 }
 
@@ -91,10 +91,10 @@ static void test_a_member_that_was_away_gets_an_image_and_goes_on(void **state)
     assert_true(a.c.images >= 1);
     assert_int_equal(late(&a)->installed, 1);
     assert_int_equal(late(&a)->retired, 1);
-    assert_int_equal(core_stats(late(&a)->core).images_installed_total, 1);
+    assert_int_equal(core_stats(late(&a)->core).snapshots_installed_total, 1);
     assert_same(&a);
     put_some(&a, 15); /* and by the log from there on */
-    cluster_bed_advance(&a.c, 500);
+    cluster_fixture_advance(&a.c, 500);
     assert_int_equal(late(&a)->installed, 1);
     assert_same(&a);
     /* and again */
@@ -102,7 +102,7 @@ static void test_a_member_that_was_away_gets_an_image_and_goes_on(void **state)
     come_back(&a);
     assert_int_equal(late(&a)->installed, 2);
     assert_same(&a);
-    cluster_bed_close(&a.c);
+    cluster_fixture_close(&a.c);
 }
 
 static void test_an_open_range_goes_on_in_the_old_generation(void **state)
@@ -111,8 +111,8 @@ static void test_an_open_range_goes_on_in_the_old_generation(void **state)
     struct away a;
     struct bed_range range;
     away_open(&a);
-    cluster_bed_isolate(&a.c, a.late, true);
-    assert_int_equal(core_bed_range(late(&a), &range, "k", "l", true), 0);
+    cluster_fixture_isolate(&a.c, a.late, true);
+    assert_int_equal(core_fixture_range(late(&a), &range, "k", "l", true), 0);
     put_some(&a, 60);
     assert_int_equal(range.ended, 1);
     assert_int_equal(range.error, 0);
@@ -125,7 +125,7 @@ static void test_an_open_range_goes_on_in_the_old_generation(void **state)
     size_t got = 0, n;
     int progress;
     do {
-        progress = kv_bed_read(&range.range.range, bytes + got, 50, &n);
+        progress = kv_fixture_read(&range.range.range, bytes + got, 50, &n);
         got += n;
     } while (progress == KV_MORE);
     assert_int_equal(progress, KV_DONE);
@@ -134,9 +134,9 @@ static void test_an_open_range_goes_on_in_the_old_generation(void **state)
     assert_null(memmem(bytes, length, "v79", 3));
     free(bytes);
     kv_range_end(&range.range.range);
-    cluster_bed_advance(&a.c, 500);
+    cluster_fixture_advance(&a.c, 500);
     assert_int_equal(late(&a)->retired, 1);
-    cluster_bed_close(&a.c);
+    cluster_fixture_close(&a.c);
 }
 
 /* Reads all that a watch stream has and checks that revisions follow each other. */
@@ -173,17 +173,17 @@ static void test_a_watcher_sees_each_revision_once_across_an_image(void **state)
     const struct watch_request request = {.key = bytes_str("k"), .range_end = bytes_str("l")};
     watch_create(stream, &request);
     put_some(&a, 5);
-    cluster_bed_advance(&a.c, 500);
+    cluster_fixture_advance(&a.c, 500);
     pull_events(stream, &last);
     leave(&a);
     come_back(&a);
     assert_int_equal(late(&a)->installed, 1);
     put_some(&a, 5);
-    cluster_bed_advance(&a.c, 500);
+    cluster_fixture_advance(&a.c, 500);
     pull_events(stream, &last);
     assert_int_equal(last, kv_revision(a.c.beds[a.leader].kv));
     watch_stream_close(stream);
-    cluster_bed_close(&a.c);
+    cluster_fixture_close(&a.c);
 }
 
 static void flip(struct buffer *image)
@@ -204,10 +204,10 @@ static void test_a_damaged_image_is_refused_and_the_member_serves_what_it_had(vo
     assert_int_equal(late(&a)->installed, 0);
     assert_int_equal(kv_revision(late(&a)->kv), revision);
     a.c.damage = NULL;
-    cluster_bed_advance(&a.c, 5000);
+    cluster_fixture_advance(&a.c, 5000);
     assert_int_equal(late(&a)->installed, 1);
     assert_same(&a);
-    cluster_bed_close(&a.c);
+    cluster_fixture_close(&a.c);
 }
 
 static void test_a_stop_while_an_image_is_built_ends_in_order(void **state)
@@ -219,7 +219,7 @@ static void test_a_stop_while_an_image_is_built_ends_in_order(void **state)
     late(&a)->work_held = true;
     come_back(&a);
     assert_int_equal(late(&a)->installed, 0);
-    cluster_bed_close(&a.c); /* stops, and lets go */
+    cluster_fixture_close(&a.c); /* stops, and lets go */
 }
 
 static void test_nothing_is_applied_or_stored_while_the_store_is_replaced(void **state)
@@ -233,14 +233,14 @@ static void test_nothing_is_applied_or_stored_while_the_store_is_replaced(void *
     assert_int_equal(late(&a)->installed, 1);
     size_t commits = late(&a)->commits;
     put_some(&a, 5);
-    cluster_bed_advance(&a.c, 1000);
-    assert_int_equal(core_stats(late(&a)->core).images_installed_total, 0);
+    cluster_fixture_advance(&a.c, 1000);
+    assert_int_equal(core_stats(late(&a)->core).snapshots_installed_total, 0);
     assert_int_equal(late(&a)->commits, commits);
     late(&a)->store_held = false;
-    cluster_bed_advance(&a.c, 1000);
-    assert_int_equal(core_stats(late(&a)->core).images_installed_total, 1);
+    cluster_fixture_advance(&a.c, 1000);
+    assert_int_equal(core_stats(late(&a)->core).snapshots_installed_total, 1);
     assert_same(&a);
-    cluster_bed_close(&a.c);
+    cluster_fixture_close(&a.c);
 }
 
 static void ignore(struct core_request *request, int error, ProtobufCMessage *response)
@@ -251,7 +251,7 @@ static void ignore(struct core_request *request, int error, ProtobufCMessage *re
 }
 
 /* The v2 JSON that travels with an image is of the members as they are when it is sent. An etcd 3.6 goes by it: it
- * ends, at each start again, when the log then adds a member that is in it. (cluster_bed compares them.) */
+ * ends, at each start again, when the log then adds a member that is in it. (cluster_fixture compares them.) */
 static void test_an_image_is_of_the_members_as_they_are(void **state)
 {
     (void)state;
@@ -261,20 +261,20 @@ static void test_an_image_is_of_the_members_as_they_are(void **state)
     uint64_t id;
     away_open(&a);
     leave(&a);
-    struct core_bed *leader = &a.c.beds[a.leader];
+    struct core_fixture *leader = &a.c.beds[a.leader];
     leader->store_held = true;
-    cluster_bed_isolate(&a.c, a.late, false);
-    cluster_bed_advance(&a.c, 1500); /* a view is wanted, and opens late */
+    cluster_fixture_isolate(&a.c, a.late, false);
+    cluster_fixture_advance(&a.c, 1500); /* a view is wanted, and opens late */
     assert_int_equal(a.c.images, 0);
     assert_int_equal(core_member_add(leader->core, &add, urls, 1, true, &id), 0);
-    cluster_bed_advance(&a.c, 500);
+    cluster_fixture_advance(&a.c, 500);
     assert_non_null(kv_member(leader->kv, id));
     leader->store_held = false;
-    cluster_bed_advance(&a.c, 5000);
+    cluster_fixture_advance(&a.c, 5000);
     assert_true(a.c.images >= 1);
     assert_non_null(kv_member(late(&a)->kv, id));
     assert_same(&a);
-    cluster_bed_close(&a.c);
+    cluster_fixture_close(&a.c);
 }
 
 int main(void)

@@ -1,5 +1,5 @@
 /* A turn that is late does less, and the next ones do the rest. */
-#include "tests/support/core_bed.h"
+#include "tests/support/core_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -19,27 +19,27 @@ static bool always(struct core_env *env)
 static unsigned most_in_a_turn(bool (*late)(struct core_env *env))
 {
     static struct bed_request requests[PUTS];
-    struct core_bed bed = {0};
+    struct core_fixture bed = {0};
     unsigned most = 0, answered = 0;
-    core_bed_open(&bed);
-    core_bed_ready(&bed);
+    core_fixture_open(&bed);
+    core_fixture_ready(&bed);
     bed.env.late = late;
     for (unsigned i = 0; i < PUTS; i++) {
         char value[16];
         snprintf(value, sizeof value, "%u", i);
-        assert_int_equal(core_bed_put(&bed, &requests[i], "k", value, 0), 0);
+        assert_int_equal(core_fixture_put(&bed, &requests[i], "k", value, 0), 0);
     }
     for (bool more = true; more;) {
         unsigned before = answered;
-        more = core_bed_turn(&bed);
+        more = core_fixture_turn(&bed);
         for (; answered < PUTS && requests[answered].ended == 1; answered++) {
             assert_int_equal(requests[answered].error, 0);
         }
         most = answered - before > most ? answered - before : most;
     }
     assert_int_equal(answered, PUTS);
-    assert_string_equal(core_bed_value(&bed, "k"), "199");
-    core_bed_close(&bed);
+    assert_string_equal(core_fixture_value(&bed, "k"), "199");
+    core_fixture_close(&bed);
     return most;
 }
 

@@ -1,6 +1,6 @@
 /* Lack of space: the quota's alarm is the operator's to end, the full disk's ends by itself. */
 /* Only in make prove with the thread sanitizer: it takes too long in that build. */
-#include "tests/support/cluster_bed.h"
+#include "tests/support/cluster_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,19 +13,19 @@
 #define ACTIVATE ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE
 #define DEACTIVATE ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE
 
-static int put(struct core_bed *bed, const char *key)
+static int put(struct core_fixture *bed, const char *key)
 {
     struct bed_request request;
-    int error = core_bed_put(bed, &request, key, "v", 0);
+    int error = core_fixture_put(bed, &request, key, "v", 0);
     if (error != 0) {
         return error;
     }
-    core_bed_run(bed);
+    core_fixture_run(bed);
     assert_int_equal(request.ended, 1);
     return request.error;
 }
 
-static void full(struct core_bed *bed, bool is)
+static void full(struct core_fixture *bed, bool is)
 {
     bed->space = is ? (struct core_space){0, 1000000} : (struct core_space){UINT64_MAX, UINT64_MAX};
     bed->commits_full = is;
@@ -34,143 +34,143 @@ static void full(struct core_bed *bed, bool is)
 static void test_a_full_disk_raises_the_alarm_and_space_clears_it(void **state)
 {
     (void)state;
-    struct core_bed bed = {0};
+    struct core_fixture bed = {0};
     struct bed_range range;
-    core_bed_open(&bed);
-    core_bed_ready(&bed);
+    core_fixture_open(&bed);
+    core_fixture_ready(&bed);
     assert_int_equal(put(&bed, "a"), 0);
     full(&bed, true);
     assert_int_equal(put(&bed, "b"), ERR_NO_SPACE);
-    core_bed_run(&bed);
+    core_fixture_run(&bed);
     assert_true(kv_alarm(bed.kv, NOSPACE));
     struct bed_request delete_range;
-    assert_int_equal(core_bed_delete(&bed, &delete_range, "a"), 0); /* makes room */
-    core_bed_range(&bed, &range, "a", "", false);
-    assert_in_range(core_bed_advance(&bed, 10000), 0, 500);
+    assert_int_equal(core_fixture_delete(&bed, &delete_range, "a"), 0); /* makes room */
+    core_fixture_range(&bed, &range, "a", "", false);
+    assert_in_range(core_fixture_advance(&bed, 10000), 0, 500);
     assert_int_equal(delete_range.ended, 1);
     assert_int_equal(range.ended, 1); /* reads go on */
     kv_range_end(&range.range.range);
     assert_int_equal(put(&bed, "b"), ERR_NO_SPACE);
     full(&bed, false);
-    core_bed_advance(&bed, 3000);
+    core_fixture_advance(&bed, 3000);
     assert_false(kv_alarm(bed.kv, NOSPACE));
     assert_int_equal(put(&bed, "b"), 0);
-    core_bed_close(&bed);
+    core_fixture_close(&bed);
 }
 
 static void test_a_commit_that_finds_no_space_raises_it_too_and_is_tried_again(void **state)
 {
     (void)state;
-    struct core_bed bed = {0};
-    core_bed_open(&bed);
-    core_bed_ready(&bed);
-    core_bed_advance(&bed, 1000);
+    struct core_fixture bed = {0};
+    core_fixture_open(&bed);
+    core_fixture_ready(&bed);
+    core_fixture_advance(&bed, 1000);
     bed.commits_full = true;
     assert_int_equal(put(&bed, "a"), 0); /* the log has room */
-    core_bed_advance(&bed, 3000);
+    core_fixture_advance(&bed, 3000);
     assert_in_range(bed.full_commits, 2, 5);
     assert_true(kv_alarm(bed.kv, NOSPACE));
     assert_int_equal(put(&bed, "b"), ERR_NO_SPACE);
     bed.commits_full = false;
-    core_bed_advance(&bed, 4000);
+    core_fixture_advance(&bed, 4000);
     assert_false(kv_alarm(bed.kv, NOSPACE));
     assert_int_equal(kv_stats(bed.kv).stored_index, kv_applied_index(bed.kv));
-    core_bed_close(&bed);
+    core_fixture_close(&bed);
 }
 
 static void test_reads_and_the_alarm_go_on_when_a_full_disk_meets_full_memory(void **state)
 {
     (void)state;
-    struct core_bed bed = {0};
+    struct core_fixture bed = {0};
     static struct bed_request puts[80];
     struct bed_request barrier;
-    core_bed_open(&bed);
-    core_bed_ready(&bed);
-    core_bed_advance(&bed, 1000);
+    core_fixture_open(&bed);
+    core_fixture_ready(&bed);
+    core_fixture_advance(&bed, 1000);
     bed.commits_full = true;
     for (size_t i = 0; i < 80; i++) { /* more than may wait for the store, admitted before anybody knows of the disk */
         char key[16];
         snprintf(key, sizeof key, "k%zu", i);
-        assert_int_equal(core_bed_put_bytes(&bed, &puts[i], key, 1000000), 0);
+        assert_int_equal(core_fixture_put_bytes(&bed, &puts[i], key, 1000000), 0);
     }
-    core_bed_advance(&bed, 3000);
+    core_fixture_advance(&bed, 3000);
     assert_int_equal(puts[79].ended, 1);
     assert_int_equal(puts[79].error, 0);
     assert_true(kv_alarm(bed.kv, NOSPACE));
-    assert_int_equal(core_bed_barrier(&bed, &barrier), 0);
-    core_bed_run(&bed);
+    assert_int_equal(core_fixture_barrier(&bed, &barrier), 0);
+    core_fixture_run(&bed);
     assert_int_equal(barrier.ended, 1);
     assert_int_equal(barrier.error, 0);
     bed.commits_full = false;
-    core_bed_advance(&bed, 4000);
+    core_fixture_advance(&bed, 4000);
     assert_false(kv_alarm(bed.kv, NOSPACE));
-    core_bed_close(&bed);
+    core_fixture_close(&bed);
 }
 
 static void test_an_alarm_that_was_on_before_the_disk_was_full_stays(void **state)
 {
     (void)state;
-    struct core_bed bed = {0};
+    struct core_fixture bed = {0};
     struct bed_request alarm;
-    core_bed_open(&bed);
-    core_bed_ready(&bed);
-    assert_int_equal(core_bed_alarm(&bed, &alarm, ACTIVATE, NOSPACE), 0);
-    core_bed_run(&bed);
+    core_fixture_open(&bed);
+    core_fixture_ready(&bed);
+    assert_int_equal(core_fixture_alarm(&bed, &alarm, ACTIVATE, NOSPACE), 0);
+    core_fixture_run(&bed);
     full(&bed, true);
     assert_int_equal(put(&bed, "b"), ERR_NO_SPACE);
-    core_bed_advance(&bed, 3000);
+    core_fixture_advance(&bed, 3000);
     full(&bed, false);
-    core_bed_advance(&bed, 5000);
+    core_fixture_advance(&bed, 5000);
     assert_true(kv_alarm(bed.kv, NOSPACE));
-    assert_int_equal(core_bed_alarm(&bed, &alarm, DEACTIVATE, NOSPACE), 0);
-    core_bed_run(&bed);
+    assert_int_equal(core_fixture_alarm(&bed, &alarm, DEACTIVATE, NOSPACE), 0);
+    core_fixture_run(&bed);
     assert_int_equal(put(&bed, "b"), 0);
-    core_bed_close(&bed);
+    core_fixture_close(&bed);
 }
 
 static void test_an_alarm_that_is_disarmed_while_the_disk_is_full_comes_back(void **state)
 {
     (void)state;
-    struct core_bed bed = {0};
+    struct core_fixture bed = {0};
     struct bed_request alarm;
-    core_bed_open(&bed);
-    core_bed_ready(&bed);
+    core_fixture_open(&bed);
+    core_fixture_ready(&bed);
     full(&bed, true);
     put(&bed, "a");
-    core_bed_run(&bed);
+    core_fixture_run(&bed);
     assert_true(kv_alarm(bed.kv, NOSPACE));
-    assert_int_equal(core_bed_alarm(&bed, &alarm, DEACTIVATE, NOSPACE), 0);
-    core_bed_run(&bed);
+    assert_int_equal(core_fixture_alarm(&bed, &alarm, DEACTIVATE, NOSPACE), 0);
+    core_fixture_run(&bed);
     assert_false(kv_alarm(bed.kv, NOSPACE));
-    core_bed_advance(&bed, 3000);
+    core_fixture_advance(&bed, 3000);
     assert_true(kv_alarm(bed.kv, NOSPACE));
     full(&bed, false);
-    core_bed_advance(&bed, 5000);
+    core_fixture_advance(&bed, 5000);
     assert_false(kv_alarm(bed.kv, NOSPACE));
-    core_bed_close(&bed);
+    core_fixture_close(&bed);
 }
 
 static void test_after_a_crash_with_a_full_disk_the_alarm_ends_by_itself(void **state)
 {
     (void)state;
-    struct core_bed bed = {0};
-    core_bed_open(&bed);
-    core_bed_ready(&bed);
-    core_bed_advance(&bed, 1000);
+    struct core_fixture bed = {0};
+    core_fixture_open(&bed);
+    core_fixture_ready(&bed);
+    core_fixture_advance(&bed, 1000);
     full(&bed, true);
     put(&bed, "a");
-    core_bed_advance(&bed, 1000);
+    core_fixture_advance(&bed, 1000);
     assert_true(kv_alarm(bed.kv, NOSPACE));
     full(&bed, false);
-    core_bed_crash(&bed);
-    core_bed_advance(&bed, 8000);
+    core_fixture_crash(&bed);
+    core_fixture_advance(&bed, 8000);
     assert_false(kv_alarm(bed.kv, NOSPACE));
-    core_bed_close(&bed);
+    core_fixture_close(&bed);
 }
 
 /* --- a cluster ---------------------------------------------------------------------------------------------------- */
 
-static size_t alarms(struct core_bed *bed)
+static size_t alarms(struct core_fixture *bed)
 {
     struct arena arena = {0};
     size_t count;
@@ -179,14 +179,14 @@ static size_t alarms(struct core_bed *bed)
     return count;
 }
 
-static bool cluster_put(struct cluster_bed *c, size_t at, const char *key)
+static bool cluster_put(struct cluster_fixture *c, size_t at, const char *key)
 {
     struct bed_request put = {0};
-    if (core_bed_put(&c->beds[at], &put, key, "v", 0) != 0) {
+    if (core_fixture_put(&c->beds[at], &put, key, "v", 0) != 0) {
         return false;
     }
     for (int i = 0; i < 3000 && put.ended == 0; i++) {
-        cluster_bed_advance(c, 1);
+        cluster_fixture_advance(c, 1);
     }
     assert_int_equal(put.ended, 1);
     return put.error == 0;
@@ -195,141 +195,141 @@ static bool cluster_put(struct cluster_bed *c, size_t at, const char *key)
 static void test_one_full_disk_of_three_stops_nobody(void **state)
 {
     (void)state;
-    struct cluster_bed c = {0};
+    struct cluster_fixture c = {0};
     struct bed_request late;
-    cluster_bed_open(&c, 3);
-    size_t leader = cluster_bed_ready(&c), full_one = (leader + 1) % 3;
+    cluster_fixture_open(&c, 3);
+    size_t leader = cluster_fixture_ready(&c), full_one = (leader + 1) % 3;
     full(&c.beds[full_one], true);
     for (int i = 0; i < 50; i++) {
         assert_true(cluster_put(&c, leader, "k"));
-        cluster_bed_advance(&c, 100);
+        cluster_fixture_advance(&c, 100);
     }
     assert_int_equal(alarms(&c.beds[leader]), 0);
-    assert_true(core_aside(c.beds[full_one].core));
+    assert_true(core_degraded(c.beds[full_one].core));
     assert_false(core_has_leader(c.beds[full_one].core));
-    assert_int_equal(core_bed_put(&c.beds[full_one], &late, "k", "v", 0), ERR_MEMBER_FULL);
-    assert_int_equal(core_bed_barrier(&c.beds[full_one], &late), ERR_MEMBER_FULL);
+    assert_int_equal(core_fixture_put(&c.beds[full_one], &late, "k", "v", 0), ERR_MEMBER_FULL);
+    assert_int_equal(core_fixture_barrier(&c.beds[full_one], &late), ERR_MEMBER_FULL);
     assert_true(kv_applied_index(c.beds[full_one].kv) < kv_applied_index(c.beds[leader].kv));
     full(&c.beds[full_one], false);
-    cluster_bed_advance(&c, 3000);
-    assert_false(core_aside(c.beds[full_one].core));
+    cluster_fixture_advance(&c, 3000);
+    assert_false(core_degraded(c.beds[full_one].core));
     assert_int_equal(kv_applied_index(c.beds[full_one].kv), kv_applied_index(c.beds[leader].kv));
     assert_true(cluster_put(&c, full_one, "k"));
-    cluster_bed_close(&c);
+    cluster_fixture_close(&c);
 }
 
 static void test_a_leader_with_a_full_disk_hands_over_and_does_not_come_back(void **state)
 {
     (void)state;
-    struct cluster_bed c = {0};
-    cluster_bed_open(&c, 3);
-    size_t full_one = cluster_bed_ready(&c);
+    struct cluster_fixture c = {0};
+    cluster_fixture_open(&c, 3);
+    size_t full_one = cluster_fixture_ready(&c);
     full(&c.beds[full_one], true);
-    size_t next = cluster_bed_elect(&c, full_one);
+    size_t next = cluster_fixture_elect(&c, full_one);
     assert_true(cluster_put(&c, next, "k"));
     /* Its vote still counts: with one more away the one that has room leads on. */
     size_t away = 3 - full_one - next;
-    cluster_bed_isolate(&c, next, true);
-    size_t third = cluster_bed_elect(&c, next);
+    cluster_fixture_isolate(&c, next, true);
+    size_t third = cluster_fixture_elect(&c, next);
     assert_int_equal(third, away);
-    cluster_bed_isolate(&c, next, false);
-    cluster_bed_advance(&c, 5000);
+    cluster_fixture_isolate(&c, next, false);
+    cluster_fixture_advance(&c, 5000);
     assert_true(cluster_put(&c, away, "k"));
     assert_int_equal(alarms(&c.beds[away]), 0);
-    cluster_bed_close(&c);
+    cluster_fixture_close(&c);
 }
 
 static void test_a_quorum_without_room_raises_the_alarms_of_those_that_lack_it(void **state)
 {
     (void)state;
-    struct cluster_bed c = {0};
+    struct cluster_fixture c = {0};
     struct bed_request refused, delete_range, barrier;
-    cluster_bed_open(&c, 3);
-    size_t leader = cluster_bed_ready(&c), a = (leader + 1) % 3, b = (leader + 2) % 3;
+    cluster_fixture_open(&c, 3);
+    size_t leader = cluster_fixture_ready(&c), a = (leader + 1) % 3, b = (leader + 2) % 3;
     assert_true(cluster_put(&c, leader, "k"));
     full(&c.beds[a], true);
     full(&c.beds[b], true);
-    cluster_bed_advance(&c, 4000);
+    cluster_fixture_advance(&c, 4000);
     assert_int_equal(alarms(&c.beds[leader]), 2);
     for (size_t i = 0; i < 3; i++) {
-        assert_int_equal(core_bed_put(&c.beds[i], &refused, "k", "v", 0), ERR_NO_SPACE);
+        assert_int_equal(core_fixture_put(&c.beds[i], &refused, "k", "v", 0), ERR_NO_SPACE);
     }
-    assert_int_equal(core_bed_delete(&c.beds[a], &delete_range, "k"), 0); /* makes room */
-    assert_int_equal(core_bed_barrier(&c.beds[b], &barrier), 0);          /* reads go on */
-    cluster_bed_advance(&c, 1000);
+    assert_int_equal(core_fixture_delete(&c.beds[a], &delete_range, "k"), 0); /* makes room */
+    assert_int_equal(core_fixture_barrier(&c.beds[b], &barrier), 0);          /* reads go on */
+    cluster_fixture_advance(&c, 1000);
     assert_int_equal(delete_range.ended, 1);
     assert_int_equal(delete_range.error, 0);
     assert_int_equal(barrier.error, 0);
     full(&c.beds[b], false); /* a quorum has room again */
-    cluster_bed_advance(&c, 5000);
+    cluster_fixture_advance(&c, 5000);
     assert_int_equal(alarms(&c.beds[leader]), 0);
     assert_true(cluster_put(&c, b, "k"));
-    assert_true(core_aside(c.beds[a].core));
-    cluster_bed_close(&c);
+    assert_true(core_degraded(c.beds[a].core));
+    cluster_fixture_close(&c);
 }
 
 /* Who doesn't lead afterwards doesn't forget either that it was its own disk. */
 static void test_after_a_crash_of_followers_their_alarms_end_by_themselves(void **state)
 {
     (void)state;
-    struct cluster_bed c = {0};
-    cluster_bed_open(&c, 3);
-    size_t leader = cluster_bed_ready(&c), a = (leader + 1) % 3, b = (leader + 2) % 3;
+    struct cluster_fixture c = {0};
+    cluster_fixture_open(&c, 3);
+    size_t leader = cluster_fixture_ready(&c), a = (leader + 1) % 3, b = (leader + 2) % 3;
     full(&c.beds[a], true);
     full(&c.beds[b], true);
-    cluster_bed_advance(&c, 4000);
+    cluster_fixture_advance(&c, 4000);
     assert_int_equal(alarms(&c.beds[leader]), 2);
     full(&c.beds[a], false);
     full(&c.beds[b], false);
-    core_bed_crash(&c.beds[a]);
-    core_bed_crash(&c.beds[b]);
-    cluster_bed_advance(&c, 8000);
+    core_fixture_crash(&c.beds[a]);
+    core_fixture_crash(&c.beds[b]);
+    cluster_fixture_advance(&c, 8000);
     assert_int_equal(alarms(&c.beds[leader]), 0);
-    cluster_bed_close(&c);
+    cluster_fixture_close(&c);
 }
 
 static void test_all_disks_full_and_still_somebody_leads(void **state)
 {
     (void)state;
-    struct cluster_bed c = {0};
+    struct cluster_fixture c = {0};
     struct bed_request refused;
-    cluster_bed_open(&c, 3);
-    cluster_bed_ready(&c);
+    cluster_fixture_open(&c, 3);
+    cluster_fixture_ready(&c);
     for (size_t i = 0; i < 3; i++) {
         full(&c.beds[i], true);
     }
-    cluster_bed_advance(&c, 15000);
-    size_t leader = cluster_bed_leader(&c);
-    assert_int_not_equal(leader, CLUSTER_BED_NONE);
+    cluster_fixture_advance(&c, 15000);
+    size_t leader = cluster_fixture_leader(&c);
+    assert_int_not_equal(leader, CLUSTER_FIXTURE_NONE);
     assert_int_equal(alarms(&c.beds[leader]), 3);
-    assert_int_equal(core_bed_put(&c.beds[leader], &refused, "k", "v", 0), ERR_NO_SPACE);
+    assert_int_equal(core_fixture_put(&c.beds[leader], &refused, "k", "v", 0), ERR_NO_SPACE);
     for (size_t i = 0; i < 3; i++) {
         full(&c.beds[i], false);
     }
-    cluster_bed_advance(&c, 5000);
-    leader = cluster_bed_leader(&c);
+    cluster_fixture_advance(&c, 5000);
+    leader = cluster_fixture_leader(&c);
     assert_int_equal(alarms(&c.beds[leader]), 0);
     assert_true(cluster_put(&c, leader, "k"));
-    cluster_bed_close(&c);
+    cluster_fixture_close(&c);
 }
 
 static void test_the_alarm_of_a_member_that_is_away_ends_when_the_others_have_room(void **state)
 {
     (void)state;
-    struct cluster_bed c = {0};
-    cluster_bed_open(&c, 3);
-    size_t leader = cluster_bed_ready(&c), a = (leader + 1) % 3, b = (leader + 2) % 3;
+    struct cluster_fixture c = {0};
+    cluster_fixture_open(&c, 3);
+    size_t leader = cluster_fixture_ready(&c), a = (leader + 1) % 3, b = (leader + 2) % 3;
     full(&c.beds[a], true);
     full(&c.beds[b], true);
-    cluster_bed_advance(&c, 4000);
+    cluster_fixture_advance(&c, 4000);
     assert_int_equal(alarms(&c.beds[leader]), 2);
-    cluster_bed_isolate(&c, a, true);
+    cluster_fixture_isolate(&c, a, true);
     full(&c.beds[b], false);
-    cluster_bed_advance(&c, 6000);
+    cluster_fixture_advance(&c, 6000);
     assert_int_equal(alarms(&c.beds[leader]), 0);
     assert_true(cluster_put(&c, leader, "k"));
-    cluster_bed_isolate(&c, a, false);
-    cluster_bed_close(&c);
+    cluster_fixture_isolate(&c, a, false);
+    cluster_fixture_close(&c);
 }
 
 /* --- the quota ---------------------------------------------------------------------------------------------------- */
@@ -337,84 +337,85 @@ static void test_the_alarm_of_a_member_that_is_away_ends_when_the_others_have_ro
 static void test_the_quotas_alarm_stays(void **state)
 {
     (void)state;
-    struct core_bed bed = {.quota_bytes = 100000};
+    struct core_fixture bed = {.quota_bytes = 100000};
     struct bed_request puts[200], alarm;
-    core_bed_open(&bed);
-    core_bed_ready(&bed);
+    core_fixture_open(&bed);
+    core_fixture_ready(&bed);
     int refused = 0;
     for (unsigned i = 0; i < 200 && refused == 0; i++) {
-        refused = core_bed_put_bytes(&bed, &puts[i], "k", 10000);
-        core_bed_advance(&bed, 200);
+        refused = core_fixture_put_bytes(&bed, &puts[i], "k", 10000);
+        core_fixture_advance(&bed, 200);
     }
     assert_int_equal(refused, ERR_NO_SPACE);
     assert_true(kv_alarm(bed.kv, NOSPACE));
-    core_bed_advance(&bed, 20000);
+    core_fixture_advance(&bed, 20000);
     assert_true(kv_alarm(bed.kv, NOSPACE));
-    core_bed_crash(&bed);
-    core_bed_advance(&bed, 20000);
+    core_fixture_crash(&bed);
+    core_fixture_advance(&bed, 20000);
     assert_true(kv_alarm(bed.kv, NOSPACE));
-    assert_int_equal(core_bed_alarm(&bed, &alarm, DEACTIVATE, NOSPACE), 0);
-    core_bed_run(&bed);
+    assert_int_equal(core_fixture_alarm(&bed, &alarm, DEACTIVATE, NOSPACE), 0);
+    core_fixture_run(&bed);
     assert_false(kv_alarm(bed.kv, NOSPACE));
     struct bed_request big;
     /* One is enough to raise it again, also while the last request about it is still young. */
-    assert_int_equal(core_bed_put_bytes(&bed, &big, "k", 10000), ERR_NO_SPACE);
-    core_bed_advance(&bed, 3000);
+    assert_int_equal(core_fixture_put_bytes(&bed, &big, "k", 10000), ERR_NO_SPACE);
+    core_fixture_advance(&bed, 3000);
     assert_true(kv_alarm(bed.kv, NOSPACE));
-    core_bed_close(&bed);
+    core_fixture_close(&bed);
 }
 
 static void test_a_file_that_only_has_to_be_copied_raises_no_alarm(void **state)
 {
     (void)state;
-    struct core_bed bed = {.quota_bytes = 100000};
+    struct core_fixture bed = {.quota_bytes = 100000};
     struct bed_request puts[9], compact, late;
-    core_bed_open(&bed);
-    core_bed_ready(&bed);
+    core_fixture_open(&bed);
+    core_fixture_ready(&bed);
     for (unsigned i = 0; i < 9; i++) {
-        assert_int_equal(core_bed_put_bytes(&bed, &puts[i], "k", 10000), 0);
-        core_bed_advance(&bed, 200);
+        assert_int_equal(core_fixture_put_bytes(&bed, &puts[i], "k", 10000), 0);
+        core_fixture_advance(&bed, 200);
     }
-    assert_int_equal(core_bed_compact(&bed, &compact, kv_revision(bed.kv)), 0);
-    core_bed_advance(&bed, 1000);
-    assert_int_equal(core_bed_put_bytes(&bed, &late, "k", 10000), ERR_NO_SPACE);
-    core_bed_advance(&bed, 5000);
+    assert_int_equal(core_fixture_compact(&bed, &compact, kv_revision(bed.kv)), 0);
+    core_fixture_advance(&bed, 1000);
+    assert_int_equal(core_fixture_put_bytes(&bed, &late, "k", 10000), ERR_NO_SPACE);
+    core_fixture_advance(&bed, 5000);
     assert_int_equal(bed.defragments, 1);
     assert_false(kv_alarm(bed.kv, NOSPACE));
-    assert_int_equal(core_bed_put_bytes(&bed, &late, "k", 10000), ERR_NO_SPACE); /* the bed's store keeps its size */
-    core_bed_run(&bed);
+    assert_int_equal(core_fixture_put_bytes(&bed, &late, "k", 10000),
+                     ERR_NO_SPACE); /* the bed's store keeps its size */
+    core_fixture_run(&bed);
     assert_true(kv_alarm(bed.kv, NOSPACE));
-    core_bed_close(&bed);
+    core_fixture_close(&bed);
 }
 
 static void test_over_quota_is_said_before_too_large(void **state)
 {
     (void)state;
-    struct core_bed bed = {.quota_bytes = 1000000};
+    struct core_fixture bed = {.quota_bytes = 1000000};
     struct bed_request big;
-    core_bed_open(&bed);
-    core_bed_ready(&bed);
-    assert_int_equal(core_bed_put_bytes(&bed, &big, "k", 2000000), ERR_NO_SPACE);
-    core_bed_close(&bed);
+    core_fixture_open(&bed);
+    core_fixture_ready(&bed);
+    assert_int_equal(core_fixture_put_bytes(&bed, &big, "k", 2000000), ERR_NO_SPACE);
+    core_fixture_close(&bed);
 }
 
 static void test_deletes_leave_room_for_what_makes_more(void **state)
 {
     (void)state;
-    struct core_bed bed = {0};
+    struct core_fixture bed = {0};
     struct bed_request delete_range, compact;
-    core_bed_open(&bed);
-    core_bed_ready(&bed);
+    core_fixture_open(&bed);
+    core_fixture_ready(&bed);
     assert_int_equal(put(&bed, "a"), 0);
     bed.space = (struct core_space){0, 1000};
-    assert_int_equal(core_bed_delete(&bed, &delete_range, "a"), ERR_NO_SPACE);
-    assert_int_equal(core_bed_compact(&bed, &compact, 2), 0);
-    core_bed_run(&bed);
+    assert_int_equal(core_fixture_delete(&bed, &delete_range, "a"), ERR_NO_SPACE);
+    assert_int_equal(core_fixture_compact(&bed, &compact, 2), 0);
+    core_fixture_run(&bed);
     assert_int_equal(compact.error, 0);
     bed.space.total_bytes = 5;
-    assert_int_equal(core_bed_compact(&bed, &compact, 2), ERR_NO_SPACE);
+    assert_int_equal(core_fixture_compact(&bed, &compact, 2), ERR_NO_SPACE);
     bed.space = (struct core_space){UINT64_MAX, UINT64_MAX};
-    core_bed_close(&bed);
+    core_fixture_close(&bed);
 }
 
 int main(void)

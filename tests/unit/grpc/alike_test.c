@@ -1,7 +1,7 @@
 /* Calls that the transport calls alike have the same metadata, however one connection mixes them: authors and the audit log
  * would name the wrong user otherwise. */
 #include "base/random.h"
-#include "tests/support/http2_bed.h"
+#include "tests/support/http2_fixture.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -52,7 +52,7 @@ static nghttp2_nv any_header(struct random *random)
 static void test_what_is_alike_is_the_same(void **state)
 {
     static uint8_t block[MOST * LONG + 1000];
-    struct http2_bed *f = *state;
+    struct http2_fixture *f = *state;
     struct random random;
     nghttp2_hd_deflater *deflater;
     nghttp2_nv head[FIXED + MOST] = {header(":method", "POST"), header(":scheme", "http"),
@@ -85,12 +85,12 @@ static void test_what_is_alike_is_the_same(void **state)
 
 static int open_bed(void **state)
 {
-    return http2_bed_open(state, (struct server_options){.observe = observe});
+    return http2_fixture_open(state, (struct server_options){.observe = observe});
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_what_is_alike_is_the_same, open_bed, http2_bed_close)};
+        cmocka_unit_test_setup_teardown(test_what_is_alike_is_the_same, open_bed, http2_fixture_close)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

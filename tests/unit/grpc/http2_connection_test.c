@@ -1,7 +1,7 @@
 /* A connection's own rules: settings, pings, the preface, keepalive, answers that nobody takes, stopping. What etcd
  * 3.7.1 does too can be tried there with KEDGE_RAW_PORT=2379. */
 #include "base/check.h"
-#include "tests/support/http2_bed.h"
+#include "tests/support/http2_fixture.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -11,22 +11,22 @@
 
 static int set_up_limited(void **state)
 {
-    return http2_bed_open(state, (struct server_options){.max_concurrent_streams = 2});
+    return http2_fixture_open(state, (struct server_options){.max_concurrent_streams = 2});
 }
 
 static int set_up_impatient(void **state)
 {
-    return http2_bed_open(state, (struct server_options){.keepalive_interval_ms = 30, .keepalive_timeout_ms = 30});
+    return http2_fixture_open(state, (struct server_options){.keepalive_interval_ms = 30, .keepalive_timeout_ms = 30});
 }
 
 static int set_up_impatient_for_answers(void **state)
 {
-    return http2_bed_open(state, (struct server_options){.answer_timeout_ms = 100});
+    return http2_fixture_open(state, (struct server_options){.answer_timeout_ms = 100});
 }
 
 static void test_settings_are_etcds(void **state)
 {
-    struct http2_bed *f = *state;
+    struct http2_fixture *f = *state;
     f->raw.all = true;
     raw_http2_greet(&f->raw);
     const char *got = raw_http2_receive(&f->raw, QUIET_MS);
@@ -37,17 +37,17 @@ static void test_settings_are_etcds(void **state)
 
 static void test_fourth_rapid_ping_without_a_stream_ends_the_connection(void **state)
 {
-    struct http2_bed *f = *state;
+    struct http2_fixture *f = *state;
     raw_http2_greet(&f->raw);
     for (int i = 0; i < 4; i++) {
         raw_http2_frame(&f->raw, NGHTTP2_PING, 0, 0, "pingpong", 8);
     }
-    http2_bed_expect(f, "PING ACK\nPING ACK\nPING ACK\nPING ACK\nGOAWAY 0 ENHANCE_YOUR_CALM too_many_pings\nEOF\n");
+    http2_fixture_expect(f, "PING ACK\nPING ACK\nPING ACK\nPING ACK\nGOAWAY 0 ENHANCE_YOUR_CALM too_many_pings\nEOF\n");
 }
 
 static void test_rapid_pings_beside_answers_are_forgiven(void **state)
 {
-    struct http2_bed *f = *state;
+    struct http2_fixture *f = *state;
     raw_http2_greet(&f->raw);
     for (int32_t i = 0; i < 20; i++) {
         raw_http2_headers(&f->raw, 2 * i + 1, 0, RANGE GRPC);
@@ -60,7 +60,7 @@ static void test_rapid_pings_beside_answers_are_forgiven(void **state)
 
 static void test_preface_that_goes_wrong_is_no_http2(void **state)
 {
-    struct http2_bed *f = *state;
+    struct http2_fixture *f = *state;
     raw_http2_send(&f->raw, "PRI * HTTP/2.0\r\n\r\nXX\r\n\r\n", 24);
     raw_http2_receive(&f->raw, QUIET_MS);
     assert_true(f->raw.ended);
@@ -68,7 +68,7 @@ static void test_preface_that_goes_wrong_is_no_http2(void **state)
 
 static void test_first_frame_must_be_settings(void **state)
 {
-    struct http2_bed *f = *state;
+    struct http2_fixture *f = *state;
     raw_http2_send(&f->raw, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", 24);
     raw_http2_frame(&f->raw, NGHTTP2_PING, 0, 0, "pingpong", 8);
     raw_http2_receive(&f->raw, QUIET_MS);
@@ -77,17 +77,17 @@ static void test_first_frame_must_be_settings(void **state)
 
 static void test_too_many_streams_are_refused(void **state)
 {
-    struct http2_bed *f = *state;
+    struct http2_fixture *f = *state;
     raw_http2_greet(&f->raw);
     for (int32_t i = 0; i < 3; i++) {
         raw_http2_headers(&f->raw, 2 * i + 1, 0, POST_TO("/etcdserverpb.Watch/Watch") GRPC);
     }
-    http2_bed_expect(f, "RST_STREAM 5 REFUSED_STREAM\n");
+    http2_fixture_expect(f, "RST_STREAM 5 REFUSED_STREAM\n");
 }
 
 static void test_data_after_the_end_resets(void **state)
 {
-    struct http2_bed *f = *state;
+    struct http2_fixture *f = *state;
     raw_http2_greet(&f->raw);
     raw_http2_headers(&f->raw, 1, 0, POST_TO("/etcdserverpb.KV/Put") GRPC);
     raw_http2_message(&f->raw, 1, END, "", 0);
@@ -99,7 +99,7 @@ static void test_data_after_the_end_resets(void **state)
 
 static void test_peer_that_answers_no_ping_is_dropped(void **state)
 {
-    struct http2_bed *f = *state;
+    struct http2_fixture *f = *state;
     f->raw.deaf = f->raw.all = true;
     raw_http2_greet(&f->raw);
     const char *got = raw_http2_receive(&f->raw, 1000);
@@ -108,7 +108,7 @@ static void test_peer_that_answers_no_ping_is_dropped(void **state)
 
 static void test_peer_that_answers_pings_stays(void **state)
 {
-    struct http2_bed *f = *state;
+    struct http2_fixture *f = *state;
     raw_http2_greet(&f->raw);
     for (int i = 0; i < 10; i++) {
         raw_http2_receive(&f->raw, 20);
@@ -117,7 +117,7 @@ static void test_peer_that_answers_pings_stays(void **state)
 }
 
 /* SETTINGS_INITIAL_WINDOW_SIZE = 0: no DATA may be sent. */
-static void close_windows(struct http2_bed *f)
+static void close_windows(struct http2_fixture *f)
 {
     raw_http2_greet(&f->raw);
     raw_http2_frame(&f->raw, NGHTTP2_SETTINGS, 0, 0, "\0\4\0\0\0\0", 6);
@@ -125,19 +125,19 @@ static void close_windows(struct http2_bed *f)
 
 static void test_answer_that_nobody_takes_is_given_up(void **state)
 {
-    struct http2_bed *f = *state;
+    struct http2_fixture *f = *state;
     close_windows(f);
     raw_http2_headers(&f->raw, 1, 0, RANGE GRPC);
     raw_http2_message(&f->raw, 1, END, "\x0a\1x", 3);
     assert_string_equal(raw_http2_receive(&f->raw, 1000),
                         "HEADERS 1 :status=200 content-type=application/grpc\nRST_STREAM 1 CANCEL\n");
-    assert_int_equal(http2_bed_streams(f), 0);
+    assert_int_equal(http2_fixture_streams(f), 0);
     assert_false(f->raw.ended);
 }
 
 static void test_client_that_takes_no_answers_gets_no_more_streams(void **state)
 {
-    struct http2_bed *f = *state;
+    struct http2_fixture *f = *state;
     close_windows(f);
     for (int32_t i = 0; i < 10000; i++) {
         raw_http2_headers(&f->raw, 2 * i + 1, 0, RANGE GRPC);
@@ -147,14 +147,14 @@ static void test_client_that_takes_no_answers_gets_no_more_streams(void **state)
         }
     }
     assert_non_null(strstr(raw_http2_receive(&f->raw, QUIET_MS), "REFUSED_STREAM"));
-    assert_true(http2_bed_streams(f) <= 8192);
-    http2_bed_serves_others(f);
+    assert_true(http2_fixture_streams(f) <= 8192);
+    http2_fixture_serves_others(f);
 }
 
 /* Each stream sends 60 KB of a message of 2 MB and then nothing: together more than a connection may keep. */
 static void test_unfinished_requests_beyond_the_bound_are_refused(void **state)
 {
-    struct http2_bed *f = *state;
+    struct http2_fixture *f = *state;
     uint8_t *part = mem_zalloc(60000);
     bool refused_one = false;
     part[2] = 0x1f;
@@ -168,7 +168,7 @@ static void test_unfinished_requests_beyond_the_bound_are_refused(void **state)
     }
     assert_true(refused_one);
     assert_false(f->raw.ended);
-    http2_bed_serves_others(f);
+    http2_fixture_serves_others(f);
     free(part);
 }
 
@@ -180,26 +180,26 @@ static void stopped(void *owner)
 /* The watch would never end by itself; the put may. */
 static void test_stop_is_told_with_two_goaways_and_ends_streams_of_messages(void **state)
 {
-    struct http2_bed *f = *state;
+    struct http2_fixture *f = *state;
     raw_http2_greet(&f->raw);
     raw_http2_headers(&f->raw, 1, 0, POST_TO("/etcdserverpb.Watch/Watch") GRPC);
     raw_http2_headers(&f->raw, 3, 0, POST_TO("/etcdserverpb.KV/Put") GRPC);
     raw_http2_message(&f->raw, 3, END, "\x0a\1x", 3);
-    http2_bed_expect(f, "");
+    http2_fixture_expect(f, "");
     server_stop(f->server, 5000, stopped, NULL);
-    http2_bed_expect(f, "GOAWAY 2147483647 NO_ERROR \n"
-                        "HEADERS 1 END_STREAM :status=200 content-type=application/grpc grpc-status=14 "
-                        "grpc-message=etcdserver: server stopped\n"
-                        "RST_STREAM 1 NO_ERROR\n"
-                        "GOAWAY 3 NO_ERROR \n");
+    http2_fixture_expect(f, "GOAWAY 2147483647 NO_ERROR \n"
+                            "HEADERS 1 END_STREAM :status=200 content-type=application/grpc grpc-status=14 "
+                            "grpc-message=etcdserver: server stopped\n"
+                            "RST_STREAM 1 NO_ERROR\n"
+                            "GOAWAY 3 NO_ERROR \n");
     raw_http2_frame(&f->raw, NGHTTP2_RST_STREAM, 0, 3, "\0\0\0\x08", 4);
-    http2_bed_expect(f, "EOF\n");
+    http2_fixture_expect(f, "EOF\n");
     assert_int_equal(f->cancels, 2);
 }
 
 int main(void)
 {
-#define TEST(f) cmocka_unit_test_setup_teardown(f, http2_bed_open_plain, http2_bed_close)
+#define TEST(f) cmocka_unit_test_setup_teardown(f, http2_fixture_open_plain, http2_fixture_close)
     const struct CMUnitTest dialogues[] = {
         TEST(test_settings_are_etcds),
         TEST(test_fourth_rapid_ping_without_a_stream_ends_the_connection),
@@ -208,12 +208,13 @@ int main(void)
         TEST(test_first_frame_must_be_settings),
     };
     const struct CMUnitTest floods[] = {
-        cmocka_unit_test_setup_teardown(test_too_many_streams_are_refused, set_up_limited, http2_bed_close),
+        cmocka_unit_test_setup_teardown(test_too_many_streams_are_refused, set_up_limited, http2_fixture_close),
         TEST(test_data_after_the_end_resets),
-        cmocka_unit_test_setup_teardown(test_peer_that_answers_no_ping_is_dropped, set_up_impatient, http2_bed_close),
-        cmocka_unit_test_setup_teardown(test_peer_that_answers_pings_stays, set_up_impatient, http2_bed_close),
+        cmocka_unit_test_setup_teardown(test_peer_that_answers_no_ping_is_dropped, set_up_impatient,
+                                        http2_fixture_close),
+        cmocka_unit_test_setup_teardown(test_peer_that_answers_pings_stays, set_up_impatient, http2_fixture_close),
         cmocka_unit_test_setup_teardown(test_answer_that_nobody_takes_is_given_up, set_up_impatient_for_answers,
-                                        http2_bed_close),
+                                        http2_fixture_close),
         TEST(test_client_that_takes_no_answers_gets_no_more_streams),
         TEST(test_unfinished_requests_beyond_the_bound_are_refused),
         TEST(test_stop_is_told_with_two_goaways_and_ends_streams_of_messages),

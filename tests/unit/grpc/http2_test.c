@@ -1,7 +1,7 @@
 /* What the server answers to requests in bare frames: grpc.md's table of faults. The texts are what etcd 3.7.1 sends;
  * with KEDGE_RAW_PORT=2379 the same dialogues run against whatever listens there. */
 #include "base/check.h"
-#include "tests/support/http2_bed.h"
+#include "tests/support/http2_fixture.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -11,9 +11,9 @@
 
 static void refused(void **state, const char *head, const char *answer)
 {
-    struct http2_bed *f = *state;
-    http2_bed_ask(f, head, EMPTY_MESSAGE);
-    http2_bed_expect(f, answer);
+    struct http2_fixture *f = *state;
+    http2_fixture_ask(f, head, EMPTY_MESSAGE);
+    http2_fixture_expect(f, answer);
 }
 
 static void test_unknown_service(void **state)
@@ -97,9 +97,9 @@ static void test_method_get(void **state)
 
 static void test_refusal_of_a_request_that_goes_on_is_reset(void **state)
 {
-    struct http2_bed *f = *state;
-    http2_bed_ask(f, RANGE "content-type: text/html\n", "", 0, 0);
-    http2_bed_expect(
+    struct http2_fixture *f = *state;
+    http2_fixture_ask(f, RANGE "content-type: text/html\n", "", 0, 0);
+    http2_fixture_expect(
         f, "HEADERS 1 END_STREAM :status=415 content-type=application/grpc grpc-status=3 grpc-message=invalid gRPC "
            "request "
            "content-type \"text/html\"\nRST_STREAM 1 NO_ERROR\n");
@@ -173,9 +173,9 @@ static void test_two_hosts(void **state)
 
 static void test_compressed_flag_without_encoding(void **state)
 {
-    struct http2_bed *f = *state;
-    http2_bed_ask(f, RANGE GRPC, "\1\0\0\0\1x", 6, END);
-    http2_bed_expect(
+    struct http2_fixture *f = *state;
+    http2_fixture_ask(f, RANGE GRPC, "\1\0\0\0\1x", 6, END);
+    http2_fixture_expect(
         f,
         "HEADERS 1 END_STREAM :status=200 content-type=application/grpc grpc-status=13 grpc-message=grpc: compressed "
         "flag set with identity or empty encoding\n");
@@ -183,37 +183,37 @@ static void test_compressed_flag_without_encoding(void **state)
 
 static void test_unknown_flag(void **state)
 {
-    struct http2_bed *f = *state;
-    http2_bed_ask(f, RANGE GRPC, "\2\0\0\0\1x", 6, END);
-    http2_bed_expect(
+    struct http2_fixture *f = *state;
+    http2_fixture_ask(f, RANGE GRPC, "\2\0\0\0\1x", 6, END);
+    http2_fixture_expect(
         f, "HEADERS 1 END_STREAM :status=200 content-type=application/grpc grpc-status=13 grpc-message=grpc: received "
            "unexpected payload format 2\n");
 }
 
 static void test_end_inside_a_message(void **state)
 {
-    struct http2_bed *f = *state;
-    http2_bed_ask(f, RANGE GRPC, "\0\0\0\0\5ab", 7, END);
-    http2_bed_expect(
+    struct http2_fixture *f = *state;
+    http2_fixture_ask(f, RANGE GRPC, "\0\0\0\0\5ab", 7, END);
+    http2_fixture_expect(
         f,
         "HEADERS 1 END_STREAM :status=200 content-type=application/grpc grpc-status=2 grpc-message=unexpected EOF\n");
 }
 
 static void test_end_inside_a_prefix(void **state)
 {
-    struct http2_bed *f = *state;
-    http2_bed_ask(f, RANGE GRPC, "\0\0\0", 3, END);
-    http2_bed_expect(f,
-                     "HEADERS 1 END_STREAM :status=200 content-type=application/grpc grpc-status=2 grpc-message=EOF\n");
+    struct http2_fixture *f = *state;
+    http2_fixture_ask(f, RANGE GRPC, "\0\0\0", 3, END);
+    http2_fixture_expect(
+        f, "HEADERS 1 END_STREAM :status=200 content-type=application/grpc grpc-status=2 grpc-message=EOF\n");
 }
 
 /* etcd says nothing here until the deadline. */
 static void test_end_without_a_message(void **state)
 {
-    struct http2_bed *f = *state;
-    http2_bed_ask(f, RANGE GRPC, NULL, 0, 0);
-    http2_bed_expect(f,
-                     "HEADERS 1 END_STREAM :status=200 content-type=application/grpc grpc-status=2 grpc-message=EOF\n");
+    struct http2_fixture *f = *state;
+    http2_fixture_ask(f, RANGE GRPC, NULL, 0, 0);
+    http2_fixture_expect(
+        f, "HEADERS 1 END_STREAM :status=200 content-type=application/grpc grpc-status=2 grpc-message=EOF\n");
 }
 
 /* --- one request, many answers ------------------------------------------------------------------------------------ */
@@ -231,23 +231,24 @@ static void test_one_request_for_many_answers(void **state)
 
 static void test_no_request_for_many_answers(void **state)
 {
-    struct http2_bed *f = *state;
-    http2_bed_ask(f, RANGE_STREAM, "\0", 1, END);
-    http2_bed_expect(f, CARDINALITY "no request message from non-client-streaming RPC\n");
+    struct http2_fixture *f = *state;
+    http2_fixture_ask(f, RANGE_STREAM, "\0", 1, END);
+    http2_fixture_expect(f, CARDINALITY "no request message from non-client-streaming RPC\n");
 }
 
 static void test_two_requests_for_many_answers(void **state)
 {
-    struct http2_bed *f = *state;
-    http2_bed_ask(f, RANGE_STREAM, "\0\0\0\0\0\0\0\0\0\0", 10, 0);
-    http2_bed_expect(f, CARDINALITY "multiple request messages for non-client-streaming RPC\nRST_STREAM 1 NO_ERROR\n");
+    struct http2_fixture *f = *state;
+    http2_fixture_ask(f, RANGE_STREAM, "\0\0\0\0\0\0\0\0\0\0", 10, 0);
+    http2_fixture_expect(f,
+                         CARDINALITY "multiple request messages for non-client-streaming RPC\nRST_STREAM 1 NO_ERROR\n");
 }
 
 static void test_half_a_request_for_many_answers(void **state)
 {
-    struct http2_bed *f = *state;
-    http2_bed_ask(f, RANGE_STREAM, "\0\0\0\0\5ab", 7, END);
-    http2_bed_expect(
+    struct http2_fixture *f = *state;
+    http2_fixture_ask(f, RANGE_STREAM, "\0\0\0\0\5ab", 7, END);
+    http2_fixture_expect(
         f,
         "HEADERS 1 END_STREAM :status=200 content-type=application/grpc grpc-status=13 grpc-message=unexpected EOF\n");
 }
@@ -255,31 +256,31 @@ static void test_half_a_request_for_many_answers(void **state)
 /* Until its end more may come: nothing is begun. */
 static void test_request_for_many_answers_that_goes_on(void **state)
 {
-    struct http2_bed *f = *state;
-    http2_bed_ask(f, RANGE_STREAM, "\0\0\0\0\0", 5, 0);
-    http2_bed_expect(f, "");
+    struct http2_fixture *f = *state;
+    http2_fixture_ask(f, RANGE_STREAM, "\0\0\0\0\0", 5, 0);
+    http2_fixture_expect(f, "");
 }
 
 static void test_end_of_a_stream_inside_a_prefix_is_an_end(void **state)
 {
-    struct http2_bed *f = *state;
-    http2_bed_ask(f, POST_TO("/etcdserverpb.Watch/Watch") GRPC, "\0\0", 2, END);
+    struct http2_fixture *f = *state;
+    http2_fixture_ask(f, POST_TO("/etcdserverpb.Watch/Watch") GRPC, "\0\0", 2, END);
     assert_non_null(strstr(raw_http2_receive(&f->raw, QUIET_MS), "grpc-status=0"));
 }
 
 static void test_message_longer_than_the_limit_is_refused_by_its_prefix(void **state)
 {
-    struct http2_bed *f = *state;
-    http2_bed_ask(f, RANGE GRPC, "\0\0\x20\0\1", 5, 0);
-    http2_bed_expect(
+    struct http2_fixture *f = *state;
+    http2_fixture_ask(f, RANGE GRPC, "\0\0\x20\0\1", 5, 0);
+    http2_fixture_expect(
         f, "HEADERS 1 END_STREAM :status=200 content-type=application/grpc grpc-status=8 grpc-message=grpc: received "
            "message larger than max (2097153 vs. 2097152)\nRST_STREAM 1 NO_ERROR\n");
 }
 
 static void test_unparsable_message(void **state)
 {
-    struct http2_bed *f = *state;
-    http2_bed_ask(f, RANGE GRPC, "\0\0\0\0\2\xff\xff", 7, END);
+    struct http2_fixture *f = *state;
+    http2_fixture_ask(f, RANGE GRPC, "\0\0\0\0\2\xff\xff", 7, END);
     const char *got = raw_http2_receive(&f->raw, QUIET_MS);
     const char *expected = "HEADERS 1 END_STREAM :status=200 content-type=application/grpc grpc-status=13 "
                            "grpc-message=grpc: error unmarshalling request: ";
@@ -291,15 +292,15 @@ static void test_unparsable_message(void **state)
 
 static void test_answer_before_the_request_ends_stops_the_client(void **state)
 {
-    struct http2_bed *f = *state;
-    http2_bed_ask(f, RANGE GRPC, "\0\0\0\0\3\x0a\1x", 8, 0);
-    http2_bed_expect(f, "HEADERS 1 :status=200 content-type=application/grpc\nDATA 1 7 bytes\n"
-                        "HEADERS 1 END_STREAM grpc-status=0 grpc-message=\nRST_STREAM 1 NO_ERROR\n");
+    struct http2_fixture *f = *state;
+    http2_fixture_ask(f, RANGE GRPC, "\0\0\0\0\3\x0a\1x", 8, 0);
+    http2_fixture_expect(f, "HEADERS 1 :status=200 content-type=application/grpc\nDATA 1 7 bytes\n"
+                            "HEADERS 1 END_STREAM grpc-status=0 grpc-message=\nRST_STREAM 1 NO_ERROR\n");
 }
 
 static void test_message_in_pieces(void **state)
 {
-    struct http2_bed *f = *state;
+    struct http2_fixture *f = *state;
     const char *data = "\0\0\0\0\3\x0a\1x";
     raw_http2_greet(&f->raw);
     raw_http2_headers(&f->raw, 1, 0, RANGE GRPC);
@@ -328,15 +329,15 @@ static void test_pseudo_header_after_others(void **state)
 
 static void test_unary_call_of_a_method_that_streams(void **state)
 {
-    struct http2_bed *f = *state;
-    http2_bed_ask(f, POST_TO("/etcdserverpb.Watch/Watch") GRPC, NULL, 0, 0);
+    struct http2_fixture *f = *state;
+    http2_fixture_ask(f, POST_TO("/etcdserverpb.Watch/Watch") GRPC, NULL, 0, 0);
     const char *got = raw_http2_receive(&f->raw, QUIET_MS);
     assert_non_null(strstr(got, "grpc-status=0"));
 }
 
 int main(void)
 {
-#define TEST(f) cmocka_unit_test_setup_teardown(f, http2_bed_open_plain, http2_bed_close)
+#define TEST(f) cmocka_unit_test_setup_teardown(f, http2_fixture_open_plain, http2_fixture_close)
     const struct CMUnitTest dialogues[] = {
         TEST(test_unknown_service),
         TEST(test_unknown_method),

@@ -14,7 +14,7 @@ static void do_range(struct kv_run *r)
 {
     int error;
     const Etcdserverpb__RangeRequest *q = kv_run_random_range(r);
-    Etcdserverpb__RangeResponse *got = kv_bed_range(&r->bed, q, &error);
+    Etcdserverpb__RangeResponse *got = kv_fixture_range(&r->bed, q, &error);
     assert_int_equal(error, kv_run_range_error(r, q));
     if (error == 0) {
         kv_run_expect_range(r, q, r->model.revision, got);
@@ -27,7 +27,7 @@ static void do_put(struct kv_run *r)
     Etcdserverpb__InternalRaftRequest request = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     request.put = kv_run_random_put(r);
     int want = kv_run_put_error(r, request.put, r->model.revision);
-    Etcdserverpb__PutResponse *got = (Etcdserverpb__PutResponse *)kv_bed_apply(&r->bed, &request, &error);
+    Etcdserverpb__PutResponse *got = (Etcdserverpb__PutResponse *)kv_fixture_apply(&r->bed, &request, &error);
     assert_int_equal(error, want);
     if (error == 0) {
         kv_model_begin(&r->model);
@@ -41,7 +41,7 @@ static void do_delete(struct kv_run *r)
     int error;
     Etcdserverpb__InternalRaftRequest request = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     request.delete_range = kv_run_random_delete(r);
-    ProtobufCMessage *got = kv_bed_apply(&r->bed, &request, &error);
+    ProtobufCMessage *got = kv_fixture_apply(&r->bed, &request, &error);
     assert_int_equal(error, 0);
     kv_model_begin(&r->model);
     kv_run_model_delete(r, request.delete_range, (Etcdserverpb__DeleteRangeResponse *)got);
@@ -56,7 +56,7 @@ static void do_txn(struct kv_run *r)
         return; /* a duplicate key */
     }
     int want = kv_run_model_txn_check(r, txn);
-    Etcdserverpb__TxnResponse *got = kv_bed_txn(&r->bed, txn, &error);
+    Etcdserverpb__TxnResponse *got = kv_fixture_txn(&r->bed, txn, &error);
     assert_int_equal(error, want);
     if (error != 0) {
         assert_null(got);
@@ -77,7 +77,7 @@ static void do_grant(struct kv_run *r)
     grant.id = 1 + (int64_t)kv_run_below(r, 6);
     grant.ttl = (int64_t)kv_run_below(r, 100);
     request.lease_grant = &grant;
-    kv_bed_apply(&r->bed, &request, &error);
+    kv_fixture_apply(&r->bed, &request, &error);
     assert_int_equal(error, kv_model_has_lease(&r->model, grant.id) ? ERR_LEASE_EXIST : 0);
     if (error == 0) {
         r->model.leases[r->model.lease_count++] = grant.id;
@@ -91,7 +91,7 @@ static void do_revoke(struct kv_run *r)
     Etcdserverpb__InternalRaftRequest request = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     revoke.id = 1 + (int64_t)kv_run_below(r, 6);
     request.lease_revoke = &revoke;
-    kv_bed_apply(&r->bed, &request, &error);
+    kv_fixture_apply(&r->bed, &request, &error);
     assert_int_equal(error, kv_model_has_lease(&r->model, revoke.id) ? 0 : ERR_LEASE_NOT_FOUND);
     if (error != 0) {
         return;
@@ -121,12 +121,12 @@ static void do_compact(struct kv_run *r)
 {
     int64_t at = r->model.revision - (int64_t)kv_run_below(r, 25);
     int want = at <= r->model.compact_revision ? ERR_COMPACTED : 0;
-    assert_int_equal(kv_bed_compact(&r->bed, at), want);
+    assert_int_equal(kv_fixture_compact(&r->bed, at), want);
     if (want == 0) {
         r->model.compact_revision = at;
     }
     if (kv_run_below(r, 2)) {
-        kv_bed_compact_run(&r->bed);
+        kv_fixture_compact_run(&r->bed);
     }
 }
 
@@ -134,7 +134,7 @@ static void do_hash(struct kv_run *r)
 {
     struct kv_hash_result result;
     int64_t at = kv_run_random_revision(r);
-    int error = kv_bed_hashkv(&r->bed, at, &result);
+    int error = kv_fixture_hashkv(&r->bed, at, &result);
     int want = at > r->model.revision ? ERR_FUTURE_REV : at > 0 && at < r->model.compact_revision ? ERR_COMPACTED : 0;
     if (want != ERR_COMPACTED || error != 0) { /* a finished compaction's own hash outlives the next ones */
         assert_int_equal(error, want);
@@ -186,11 +186,11 @@ static void do_pinned_range(struct kv_run *r)
     for (int progress = KV_MORE; progress == KV_MORE;) {
         uint8_t out[16];
         size_t got;
-        progress = kv_bed_read(&range, out, sizeof out, &got);
+        progress = kv_fixture_read(&range, out, sizeof out, &got);
         total += got;
         if (kv_run_below(r, 4) == 0) {
             kv_compact_step(r->bed.kv, 4);
-            kv_bed_commit(&r->bed);
+            kv_fixture_commit(&r->bed);
             do_put(r);
         }
     }
@@ -202,7 +202,7 @@ static void do_pinned_range(struct kv_run *r)
 /* The stream in chunks, as RangeStream sends it: each chunk is as long as was told, all of them are the answer. */
 static void do_chunks(struct kv_run *r)
 {
-    Etcdserverpb__RangeRequest *q = kv_bed_range_request(&r->bed, kv_run_random_key(r), kv_run_random_end(r));
+    Etcdserverpb__RangeRequest *q = kv_fixture_range_request(&r->bed, kv_run_random_key(r), kv_run_random_end(r));
     struct kv_range range = {0};
     uint64_t rows, bytes, all_rows = 0, all_bytes = 0;
     q->keys_only = kv_run_below(r, 2) != 0;
@@ -219,7 +219,7 @@ static void do_chunks(struct kv_run *r)
         for (int progress = KV_MORE; progress == KV_MORE && rows > 0;) {
             uint8_t out[32];
             size_t n;
-            progress = kv_bed_read(&range, out, sizeof out, &n);
+            progress = kv_fixture_read(&range, out, sizeof out, &n);
             got += n;
         }
         assert_int_equal(got, bytes);
@@ -267,9 +267,9 @@ static void do_history(struct kv_run *r)
            WATCH_ROWS_END) {
         assert_true(rows == WATCH_ROWS_MORE || kv_purging(r->bed.kv));
         if (rows == WATCH_ROWS_WAIT) {
-            kv_purge_step(r->bed.kv, 1);
+            kv_bulk_delete_step(r->bed.kv, 1);
         } else if (kv_run_below(r, 5) == 0) {
-            kv_bed_commit(&r->bed);
+            kv_fixture_commit(&r->bed);
         }
     }
     assert_int_equal(history.at, end);
@@ -297,10 +297,10 @@ static void do_txn_read(struct kv_run *r)
 static void do_crash(struct kv_run *r)
 {
     if (kv_run_below(r, 2)) {
-        kv_bed_commit(&r->bed);
+        kv_fixture_commit(&r->bed);
     }
-    kv_bed_crash(&r->bed, kv_run_below(r, 4));
-    kv_bed_replay(&r->bed);
+    kv_fixture_crash(&r->bed, kv_run_below(r, 4));
+    kv_fixture_replay(&r->bed);
     assert_int_equal(kv_revision(r->bed.kv), r->model.revision);
     assert_int_equal(kv_compact_revision(r->bed.kv), r->model.compact_revision);
 }
@@ -334,29 +334,29 @@ static void one_step(struct kv_run *r)
     } else if (which < 98) {
         do_txn_read(r);
     } else if (which < 99) {
-        kv_bed_commit(&r->bed);
+        kv_fixture_commit(&r->bed);
     } else {
         do_crash(r);
     }
     assert_int_equal(kv_revision(r->bed.kv), r->model.revision);
-    kv_bed_forget(&r->bed);
+    kv_fixture_forget(&r->bed);
 }
 
 /* With every other seed each deletion of a range is carried out behind the answer, beside what comes next. */
 static void run_seed(uint64_t seed, unsigned steps)
 {
     struct kv_run r = {.seed = seed, .model = {.revision = 1, .compact_revision = -1}};
-    const struct kv_config config = {.purge_keys = seed % 2 == 0 ? 1 : 0};
+    const struct kv_config config = {.bulk_delete_keys = seed % 2 == 0 ? 1 : 0};
     random_seed(&r.random, seed);
-    kv_bed_open(&r.bed, &config);
+    kv_fixture_open(&r.bed, &config);
     for (r.step = 0; r.step < steps; r.step++) {
         one_step(&r);
-        if (kv_run_below(&r, 3) == 0 && kv_purge_step(r.bed.kv, 1 + kv_run_below(&r, 3)) == KV_DONE &&
-            config.purge_keys != 0) {
-            kv_bed_commit(&r.bed); /* there is one at a time until it is stored */
+        if (kv_run_below(&r, 3) == 0 && kv_bulk_delete_step(r.bed.kv, 1 + kv_run_below(&r, 3)) == KV_DONE &&
+            config.bulk_delete_keys != 0) {
+            kv_fixture_commit(&r.bed); /* there is one at a time until it is stored */
         }
     }
-    kv_bed_close(&r.bed);
+    kv_fixture_close(&r.bed);
     kv_model_free(&r.model);
 }
 

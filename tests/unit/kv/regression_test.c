@@ -1,6 +1,6 @@
 /* What went wrong in etcd once, by the ids of tests/data/etcd/regressions.tsv: the rows that the state machine alone
  * can show. Entries are applied, the process dies and applies them again from where its store is. */
-#include "tests/support/kv_bed.h"
+#include "tests/support/kv_fixture.h"
 #include "tests/support/member_change.h"
 
 #include <setjmp.h>
@@ -16,7 +16,7 @@ static Etcdserverpb__RequestOp put_op(Etcdserverpb__PutRequest *put, const char 
 {
     Etcdserverpb__RequestOp op = ETCDSERVERPB__REQUEST_OP__INIT;
     etcdserverpb__put_request__init(put);
-    put->key = put->value = kv_bed_bytes(key);
+    put->key = put->value = kv_fixture_bytes(key);
     op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
     op.request_put = put;
     return op;
@@ -28,18 +28,18 @@ static void test_a_txn_with_a_range_below_the_compaction_is_refused_by_all_and_c
 {
     (void)state;
     for (int waits = 0; waits < 2; waits++) {
-        struct kv_bed bed;
-        kv_bed_open(&bed, NULL);
-        kv_bed_put(&bed, "k", "1", 0);
-        kv_bed_put(&bed, "k", "2", 0);
-        kv_bed_put(&bed, "k", "3", 0);
-        assert_int_equal(kv_bed_compact(&bed, 3), 0);
+        struct kv_fixture bed;
+        kv_fixture_open(&bed, NULL);
+        kv_fixture_put(&bed, "k", "1", 0);
+        kv_fixture_put(&bed, "k", "2", 0);
+        kv_fixture_put(&bed, "k", "3", 0);
+        assert_int_equal(kv_fixture_compact(&bed, 3), 0);
         struct kv_stats before = kv_stats(bed.kv);
 
         Etcdserverpb__PutRequest put;
         Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
         Etcdserverpb__RequestOp write = put_op(&put, "k"), read = ETCDSERVERPB__REQUEST_OP__INIT;
-        range.key = kv_bed_bytes("k");
+        range.key = kv_fixture_bytes("k");
         range.revision = 2;
         read.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
         read.request_range = &range;
@@ -48,18 +48,18 @@ static void test_a_txn_with_a_range_below_the_compaction_is_refused_by_all_and_c
         txn.success = ops;
         txn.n_success = 2;
         int error;
-        kv_bed_txn(&bed, &txn, &error);
+        kv_fixture_txn(&bed, &txn, &error);
         assert_int_equal(error, ERR_COMPACTED);
         if (!waits) { /* once more from the log, as a follower applies it */
-            kv_bed_crash(&bed, 0);
-            kv_bed_replay(&bed);
+            kv_fixture_crash(&bed, 0);
+            kv_fixture_replay(&bed);
         }
         struct kv_stats after = kv_stats(bed.kv);
         assert_int_equal(after.revision, before.revision);
         assert_int_equal(after.revisions, before.revisions);
-        Etcdserverpb__RangeRequest *now = kv_bed_range_request(&bed, "k", (ProtobufCBinaryData){0});
-        assert_int_equal(kv_bed_range(&bed, now, &error)->kvs[0]->version, 3);
-        kv_bed_close(&bed);
+        Etcdserverpb__RangeRequest *now = kv_fixture_range_request(&bed, "k", (ProtobufCBinaryData){0});
+        assert_int_equal(kv_fixture_range(&bed, now, &error)->kvs[0]->version, 3);
+        kv_fixture_close(&bed);
     }
 }
 
@@ -71,33 +71,33 @@ static void test_a_crash_in_a_compaction_of_tombstones_never_sets_the_revision_b
 {
     (void)state;
     for (size_t lost = 0; lost < 12; lost++) {
-        struct kv_bed bed;
-        kv_bed_open(&bed, NULL);
+        struct kv_fixture bed;
+        kv_fixture_open(&bed, NULL);
         for (int i = 0; i < 20; i++) {
             char key[16];
             snprintf(key, sizeof key, "k%d", i);
-            kv_bed_put(&bed, key, "v", 0);
-            kv_bed_commit(&bed);
+            kv_fixture_put(&bed, key, "v", 0);
+            kv_fixture_commit(&bed);
         }
-        kv_bed_delete(&bed, "k", kv_bed_bytes("l"));
-        kv_bed_delete(&bed, "none", (ProtobufCBinaryData){0});
-        kv_bed_commit(&bed);
+        kv_fixture_delete(&bed, "k", kv_fixture_bytes("l"));
+        kv_fixture_delete(&bed, "none", (ProtobufCBinaryData){0});
+        kv_fixture_commit(&bed);
         int64_t acknowledged = kv_revision(bed.kv);
-        assert_int_equal(kv_bed_compact(&bed, acknowledged), 0);
-        kv_bed_commit(&bed);
-        kv_bed_compact_run(&bed);
-        kv_bed_commit(&bed);
+        assert_int_equal(kv_fixture_compact(&bed, acknowledged), 0);
+        kv_fixture_commit(&bed);
+        kv_fixture_compact_run(&bed);
+        kv_fixture_commit(&bed);
         assert_int_equal(kv_stats(bed.kv).keys, 0);
-        kv_bed_crash(&bed, lost);
-        kv_bed_replay(&bed);
+        kv_fixture_crash(&bed, lost);
+        kv_fixture_replay(&bed);
         assert_int_equal(kv_revision(bed.kv), acknowledged);
-        kv_bed_compact_run(&bed);
-        kv_bed_commit(&bed);
-        kv_bed_crash(&bed, 0);
-        kv_bed_replay(&bed);
+        kv_fixture_compact_run(&bed);
+        kv_fixture_commit(&bed);
+        kv_fixture_crash(&bed, 0);
+        kv_fixture_replay(&bed);
         assert_int_equal(kv_revision(bed.kv), acknowledged);
-        assert_int_equal(kv_bed_put(&bed, "next", "v", 0)->header->revision, acknowledged + 1);
-        kv_bed_close(&bed);
+        assert_int_equal(kv_fixture_put(&bed, "next", "v", 0)->header->revision, acknowledged + 1);
+        kv_fixture_close(&bed);
     }
 }
 
@@ -108,29 +108,29 @@ static void test_from_every_commit_the_same_entries_come_to_the_same_hash(void *
     (void)state;
     struct kv_hash_result expected = {0};
     for (size_t lost = 0; lost < 30; lost++) {
-        struct kv_bed bed;
-        kv_bed_open(&bed, NULL);
+        struct kv_fixture bed;
+        kv_fixture_open(&bed, NULL);
         for (int i = 0; i < 60; i++) {
             char key[8];
             snprintf(key, sizeof key, "k%d", i % 7);
             if (i % 5 == 4) {
-                kv_bed_delete(&bed, key, (ProtobufCBinaryData){0});
+                kv_fixture_delete(&bed, key, (ProtobufCBinaryData){0});
             } else {
-                kv_bed_put(&bed, key, "v", 0);
+                kv_fixture_put(&bed, key, "v", 0);
             }
             if (i % 2 == 0) {
-                kv_bed_commit(&bed);
+                kv_fixture_commit(&bed);
             }
         }
         int64_t revision = kv_revision(bed.kv);
-        kv_bed_crash(&bed, lost);
-        kv_bed_replay(&bed);
+        kv_fixture_crash(&bed, lost);
+        kv_fixture_replay(&bed);
         struct kv_hash_result hash;
         assert_int_equal(kv_revision(bed.kv), revision);
-        assert_int_equal(kv_bed_hashkv(&bed, 0, &hash), 0);
+        assert_int_equal(kv_fixture_hashkv(&bed, 0, &hash), 0);
         expected = lost == 0 ? hash : expected;
         assert_int_equal(hash.hash, expected.hash);
-        kv_bed_close(&bed);
+        kv_fixture_close(&bed);
     }
 }
 
@@ -142,9 +142,9 @@ enum { ADD, REMOVE, UPDATE, ADD_LEARNER };
 #define LEARNER(id, url) "{\"id\":" #id ",\"peerURLs\":[\"" url "\"],\"isLearner\":true}"
 #define PROMOTE(id) "{\"id\":" #id ",\"peerURLs\":null,\"isPromote\":true}"
 
-static void grow(struct kv_bed *bed)
+static void grow(struct kv_fixture *bed)
 {
-    kv_bed_open(bed, NULL);
+    kv_fixture_open(bed, NULL);
     assert_int_equal(member_change(bed, ADD, 1, MEMBER(1, "u1")), 0);
     assert_int_equal(member_change(bed, ADD_LEARNER, 2, LEARNER(2, "u2")), 0);
     assert_int_equal(member_change(bed, ADD, 2, PROMOTE(2)), 0);
@@ -158,17 +158,17 @@ static void test_replayed_changes_of_members_come_to_the_same_members_from_every
 {
     (void)state;
     for (size_t lost = 0; lost < 8; lost++) {
-        struct kv_bed bed;
+        struct kv_fixture bed;
         grow(&bed);
-        kv_bed_commit(&bed);
+        kv_fixture_commit(&bed);
         assert_int_equal(member_change(&bed, REMOVE, 2, NULL), 0);
-        kv_bed_commit(&bed);
+        kv_fixture_commit(&bed);
         assert_int_equal(member_change(&bed, REMOVE, 2, NULL), ERR_MEMBER_NOT_FOUND);
         assert_int_equal(member_change(&bed, ADD, 2, PROMOTE(2)), ERR_MEMBER_NOT_FOUND);
         assert_int_equal(member_change(&bed, ADD_LEARNER, 4, LEARNER(4, "u4")), 0);
-        kv_bed_commit(&bed);
-        kv_bed_crash(&bed, lost);
-        kv_bed_replay(&bed);
+        kv_fixture_commit(&bed);
+        kv_fixture_crash(&bed, lost);
+        kv_fixture_replay(&bed);
         member_change_expect(&bed, "1=u1 3=u3 4L=u4 ");
         assert_true(kv_member_removed(bed.kv, 2));
 
@@ -180,7 +180,7 @@ static void test_replayed_changes_of_members_come_to_the_same_members_from_every
         assert_int_equal(voters[1], 3);
         assert_int_equal(learner_count, 1);
         assert_int_equal(learners[0], 4);
-        kv_bed_close(&bed);
+        kv_fixture_close(&bed);
     }
 }
 
@@ -188,28 +188,28 @@ static void test_replayed_changes_of_members_come_to_the_same_members_from_every
 static void test_a_promotion_survives_restarts(void **state)
 {
     (void)state;
-    struct kv_bed bed;
+    struct kv_fixture bed;
     grow(&bed);
     for (int i = 0; i < 3; i++) {
-        kv_bed_commit(&bed);
-        kv_bed_crash(&bed, 0);
-        kv_bed_replay(&bed);
+        kv_fixture_commit(&bed);
+        kv_fixture_crash(&bed, 0);
+        kv_fixture_replay(&bed);
         member_change_expect(&bed, "1=u1 2=u2 3=u3 ");
     }
-    kv_bed_close(&bed);
+    kv_fixture_close(&bed);
 }
 
 /* PR20995: members that are gone leave no row behind that a later start could take for one. */
 static void test_removed_members_are_in_no_list_after_a_start(void **state)
 {
     (void)state;
-    struct kv_bed bed;
+    struct kv_fixture bed;
     grow(&bed);
     assert_int_equal(member_change(&bed, REMOVE, 3, NULL), 0);
     assert_int_equal(member_change(&bed, REMOVE, 2, NULL), 0);
-    kv_bed_commit(&bed);
-    kv_bed_crash(&bed, 0);
-    kv_bed_replay(&bed);
+    kv_fixture_commit(&bed);
+    kv_fixture_crash(&bed, 0);
+    kv_fixture_replay(&bed);
     member_change_expect(&bed, "1=u1 ");
     struct backend_read *read;
     struct bytes row;
@@ -217,14 +217,14 @@ static void test_removed_members_are_in_no_list_after_a_start(void **state)
     assert_int_equal(backend_get(read, BACKEND_MEMBERS, bytes_str("2"), &row), ERR_ABSENT);
     assert_int_equal(backend_get(read, BACKEND_MEMBERS, bytes_str("3"), &row), ERR_ABSENT);
     backend_read_end(read);
-    kv_bed_close(&bed);
+    kv_fixture_close(&bed);
 }
 
 /* PR20051: a promotion and attributes that come after the removal. */
 static void test_changes_of_a_removed_member_are_refused_and_end_nobody(void **state)
 {
     (void)state;
-    struct kv_bed bed;
+    struct kv_fixture bed;
     grow(&bed);
     assert_int_equal(member_change(&bed, ADD_LEARNER, 4, LEARNER(4, "u4")), 0);
     assert_int_equal(member_change(&bed, REMOVE, 4, NULL), 0);
@@ -238,24 +238,24 @@ static void test_changes_of_a_removed_member_are_refused_and_end_nobody(void **s
     set.member_attributes = &attributes;
     internal.cluster_member_attr_set = &set;
     int error;
-    kv_bed_apply(&bed, &internal, &error);
+    kv_fixture_apply(&bed, &internal, &error);
     member_change_expect(&bed, "1=u1 2=u2 3=u3 ");
-    kv_bed_close(&bed);
+    kv_fixture_close(&bed);
 }
 
 /* PR21736 */
 static void test_a_learner_whose_urls_change_is_a_learner_still(void **state)
 {
     (void)state;
-    struct kv_bed bed;
+    struct kv_fixture bed;
     grow(&bed);
     assert_int_equal(member_change(&bed, ADD_LEARNER, 4, LEARNER(4, "u4")), 0);
     assert_int_equal(member_change(&bed, UPDATE, 4, MEMBER(4, "new")), 0);
     member_change_expect(&bed, "1=u1 2=u2 3=u3 4L=new ");
-    kv_bed_commit(&bed);
-    kv_bed_crash(&bed, 0);
+    kv_fixture_commit(&bed);
+    kv_fixture_crash(&bed, 0);
     member_change_expect(&bed, "1=u1 2=u2 3=u3 4L=new ");
-    kv_bed_close(&bed);
+    kv_fixture_close(&bed);
 }
 
 int main(void)

@@ -1,7 +1,7 @@
 /* What went wrong in etcd once, by the ids of tests/data/etcd/regressions.tsv: the rows that one member's consensus, or
  * several members', can show. */
 #include "base/error.h"
-#include "tests/support/raft_bed.h"
+#include "tests/support/raft_fixture.h"
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -19,30 +19,30 @@ static struct raft_conf_state voters_of(size_t count)
     return conf;
 }
 
-static struct raft_bed *cluster(size_t voters, size_t log_bytes)
+static struct raft_fixture *cluster(size_t voters, size_t log_bytes)
 {
-    struct raft_bed *bed = raft_bed_new(11);
+    struct raft_fixture *bed = raft_fixture_new(11);
     struct raft_conf_state conf = voters_of(voters);
     for (uint64_t id = 1; id <= voters; id++) {
-        struct raft_bed_member *m = raft_bed_add(bed, id, &conf);
+        struct raft_fixture_member *m = raft_fixture_add(bed, id, &conf);
         m->config.log_bytes = log_bytes;
-        raft_bed_start(m);
+        raft_fixture_start(m);
     }
     raft_conf_state_free(&conf);
     return bed;
 }
 
-static struct raft_bed_member *another(struct raft_bed *bed, const struct raft_bed_member *than)
+static struct raft_fixture_member *another(struct raft_fixture *bed, const struct raft_fixture_member *than)
 {
     return &bed->members[than == &bed->members[0] ? 1 : 0];
 }
 
 /* A member of no cluster yet, with an empty log. */
-static struct raft_bed_member *newcomer(struct raft_bed *bed, uint64_t id)
+static struct raft_fixture_member *newcomer(struct raft_fixture *bed, uint64_t id)
 {
-    struct raft_bed_member *m = raft_bed_add(bed, id, NULL);
-    raft_bed_start(m);
-    raft_bed_settle(m);
+    struct raft_fixture_member *m = raft_fixture_add(bed, id, NULL);
+    raft_fixture_start(m);
+    raft_fixture_settle(m);
     return m;
 }
 
@@ -52,9 +52,9 @@ static struct raft_bed_member *newcomer(struct raft_bed *bed, uint64_t id)
 static void test_a_message_for_another_id_changes_nothing(void **state)
 {
     (void)state;
-    struct raft_bed *bed = cluster(3, 0);
-    struct raft_bed_member *leader = raft_bed_elect(bed, 5000), *m = another(bed, leader);
-    raft_bed_quiesce(bed);
+    struct raft_fixture *bed = cluster(3, 0);
+    struct raft_fixture_member *leader = raft_fixture_elect(bed, 5000), *m = another(bed, leader);
+    raft_fixture_quiesce(bed);
     static const enum raft_message_type types[] = {
         RAFT_MSG_PROPOSE,  RAFT_MSG_APPEND,    RAFT_MSG_APPEND_RESPONSE,    RAFT_MSG_VOTE,
         RAFT_MSG_SNAPSHOT, RAFT_MSG_HEARTBEAT, RAFT_MSG_HEARTBEAT_RESPONSE, RAFT_MSG_TIMEOUT_NOW,
@@ -79,7 +79,7 @@ static void test_a_message_for_another_id_changes_nothing(void **state)
         assert_int_equal(after.leader, before.leader);
     }
     raft_conf_state_free(&conf);
-    raft_bed_free(bed);
+    raft_fixture_free(bed);
 }
 
 /* PR12106: an index above int64 is a number like another, and one that no log has. */
@@ -87,9 +87,9 @@ static void test_indexes_above_int64_hurt_nobody(void **state)
 {
     (void)state;
     static const uint64_t indexes[] = {UINT64_C(1) << 63, (UINT64_C(1) << 63) + 7, UINT64_MAX - 1, UINT64_MAX};
-    struct raft_bed *bed = cluster(3, 0);
-    struct raft_bed_member *leader = raft_bed_elect(bed, 5000), *follower = another(bed, leader);
-    raft_bed_quiesce(bed);
+    struct raft_fixture *bed = cluster(3, 0);
+    struct raft_fixture_member *leader = raft_fixture_elect(bed, 5000), *follower = another(bed, leader);
+    raft_fixture_quiesce(bed);
     uint64_t last = raft_status(leader->raft).last_index, term = raft_status(leader->raft).term;
     for (size_t i = 0; i < sizeof indexes / sizeof indexes[0]; i++) {
         uint64_t index = indexes[i];
@@ -107,7 +107,7 @@ static void test_indexes_above_int64_hurt_nobody(void **state)
             message.from = leader->id;
             message.term = term;
             raft_step(follower->raft, &message);
-            raft_bed_settle(follower);
+            raft_fixture_settle(follower);
             assert_int_equal(raft_status(follower->raft).commit, last);
             assert_int_equal(raft_status(follower->raft).last_index, last);
         }
@@ -115,39 +115,39 @@ static void test_indexes_above_int64_hurt_nobody(void **state)
         answer.index = answer.reject_hint = index;
         answer.reject = i % 2 == 0;
         raft_step(leader->raft, &answer);
-        raft_bed_settle(leader);
+        raft_fixture_settle(leader);
         assert_int_equal(raft_term_at(leader->raft, index), 0);
     }
     struct raft_position at;
-    raft_bed_propose(leader, "goes on", &at);
-    raft_bed_quiesce(bed);
+    raft_fixture_propose(leader, "goes on", &at);
+    raft_fixture_quiesce(bed);
     assert_int_equal(raft_status(leader->raft).commit, at.index);
-    raft_bed_free(bed);
+    raft_fixture_free(bed);
 }
 
 /* etcd#21178: removed, added again as a learner with an empty log, and the leader still knows what it once had. */
 static void test_a_heartbeats_commit_beyond_the_own_log_is_capped(void **state)
 {
     (void)state;
-    struct raft_bed *bed = raft_bed_new(1);
-    struct raft_bed_member *m = newcomer(bed, 4);
+    struct raft_fixture *bed = raft_fixture_new(1);
+    struct raft_fixture_member *m = newcomer(bed, 4);
     const struct raft_message heartbeat = {RAFT_MSG_HEARTBEAT, .to = 4, .from = 1, .term = 7, .commit = 1000};
     raft_step(m->raft, &heartbeat);
-    raft_bed_settle(m);
+    raft_fixture_settle(m);
     assert_int_equal(raft_status(m->raft).term, 7);
     assert_int_equal(raft_status(m->raft).commit, 0);
     struct raft_entry entry = {.index = 1, .term = 7};
     const struct raft_message append = {RAFT_MSG_APPEND, .to = 4,           .from = 1,       .term = 7,
                                         .commit = 1000,  .entries = &entry, .entry_count = 1};
     raft_step(m->raft, &append);
-    raft_bed_settle(m);
+    raft_fixture_settle(m);
     assert_int_equal(raft_status(m->raft).commit, 1);
-    raft_bed_free(bed);
+    raft_fixture_free(bed);
 }
 
 /* --- images ------------------------------------------------------------------------------------------------------- */
 
-static void send_image_at(struct raft_bed_member *m, uint64_t index, const struct raft_conf_state *conf)
+static void send_image_at(struct raft_fixture_member *m, uint64_t index, const struct raft_conf_state *conf)
 {
     const struct raft_message image = {
         RAFT_MSG_SNAPSHOT,    .to = m->id, .from = 1, .term = 3, .snapshot = {.index = index, .term = 2},
@@ -156,7 +156,7 @@ static void send_image_at(struct raft_bed_member *m, uint64_t index, const struc
 }
 
 /* What the update says is to be installed; 0 = nothing. */
-static uint64_t asked_to_install(struct raft_bed_member *m)
+static uint64_t asked_to_install(struct raft_fixture_member *m)
 {
     const struct raft_update *u = raft_update(m->raft);
     uint64_t index = u->snapshot == NULL ? 0 : u->snapshot->snapshot.index;
@@ -164,7 +164,7 @@ static uint64_t asked_to_install(struct raft_bed_member *m)
     return index;
 }
 
-static void installed(struct raft_bed_member *m, uint64_t index, const struct raft_conf_state *conf)
+static void installed(struct raft_fixture_member *m, uint64_t index, const struct raft_conf_state *conf)
 {
     raft_snapshot_done(m->raft, (struct raft_position){.index = index, .term = 2}, conf);
     assert_int_equal(raft_status(m->raft).commit, index);
@@ -176,8 +176,8 @@ static void installed(struct raft_bed_member *m, uint64_t index, const struct ra
 static void test_an_image_from_before_a_learner_was_added_leaves_it_waiting_for_the_next(void **state)
 {
     (void)state;
-    struct raft_bed *bed = raft_bed_new(1);
-    struct raft_bed_member *m = newcomer(bed, 4);
+    struct raft_fixture *bed = raft_fixture_new(1);
+    struct raft_fixture_member *m = newcomer(bed, 4);
     struct raft_conf_state conf = voters_of(3);
     send_image_at(m, 10, &conf);
     assert_int_equal(asked_to_install(m), 0);
@@ -188,15 +188,15 @@ static void test_an_image_from_before_a_learner_was_added_leaves_it_waiting_for_
     installed(m, 11, &conf);
     assert_true(raft_status(m->raft).learner);
     raft_conf_state_free(&conf);
-    raft_bed_free(bed);
+    raft_fixture_free(bed);
 }
 
 /* etcd#18055, etcd#20271 / PR20553: the first is still being opened when the second comes. */
 static void test_of_several_images_one_is_put_in_place_at_a_time_and_the_latest_counts(void **state)
 {
     (void)state;
-    struct raft_bed *bed = raft_bed_new(1);
-    struct raft_bed_member *m = newcomer(bed, 4);
+    struct raft_fixture *bed = raft_fixture_new(1);
+    struct raft_fixture_member *m = newcomer(bed, 4);
     struct raft_conf_state conf = voters_of(4);
     send_image_at(m, 10, &conf);
     assert_int_equal(asked_to_install(m), 10);
@@ -216,15 +216,15 @@ static void test_of_several_images_one_is_put_in_place_at_a_time_and_the_latest_
     assert_int_equal(asked_to_install(m), 0);
     assert_int_equal(raft_status(m->raft).commit, 20);
     raft_conf_state_free(&conf);
-    raft_bed_free(bed);
+    raft_fixture_free(bed);
 }
 
 /* PR11003 */
 static void test_an_image_of_a_joint_configuration_restores_both_halves(void **state)
 {
     (void)state;
-    struct raft_bed *bed = raft_bed_new(1);
-    struct raft_bed_member *m = newcomer(bed, 4);
+    struct raft_fixture *bed = raft_fixture_new(1);
+    struct raft_fixture_member *m = newcomer(bed, 4);
     struct raft_conf_state conf = {0};
     raft_ids_add(&conf.voters, 1);
     raft_ids_add(&conf.voters, 2);
@@ -240,42 +240,42 @@ static void test_an_image_of_a_joint_configuration_restores_both_halves(void **s
     installed(m, 10, &conf);
     assert_true(raft_status(m->raft).voter);
     raft_conf_state_free(&conf);
-    raft_bed_free(bed);
+    raft_fixture_free(bed);
 }
 
 /* --- entries in pages --------------------------------------------------------------------------------------------- */
 
 /* PR10063: the log gives committed entries out by bytes; entries just below, at and above the bound of a page, applied
- * a few at a time. raft_bed checks that each member applies what the others apply, in order, once. */
+ * a few at a time. raft_fixture checks that each member applies what the others apply, in order, once. */
 static void test_committed_entries_near_the_bound_of_memory_are_applied_once_each(void **state)
 {
     (void)state;
     static const int sizes[] = {0, 1, 31, 32, 33, 63, 64, 65, 127, 128, 129, 200, 2, 62, 64, 64};
-    struct raft_bed *bed = cluster(3, 64);
-    struct raft_bed_member *leader = raft_bed_elect(bed, 5000);
-    raft_bed_quiesce(bed);
+    struct raft_fixture *bed = cluster(3, 64);
+    struct raft_fixture_member *leader = raft_fixture_elect(bed, 5000);
+    raft_fixture_quiesce(bed);
     bed->apply_by_hand = true;
     struct raft_position at;
     for (int i = 0; i < 300; i++) {
         char text[256];
         snprintf(text, sizeof text, "%0*d", sizes[(i * 7 + i / 16) % 16], i);
-        assert_int_equal(raft_bed_propose(leader, text, &at), 0);
-        raft_bed_quiesce(bed);
+        assert_int_equal(raft_fixture_propose(leader, text, &at), 0);
+        raft_fixture_quiesce(bed);
         for (size_t k = 0; k < 3; k++) {
-            raft_bed_apply(&bed->members[k], bed->members[k].applied + (uint64_t)(i % 3));
+            raft_fixture_apply(&bed->members[k], bed->members[k].applied + (uint64_t)(i % 3));
         }
     }
     for (int round = 0; round < 1000; round++) {
-        raft_bed_quiesce(bed);
+        raft_fixture_quiesce(bed);
         for (size_t k = 0; k < 3; k++) {
-            raft_bed_apply(&bed->members[k], bed->members[k].applied + 1);
+            raft_fixture_apply(&bed->members[k], bed->members[k].applied + 1);
         }
     }
     for (size_t k = 0; k < 3; k++) {
         assert_int_equal(bed->members[k].applied, at.index);
         assert_int_equal(bed->members[k].hash, leader->hash);
     }
-    raft_bed_free(bed);
+    raft_fixture_free(bed);
 }
 
 /* --- reads -------------------------------------------------------------------------------------------------------- */
@@ -284,46 +284,46 @@ static void test_committed_entries_near_the_bound_of_memory_are_applied_once_eac
 static void test_a_read_through_a_new_leader_waits_for_its_first_commit(void **state)
 {
     (void)state;
-    struct raft_bed *bed = cluster(3, 0);
-    struct raft_bed_member *old = raft_bed_elect(bed, 5000);
+    struct raft_fixture *bed = cluster(3, 0);
+    struct raft_fixture_member *old = raft_fixture_elect(bed, 5000);
     struct raft_position at;
-    raft_bed_propose(old, "x", &at);
-    raft_bed_quiesce(bed);
-    raft_bed_crash(old, 0);
-    struct raft_bed_member *leader = NULL;
+    raft_fixture_propose(old, "x", &at);
+    raft_fixture_quiesce(bed);
+    raft_fixture_crash(old, 0);
+    struct raft_fixture_member *leader = NULL;
     while (leader == NULL) { /* votes travel, but nothing that a leader sends */
-        raft_bed_tick(bed, 50);
+        raft_fixture_tick(bed, 50);
         for (size_t i = 0; i < bed->member_count; i++) {
-            struct raft_bed_member *m = &bed->members[i];
+            struct raft_fixture_member *m = &bed->members[i];
             if (m->raft != NULL) {
-                raft_bed_settle(m);
-                raft_bed_disk(m, SIZE_MAX);
-                raft_bed_settle(m);
+                raft_fixture_settle(m);
+                raft_fixture_disk(m, SIZE_MAX);
+                raft_fixture_settle(m);
                 leader = m->role == RAFT_LEADER ? m : leader;
             }
         }
         while (bed->packet_count > 0) {
             enum raft_message_type type = bed->packets[0]->message.type;
             if (type == RAFT_MSG_APPEND || type == RAFT_MSG_HEARTBEAT) {
-                raft_bed_drop(bed, 0);
+                raft_fixture_drop(bed, 0);
             } else {
-                raft_bed_deliver(bed, 0);
+                raft_fixture_deliver(bed, 0);
             }
         }
     }
     assert_ptr_not_equal(leader, old);
     raft_read_index(leader->raft, 5);
-    raft_bed_settle(leader);
+    raft_fixture_settle(leader);
     assert_int_equal(raft_status(leader->raft).commit, at.index);
     assert_int_equal(leader->answer_count, 0);
     for (int i = 0; i < 20 && leader->answer_count == 0; i++) {
-        raft_bed_tick(bed, 100);
-        raft_bed_quiesce(bed);
+        raft_fixture_tick(bed, 100);
+        raft_fixture_quiesce(bed);
     }
     assert_int_equal(leader->answer_count, 1);
     assert_int_equal(leader->answers[0].error, 0);
     assert_true(leader->answers[0].index > at.index);
-    raft_bed_free(bed);
+    raft_fixture_free(bed);
 }
 
 int main(void)

@@ -1,12 +1,12 @@
 /* Members in all kinds of trouble, at random: messages lost, doubled and out of order, partitions, crashes that lose
  * what was not synced, disks that hang, images that fail, members that come and go, leadership handed over. What must
- * hold is checked at each step (tests/support/raft_bed_check.c); afterwards, in peace, all must be well again.
+ * hold is checked at each step (tests/support/raft_fixture_check.c); afterwards, in peace, all must be well again.
  *
  * KEDGE_TEST_SEED: the first seed; KEDGE_TEST_SEEDS: how many. */
 /* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "base/check.h"
 #include "base/random.h"
-#include "tests/support/raft_bed.h"
+#include "tests/support/raft_fixture.h"
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -20,7 +20,7 @@
 enum { MEMBERS = 6, READS_MAX = 4096, STEPS = 4000 };
 
 struct storm {
-    struct raft_bed *bed;
+    struct raft_fixture *bed;
     struct random random;
     bool cut[MEMBERS][MEMBERS]; /* from, to */
     bool disk_hangs[MEMBERS];
@@ -29,7 +29,7 @@ struct storm {
     uint64_t reads, answered, changes, images, elections;
 };
 
-static struct raft_bed_member *any_member(struct storm *s)
+static struct raft_fixture_member *any_member(struct storm *s)
 {
     return &s->bed->members[random_below(&s->random, s->bed->member_count)];
 }
@@ -39,11 +39,11 @@ static bool chance(struct storm *s, uint64_t of)
     return random_below(&s->random, of) == 0;
 }
 
-static struct raft_bed_member *leader_of_latest_term(struct raft_bed *bed)
+static struct raft_fixture_member *leader_of_latest_term(struct raft_fixture *bed)
 {
-    struct raft_bed_member *best = NULL;
+    struct raft_fixture_member *best = NULL;
     for (size_t i = 0; i < bed->member_count; i++) {
-        struct raft_bed_member *m = &bed->members[i];
+        struct raft_fixture_member *m = &bed->members[i];
         if (m->raft != NULL && m->role == RAFT_LEADER && (best == NULL || m->term > best->term)) {
             best = m;
         }
@@ -53,17 +53,17 @@ static struct raft_bed_member *leader_of_latest_term(struct raft_bed *bed)
 
 /* --- reads -------------------------------------------------------------------------------------------------------- */
 
-static void ask(struct storm *s, struct raft_bed_member *m)
+static void ask(struct storm *s, struct raft_fixture_member *m)
 {
     if (m->raft == NULL || s->reads == READS_MAX) {
         return;
     }
-    s->read_floor[s->reads] = raft_bed_committed(s->bed);
+    s->read_floor[s->reads] = raft_fixture_committed(s->bed);
     raft_read_index(m->raft, s->reads++);
 }
 
 /* Raft thesis 6.4: no read misses what was committed before it was asked for. */
-static void check_answers(struct storm *s, struct raft_bed_member *m)
+static void check_answers(struct storm *s, struct raft_fixture_member *m)
 {
     for (size_t i = 0; i < m->answer_count; i++) {
         const struct raft_read *a = &m->answers[i];
@@ -80,7 +80,7 @@ static void check_answers(struct storm *s, struct raft_bed_member *m)
 
 /* --- members ------------------------------------------------------------------------------------------------------ */
 
-static void change_members(struct storm *s, struct raft_bed_member *m)
+static void change_members(struct storm *s, struct raft_fixture_member *m)
 {
     struct raft_conf_change_v2 change = {0};
     bool v2 = chance(s, 2);
@@ -96,19 +96,19 @@ static void change_members(struct storm *s, struct raft_bed_member *m)
         change.changes[i].type = type;
         change.changes[i].node_id = 1 + random_below(&s->random, MEMBERS);
     }
-    if (raft_bed_propose_change(m, &change, v2) == 0) {
+    if (raft_fixture_propose_change(m, &change, v2) == 0) {
         s->changes++;
     }
 }
 
 /* --- trouble ------------------------------------------------------------------------------------------------------ */
 
-static void blow(struct storm *s, struct raft_bed_member *m)
+static void blow(struct storm *s, struct raft_fixture_member *m)
 {
     if (s->restless && chance(s, 2)) {
         m = leader_of_latest_term(s->bed);
         if (m != NULL) {
-            raft_bed_crash(m, random_below(&s->random, raft_bed_jobs(m) + 1));
+            raft_fixture_crash(m, random_below(&s->random, raft_fixture_jobs(m) + 1));
         }
         return;
     }
@@ -116,7 +116,7 @@ static void blow(struct storm *s, struct raft_bed_member *m)
     switch (random_below(&s->random, 9)) {
     case 0:
         if (m->raft != NULL) {
-            raft_bed_crash(m, random_below(&s->random, raft_bed_jobs(m) + 1));
+            raft_fixture_crash(m, random_below(&s->random, raft_fixture_jobs(m) + 1));
         }
         break;
     case 1:
@@ -149,14 +149,14 @@ static void blow(struct storm *s, struct raft_bed_member *m)
         }
         break;
     default:
-        raft_bed_tick(s->bed, 500); /* all are paused */
+        raft_fixture_tick(s->bed, 500); /* all are paused */
         break;
     }
 }
 
 static void deliver(struct storm *s)
 {
-    struct raft_bed *bed = s->bed;
+    struct raft_fixture *bed = s->bed;
     if (bed->packet_count == 0) {
         return;
     }
@@ -165,21 +165,21 @@ static void deliver(struct storm *s)
     const struct raft_message *m = &bed->packets[at]->message;
     s->images += m->type == RAFT_MSG_SNAPSHOT;
     if (s->cut[m->from - 1][m->to - 1] || chance(s, 30)) {
-        raft_bed_drop(bed, at);
+        raft_fixture_drop(bed, at);
     } else {
         if (chance(s, 30)) {
-            raft_bed_copy(bed, at);
+            raft_fixture_copy(bed, at);
         }
-        raft_bed_deliver(bed, at);
+        raft_fixture_deliver(bed, at);
     }
 }
 
-static void work(struct storm *s, struct raft_bed_member *m)
+static void work(struct storm *s, struct raft_fixture_member *m)
 {
     struct raft_position position;
     if (m->raft == NULL) {
         if (chance(s, s->restless ? 2 : 6)) {
-            raft_bed_start(m);
+            raft_fixture_start(m);
         }
         return;
     }
@@ -187,21 +187,21 @@ static void work(struct storm *s, struct raft_bed_member *m)
     case 0:
     case 1:
         if (!s->disk_hangs[m - s->bed->members]) {
-            raft_bed_disk(m, 1 + random_below(&s->random, 3));
+            raft_fixture_disk(m, 1 + random_below(&s->random, 3));
         }
         break;
     case 2:
-        raft_bed_log_read(m);
+        raft_fixture_log_read(m);
         break;
     case 3:
-        raft_bed_install(m, !chance(s, 5));
+        raft_fixture_install(m, !chance(s, 5));
         break;
     case 4:
-        raft_bed_store(m);
+        raft_fixture_store(m);
         break;
     case 5:
         if (m->store.applied > 5 && chance(s, 3)) {
-            raft_bed_compact(m, m->store.applied - random_below(&s->random, 5));
+            raft_fixture_compact(m, m->store.applied - random_below(&s->random, 5));
         }
         break;
     case 6:
@@ -209,7 +209,7 @@ static void work(struct storm *s, struct raft_bed_member *m)
         break;
     default:
         for (uint64_t n = random_below(&s->random, 4); n > 0; n--) {
-            (void)raft_bed_propose(m, "something to remember", &position);
+            (void)raft_fixture_propose(m, "something to remember", &position);
         }
         break;
     }
@@ -218,10 +218,10 @@ static void work(struct storm *s, struct raft_bed_member *m)
 static void settle_all(struct storm *s)
 {
     for (size_t i = 0; i < s->bed->member_count; i++) {
-        struct raft_bed_member *m = &s->bed->members[i];
+        struct raft_fixture_member *m = &s->bed->members[i];
         uint64_t term = m->term;
         bool led = m->role == RAFT_LEADER;
-        raft_bed_settle(m);
+        raft_fixture_settle(m);
         s->elections += m->role == RAFT_LEADER && (!led || m->term != term);
         if (m->raft != NULL) {
             check_answers(s, m);
@@ -233,18 +233,18 @@ static void settle_all(struct storm *s)
 
 static void check_well(struct storm *s, uint64_t seed)
 {
-    struct raft_bed *bed = s->bed;
-    struct raft_bed_member *leader = leader_of_latest_term(bed);
+    struct raft_fixture *bed = s->bed;
+    struct raft_fixture_member *leader = leader_of_latest_term(bed);
     CHECK(leader != NULL, "seed %" PRIu64 ": nobody leads", seed);
     struct raft_position at;
-    CHECK(raft_bed_propose(leader, "the end", &at) == 0, "seed %" PRIu64, seed);
+    CHECK(raft_fixture_propose(leader, "the end", &at) == 0, "seed %" PRIu64, seed);
     ask(s, leader);
     for (int i = 0; i < 20; i++) {
-        raft_bed_quiesce(bed);
-        raft_bed_tick(bed, 50);
+        raft_fixture_quiesce(bed);
+        raft_fixture_tick(bed, 50);
     }
     for (size_t i = 0; i < bed->member_count; i++) {
-        struct raft_bed_member *m = &bed->members[i];
+        struct raft_fixture_member *m = &bed->members[i];
         struct raft_progress p;
         if (raft_progress(leader->raft, m->id, &p)) {
             CHECK(m->applied >= at.index && m->applied == leader->applied && m->hash == leader->hash,
@@ -258,7 +258,7 @@ static void check_well(struct storm *s, uint64_t seed)
     CHECK(s->answered > before || s->reads == READS_MAX, "seed %" PRIu64 ": the read has no answer", seed);
 }
 
-static bool is_member(struct raft_bed_member *m)
+static bool is_member(struct raft_fixture_member *m)
 {
     struct raft_status status = raft_status(m->raft);
     return status.voter || status.learner;
@@ -270,25 +270,25 @@ static void make_peace(struct storm *s)
     for (size_t i = 0; i < s->bed->member_count; i++) {
         s->bed->members[i].answer_count = 0;
         if (s->bed->members[i].raft == NULL) {
-            raft_bed_start(&s->bed->members[i]);
+            raft_fixture_start(&s->bed->members[i]);
         }
     }
     for (int i = 0; i < 600; i++) {
-        raft_bed_quiesce(s->bed);
+        raft_fixture_quiesce(s->bed);
         for (size_t k = 0; k < s->bed->member_count; k++) {
-            struct raft_bed_member *m = &s->bed->members[k];
+            struct raft_fixture_member *m = &s->bed->members[k];
             check_answers(s, m);
             if (m->role == RAFT_LEADER && m->raft != NULL && !is_member(m)) {
-                raft_bed_crash(m, 0); /* who was removed stops itself */
+                raft_fixture_crash(m, 0); /* who was removed stops itself */
             }
         }
-        raft_bed_tick(s->bed, 20);
+        raft_fixture_tick(s->bed, 20);
     }
 }
 
 static void storm(uint64_t seed, struct storm *s)
 {
-    *s = (struct storm){.bed = raft_bed_new(seed)};
+    *s = (struct storm){.bed = raft_fixture_new(seed)};
     random_seed(&s->random, seed);
     struct raft_conf_state conf = {0};
     for (uint64_t id = 1, voters = 1 + random_below(&s->random, 5); id <= voters; id++) {
@@ -296,11 +296,11 @@ static void storm(uint64_t seed, struct storm *s)
     }
     bool pre_vote = !chance(s, 4), small_messages = chance(s, 3);
     for (uint64_t id = 1; id <= MEMBERS; id++) {
-        struct raft_bed_member *m = raft_bed_add(s->bed, id, raft_ids_has(&conf.voters, id) ? &conf : NULL);
+        struct raft_fixture_member *m = raft_fixture_add(s->bed, id, raft_ids_has(&conf.voters, id) ? &conf : NULL);
         m->config.pre_vote = pre_vote;
         m->config.message_bytes = small_messages ? 50 : 0;
         m->config.log_bytes = chance(s, 2) ? 400 : 0;
-        raft_bed_start(m);
+        raft_fixture_start(m);
     }
     raft_conf_state_free(&conf);
     s->restless = chance(s, 3);
@@ -310,7 +310,7 @@ static void storm(uint64_t seed, struct storm *s)
             blow(s, any_member(s));
         }
         if (chance(s, 4)) {
-            raft_bed_tick(s->bed, random_below(&s->random, s->restless ? 200 : 60));
+            raft_fixture_tick(s->bed, random_below(&s->random, s->restless ? 200 : 60));
         }
         work(s, any_member(s));
         deliver(s);
@@ -319,7 +319,7 @@ static void storm(uint64_t seed, struct storm *s)
     }
     make_peace(s);
     check_well(s, seed);
-    raft_bed_free(s->bed);
+    raft_fixture_free(s->bed);
 }
 
 static uint64_t knob(const char *name, uint64_t otherwise)

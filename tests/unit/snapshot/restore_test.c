@@ -10,7 +10,7 @@
 
 #include "base/error.h"
 #include "base/random.h"
-#include "kv/backend/lmdb_check.h"
+#include "kv/backend/lmdb/lmdb_check.h"
 #include "kv/kv.h"
 #include "raft/wal/wal.h"
 #include "snapshot/restore.h"

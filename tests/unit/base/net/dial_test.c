@@ -1,8 +1,8 @@
 /* Names with several addresses, some of which are dead. The resolver is this file's: "many.test" has the addresses that
  * a test gives it. All of loopback. */
 #include "base/bytes.h"
-#include "base/clock.h"
 #include "base/net/dial.h"
+#include "base/os/clock.h"
 #include <arpa/inet.h>
 #include <dlfcn.h>
 #include <setjmp.h>

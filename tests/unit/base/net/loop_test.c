@@ -1,8 +1,8 @@
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/net/dial.h"
 #include "base/net/listener.h"
 #include "base/net/loop.h"
+#include "base/os/clock.h"
 #include <errno.h>
 #include <setjmp.h>
 #include <signal.h>

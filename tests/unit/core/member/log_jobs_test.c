@@ -2,7 +2,7 @@
 #include "core/member/log_jobs.h"
 
 #include "base/error.h"
-#include "tests/support/wal_bed.h"
+#include "tests/support/wal_fixture.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <setjmp.h>
@@ -58,7 +58,7 @@ static void working(struct log_jobs *log, enum log_work work, bool begins)
     }
 }
 
-static void bed_open(struct bed *bed, struct wal_bed *f)
+static void bed_open(struct bed *bed, struct wal_fixture *f)
 {
     *bed = (struct bed){.log = {.wal = f->w, .done = done, .trouble = trouble, .working = working}};
     for (size_t i = 0; i < SAVES; i++) {
@@ -87,9 +87,9 @@ static int run(struct bed *bed, size_t from, size_t to)
 
 static void test_saves_that_wait_share_a_sync_and_are_reported_behind_it(void **state)
 {
-    struct wal_bed *f = *state;
+    struct wal_fixture *f = *state;
     struct bed bed;
-    wal_bed_create(f);
+    wal_fixture_create(f);
     bed_open(&bed, f);
     assert_int_equal(run(&bed, 0, 3), 0);
     assert_string_equal(bed.story, "sync synced 1 2 3");
@@ -103,9 +103,9 @@ static void test_what_was_reported_survives_a_power_loss_at_any_call(void **stat
     for (uint64_t call = 1; happened; call++) {
         struct bed bed;
         void *own;
-        wal_bed_open(&own);
-        struct wal_bed *f = own;
-        wal_bed_create(f);
+        wal_fixture_open(&own);
+        struct wal_fixture *f = own;
+        wal_fixture_create(f);
         bed_open(&bed, f);
         memory_fs_fail(f->m, call, -EIO, true);
         int error = 0;
@@ -116,20 +116,20 @@ static void test_what_was_reported_survives_a_power_loss_at_any_call(void **stat
         assert_int_equal(bed.troubles, happened);
         memory_fs_crash(f->m, call);
         memory_fs_fail(f->m, 0, 0, false);
-        wal_bed_abandon(f);
-        assert_int_equal(wal_bed_reopen(f), 0);
+        wal_fixture_abandon(f);
+        assert_int_equal(wal_fixture_reopen(f), 0);
         assert_in_range(f->c.last_index, bed.reported, SAVES);
         bed_close(&bed);
-        wal_bed_close(&own);
+        wal_fixture_close(&own);
     }
 }
 
 static void test_who_gives_up_refuses_a_save_without_room_and_all_behind_it(void **state)
 {
-    struct wal_bed *f = *state;
+    struct wal_fixture *f = *state;
     struct bed bed;
     f->config.segment_bytes = 1024;
-    wal_bed_create(f);
+    wal_fixture_create(f);
     bed_open(&bed, f);
     assert_int_equal(run(&bed, 0, 1), 0);
     memory_fs_space(f->m, 0);
@@ -153,7 +153,7 @@ static void test_who_gives_up_refuses_a_save_without_room_and_all_behind_it(void
 
 int main(void)
 {
-#define T(name) cmocka_unit_test_setup_teardown(name, wal_bed_open, wal_bed_close)
+#define T(name) cmocka_unit_test_setup_teardown(name, wal_fixture_open, wal_fixture_close)
     const struct CMUnitTest tests[] = {
         T(test_saves_that_wait_share_a_sync_and_are_reported_behind_it),
         cmocka_unit_test(test_what_was_reported_survives_a_power_loss_at_any_call),

@@ -35,7 +35,7 @@ static void random_entry(struct kv_run *r)
         break;
     case 2:
         if (kv_run_below(r, 3) == 0) {
-            kv_bed_compact(&r->bed, kv_revision(r->bed.kv) - (int64_t)kv_run_below(r, 10));
+            kv_fixture_compact(&r->bed, kv_revision(r->bed.kv) - (int64_t)kv_run_below(r, 10));
             return;
         }
         request.delete_range = kv_run_random_delete(r);
@@ -53,14 +53,14 @@ static void random_entry(struct kv_run *r)
         request.put = kv_run_random_put(r);
         break;
     }
-    kv_bed_apply(&r->bed, &request, &error);
+    kv_fixture_apply(&r->bed, &request, &error);
 }
 
-static int feed(const struct kv_bed *bed, struct replay *replay, uint64_t from, uint64_t to)
+static int feed(const struct kv_fixture *bed, struct replay *replay, uint64_t from, uint64_t to)
 {
     int error = 0;
     for (uint64_t i = from; i <= to && error == 0; i++) {
-        const struct kv_bed_logged *logged = &bed->log[i - 1];
+        const struct kv_fixture_logged *logged = &bed->log[i - 1];
         struct raft_entry e = {.index = i, .term = logged->term, .data = shared_copy(logged->data)};
         error = replay_entry(replay, &e);
         shared_unref(e.data);
@@ -117,23 +117,23 @@ static void test_any_moment_has_the_hash_that_the_live_store_had(void **state)
         struct moment_was moments[40];
         size_t count = 0;
         random_seed(&r.random, seed);
-        kv_bed_open(&r.bed, NULL);
+        kv_fixture_open(&r.bed, NULL);
         r.model.revision = 1;
         while (r.bed.index < ENTRIES) {
             random_entry(&r);
             r.model.revision = kv_revision(r.bed.kv);
             if (kv_run_below(&r, 15) == 0 && count < sizeof moments / sizeof moments[0] && r.bed.index > 0) {
                 moments[count].index = r.bed.index;
-                kv_bed_commit(&r.bed);
+                kv_fixture_commit(&r.bed);
                 moments[count].hash = hash_of(r.bed.backend);
                 count++;
             }
-            kv_bed_forget(&r.bed);
+            kv_fixture_forget(&r.bed);
         }
         for (size_t i = 0; i < count; i++) {
             restore(&r, &moments[i]);
         }
-        kv_bed_close(&r.bed);
+        kv_fixture_close(&r.bed);
     }
 }
 

@@ -2,7 +2,7 @@
  * buckets: tests/interop). */
 #include "base/error.h"
 #include "kv/auth/auth.h"
-#include "tests/support/kv_bed.h"
+#include "tests/support/kv_fixture.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -19,44 +19,44 @@
         Etcdserverpb__InternalRaftRequest internal_ = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;                       \
         internal_.field = &r_;                                                                                         \
         int error_;                                                                                                    \
-        kv_bed_apply(bed, &internal_, &error_);                                                                        \
+        kv_fixture_apply(bed, &internal_, &error_);                                                                    \
         error_;                                                                                                        \
     })
 
-static int user_add(struct kv_bed *bed, const char *name)
+static int user_add(struct kv_fixture *bed, const char *name)
 {
     return apply(bed, AuthUserAdd, auth_user_add, AUTH_USER_ADD, r_.name = (char *)name,
                  r_.hashedpassword = "aGFzaA==");
 }
 
-static int role_add(struct kv_bed *bed, const char *name)
+static int role_add(struct kv_fixture *bed, const char *name)
 {
     return apply(bed, AuthRoleAdd, auth_role_add, AUTH_ROLE_ADD, r_.name = (char *)name);
 }
 
-static int grant(struct kv_bed *bed, const char *user, const char *role)
+static int grant(struct kv_fixture *bed, const char *user, const char *role)
 {
     return apply(bed, AuthUserGrantRole, auth_user_grant_role, AUTH_USER_GRANT_ROLE, r_.user = (char *)user,
                  r_.role = (char *)role);
 }
 
-static int permit(struct kv_bed *bed, const char *role, int type, const char *key, const char *end)
+static int permit(struct kv_fixture *bed, const char *role, int type, const char *key, const char *end)
 {
     Authpb__Permission perm = AUTHPB__PERMISSION__INIT;
     perm.permtype = (Authpb__Permission__Type)type;
-    perm.key = kv_bed_bytes(key);
-    perm.range_end = kv_bed_bytes(end);
+    perm.key = kv_fixture_bytes(key);
+    perm.range_end = kv_fixture_bytes(end);
     return apply(bed, AuthRoleGrantPermission, auth_role_grant_permission, AUTH_ROLE_GRANT_PERMISSION,
                  r_.name = (char *)role, r_.perm = &perm);
 }
 
-static void expect_revision(struct kv_bed *bed, uint64_t expected)
+static void expect_revision(struct kv_fixture *bed, uint64_t expected)
 {
     assert_int_equal(kv_auth(bed->kv)->revision, expected);
 }
 
 /* "roles password" */
-static void expect_user(struct kv_bed *bed, const char *name, const char *expected)
+static void expect_user(struct kv_fixture *bed, const char *name, const char *expected)
 {
     struct arena arena = {0};
     Authpb__User *user;
@@ -71,7 +71,7 @@ static void expect_user(struct kv_bed *bed, const char *name, const char *expect
     arena_free(&arena);
 }
 
-static void expect_permissions(struct kv_bed *bed, const char *name, const char *expected)
+static void expect_permissions(struct kv_fixture *bed, const char *name, const char *expected)
 {
     struct arena arena = {0};
     Authpb__Role *role;
@@ -90,8 +90,8 @@ static void expect_permissions(struct kv_bed *bed, const char *name, const char 
 static void test_users_and_roles_come_and_go_as_the_log_says_and_survive_a_crash(void **state)
 {
     (void)state;
-    struct kv_bed bed;
-    kv_bed_open(&bed, NULL);
+    struct kv_fixture bed;
+    kv_fixture_open(&bed, NULL);
     expect_revision(&bed, 1);
     assert_int_equal(user_add(&bed, "a"), 0);
     assert_int_equal(user_add(&bed, "a"), ERR_USER_ALREADY_EXIST);
@@ -109,12 +109,12 @@ static void test_users_and_roles_come_and_go_as_the_log_says_and_survive_a_crash
     assert_int_equal(grant(&bed, "x", "r"), ERR_USER_NOT_FOUND);
     assert_int_equal(grant(&bed, "a", "root"), 0); /* a role that needs no row */
     expect_user(&bed, "a", "b r root hash");
-    kv_bed_commit(&bed);
+    kv_fixture_commit(&bed);
     assert_int_equal(apply(&bed, AuthRoleDelete, auth_role_delete, AUTH_ROLE_DELETE, r_.role = "r"), 0);
     expect_user(&bed, "a", "b root hash");
-    kv_bed_crash(&bed, 0);
+    kv_fixture_crash(&bed, 0);
     expect_user(&bed, "a", "b r root hash");
-    kv_bed_replay(&bed);
+    kv_fixture_replay(&bed);
     expect_user(&bed, "a", "b root hash");
     expect_revision(&bed, 8);
     assert_int_equal(
@@ -127,15 +127,15 @@ static void test_users_and_roles_come_and_go_as_the_log_says_and_survive_a_crash
     assert_int_equal(apply(&bed, AuthUserDelete, auth_user_delete, AUTH_USER_DELETE, r_.name = "a"), 0);
     assert_int_equal(apply(&bed, AuthUserDelete, auth_user_delete, AUTH_USER_DELETE, r_.name = "a"),
                      ERR_USER_NOT_FOUND);
-    kv_bed_close(&bed);
+    kv_fixture_close(&bed);
 }
 
 /* PR15619: a range without a key; PR13086: no permission at all. */
 static void test_permissions_stand_in_the_order_of_their_keys(void **state)
 {
     (void)state;
-    struct kv_bed bed;
-    kv_bed_open(&bed, NULL);
+    struct kv_fixture bed;
+    kv_fixture_open(&bed, NULL);
     assert_int_equal(role_add(&bed, "r"), 0);
     assert_int_equal(permit(&bed, "r", 0, "k", ""), 0);
     assert_int_equal(permit(&bed, "r", 1, "a", "b"), 0);
@@ -150,17 +150,17 @@ static void test_permissions_stand_in_the_order_of_their_keys(void **state)
         apply(&bed, AuthRoleGrantPermission, auth_role_grant_permission, AUTH_ROLE_GRANT_PERMISSION, r_.name = "r"),
         ERR_PERMISSION_NOT_GIVEN);
     assert_int_equal(apply(&bed, AuthRoleRevokePermission, auth_role_revoke_permission, AUTH_ROLE_REVOKE_PERMISSION,
-                           r_.role = "r", r_.key = kv_bed_bytes("k"), r_.range_end = kv_bed_bytes("z")),
+                           r_.role = "r", r_.key = kv_fixture_bytes("k"), r_.range_end = kv_fixture_bytes("z")),
                      0);
     expect_permissions(&bed, "r", "1[a,b) 2[k,) ");
-    kv_bed_close(&bed);
+    kv_fixture_close(&bed);
 }
 
 static void test_a_member_finds_out_that_authentication_was_enabled(void **state)
 {
     (void)state;
-    struct kv_bed bed;
-    kv_bed_open(&bed, NULL);
+    struct kv_fixture bed;
+    kv_fixture_open(&bed, NULL);
     assert_int_equal(apply(&bed, AuthEnable, auth_enable, AUTH_ENABLE, ), ERR_ROOT_USER_NOT_EXIST);
     assert_int_equal(user_add(&bed, "root"), 0);
     assert_int_equal(apply(&bed, AuthEnable, auth_enable, AUTH_ENABLE, ), ERR_ROOT_ROLE_NOT_EXIST);
@@ -169,15 +169,15 @@ static void test_a_member_finds_out_that_authentication_was_enabled(void **state
     assert_int_equal(apply(&bed, AuthEnable, auth_enable, AUTH_ENABLE, ), 0);
     assert_true(kv_auth(bed.kv)->enabled);
     expect_revision(&bed, 3);
-    kv_bed_commit(&bed);
-    kv_bed_crash(&bed, 0);
+    kv_fixture_commit(&bed);
+    kv_fixture_crash(&bed, 0);
     assert_true(kv_auth(bed.kv)->enabled);
     assert_int_equal(apply(&bed, AuthDisable, auth_disable, AUTH_DISABLE, ), ERR_USER_EMPTY);
     bed.who.name = "root";
     assert_int_equal(apply(&bed, AuthDisable, auth_disable, AUTH_DISABLE, ), 0);
     assert_false(kv_auth(bed.kv)->enabled);
     expect_revision(&bed, 4);
-    kv_bed_close(&bed);
+    kv_fixture_close(&bed);
 }
 
 int main(void)

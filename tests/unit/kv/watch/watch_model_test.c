@@ -1,6 +1,6 @@
 /* Random histories against a dumb model: slow readers, compactions, cancellations, replaced stores. */
 /* Only in make prove with the thread sanitizer: it takes too long in that build. */
-#include "tests/support/watch_bed.h"
+#include "tests/support/watch_fixture.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -27,7 +27,7 @@ struct model {
 enum { STREAMS = 6, WATCHES = 40 };
 
 struct world {
-    struct watch_bed store;
+    struct watch_fixture store;
     struct watch_hub *hub;
     struct random random;
     struct watch_stream *streams[STREAMS];
@@ -53,7 +53,7 @@ static bool matches(const struct model *m, const struct watch_change *c)
 }
 
 /* Moves next onto the first change that the watcher has still to see; NULL = none. */
-static const struct watch_change *due(const struct watch_bed *s, struct model *m)
+static const struct watch_change *due(const struct watch_fixture *s, struct model *m)
 {
     for (; m->next < s->count; m->next++) {
         const struct watch_change *c = &s->changes[m->next];
@@ -76,7 +76,7 @@ static void check_event(struct world *w, struct model *m, const Mvccpb__Event *e
         assert_int_equal(mvccpb__key_value__pack(e->kv, row), c->row.len);
         assert_memory_equal(row, c->row.data, c->row.len);
     }
-    const struct watch_change *old = watch_bed_newest(&w->store, c->key, c->rev - 1);
+    const struct watch_change *old = watch_fixture_newest(&w->store, c->key, c->rev - 1);
     if (m->prev_kv && old != NULL && e->prev_kv != NULL) {
         uint8_t row[256];
         assert_int_equal(mvccpb__key_value__pack(e->prev_kv, row), old->row.len);
@@ -163,8 +163,8 @@ static void pull_some(struct world *w, int stream, size_t max_bytes)
     if (w->wants_pull[stream]) {
         w->wants_pull[stream] = watch_pull(w->streams[stream], &out, max_bytes);
         assert_true(!w->wants_pull[stream] || w->ready[stream] == 0);
-        watch_bed_flatten(&out, &all);
-        for (const Response *r; (r = watch_bed_message(&all, &arena)) != NULL;) {
+        watch_fixture_flatten(&out, &all);
+        for (const Response *r; (r = watch_fixture_message(&all, &arena)) != NULL;) {
             check_response(w, stream, r);
         }
     }
@@ -233,13 +233,13 @@ static void random_change(struct world *w, int64_t sub)
     random_key(w, key);
     snprintf(value, sizeof value, "%d", (int)random_below(&w->random, 1000));
     bool tombstone =
-        watch_bed_newest(&w->store, bytes_str(key), w->store.current) != NULL && random_below(&w->random, 4) == 0;
+        watch_fixture_newest(&w->store, bytes_str(key), w->store.current) != NULL && random_below(&w->random, 4) == 0;
     for (size_t i = w->store.count; i > 0 && w->store.changes[i - 1].rev > w->store.current; i--) {
         if (bytes_equal(w->store.changes[i - 1].key, bytes_str(key))) {
             return; /* once in a transaction */
         }
     }
-    watch_bed_change(&w->store, sub, bytes_str(key), tombstone, bytes_str(value));
+    watch_fixture_change(&w->store, sub, bytes_str(key), tombstone, bytes_str(value));
 }
 
 static void random_step(struct world *w)
@@ -253,7 +253,7 @@ static void random_step(struct world *w)
 
 static void random_txn(struct world *w)
 {
-    struct watch_bed *s = &w->store;
+    struct watch_fixture *s = &w->store;
     watch_publish_begin(w->hub, s->current + 1);
     size_t before = s->count;
     uint64_t changes = random_below(&w->random, 3) == 0 ? 1 + random_below(&w->random, 8) : 1;
@@ -273,7 +273,7 @@ static void random_txn(struct world *w)
 /* A snapshot arrives: revisions that were never published here. */
 static void random_restore(struct world *w)
 {
-    struct watch_bed *s = &w->store;
+    struct watch_fixture *s = &w->store;
     s->hub = NULL;
     for (uint64_t n = random_below(&w->random, 4); n > 0; n--) {
         random_change(w, 0);
@@ -349,7 +349,7 @@ static void run_world(uint64_t seed, int steps, struct world *totals)
         .progress_interval_ms = 300,
         .seed = seed,
     };
-    w->hub = watch_bed_hub(&w->store, config);
+    w->hub = watch_fixture_hub(&w->store, config);
     w->store.moody = random_below(&w->random, 2) == 0;
     for (int i = 0; i < STREAMS; i++) {
         w->streams[i] = watch_stream_open(w->hub, &w->ready[i], 0);
@@ -365,7 +365,7 @@ static void run_world(uint64_t seed, int steps, struct world *totals)
     totals->progresses += w->progresses;
     totals->compact_cancels += w->compact_cancels;
     watch_hub_free(w->hub);
-    watch_bed_free(&w->store);
+    watch_fixture_free(&w->store);
     free(w);
 }
 

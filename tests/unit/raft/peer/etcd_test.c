@@ -1,9 +1,9 @@
 /* A real etcd 3.7.1 in a cluster of two, in which the test plays the other member with a bare transport: it grants
  * votes, confirms appends, answers heartbeats. Skipped where the interop programs were not built. */
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/log.h"
 #include "base/net/listener.h"
+#include "base/os/clock.h"
 #include "raft/ids.h"
 #include "raft/peer/peer.h"
 #include <fcntl.h>
@@ -101,19 +101,19 @@ static bool was_removed(void *owner, uint64_t id)
     return false;
 }
 
-static int on_image(void *owner, struct peer_image *image)
+static int on_image(void *owner, struct peer_snapshot *image)
 {
     (void)owner, (void)image;
     return 0;
 }
 
-static bool on_image_data(void *owner, struct peer_image *image, struct bytes data)
+static bool on_image_data(void *owner, struct peer_snapshot *image, struct bytes data)
 {
     (void)owner, (void)image, (void)data;
     return true;
 }
 
-static void on_image_end(void *owner, struct peer_image *image)
+static void on_image_end(void *owner, struct peer_snapshot *image)
 {
     (void)owner, (void)image;
 }
@@ -124,10 +124,10 @@ static const struct peer_events events = {
     .snapshot_reported = on_reported,
     .removed = on_removed,
     .was_removed = was_removed,
-    .image_begin = on_image,
-    .image_data = on_image_data,
-    .image_finish = on_image_end,
-    .image_abort = on_image_end,
+    .snapshot_begin = on_image,
+    .snapshot_data = on_image_data,
+    .snapshot_finish = on_image_end,
+    .snapshot_abort = on_image_end,
 };
 
 /* --- its port, and the etcd beside it ----------------------------------------------------------------------------- */

@@ -1,12 +1,12 @@
 /* A transport whose other side is a bare socket: what goes over the wire, and what nobody should send. Texts and order
  * of the checks are peer.md's. */
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/os/clock.h"
 #include "raft/peer/stream_codec.h"
 #include "tests/support/loopback.h"
-#include "tests/support/peer_bed.h"
+#include "tests/support/peer_fixture.h"
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -22,22 +22,22 @@
 
 static int set_up(void **state)
 {
-    struct peer_bed *bed = mem_zalloc(sizeof *bed);
-    peer_bed_open(bed, 1);
+    struct peer_fixture *bed = mem_zalloc(sizeof *bed);
+    peer_fixture_open(bed, 1);
     *state = bed;
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    peer_bed_close(*state);
+    peer_fixture_close(*state);
     free(*state);
     return 0;
 }
 
 /* --- sockets ------------------------------------------------------------------------------------------------------ */
 
-static int dial(struct peer_bed *bed)
+static int dial(struct peer_fixture *bed)
 {
     return loopback_connect(loopback_port(A->url));
 }
@@ -49,7 +49,7 @@ static void say(int fd, const void *data, size_t len)
 
 /* What comes until it is quiet for 30 ms, and for 20 turns of the loop, if the machine is busy; "EOF" at the end of the
  * connection. Without Date. */
-static char *hear(struct peer_bed *bed, int fd, size_t *len)
+static char *hear(struct peer_fixture *bed, int fd, size_t *len)
 {
     struct buffer got = {0};
     uint64_t until = clock_monotonic_ns() + 30000000;
@@ -79,7 +79,7 @@ static char *hear(struct peer_bed *bed, int fd, size_t *len)
 }
 
 /* Says it on a new connection; the answer must be this. */
-static void dialogue(struct peer_bed *bed, const char *request, const char *expected)
+static void dialogue(struct peer_fixture *bed, const char *request, const char *expected)
 {
     int fd = dial(bed);
     say(fd, request, strlen(request));
@@ -104,7 +104,7 @@ static void dialogue(struct peer_bed *bed, const char *request, const char *expe
 
 static void test_streams_are_refused_in_etcds_order_and_words(void **state)
 {
-    struct peer_bed *bed = *state;
+    struct peer_fixture *bed = *state;
     A->removed_id = 8;
     dialogue(bed, "GET /raft/stream/nonsense HTTP/1.1\r\n" HEADERS("2.9.0", "3.0.0", "77") "\r\n",
              ERROR("412 Precondition Failed", STREAM, "21", "incompatible version"));
@@ -134,7 +134,7 @@ static void test_streams_are_refused_in_etcds_order_and_words(void **state)
     "HTTP/1.1 200 OK\r\nX-Server-Version: 3.7.1\r\nX-Etcd-Cluster-Id: " CLUSTER "\r\nTransfer-Encoding: "              \
     "chunked\r\n\r\n"
 
-static int open_stream(struct peer_bed *bed, const char *kind)
+static int open_stream(struct peer_fixture *bed, const char *kind)
 {
     char request[512];
     int fd = dial(bed);
@@ -153,7 +153,7 @@ static struct raft_message heartbeat(void)
 
 static void test_a_stream_is_flushed_at_once_and_then_as_messages_come(void **state)
 {
-    struct peer_bed *bed = *state;
+    struct peer_fixture *bed = *state;
     peer_add(A->transport, 9, "http://127.0.0.1:9");
     int fd = open_stream(bed, "message");
     struct raft_message m[2] = {heartbeat(), heartbeat()};
@@ -166,12 +166,12 @@ static void test_a_stream_is_flushed_at_once_and_then_as_messages_come(void **st
     assert_memory_equal(got, expected, len);
     free(got);
     close(fd);
-    assert_true(peer_bed_until(bed, 1000, A->unreachable > 0));
+    assert_true(peer_fixture_until(bed, 1000, A->unreachable > 0));
 }
 
 static void test_a_newer_stream_replaces_the_older(void **state)
 {
-    struct peer_bed *bed = *state;
+    struct peer_fixture *bed = *state;
     peer_add(A->transport, 9, "http://127.0.0.1:9");
     int older = open_stream(bed, "message"), other = open_stream(bed, "msgapp"), newer = open_stream(bed, "message");
     char *got = hear(bed, older, NULL);
@@ -194,7 +194,7 @@ static void test_a_newer_stream_replaces_the_older(void **state)
 /* The queue and the kernel take some, the rest is dropped and reported; after 5 s the connection is cut. */
 static void test_a_stream_that_nobody_reads_is_bounded_and_cut(void **state)
 {
-    struct peer_bed *bed = *state;
+    struct peer_fixture *bed = *state;
     peer_add(A->transport, 9, "http://127.0.0.1:9");
     int fd = open_stream(bed, "msgapp");
     struct shared *data = shared_new((size_t)1 << 20);
@@ -215,7 +215,7 @@ static void test_a_stream_that_nobody_reads_is_bounded_and_cut(void **state)
         assert_in_range(atomic_load(&data->refs), 1, 66);
     }
     assert_true(A->unreachable > 100);
-    assert_true(peer_bed_until(bed, 9000, atomic_load(&data->refs) == 1));
+    assert_true(peer_fixture_until(bed, 9000, atomic_load(&data->refs) == 1));
     assert_in_range((clock_monotonic_ns() - began) / 1000000, 4900, 8900);
     close(fd);
     shared_unref(data);
@@ -225,7 +225,7 @@ static void test_a_stream_that_nobody_reads_is_bounded_and_cut(void **state)
 
 static void test_posts_are_taken_refused_or_cut_as_etcd_does_it(void **state)
 {
-    struct peer_bed *bed = *state;
+    struct peer_fixture *bed = *state;
     dialogue(bed, "POST /raft HTTP/1.1\r\n" GOOD "Content-Length: 8\r\n\r\n\x08\x08\x10\x01\x18\x09\x20\x03",
              "HTTP/1.1 204 No Content\r\nX-Etcd-Cluster-Id: " CLUSTER "\r\n\r\n");
     assert_int_equal(A->messages, 1);
@@ -246,7 +246,7 @@ static void test_posts_are_taken_refused_or_cut_as_etcd_does_it(void **state)
 /* Term 0 means "local" to raft; entries that do not follow one another would break the log. */
 static void test_messages_that_make_no_sense_are_not_handed_on(void **state)
 {
-    struct peer_bed *bed = *state;
+    struct peer_fixture *bed = *state;
     static const struct {
         const char *bytes;
         size_t len;
@@ -275,7 +275,7 @@ static void test_messages_that_make_no_sense_are_not_handed_on(void **state)
 
 static void test_strangers_that_claim_many_ids_cost_a_bound(void **state)
 {
-    struct peer_bed *bed = *state;
+    struct peer_fixture *bed = *state;
     for (int i = 0; i < 300; i++) {
         char request[512];
         int fd = dial(bed);
@@ -290,20 +290,20 @@ static void test_strangers_that_claim_many_ids_cost_a_bound(void **state)
         loop_step(&bed->loop, 1);
         close(fd);
     }
-    peer_bed_run(bed, 50);
+    peer_fixture_run(bed, 50);
     unsigned answered = 0;
     for (uint64_t id = 0x100; id < 0x100 + 300; id++) {
         struct raft_message m = {.type = RAFT_MSG_HEARTBEAT_RESPONSE, .from = 1, .to = id, .term = 3};
         peer_send(A->transport, &m, 1);
     }
-    peer_bed_run(bed, 300);
+    peer_fixture_run(bed, 300);
     answered = A->unreachable; /* each remote's port is closed */
     assert_in_range(answered, 1, 64);
 }
 
 /* --- images ------------------------------------------------------------------------------------------------------- */
 
-static void post_image(struct peer_bed *bed, const void *body, size_t len, size_t claimed, const char *expected)
+static void post_image(struct peer_fixture *bed, const void *body, size_t len, size_t claimed, const char *expected)
 {
     char head[512];
     int fd = dial(bed);
@@ -329,7 +329,7 @@ static void post_image(struct peer_bed *bed, const void *body, size_t len, size_
 /* PR22145 */
 static void test_images_without_a_sensible_message_are_refused(void **state)
 {
-    struct peer_bed *bed = *state;
+    struct peer_fixture *bed = *state;
     post_image(bed, "", 0, 0, "failed to decode raft message (EOF)\n");
     post_image(bed, "\0\0\0", 3, 3, "failed to decode raft message (unexpected EOF)\n");
     post_image(bed, "\0\0\0\0\0\0\0\x09\x08\x07", 10, 10, "failed to decode raft message (unexpected EOF)\n");
@@ -348,7 +348,7 @@ static void test_images_without_a_sensible_message_are_refused(void **state)
 
 static void test_an_image_that_trickles_in_is_taken_and_one_that_ends_early_dropped(void **state)
 {
-    struct peer_bed *bed = *state;
+    struct peer_fixture *bed = *state;
     post_image(bed, ENVELOPE "database", ENVELOPE_LEN + 8, ENVELOPE_LEN + 8, "204 No Content");
     assert_int_equal(A->finished, 1);
     assert_int_equal(A->image_bytes.len, 8);
@@ -361,7 +361,7 @@ static void test_an_image_that_trickles_in_is_taken_and_one_that_ends_early_drop
 
 static void test_a_chunked_image_with_a_broken_frame_is_dropped(void **state)
 {
-    struct peer_bed *bed = *state;
+    struct peer_fixture *bed = *state;
     static const char start[] = "POST /raft/snapshot HTTP/1.1\r\n" GOOD
                                 "Transfer-Encoding: chunked\r\n\r\n1a\r\n" ENVELOPE "\r\n4\r\ndata\r\nzz\r\n";
     int fd = dial(bed);
@@ -388,16 +388,16 @@ static struct port open_port(void)
     return port;
 }
 
-static int accept_one(struct peer_bed *bed, const struct port *port)
+static int accept_one(struct peer_fixture *bed, const struct port *port)
 {
     int fd;
-    assert_true(peer_bed_until(bed, 2000, (fd = accept4(port->fd, NULL, NULL, SOCK_NONBLOCK)) >= 0));
+    assert_true(peer_fixture_until(bed, 2000, (fd = accept4(port->fd, NULL, NULL, SOCK_NONBLOCK)) >= 0));
     return fd;
 }
 
 static void test_streams_are_asked_for_with_etcds_headers(void **state)
 {
-    struct peer_bed *bed = *state;
+    struct peer_fixture *bed = *state;
     struct port port = open_port();
     char expected[512];
     peer_add(A->transport, 0xb9d3709a52f967a3, port.url);
@@ -415,7 +415,7 @@ static void test_streams_are_asked_for_with_etcds_headers(void **state)
 }
 
 /* How often a member dials within a second, when each connection is answered with this. */
-static unsigned dials(struct peer_bed *bed, const char *answer, size_t len)
+static unsigned dials(struct peer_fixture *bed, const char *answer, size_t len)
 {
     struct port port = open_port();
     unsigned count = 0;
@@ -425,10 +425,10 @@ static unsigned dials(struct peer_bed *bed, const char *answer, size_t len)
         int fd = accept4(port.fd, NULL, NULL, SOCK_NONBLOCK);
         if (fd >= 0) {
             count++;
-            peer_bed_run(bed, 2);
+            peer_fixture_run(bed, 2);
             ssize_t n = send(fd, answer, len, MSG_NOSIGNAL);
             (void)n;
-            peer_bed_run(bed, 5);
+            peer_fixture_run(bed, 5);
             close(fd);
         }
         loop_step(&bed->loop, 2);
@@ -443,7 +443,7 @@ static unsigned dials(struct peer_bed *bed, const char *answer, size_t len)
 
 static void test_whatever_the_answer_a_reader_dials_at_most_each_100_ms(void **state)
 {
-    struct peer_bed *bed = *state;
+    struct peer_fixture *bed = *state;
     static const struct {
         const char *bytes;
         size_t len;
@@ -471,22 +471,22 @@ static void test_whatever_the_answer_a_reader_dials_at_most_each_100_ms(void **s
 
 static void test_gone_means_removed(void **state)
 {
-    struct peer_bed *bed = *state;
+    struct peer_fixture *bed = *state;
     dials(bed, ANSWER("410 Gone", "removed member\n"), strlen(ANSWER("410 Gone", "removed member\n")));
     assert_true(A->removed > 0);
 }
 
 static void test_a_stream_that_falls_silent_is_dialled_again(void **state)
 {
-    struct peer_bed *bed = *state;
+    struct peer_fixture *bed = *state;
     struct port port = open_port();
     peer_add(A->transport, 9, port.url);
     int first = accept_one(bed, &port), second = accept_one(bed, &port);
     say(first, OPENED, strlen(OPENED));
     say(second, OPENED, strlen(OPENED));
-    assert_true(peer_bed_until(bed, 1000, peer_active_since_ms(A->transport, 9) != 0));
+    assert_true(peer_fixture_until(bed, 1000, peer_active_since_ms(A->transport, 9) != 0));
     uint64_t began = clock_monotonic_ns();
-    assert_true(peer_bed_until(bed, 7000, peer_active_since_ms(A->transport, 9) == 0));
+    assert_true(peer_fixture_until(bed, 7000, peer_active_since_ms(A->transport, 9) == 0));
     assert_in_range((clock_monotonic_ns() - began) / 1000000, 4500, 6900);
     int third = accept_one(bed, &port);
     close(first);
@@ -497,7 +497,7 @@ static void test_a_stream_that_falls_silent_is_dialled_again(void **state)
 
 static void test_a_flood_of_a_stream_is_taken_in_the_order_it_came(void **state)
 {
-    struct peer_bed *bed = *state;
+    struct peer_fixture *bed = *state;
     struct port port = open_port();
     peer_add(A->transport, 9, port.url);
     int fd = accept_one(bed, &port);
@@ -513,7 +513,7 @@ static void test_a_flood_of_a_stream_is_taken_in_the_order_it_came(void **state)
         at += n > 0 ? (size_t)n : 0;
         loop_step(&bed->loop, 1);
     }
-    assert_true(peer_bed_until(bed, 2000, A->messages == 20000));
+    assert_true(peer_fixture_until(bed, 2000, A->messages == 20000));
     buffer_free(&flood);
     close(fd);
     close(port.fd);

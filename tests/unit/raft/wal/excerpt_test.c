@@ -2,7 +2,7 @@
 #include "base/error.h"
 #include "base/random.h"
 #include "raft/wal/wal_excerpt.h"
-#include "tests/support/wal_bed.h"
+#include "tests/support/wal_fixture.h"
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,7 +14,7 @@
 
 static const struct wal_metadata ids = {.node_id = 7, .cluster_id = UINT64_MAX};
 
-static void save(struct wal_bed *f, uint64_t index, uint64_t term, size_t len, struct random *random)
+static void save(struct wal_fixture *f, uint64_t index, uint64_t term, size_t len, struct random *random)
 {
     char *text = mem_zalloc(len + 1);
     for (size_t i = 0; i < len; i++) {
@@ -26,7 +26,7 @@ static void save(struct wal_bed *f, uint64_t index, uint64_t term, size_t len, s
 
 /* Entries of all lengths, of which now and then a new leader replaces the last ones; states, checkpoints and the ends of
  * segments between them. What is committed is never replaced. Returns the last index. */
-static uint64_t live(struct wal_bed *f, struct random *random, uint64_t steps)
+static uint64_t live(struct wal_fixture *f, struct random *random, uint64_t steps)
 {
     uint64_t last = 0, term = 1, committed = 0;
     for (uint64_t step = 0; step < steps; step++) {
@@ -39,7 +39,7 @@ static uint64_t live(struct wal_bed *f, struct random *random, uint64_t steps)
             save(f, ++last, term, len, random);
         }
         committed += random_below(random, last - committed + 1);
-        wal_bed_save_state(f, term, 1, committed);
+        wal_fixture_save_state(f, term, 1, committed);
         assert_int_equal(wal_sync(f->w), 0);
     }
     return last;
@@ -59,7 +59,7 @@ static int add_entry(void *arg, const struct raft_entry *e)
     return 0;
 }
 
-static void expect_excerpt(struct wal_bed *f, const struct wal_excerpt *x, uint64_t from)
+static void expect_excerpt(struct wal_fixture *f, const struct wal_excerpt *x, uint64_t from)
 {
     struct texts here = {0}, there = {0};
     struct wal_metadata found;
@@ -85,13 +85,13 @@ static void expect_excerpt(struct wal_bed *f, const struct wal_excerpt *x, uint6
 
 static void test_excerpts_have_the_entries_that_count(void **state)
 {
-    struct wal_bed *f = *state;
+    struct wal_fixture *f = *state;
     struct random random;
     random_seed(&random, 11);
     for (int life = 0; life < 12; life++) {
         struct wal_excerpt x = {0};
-        f->config.segment_bytes = life % 2 == 0 ? WAL_BED_SEGMENT : 1 << 20;
-        wal_bed_create(f);
+        f->config.segment_bytes = life % 2 == 0 ? WAL_FIXTURE_SEGMENT : 1 << 20;
+        wal_fixture_create(f);
         uint64_t last = live(f, &random, 60);
         for (uint64_t from = 1; from <= last; from = x.last.index + 1) {
             uint64_t to = from + random_below(&random, last - from + 1);
@@ -102,19 +102,19 @@ static void test_excerpts_have_the_entries_that_count(void **state)
         }
         assert_int_equal(wal_excerpt_take(&x, f->w, ids, last + 1, last + 1, 1, &f->reason), ERR_ABSENT);
         wal_excerpt_free(&x);
-        wal_bed_abandon(f);
-        wal_bed_close(state);
-        wal_bed_open(state);
+        wal_fixture_abandon(f);
+        wal_fixture_close(state);
+        wal_fixture_open(state);
         f = *state;
     }
 }
 
 static void test_damage_in_the_log_ends_in_no_excerpt(void **state)
 {
-    struct wal_bed *f = *state;
+    struct wal_fixture *f = *state;
     struct wal_excerpt x = {0};
-    wal_bed_create(f);
-    wal_bed_fill(f, 1, 3);
+    wal_fixture_create(f);
+    wal_fixture_fill(f, 1, 3);
     struct bytes segment = memory_fs_get(f->m, WAL_FIRST_SEGMENT);
     uint8_t *damaged = mem_alloc(segment.len);
     memcpy(damaged, segment.data, segment.len);
@@ -126,7 +126,7 @@ static void test_damage_in_the_log_ends_in_no_excerpt(void **state)
     free(damaged);
 }
 
-#define T(name) cmocka_unit_test_setup_teardown(name, wal_bed_open, wal_bed_close)
+#define T(name) cmocka_unit_test_setup_teardown(name, wal_fixture_open, wal_fixture_close)
 
 int main(void)
 {

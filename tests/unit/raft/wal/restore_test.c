@@ -1,7 +1,7 @@
 /* What consensus gets of the log at a start, beside one that is given every entry. */
 #include "raft/raft_impl.h"
 #include "raft/wal/wal_impl.h"
-#include "tests/support/wal_bed.h"
+#include "tests/support/wal_fixture.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,7 +17,7 @@ static int whole_entry(void *raft, const struct raft_entry *entry)
     return 0;
 }
 
-static struct raft *raft_at(const struct wal_bed *f, uint64_t applied)
+static struct raft *raft_at(const struct wal_fixture *f, uint64_t applied)
 {
     struct raft_config config = {.id = 1,
                                  .hard_state = f->c.hard_state,
@@ -30,7 +30,7 @@ static struct raft *raft_at(const struct wal_bed *f, uint64_t applied)
     return raft;
 }
 
-static void expect_as_whole(struct wal_bed *f, uint64_t applied)
+static void expect_as_whole(struct wal_fixture *f, uint64_t applied)
 {
     struct raft *whole = raft_at(f, applied), *restored = raft_at(f, applied);
     assert_int_equal(wal_replay(f->w, f->c.first_index, whole_entry, whole, &f->reason), 0);
@@ -57,11 +57,11 @@ static void expect_as_whole(struct wal_bed *f, uint64_t applied)
 
 static void test_consensus_is_as_if_it_had_read_every_entry(void **state)
 {
-    struct wal_bed *f = *state;
+    struct wal_fixture *f = *state;
     f->config.segment_bytes = 300000;
-    wal_bed_create(f);
-    wal_bed_fill(f, 1, ENTRIES);
-    assert_int_equal(wal_bed_reopen(f), 0);
+    wal_fixture_create(f);
+    wal_fixture_fill(f, 1, ENTRIES);
+    assert_int_equal(wal_fixture_reopen(f), 0);
     const uint64_t applied[] = {0, 1, 100, ENTRIES / 2, ENTRIES - 1, ENTRIES};
     for (size_t i = 0; i < sizeof applied / sizeof applied[0]; i++) {
         expect_as_whole(f, applied[i]);
@@ -70,11 +70,11 @@ static void test_consensus_is_as_if_it_had_read_every_entry(void **state)
 
 static void test_only_the_end_of_the_log_is_read(void **state)
 {
-    struct wal_bed *f = *state;
+    struct wal_fixture *f = *state;
     f->config.segment_bytes = 10000000;
-    wal_bed_create(f);
-    wal_bed_fill(f, 1, ENTRIES);
-    assert_int_equal(wal_bed_reopen(f), 0);
+    wal_fixture_create(f);
+    wal_fixture_fill(f, 1, ENTRIES);
+    assert_int_equal(wal_fixture_reopen(f), 0);
     uint64_t recent = wal_catalog_recent(&f->w->catalog, RECENT_BYTES);
     uint64_t entries = ENTRIES + 1 - recent, least = RECENT_BYTES / 1100;
     assert_true(entries >= least);
@@ -84,7 +84,7 @@ static void test_only_the_end_of_the_log_is_read(void **state)
 
 int main(void)
 {
-#define T(name) cmocka_unit_test_setup_teardown(name, wal_bed_open, wal_bed_close)
+#define T(name) cmocka_unit_test_setup_teardown(name, wal_fixture_open, wal_fixture_close)
     const struct CMUnitTest tests[] = {
         T(test_consensus_is_as_if_it_had_read_every_entry),
         T(test_only_the_end_of_the_log_is_read),

@@ -1,7 +1,7 @@
 /* What killed processes, power losses and failing calls leave of a log. */
 /* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "base/error.h"
-#include "tests/support/wal_bed.h"
+#include "tests/support/wal_fixture.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <setjmp.h>
@@ -15,28 +15,28 @@
 
 static void test_a_killed_process_loses_nothing_that_was_written(void **state)
 {
-    struct wal_bed *f = *state;
-    wal_bed_create(f);
+    struct wal_fixture *f = *state;
+    wal_fixture_create(f);
     assert_int_equal(wal_test_save(f->w, 1, 1, "flushed"), 0);
     assert_int_equal(wal_flush(f->w), 0);
     memory_fs_kill(f->m);
-    wal_bed_abandon(f);
-    assert_int_equal(wal_bed_reopen(f), 0);
-    wal_bed_expect_entries(f, 1, "1/1=flushed");
+    wal_fixture_abandon(f);
+    assert_int_equal(wal_fixture_reopen(f), 0);
+    wal_fixture_expect_entries(f, 1, "1/1=flushed");
     /* what opening has read counts as durable */
     memory_fs_crash(f->m, 1);
-    wal_bed_abandon(f);
-    assert_int_equal(wal_bed_reopen(f), 0);
-    wal_bed_expect_entries(f, 1, "1/1=flushed");
+    wal_fixture_abandon(f);
+    assert_int_equal(wal_fixture_reopen(f), 0);
+    wal_fixture_expect_entries(f, 1, "1/1=flushed");
 }
 
 /* Saves with syncs in between, over several segments, until a power loss at a call; then everything that was synced
  * must be there, and what is there must be what was saved. */
-static void crash_at(struct wal_bed *f, uint64_t call, bool *happened)
+static void crash_at(struct wal_fixture *f, uint64_t call, bool *happened)
 {
     uint64_t durable = 0, saved = 0;
     char text[64];
-    wal_bed_create(f);
+    wal_fixture_create(f);
     memory_fs_fail(f->m, call, -EIO, true);
     int error = 0;
     while (error == 0 && saved < 60) {
@@ -56,9 +56,9 @@ static void crash_at(struct wal_bed *f, uint64_t call, bool *happened)
     *happened = memory_fs_failed_call(f->m)[0] != '\0';
     memory_fs_crash(f->m, call);
     memory_fs_fail(f->m, 0, 0, false);
-    wal_bed_abandon(f);
+    wal_fixture_abandon(f);
     for (int again = 0; again < 2; again++) {
-        assert_int_equal(wal_bed_reopen(f), 0);
+        assert_int_equal(wal_fixture_reopen(f), 0);
         assert_true(f->c.last_index >= durable);
         assert_true(f->c.last_index <= saved + 1);
         char *all = wal_test_entries(f->w, 1), *at = all;
@@ -72,7 +72,7 @@ static void crash_at(struct wal_bed *f, uint64_t call, bool *happened)
     }
     assert_int_equal(wal_test_save(f->w, f->c.last_index + 1, 9, "after"), 0);
     assert_int_equal(wal_sync(f->w), 0);
-    assert_int_equal(wal_bed_reopen(f), 0);
+    assert_int_equal(wal_fixture_reopen(f), 0);
 }
 
 /* etcd#6368: names too are lost until their directory is synced: a segment that took another name, in particular. */
@@ -83,11 +83,11 @@ static void test_a_power_loss_at_any_call_leaves_all_that_was_synced(void **stat
     (void)state;
     for (call = 1; happened; call++) {
         void *own = NULL;
-        wal_bed_open(&own);
-        struct wal_bed *f = own;
+        wal_fixture_open(&own);
+        struct wal_fixture *f = own;
         f->config.segment_bytes = 1024;
         crash_at(f, call, &happened);
-        wal_bed_close(&own);
+        wal_fixture_close(&own);
     }
     assert_true(call > 40);
 }
@@ -97,14 +97,14 @@ static void test_a_power_loss_at_any_call_leaves_all_that_was_synced(void **stat
 static void checkpoint_of_an_image_is_torn(size_t pad, uint64_t seed)
 {
     void *own = NULL;
-    wal_bed_open(&own);
-    struct wal_bed *f = own;
+    wal_fixture_open(&own);
+    struct wal_fixture *f = own;
     char text[1100];
     memset(text, 'x', sizeof text);
     text[pad] = '\0';
-    wal_bed_create(f);
+    wal_fixture_create(f);
     assert_int_equal(wal_test_save(f->w, 1, 1, text), 0);
-    wal_bed_save_state(f, 1, 1, 1);
+    wal_fixture_save_state(f, 1, 1, 1);
     assert_int_equal(wal_sync(f->w), 0);
     struct raft_conf_state conf = {0};
     raft_ids_add(&conf.voters, 1);
@@ -113,11 +113,11 @@ static void checkpoint_of_an_image_is_torn(size_t pad, uint64_t seed)
     raft_conf_state_free(&conf);
     memory_fs_crash(f->m, seed);
     memory_fs_fail(f->m, 0, 0, false);
-    wal_bed_abandon(f);
-    assert_int_equal(wal_bed_reopen(f), 0);
+    wal_fixture_abandon(f);
+    assert_int_equal(wal_fixture_reopen(f), 0);
     assert_true(f->c.snapshot.index == 0 || f->c.snapshot.index == 100);
     assert_true(f->c.hard_state.commit <= f->c.last_index);
-    wal_bed_close(&own);
+    wal_fixture_close(&own);
 }
 
 static void test_the_checkpoint_of_an_image_that_is_torn_leaves_a_log_that_opens(void **state)
@@ -141,33 +141,33 @@ static void test_entries_that_an_image_replaced_are_not_read_again(void **state)
         uint64_t at = positions[i];
         struct raft_conf_state conf = {0};
         char text[700], want[64];
-        wal_bed_open(&own);
-        struct wal_bed *f = own;
+        wal_fixture_open(&own);
+        struct wal_fixture *f = own;
         memset(text, 'x', sizeof text);
         text[sizeof text - 1] = '\0';
-        wal_bed_create(f);
+        wal_fixture_create(f);
         for (uint64_t index = 1; index <= 20; index++) {
             assert_int_equal(wal_test_save(f->w, index, 1, text), 0);
-            wal_bed_save_state(f, 1, 1, index < 3 ? index : 3);
+            wal_fixture_save_state(f, 1, 1, index < 3 ? index : 3);
             assert_int_equal(wal_sync(f->w), 0);
         }
         raft_ids_add(&conf.voters, 1);
         assert_int_equal(wal_save_snapshot(f->w, (struct raft_position){at, 5}, &conf), 0);
         raft_conf_state_free(&conf);
-        assert_int_equal(wal_bed_reopen(f), 0);
+        assert_int_equal(wal_fixture_reopen(f), 0);
         assert_int_equal(f->c.snapshot.index, at);
         assert_int_equal(f->c.snapshot.term, 5);
         assert_int_equal(f->c.last_index, at);
         assert_int_equal(f->c.last_term, 5);
         assert_int_equal(f->c.hard_state.commit, at);
-        wal_bed_expect_entries(f, at + 1, "");
+        wal_fixture_expect_entries(f, at + 1, "");
         assert_int_equal(wal_test_save(f->w, at + 1, 5, "new"), 0);
         assert_int_equal(wal_sync(f->w), 0);
-        assert_int_equal(wal_bed_reopen(f), 0);
+        assert_int_equal(wal_fixture_reopen(f), 0);
         assert_int_equal(f->c.last_index, at + 1);
         snprintf(want, sizeof want, "%" PRIu64 "/5=new", at + 1);
-        wal_bed_expect_entries(f, at + 1, want);
-        wal_bed_close(&own);
+        wal_fixture_expect_entries(f, at + 1, want);
+        wal_fixture_close(&own);
     }
 }
 
@@ -176,31 +176,31 @@ static void test_a_power_loss_while_a_log_is_created_leaves_all_or_nothing(void 
     (void)state;
     for (uint64_t call = 1; call < 20; call++) {
         void *own = NULL;
-        wal_bed_open(&own);
-        struct wal_bed *f = own;
+        wal_fixture_open(&own);
+        struct wal_fixture *f = own;
         struct raft_entry e = wal_test_entry(1, 1, "add");
         struct raft_hard_state s = {.term = 1, .commit = 1};
         memory_fs_fail(f->m, call, -EIO, true);
-        int error = wal_create(&f->config, wal_bed_ids, &e, 1, &s, &f->w, &f->reason);
+        int error = wal_create(&f->config, wal_fixture_ids, &e, 1, &s, &f->w, &f->reason);
         shared_unref(e.data);
         memory_fs_crash(f->m, call);
         memory_fs_fail(f->m, 0, 0, false);
-        wal_bed_abandon(f);
+        wal_fixture_abandon(f);
         bool exists;
         assert_int_equal(wal_exists(f->config.fs, WAL_DIR, &exists, NULL), 0);
         assert_true(exists || error != 0);
         if (exists) {
-            assert_int_equal(wal_bed_reopen(f), 0);
-            wal_bed_expect_entries(f, 1, "1/1=add");
+            assert_int_equal(wal_fixture_reopen(f), 0);
+            wal_fixture_expect_entries(f, 1, "1/1=add");
         }
-        wal_bed_close(&own);
+        wal_fixture_close(&own);
     }
 }
 
 static void test_a_failed_sync_ends_the_log(void **state)
 {
-    struct wal_bed *f = *state;
-    wal_bed_create(f);
+    struct wal_fixture *f = *state;
+    wal_fixture_create(f);
     assert_int_equal(wal_test_save(f->w, 1, 1, "x"), 0);
     memory_fs_fail(f->m, 2, -EIO, false);
     assert_int_equal(wal_sync(f->w), ERR_IO);
@@ -220,10 +220,10 @@ static void test_a_fault_while_opening_does_no_harm(void **state)
     bool happened = true;
     for (uint64_t call = 1; happened; call++) {
         void *own = NULL;
-        wal_bed_open(&own);
-        struct wal_bed *f = own;
-        wal_bed_create(f);
-        wal_bed_fill(f, 1, 6);
+        wal_fixture_open(&own);
+        struct wal_fixture *f = own;
+        wal_fixture_create(f);
+        wal_fixture_fill(f, 1, 6);
         wal_close(f->w);
         f->w = NULL;
         struct buffer torn = {0};
@@ -231,7 +231,7 @@ static void test_a_fault_while_opening_does_no_harm(void **state)
         buffer_append(&torn, memory_fs_get(f->m, path).data, 1500); /* in the middle of entry 6 */
         memory_fs_put(f->m, path, buffer_bytes(&torn));
         memory_fs_fail(f->m, call, -EIO, false);
-        int error = wal_bed_reopen(f);
+        int error = wal_fixture_reopen(f);
         happened = memory_fs_failed_call(f->m)[0] != '\0';
         if (error != 0) {
             assert_true(happened);
@@ -239,17 +239,17 @@ static void test_a_fault_while_opening_does_no_harm(void **state)
             assert_non_null(f->reason);
         }
         memory_fs_fail(f->m, 0, 0, false);
-        assert_int_equal(wal_bed_reopen(f), 0);
+        assert_int_equal(wal_fixture_reopen(f), 0);
         assert_int_equal(f->c.last_index, 5);
         assert_non_null(memory_fs_get(f->m, WAL_DIR "/0000000000000001-0000000000000005.wal.broken").data);
         buffer_free(&torn);
-        wal_bed_close(&own);
+        wal_fixture_close(&own);
     }
 }
 
 int main(void)
 {
-#define T(name) cmocka_unit_test_setup_teardown(name, wal_bed_open, wal_bed_close)
+#define T(name) cmocka_unit_test_setup_teardown(name, wal_fixture_open, wal_fixture_close)
     const struct CMUnitTest tests[] = {
         T(test_a_killed_process_loses_nothing_that_was_written),
         cmocka_unit_test(test_a_power_loss_at_any_call_leaves_all_that_was_synced),

@@ -5,7 +5,7 @@
 #include "raft/wal/wal_excerpt.h"
 #include "snapshot/backup/backup_archive.h"
 #include "snapshot/backup/backup_plan.h"
-#include "tests/support/wal_bed.h"
+#include "tests/support/wal_fixture.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -20,7 +20,7 @@
 #define NOON INT64_C(1795435200)
 
 struct bed {
-    struct wal_bed *log;
+    struct wal_fixture *log;
     char folder[64];
     struct backup_store store;
     struct random random;
@@ -65,7 +65,7 @@ static void bed_open(struct bed *bed, void *log, uint64_t seed)
     bed->store.target->ops = &flaky;
     random_seed(&bed->random, seed);
     random_seed(&chance, seed + 1000);
-    wal_bed_create(bed->log);
+    wal_fixture_create(bed->log);
 }
 
 static void bed_close(struct bed *bed)
@@ -108,7 +108,7 @@ static int expect_entry(void *arg, const struct raft_entry *e)
 {
     struct walk *walk = arg;
     if (e->index == walk->next) {
-        assert_int_equal(raft_entry_bytes(e), 1000); /* wal_bed_fill */
+        assert_int_equal(raft_entry_bytes(e), 1000); /* wal_fixture_fill */
         walk->next++;
     }
     assert_true(e->index < walk->next);
@@ -151,7 +151,7 @@ static void test_members_that_take_turns_leave_no_hole(void **state)
     for (uint64_t seed = 1; seed <= 10; seed++) {
         struct bed bed;
         bed_open(&bed, *state, seed);
-        wal_bed_fill(bed.log, 1, 5);
+        wal_fixture_fill(bed.log, 1, 5);
         put_backup(&bed, 3);
         struct backup_archive members[3] = {archive_of(&bed), archive_of(&bed), archive_of(&bed)};
         bool looked[3] = {false};
@@ -159,7 +159,7 @@ static void test_members_that_take_turns_leave_no_hole(void **state)
         for (int turn = 0; turn < 60; turn++) {
             size_t who = random_below(&bed.random, 3);
             uint64_t more = random_below(&bed.random, 4);
-            wal_bed_fill(bed.log, last + 1, last + more);
+            wal_fixture_fill(bed.log, last + 1, last + more);
             last += more;
             if (!looked[who] || random_below(&bed.random, 4) == 0) {
                 looked[who] = backup_archive_look(&members[who]) == 0;
@@ -175,9 +175,9 @@ static void test_members_that_take_turns_leave_no_hole(void **state)
         assert_int_equal(reach.revision, last);
         assert_int_equal(reach.time_s, NOON + (int64_t)last);
         bed_close(&bed);
-        wal_bed_abandon(bed.log);
-        wal_bed_close(state);
-        wal_bed_open(state);
+        wal_fixture_abandon(bed.log);
+        wal_fixture_close(state);
+        wal_fixture_open(state);
     }
 }
 
@@ -210,24 +210,24 @@ static void test_what_the_target_lacks_stays_in_the_log_up_to_a_limit(void **sta
     struct bed bed;
     bed_open(&bed, *state, 1);
     bed.store.target->ops = &sound;
-    wal_bed_fill(bed.log, 1, 6);
+    wal_fixture_fill(bed.log, 1, 6);
     put_backup(&bed, 6);
     struct backup_archive a = archive_of(&bed);
     assert_int_equal(backup_archive_look(&a), 0);
-    wal_hold(bed.log->w, a.last.index, 10 * (uint64_t)WAL_BED_SEGMENT);
-    wal_bed_fill(bed.log, 7, 30);
+    wal_hold(bed.log->w, a.last.index, 10 * (uint64_t)WAL_FIXTURE_SEGMENT);
+    wal_fixture_fill(bed.log, 7, 30);
     checkpoint(&bed, 30);
     assert_true(wal_first_index(bed.log->w) <= 7);
     assert_int_equal(archive_up_to(&a, 20), 0);
     assert_int_equal(a.need, BACKUP_NEED_NONE);
-    wal_bed_fill(bed.log, 31, 80); /* more than it may hold */
+    wal_fixture_fill(bed.log, 31, 80); /* more than it may hold */
     checkpoint(&bed, 80);
     assert_true(wal_first_index(bed.log->w) > 21);
     assert_int_equal(archive_up_to(&a, 80), 0);
     assert_int_equal(a.need, BACKUP_NEED_GAP);
     assert_int_equal(a.last.index, 80); /* it goes on there, and a full backup is due */
     put_backup(&bed, 81);
-    wal_bed_fill(bed.log, 81, 90);
+    wal_fixture_fill(bed.log, 81, 90);
     assert_int_equal(archive_up_to(&a, 90), 0);
     assert_int_equal(expect_whole(&bed, 6).index, 20);
     expect_hole(&bed, 20, 81, 90);
@@ -239,7 +239,7 @@ static void test_another_history_is_not_followed(void **state)
     struct bed bed;
     bed_open(&bed, *state, 1);
     bed.store.target->ops = &sound;
-    wal_bed_fill(bed.log, 1, 9);
+    wal_fixture_fill(bed.log, 1, 9);
     put_backup(&bed, 2);
     struct backup_archive a = archive_of(&bed);
     assert_int_equal(backup_archive_look(&a), 0);
@@ -261,7 +261,7 @@ static void test_a_corrupt_record_in_the_wal_is_a_gap(void **state)
     struct bed bed;
     bed_open(&bed, *state, 1);
     bed.store.target->ops = &sound;
-    wal_bed_fill(bed.log, 1, 2);
+    wal_fixture_fill(bed.log, 1, 2);
     put_backup(&bed, 1);
     struct backup_archive a = archive_of(&bed);
     assert_int_equal(backup_archive_look(&a), 0);
@@ -297,7 +297,7 @@ static void test_much_in_a_second_is_stored_as_it_is(void **state)
     char *text = mem_alloc(LARGE + 1);
     memset(text, 'x', LARGE);
     text[LARGE] = '\0';
-    ((struct wal_bed *)*state)->config.segment_bytes = 100 * (uint64_t)LARGE;
+    ((struct wal_fixture *)*state)->config.segment_bytes = 100 * (uint64_t)LARGE;
     bed_open(&bed, *state, 1);
     bed.store.target->ops = &sound;
     put_backup(&bed, 1);
@@ -401,9 +401,9 @@ static void expect_damage_found(struct bytes segment, bool plain)
 
 static void test_damage_in_a_piece_is_found(void **state)
 {
-    struct wal_bed *log = *state;
+    struct wal_fixture *log = *state;
     struct wal_excerpt excerpt = {0};
-    wal_bed_create(log);
+    wal_fixture_create(log);
     for (uint64_t i = 1; i < 25; i++) {
         assert_int_equal(wal_test_save(log->w, i, 2, "some content"), 0);
     }
@@ -424,7 +424,7 @@ static void test_damage_in_a_piece_is_found(void **state)
     wal_excerpt_free(&excerpt);
 }
 
-#define T(name) cmocka_unit_test_setup_teardown(name, wal_bed_open, wal_bed_close)
+#define T(name) cmocka_unit_test_setup_teardown(name, wal_fixture_open, wal_fixture_close)
 
 /* What it says is as of the last moment that was noted before its end, which may be older than the backup. */
 static void test_a_backup_reaches_its_own_revision_whatever_the_next_piece_says(void **state)

@@ -1,6 +1,6 @@
 /* A large backup in a directory takes neither the memory that the store's pages are in nor, when it goes, the log's disk. */
-#include "base/clock.h"
-#include "base/folder.h"
+#include "base/os/clock.h"
+#include "base/os/dir.h"
 #include "snapshot/backup/backup_target.h"
 #include "tests/support/test_file.h"
 #include <fcntl.h>
@@ -86,7 +86,7 @@ static void test_one_that_is_removed_goes_piece_by_piece(void **state)
     struct bed *bed = *state;
     struct stat info = {.st_size = SIZE};
     int fd = open(bed->path, O_RDWR | O_CLOEXEC);
-    bool is_cut_here = folder_room(fd) > (uint64_t)2 << 30 && fcntl(fd, F_SETLEASE, F_WRLCK) == 0;
+    bool is_cut_here = dir_free_bytes(fd) > (uint64_t)2 << 30 && fcntl(fd, F_SETLEASE, F_WRLCK) == 0;
     close(fd);
     if (!is_cut_here) {
         skip();

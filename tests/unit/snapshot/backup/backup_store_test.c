@@ -10,7 +10,7 @@
 #include "base/random.h"
 #include "snapshot/backup/backup_chain.h"
 #include "snapshot/backup/backup_retain.h"
-#include "snapshot/zstd.h"
+#include "snapshot/stream/zstd.h"
 #include "tests/support/image_support.h"
 #include <dirent.h>
 #include <fcntl.h>
@@ -29,7 +29,7 @@
 struct bed {
     char folder[64];
     struct backup_store store;
-    struct backup_keep keep;
+    struct backup_policy keep;
     uint64_t lineage, index; /* of the next backup */
     struct backup_catalog catalog;
     struct buffer image; /* a snapshot of etcd's, with its checksum */
@@ -42,7 +42,7 @@ static void bed_open(struct bed *bed, const char *keep)
     const char *reason;
     *bed = (struct bed){.folder = "/tmp/kedge-backup.XXXXXX", .lineage = 0x11};
     assert_non_null(mkdtemp(bed->folder));
-    assert_null(backup_keep_parse(&arena, keep, &bed->keep));
+    assert_null(backup_policy_parse(&arena, keep, &bed->keep));
     arena_free(&arena);
     bed->store.target = backup_directory_new(bed->folder);
     image_unpack(SAMPLE, &bed->image);

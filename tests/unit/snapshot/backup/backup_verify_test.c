@@ -6,11 +6,11 @@
 
 #include <cmocka.h>
 
+#include "base/containers/list.h"
 #include "base/error.h"
-#include "base/list.h"
 #include "snapshot/backup/backup_segment.h"
 #include "snapshot/backup/backup_verify.h"
-#include "snapshot/zstd.h"
+#include "snapshot/stream/zstd.h"
 #include "tests/support/image_support.h"
 #include <errno.h>
 

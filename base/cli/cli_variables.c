@@ -1,0 +1,86 @@
+/* Inherited flags from variables, as etcd's pkg/flags takes them. */
+#include "base/cli/cli.h"
+#include "base/log.h"
+#include <ctype.h>
+
+static const char *variable_of(struct arena *arena, const struct cli_program *program, const char *flag)
+{
+    char *name = arena_printf(arena, "%s_%s", program->variables, flag);
+    for (char *p = name; *p != '\0'; p++) {
+        *p = *p == '-' ? '_' : (char)toupper((unsigned char)*p);
+    }
+    return name;
+}
+
+static struct cli_value *value_of_variable(struct cli_call *call, const char *name, size_t len)
+{
+    for (size_t i = 0; i < call->value_count; i++) {
+        const char *variable = variable_of(&call->arena, call->program, call->values[i].flag->name);
+        if (call->values[i].inherited && strlen(variable) == len && memcmp(variable, name, len) == 0) {
+            return &call->values[i];
+        }
+    }
+    return NULL;
+}
+
+static bool is_known(const char *const *known, const char *name)
+{
+    for (; known != NULL && *known != NULL; known++) {
+        if (strcmp(*known, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A value that does not fit is left out, as etcdctl does; but we say so. */
+static void take_variable(struct cli_call *call, struct cli_value *value, const char *name, const char *text)
+{
+    struct cli_value fresh = {.flag = value->flag, .inherited = true};
+    const char *error = cli_assign(&call->arena, &fresh, text);
+    if (error != NULL) {
+        log_warn("ignored environment variable with an invalid value", log_str("environment-variable", name),
+                 log_str("error", error));
+        return;
+    }
+    *value = fresh;
+}
+
+/* What etcdctl's own versions were chosen with; guides still set it. */
+static bool is_version(const char *entry)
+{
+    return strcmp(entry, "ETCDCTL_API=3") == 0;
+}
+
+/* A flag on the command line goes before its variable, which may be set for a whole session; etcdctl ends at both. */
+void cli_take_variables(struct cli_call *call, const char *const *known)
+{
+    size_t prefix = strlen(call->program->variables);
+    for (char **entry = call->env; *entry != NULL; entry++) {
+        size_t len = strcspn(*entry, "=");
+        if (strncmp(*entry, call->program->variables, prefix) != 0 || (*entry)[prefix] != '_' || (*entry)[len] == 0) {
+            continue;
+        }
+        const char *name = arena_printf(&call->arena, "%.*s", (int)len, *entry), *text = *entry + len + 1;
+        struct cli_value *value = value_of_variable(call, name, len);
+        if (value != NULL && !value->given && *text != '\0') {
+            take_variable(call, value, name, text);
+        } else if (value == NULL && !is_known(known, name) && !is_version(*entry)) {
+            log_warn("unrecognized environment variable", log_str("environment-variable", *entry));
+        }
+    }
+}
+
+bool cli_check_later(const struct cli_call *call)
+{
+    for (size_t i = 0; i < call->value_count; i++) {
+        const struct cli_value *value = &call->values[i];
+        bool preset = value->flag->type == CLI_BOOL ? value->truth == (strcmp(value->flag->preset, "true") == 0)
+                                                    : strcmp(value->text, value->flag->preset) == 0;
+        if (value->flag->later && !preset) {
+            cli_fail(CLI_BAD_FEATURE, "--%s: not supported by kedge yet", value->flag->name);
+            return false;
+        }
+    }
+    return true;
+}

@@ -1,0 +1,87 @@
+#include "base/cli/env_sanitize.h"
+
+#include "base/arena.h"
+#include "base/log.h"
+#include <stdlib.h>
+#include <unistd.h>
+
+#define MARK "\xef\xbb\xbf" /* U+FEFF */
+
+static size_t without_end(const char *text, const char *ends)
+{
+    size_t len = strlen(text);
+    while (len > 0 && strchr(ends, text[len - 1]) != NULL) {
+        len--;
+    }
+    return len;
+}
+
+static bool stands_in_quotes(const char *text, size_t len)
+{
+    return len > 1 && (*text == '"' || *text == '\'') && text[len - 1] == *text;
+}
+
+/* Is there a file or folder of the name as it stands, and none of the right one? */
+static bool is_a_name(const char *text, const char *right)
+{
+    return access(text, F_OK) == 0 && (*right == '\0' || access(right, F_OK) != 0);
+}
+
+/* what, name: for the log; a value may be a password. */
+static void mend(char *text, const char *ends, bool quotes, const char *what, const char *name)
+{
+    size_t len = without_end(text, ends), from = 0;
+    if (quotes && stands_in_quotes(text, len)) {
+        from = 1;
+        len -= 2;
+    }
+    if (text[from + len] == '\0') {
+        return;
+    }
+    char *right = mem_printf("%.*s", (int)len, text + from);
+    if (is_a_name(text, right)) {
+        log_warn(
+            "there is a folder or file with a carriage return, blank or quote in its name, and it is used: rename it, "
+            "then correct what names it",
+            log_str(what, name));
+    } else {
+        log_warn("cut off what an editor or a shell left around a value: a carriage return, blanks or quotes",
+                 log_str(what, name));
+        memcpy(text, right, len + 1);
+    }
+    free(right);
+}
+
+void env_sanitize_environment(char **env)
+{
+    static const char *const programs[] = {"ETCD_", "KEDGE_", "ETCDCTL_", "ETCDUTL_"};
+    for (; *env != NULL; env++) {
+        size_t mark = strncmp(*env, MARK, strlen(MARK)) == 0 ? strlen(MARK) : 0;
+        for (size_t i = 0; i < sizeof programs / sizeof programs[0]; i++) {
+            char *entry = *env + mark, *value = strchr(entry, '=');
+            if (value == NULL || strncmp(entry, programs[i], strlen(programs[i])) != 0) {
+                continue;
+            }
+            char *name = mem_printf("%.*s", (int)(value - entry), entry);
+            bool server = i < 2;
+            if (mark > 0) {
+                log_warn("the first variable of a file was read with the file's byte-order mark before its name",
+                         log_str("environment-variable", name));
+                *env = entry;
+            }
+            mend(value + 1, server ? " \t\r" : "\r", server, "environment-variable", name);
+            free(name);
+            break;
+        }
+    }
+}
+
+void env_sanitize_arguments(int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++) {
+        char *value = *argv[i] == '-' ? strchr(argv[i], '=') : NULL;
+        char *name = mem_printf("%d", i);
+        mend(value == NULL ? argv[i] : value + 1, "\r", false, "argument", name);
+        free(name);
+    }
+}

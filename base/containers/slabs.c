@@ -1,0 +1,259 @@
+/* Blocks are aligned to their size, so that a thing's address says where its block's head is. They are cut from regions
+ * that are mapped at once: a mapping for each would be more than the system allows. */
+#include "base/containers/slabs.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/os/memory.h"
+#include "base/os/thread.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+
+#define REGION_BLOCKS 512
+#define REGION_BYTES ((REGION_BLOCKS + 1) * SLABS_BLOCK) /* so that they can begin at a multiple of their size */
+
+/* Under AddressSanitizer everything is the heap's, which it watches. */
+#if defined(__SANITIZE_ADDRESS__)
+#define LARGEST ((size_t)0)
+#else
+#define LARGEST ((size_t)SLABS_LARGEST)
+#endif
+
+struct slabs_thing {
+    struct slabs_thing *next;
+};
+
+struct slabs_block {
+    struct slabs_block *next, *before; /* of those with room */
+    struct slabs_thing *free;          /* things that were given back */
+    uint32_t used;                     /* things */
+    uint32_t fresh;                    /* offset of what was never given out */
+};
+
+/* A region that another thread is getting the pages of. */
+struct slabs_ahead {
+    pthread_t thread;
+    uint8_t *region;
+};
+
+/* --- regions ------------------------------------------------------------------------------------------------------ */
+
+static uint8_t *region_map(bool huge)
+{
+    uint8_t *at = mmap(NULL, REGION_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    CHECK(at != MAP_FAILED, "out of memory");
+    if (huge) {
+        madvise(at, REGION_BYTES, MADV_HUGEPAGE);
+    }
+    return at;
+}
+
+/* MADV_POPULATE_WRITE would keep all other threads from mapping anything meanwhile. */
+static void *touch(void *region)
+{
+    for (size_t at = 0; at < REGION_BYTES; at += 4096) {
+        ((volatile uint8_t *)region)[at] = 0;
+    }
+    return NULL;
+}
+
+static void ahead_begin(struct slabs *slabs)
+{
+    struct slabs_ahead *ahead = mem_alloc(sizeof *ahead);
+    ahead->region = region_map(true);
+    if (thread_try_start(&ahead->thread, "prefault", touch, ahead->region) == 0) {
+        slabs->ahead = ahead;
+        return;
+    }
+    munmap(ahead->region, REGION_BYTES);
+    free(ahead);
+}
+
+static uint8_t *ahead_take(struct slabs *slabs)
+{
+    uint8_t *region = slabs->ahead->region;
+    pthread_join(slabs->ahead->thread, NULL);
+    free(slabs->ahead);
+    slabs->ahead = NULL;
+    return region;
+}
+
+static void ahead_drop(struct slabs *slabs)
+{
+    if (slabs->ahead != NULL) {
+        munmap(ahead_take(slabs), REGION_BYTES);
+    }
+}
+
+/* Most indexes fit into the first one, and then nothing more is touched. */
+static void region_new(struct slabs *slabs)
+{
+    bool many = slabs->filling && slabs->region_count > 0;
+    uint8_t *at = slabs->ahead != NULL ? ahead_take(slabs) : region_map(many);
+    if (many) {
+        ahead_begin(slabs);
+    }
+    if (slabs->region_count == slabs->region_capacity) {
+        slabs->region_capacity = slabs->region_capacity * 2 + 4;
+        slabs->regions = mem_realloc(slabs->regions, slabs->region_capacity * sizeof slabs->regions[0]);
+    }
+    slabs->regions[slabs->region_count++] = at;
+    slabs->region_used = 0;
+}
+
+static uint8_t *first_unused(const struct slabs *slabs)
+{
+    uintptr_t first =
+        ((uintptr_t)slabs->regions[slabs->region_count - 1] + SLABS_BLOCK - 1) & ~(uintptr_t)(SLABS_BLOCK - 1);
+    return (uint8_t *)(first + slabs->region_used * SLABS_BLOCK);
+}
+
+/* --- blocks ------------------------------------------------------------------------------------------------------- */
+
+static struct slabs_block *block_new(struct slabs *slabs)
+{
+    slabs->blocks++;
+    if (slabs->spare_count > 0) {
+        return slabs->spare[--slabs->spare_count];
+    }
+    if (slabs->region_count == 0 || slabs->region_used == REGION_BLOCKS) {
+        region_new(slabs);
+    }
+    void *block = first_unused(slabs);
+    slabs->region_used++;
+    return block;
+}
+
+static void block_give_back(struct slabs *slabs, struct slabs_block *block)
+{
+    if (slabs->spare_count == slabs->spare_capacity) {
+        slabs->spare_capacity = slabs->spare_capacity * 2 + 64;
+        slabs->spare = mem_realloc(slabs->spare, slabs->spare_capacity * sizeof(struct slabs_block *));
+    }
+    slabs->spare[slabs->spare_count++] = block;
+    slabs->blocks--;
+    memory_give_back(block, SLABS_BLOCK);
+}
+
+/* --- those with room ---------------------------------------------------------------------------------------------- */
+
+static void open_add(struct slabs_block **open, struct slabs_block *block)
+{
+    block->before = NULL;
+    block->next = *open;
+    if (block->next != NULL) {
+        block->next->before = block;
+    }
+    *open = block;
+}
+
+static void open_remove(struct slabs_block **open, struct slabs_block *block)
+{
+    if (block->next != NULL) {
+        block->next->before = block->before;
+    }
+    *(block->before == NULL ? open : &block->before->next) = block->next;
+}
+
+static bool has_room(const struct slabs_block *block, size_t size)
+{
+    return block->free != NULL || block->fresh + size <= SLABS_BLOCK;
+}
+
+/* --- things ------------------------------------------------------------------------------------------------------- */
+
+static size_t rounded(size_t size)
+{
+    return size == 0 ? SLABS_STEP : (size + SLABS_STEP - 1) & ~(size_t)(SLABS_STEP - 1);
+}
+
+void *slabs_alloc(struct slabs *slabs, size_t size)
+{
+    size = rounded(size);
+    if (size > LARGEST) {
+        return mem_alloc(size);
+    }
+    struct slabs_block **open = &slabs->open[size / SLABS_STEP], *block = *open;
+    if (block == NULL) {
+        block = block_new(slabs);
+        *block = (struct slabs_block){.fresh = sizeof *block};
+        open_add(open, block);
+    }
+    struct slabs_thing *thing = block->free;
+    if (thing != NULL) {
+        block->free = thing->next;
+    } else {
+        thing = (struct slabs_thing *)((uint8_t *)block + block->fresh);
+        block->fresh += (uint32_t)size;
+    }
+    block->used++;
+    if (!has_room(block, size)) {
+        open_remove(open, block);
+    }
+    return thing;
+}
+
+void slabs_free(struct slabs *slabs, void *thing, size_t size)
+{
+    size = rounded(size);
+    if (size > LARGEST || thing == NULL) {
+        free(thing);
+        return;
+    }
+    if (slabs->ending) {
+        return;
+    }
+    struct slabs_block **open = &slabs->open[size / SLABS_STEP];
+    struct slabs_block *block = (struct slabs_block *)((uintptr_t)thing & ~(uintptr_t)(SLABS_BLOCK - 1));
+    bool had_room = has_room(block, size);
+    CHECK(block->used > 0, "a thing is given back twice");
+    /* The last block with room stays: it is likely to be wanted at once. */
+    if (--block->used == 0 && *open != NULL && !(*open == block && block->next == NULL)) {
+        if (had_room) {
+            open_remove(open, block);
+        }
+        block_give_back(slabs, block);
+        return;
+    }
+    *(struct slabs_thing *)thing = (struct slabs_thing){.next = block->free};
+    block->free = thing;
+    if (!had_room) {
+        open_add(open, block);
+    }
+}
+
+void *slabs_resize(struct slabs *slabs, void *thing, size_t size, size_t wanted)
+{
+    if (rounded(size) > LARGEST) {
+        return mem_realloc(thing, rounded(wanted));
+    }
+    void *larger = slabs_alloc(slabs, wanted);
+    memcpy(larger, thing, size);
+    slabs_free(slabs, thing, size);
+    return larger;
+}
+
+void slabs_filling(struct slabs *slabs, bool filling)
+{
+    slabs->filling = filling;
+    for (size_t i = 1; !filling && i < slabs->region_count; i++) {
+        madvise(slabs->regions[i], REGION_BYTES, MADV_NOHUGEPAGE);
+    }
+    if (!filling && slabs->ahead != NULL) {
+        ahead_drop(slabs);
+        memory_give_back(first_unused(slabs), (REGION_BLOCKS - slabs->region_used) * SLABS_BLOCK);
+    }
+}
+
+void slabs_end(struct slabs *slabs)
+{
+    ahead_drop(slabs);
+    for (size_t i = 0; i < slabs->region_count; i++) {
+        munmap(slabs->regions[i], REGION_BYTES);
+    }
+    free(slabs->regions);
+    free(slabs->spare);
+    *slabs = (struct slabs){0};
+}

@@ -1,0 +1,140 @@
+#include "base/net/http/websocket.h"
+
+#include "base/check.h"
+#include <openssl/evp.h>
+
+#define LAST 0x80   /* first byte: no frame of this message follows */
+#define MASKED 0x80 /* second byte */
+#define MASK_BYTES 4
+#define CONTROL 8 /* frame types from here on stand between a message's frames, in one piece */
+
+void websocket_accept(struct bytes key, char out[WEBSOCKET_ACCEPT_BYTES])
+{
+    static const char fixed[] = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"; /* section 1.3 */
+    unsigned char digest[EVP_MAX_MD_SIZE];
+    unsigned len;
+    struct buffer text = {0};
+    buffer_append(&text, key.data, key.len);
+    buffer_append(&text, fixed, sizeof fixed - 1);
+    CHECK(EVP_Digest(text.data, text.len, digest, &len, EVP_sha1(), NULL) == 1 && len == 20);
+    EVP_EncodeBlock((unsigned char *)out, digest, (int)len);
+    buffer_free(&text);
+}
+
+void websocket_feed(struct websocket *w, struct bytes data)
+{
+    buffer_consume(&w->in, w->read);
+    w->read = 0;
+    buffer_append(&w->in, data.data, data.len);
+}
+
+void websocket_free(struct websocket *w)
+{
+    buffer_free(&w->in);
+    buffer_free(&w->message);
+}
+
+/* --- reading ------------------------------------------------------------------------------------------------------ */
+
+struct head {
+    unsigned type;
+    bool last;
+    size_t len; /* of the head, with the mask */
+    uint64_t content;
+};
+
+/* False: it is not all there. */
+static bool read_head(struct bytes in, struct head *head)
+{
+    if (in.len < 2) {
+        return false;
+    }
+    unsigned short_len = in.data[1] & 0x7f;
+    size_t more = short_len == 126 ? 2 : short_len == 127 ? 8 : 0;
+    if (in.len < 2 + more + MASK_BYTES) {
+        return false;
+    }
+    *head = (struct head){.type = in.data[0] & 0x7f, /* with the reserved bits: they make it a type that nobody has */
+                          .last = (in.data[0] & LAST) != 0,
+                          .len = 2 + more + MASK_BYTES,
+                          .content = more == 0 ? short_len : 0};
+    for (size_t i = 0; i < more; i++) {
+        head->content = head->content << 8 | in.data[2 + i];
+    }
+    return true;
+}
+
+/* Clients mask all they send; a message begins with its type and goes on with 0. */
+static bool allowed(const struct websocket *w, const struct head *head)
+{
+    if (head->type >= CONTROL) {
+        return head->type <= WEBSOCKET_PONG && head->last && head->content <= WEBSOCKET_CONTROL_BYTES;
+    }
+    return head->type <= 2 && (head->type == 0) == w->open &&
+           head->content <= WEBSOCKET_MESSAGE_BYTES - (w->open ? w->message.len : 0);
+}
+
+static void unmask(uint8_t *to, const struct head *head, const uint8_t *in)
+{
+    const uint8_t *content = in + head->len, *mask = content - MASK_BYTES;
+    for (size_t i = 0; i < head->content; i++) {
+        to[i] = content[i] ^ mask[i % MASK_BYTES];
+    }
+}
+
+/* True: it is to be told. What a pong has in it is nobody's. */
+static bool take(struct websocket *w, const struct head *head, const uint8_t *in, enum websocket_frame *frame,
+                 struct bytes *content)
+{
+    size_t len = (size_t)head->content;
+    if (head->type >= CONTROL) {
+        unmask(w->control, head, in);
+        *frame = (enum websocket_frame)head->type;
+        *content = bytes_of(w->control, len);
+        return head->type != WEBSOCKET_PONG;
+    }
+    w->message.len = w->open ? w->message.len : 0;
+    unmask(buffer_reserve(&w->message, len + 1), head, in);
+    w->message.len += len;
+    w->open = !head->last;
+    *frame = WEBSOCKET_TEXT;
+    *content = buffer_bytes(&w->message);
+    return head->last;
+}
+
+bool websocket_read(struct websocket *w, enum websocket_frame *frame, struct bytes *content)
+{
+    for (;;) {
+        struct head head;
+        struct bytes in = bytes_skip(buffer_bytes(&w->in), w->read);
+        bool whole = read_head(in, &head);
+        if (in.len >= 2 && ((in.data[1] & MASKED) == 0 || (whole && !allowed(w, &head)))) {
+            *frame = WEBSOCKET_CLOSE;
+            *content = (struct bytes){0};
+            return true;
+        }
+        if (!whole || in.len - head.len < head.content) {
+            return false;
+        }
+        w->read += head.len + (size_t)head.content;
+        if (take(w, &head, in.data, frame, content)) {
+            return true;
+        }
+    }
+}
+
+/* --- writing ------------------------------------------------------------------------------------------------------ */
+
+void websocket_write(struct buffer *out, enum websocket_frame frame, struct bytes content)
+{
+    uint8_t head[10] = {LAST | (uint8_t)frame};
+    size_t more = content.len <= WEBSOCKET_CONTROL_BYTES ? 0 : content.len <= UINT16_MAX ? 2 : 8;
+    head[1] = (uint8_t)(more == 0 ? content.len : more == 2 ? 126 : 127);
+    for (size_t i = 0; i < more; i++) {
+        head[2 + i] = (uint8_t)(content.len >> 8 * (more - 1 - i));
+    }
+    buffer_append(out, head, 2 + more);
+    if (content.len > 0) {
+        buffer_append(out, content.data, content.len);
+    }
+}

@@ -1,0 +1,92 @@
+/* What of OpenSSL the sessions use. Versions before 3.2 go through all kinds of keys and through all of their decoders, some
+ * eighty, for the key of each certificate that is shown: that takes a third as long as an RSA signature, and threads wait for
+ * one another. So there they get a library context of their own. Its provider is the default one, with no other keys than TLS
+ * needs and Go's TLS takes. Later versions remember what they have found. */
+#include "base/check.h"
+#include "base/net/tls/tls_impl.h"
+#include <openssl/core_dispatch.h>
+#include <openssl/provider.h>
+#include <string.h>
+
+#define VERSION_THAT_REMEMBERS 0x30200000UL
+
+#define MOST 8
+
+static OSSL_PROVIDER *whole;
+static OSSL_ALGORITHM decoders[MOST + 1], keys[MOST + 1]; /* the last one is empty */
+
+static bool is_one_of(const char *const *names, const char *aliases)
+{
+    size_t len = strcspn(aliases, ":");
+    while (*names != NULL && (strlen(*names) != len || memcmp(*names, aliases, len) != 0)) {
+        names++;
+    }
+    return *names != NULL;
+}
+
+/* Those of the names whose properties say this. */
+static void choose(OSSL_ALGORITHM *out, int operation, const char *const *names, const char *property)
+{
+    int transient;
+    size_t count = 0;
+    const OSSL_ALGORITHM *all = OSSL_PROVIDER_query_operation(whole, operation, &transient);
+    for (; all->algorithm_names != NULL; all++) {
+        if (is_one_of(names, all->algorithm_names) && strstr(all->property_definition, property) != NULL) {
+            CHECK(count < MOST);
+            out[count++] = *all;
+        }
+    }
+    CHECK(count > 0, "OpenSSL knows no keys");
+}
+
+static const OSSL_ALGORITHM *query(void *context, int operation, int *transient)
+{
+    (void)context;
+    *transient = 0;
+    return operation == OSSL_OP_DECODER   ? decoders
+           : operation == OSSL_OP_KEYMGMT ? keys
+                                          : OSSL_PROVIDER_query_operation(whole, operation, transient);
+}
+
+/* Groups and signatures of TLS. */
+static int tell_capabilities(void *context, const char *capability, OSSL_CALLBACK *tell, void *arg)
+{
+    (void)context;
+    return OSSL_PROVIDER_get_capabilities(whole, capability, tell, arg);
+}
+
+static int begin(const OSSL_CORE_HANDLE *handle, const OSSL_DISPATCH *core, const OSSL_DISPATCH **functions,
+                 void **context)
+{
+    static const OSSL_DISPATCH own[] = {{OSSL_FUNC_PROVIDER_QUERY_OPERATION, (void (*)(void))query},
+                                        {OSSL_FUNC_PROVIDER_GET_CAPABILITIES, (void (*)(void))tell_capabilities},
+                                        {0, NULL}};
+    (void)handle, (void)core;
+    *functions = own;
+    *context = OSSL_PROVIDER_get0_provider_ctx(whole);
+    return 1;
+}
+
+static OSSL_LIB_CTX *library;
+
+static void make_library(void)
+{
+    static const char *const signers[] = {"RSA", "EC", "ED25519", NULL};
+    static const char *const all[] = {"RSA", "RSA-PSS", "EC", "ED25519", "X25519", "HMAC", NULL};
+    if (OpenSSL_version_num() >= VERSION_THAT_REMEMBERS) {
+        return;
+    }
+    whole = OSSL_PROVIDER_load(NULL, "default");
+    library = OSSL_LIB_CTX_new();
+    CHECK(whole != NULL && library != NULL, "OpenSSL has no default provider");
+    choose(decoders, OSSL_OP_DECODER, signers, "structure=SubjectPublicKeyInfo");
+    choose(keys, OSSL_OP_KEYMGMT, all, "");
+    CHECK(OSSL_PROVIDER_add_builtin(library, "kedge", begin) == 1 && OSSL_PROVIDER_load(library, "kedge") != NULL);
+}
+
+OSSL_LIB_CTX *tls_library(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, make_library);
+    return library;
+}

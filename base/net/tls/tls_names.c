@@ -1,0 +1,124 @@
+/* Whom a certificate is for. */
+#include "base/net/tls/tls_impl.h"
+#include <arpa/inet.h>
+#include <strings.h>
+
+/* Names are C strings elsewhere: one with a NUL in it would be taken for what stands before that. */
+static bool is_text(struct bytes name)
+{
+    return name.len == 0 || memchr(name.data, '\0', name.len) == NULL;
+}
+
+struct bytes tls_common_name(const X509 *certificate)
+{
+    const X509_NAME *subject = X509_get_subject_name(certificate);
+    unsigned char *text = NULL;
+    int last = -1, len = -1;
+    for (int at = -1; (at = X509_NAME_get_index_by_NID(subject, NID_commonName, at)) >= 0;) {
+        last = at;
+    }
+    if (last >= 0) {
+        len = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, last)));
+    }
+    if (len < 0) {
+        return bytes_of(OPENSSL_zalloc(1), 0);
+    }
+    struct bytes name = bytes_of(text, (size_t)len);
+    return is_text(name) ? name : bytes_of(text, 0);
+}
+
+static bool common_name_is(const X509 *certificate, const char *name)
+{
+    struct bytes own = tls_common_name(certificate);
+    bool same = bytes_equal(own, bytes_str(name));
+    OPENSSL_free((void *)(uintptr_t)own.data);
+    return same;
+}
+
+bool tls_names_have(X509 *certificate, const char *host)
+{
+    const unsigned flags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
+    size_t len = strlen(host);
+    len -= len > 0 && host[len - 1] == '.';
+    return X509_check_host(certificate, host, len, flags, NULL) == 1 || X509_check_ip_asc(certificate, host, 0) == 1;
+}
+
+bool tls_names_allowed(X509 *leaf, const struct tls_options *o)
+{
+    bool good = o->host_count == 0 && o->name_count == 0;
+    for (size_t i = 0; i < o->host_count && !good; i++) {
+        good = tls_names_have(leaf, o->hosts[i]);
+    }
+    for (size_t i = 0; i < o->name_count && !good; i++) {
+        good = common_name_is(leaf, o->names[i]);
+    }
+    return good;
+}
+
+static const char *text_of(struct arena *arena, const GENERAL_NAME *name, bool addresses)
+{
+    char text[INET6_ADDRSTRLEN];
+    if (!addresses && name->type == GEN_DNS) {
+        return arena_printf(arena, "%.*s", ASN1_STRING_length(name->d.dNSName),
+                            (const char *)ASN1_STRING_get0_data(name->d.dNSName));
+    }
+    if (!addresses || name->type != GEN_IPADD) {
+        return NULL;
+    }
+    int len = ASN1_STRING_length(name->d.iPAddress);
+    const unsigned char *address = ASN1_STRING_get0_data(name->d.iPAddress);
+    return len != 4 && len != 16
+               ? NULL
+               : arena_printf(arena, "%s", inet_ntop(len == 4 ? AF_INET : AF_INET6, address, text, sizeof text));
+}
+
+const char *const *tls_names(struct arena *arena, const X509 *certificate, bool addresses)
+{
+    GENERAL_NAMES *all = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    int count = all == NULL ? 0 : sk_GENERAL_NAME_num(all);
+    const char **out = arena_zalloc(arena, ((size_t)count + 1) * sizeof *out);
+    for (int i = 0, used = 0; i < count; i++) {
+        out[used] = text_of(arena, sk_GENERAL_NAME_value(all, i), addresses);
+        used += out[used] != NULL;
+    }
+    GENERAL_NAMES_free(all);
+    return out;
+}
+
+const char *tls_names_text(struct arena *arena, const char *const *names)
+{
+    const char *text = "";
+    for (; *names != NULL; names++) {
+        text = arena_printf(arena, "%s%s%s", text, *text == '\0' ? "" : ", ", *names);
+    }
+    return text;
+}
+
+/* Without SANs, and its common name would fit. */
+static bool is_legacy(const X509 *leaf, const char *host)
+{
+    struct bytes name = tls_common_name(leaf);
+    bool same = X509_get_ext_by_NID(leaf, NID_subject_alt_name, -1) < 0 && name.len == strlen(host) &&
+                strncasecmp((const char *)name.data, host, name.len) == 0;
+    OPENSSL_free((void *)(uintptr_t)name.data);
+    return same;
+}
+
+void tls_names_refuse(struct tls_verdict *diagnosis, const X509 *certificate, const char *host)
+{
+    struct arena arena = {0};
+    struct in6_addr ignored;
+    bool address = inet_pton(AF_INET, host, &ignored) == 1 || inet_pton(AF_INET6, host, &ignored) == 1;
+    const char *valid = tls_names_text(&arena, tls_names(&arena, certificate, address));
+    if (is_legacy(certificate, host)) {
+        tls_refuse(diagnosis, TLS_UNVERIFIED "certificate relies on legacy Common Name field, use SANs instead");
+    } else if (*valid != '\0') {
+        tls_refuse(diagnosis, TLS_UNVERIFIED "certificate is valid for %s, not %s", valid, host);
+    } else if (address) {
+        tls_refuse(diagnosis,
+                   TLS_UNVERIFIED "cannot validate certificate for %s because it doesn't contain any IP SANs", host);
+    } else {
+        tls_refuse(diagnosis, TLS_UNVERIFIED "certificate is not valid for any names, but wanted to match %s", host);
+    }
+    arena_free(&arena);
+}

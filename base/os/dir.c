@@ -1,0 +1,79 @@
+#include "base/os/dir.h"
+
+#include "base/arena.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+int dir_sync(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        return -1;
+    }
+    int rc = fsync(fd), failed = errno;
+    close(fd);
+    errno = failed;
+    return rc;
+}
+
+int dir_sync_of(const char *file)
+{
+    char *folder = mem_strdup(file), *slash = strrchr(folder, '/');
+    if (slash != NULL) {
+        slash[slash == folder] = '\0';
+    }
+    int rc = dir_sync(slash == NULL ? "." : folder), failed = errno;
+    free(folder);
+    errno = failed;
+    return rc;
+}
+
+int dir_make_parents(const char *path)
+{
+    char *above = mem_strdup(path);
+    int rc = 0;
+    for (char *slash = strchr(above, '/'); slash != NULL && rc == 0; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        if (slash != above) {
+            rc = mkdir(above, 0700) == 0 ? dir_sync_of(above) : errno == EEXIST ? 0 : -1;
+        }
+        *slash = '/';
+    }
+    int failed = errno;
+    free(above);
+    errno = failed;
+    return rc;
+}
+
+/* File systems keep blocks back for root, which is who root is outside of all user namespaces: uid 0 of a container may
+ * be anybody. Of nested ones only the innermost is told. */
+static bool is_root(void)
+{
+    unsigned long me = geteuid(), inside, outside, count;
+    FILE *map = fopen("/proc/self/uid_map", "re");
+    if (map == NULL) {
+        return me == 0;
+    }
+    bool root = false;
+    while (fscanf(map, "%lu %lu %lu", &inside, &outside, &count) == 3) {
+        root |= me >= inside && me - inside < count && outside + (me - inside) == 0;
+    }
+    fclose(map);
+    return root;
+}
+
+uint64_t dir_free_bytes(int fd)
+{
+    struct statvfs fs;
+    if (fstatvfs(fd, &fs) != 0 || fs.f_blocks == 0) {
+        return UINT64_MAX;
+    }
+    return (uint64_t)(is_root() ? fs.f_bfree : fs.f_bavail) * fs.f_frsize;
+}

@@ -1,0 +1,10 @@
+/* A write that goes on until all of it is written: what a signal interrupts, or what the kernel takes in pieces, is no error. */
+#ifndef BASE_OS_WRITE_ALL_H
+#define BASE_OS_WRITE_ALL_H
+
+#include "base/bytes.h"
+
+/* 0, or the errno of what stopped it; some of it may be written then. */
+int write_all(int fd, struct bytes data);
+
+#endif

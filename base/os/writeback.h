@@ -1,0 +1,23 @@
+/* Large files that are written while a log on the same disk waits for its syncs. What a kernel gathers and then writes all
+ * at once would hold them up for as long as it takes. */
+#ifndef BASE_OS_WRITEBACK_H
+#define BASE_OS_WRITEBACK_H
+
+#include <sys/types.h>
+
+/* As much as is written before the disk is waited for. */
+#define WRITEBACK_BYTES ((off_t)2 << 20)
+
+/* Waits until the file's bytes from `from` to `end` are on the disk. 0 or an errno: a write that failed is told here and by
+ * no later sync. The file is not durable yet: fsync. */
+int writeback_wait(int fd, off_t from, off_t end);
+/* The same, then leaves the disk to others for as long as that took. */
+int writeback_file(int fd, off_t from, off_t end);
+/* For whoever is waited for: the disk begins with the bytes from `from` to `end`, and those from `before` to `from`, the piece
+ * before, are waited for. So the disk is never idle, and a log's sync never has more than two pieces before it. */
+int writeback_quickly(int fd, off_t before, off_t from, off_t end);
+
+/* Writes all of a new file, in the same way; past the page cache, as far as the file system can: nobody reads it soon. */
+int writeback_write(int fd, const void *data, size_t len);
+
+#endif

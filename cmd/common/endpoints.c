@@ -1,0 +1,120 @@
+#include "cmd/common/endpoints.h"
+
+#include "base/check.h"
+#include "base/os/clock.h"
+#include "base/os/thread.h"
+#include <pthread.h>
+
+/* Without a leader a member still tells what it knows: that is when people want to see who is there. */
+static const char *list_members(struct session *s, Etcdserverpb__MemberListResponse **members)
+{
+    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    struct session_call what = {CLUSTER_MEMBER_LIST, true, s->timeout_ms};
+    const ProtobufCMessageDescriptor *type = &etcdserverpb__member_list_response__descriptor;
+    request.linearizable = true;
+    const char *error = session_unary(s, &what, &request.base, type, (ProtobufCMessage **)members);
+    if (error != NULL && client_connected(s->client) != NULL) {
+        request.linearizable = false;
+        error = session_unary(s, &what, &request.base, type, (ProtobufCMessage **)members);
+    }
+    return error;
+}
+
+const char *endpoints_find(struct session *s, const char *const **out, size_t *count)
+{
+    Etcdserverpb__MemberListResponse *members;
+    *out = s->endpoints;
+    *count = 0;
+    if (cli_bool(s->call, "cluster")) {
+        const char *error = list_members(s, &members);
+        if (error != NULL) {
+            return arena_printf(&s->call->arena, "failed to fetch endpoints from etcd cluster member list: %s", error);
+        }
+        size_t room = 1;
+        for (size_t i = 0; i < members->n_members; i++) {
+            room += members->members[i]->n_clienturls;
+        }
+        const char **urls = arena_zalloc(&s->call->arena, room * sizeof *urls);
+        for (size_t i = 0, n = 0; i < members->n_members; i++) {
+            for (size_t j = 0; j < members->members[i]->n_clienturls; j++) {
+                urls[n++] = members->members[i]->clienturls[j];
+            }
+        }
+        *out = urls;
+    }
+    while ((*out)[*count] != NULL) {
+        (*count)++;
+    }
+    return NULL;
+}
+
+int endpoints_open(struct session *s, struct cli_call *call, const char *const **out, size_t *count)
+{
+    int status = cli_bool(call, "cluster") ? session_open(s, call) : session_open_each(s, call);
+    if (status != 0) {
+        return status;
+    }
+    const char *error = endpoints_find(s, out, count);
+    return error == NULL ? 0 : session_end(s, cli_fail(CLI_ERROR, "%s", error));
+}
+
+static struct client *client_of(const struct session *s, const char *endpoint, bool at_once)
+{
+    const char *const one[] = {endpoint, NULL};
+    struct client_options options = session_options(s, one);
+    options.fail_fast = at_once;
+    return client_new(NULL, &options);
+}
+
+struct client *endpoints_client(const struct session *s, const char *endpoint)
+{
+    return client_of(s, endpoint, false);
+}
+
+/* --- asking all of them ------------------------------------------------------------------------------------------- */
+
+struct task {
+    const struct session *session;
+    const struct endpoint_question *question;
+    struct endpoint_answer *answer;
+    pthread_t thread;
+};
+
+static void *run(void *argument)
+{
+    struct task *task = argument;
+    const struct endpoint_question *q = task->question;
+    struct endpoint_answer *a = task->answer;
+    struct client *client = client_of(task->session, a->endpoint, q->at_once);
+    uint64_t begun = clock_monotonic_ns();
+    a->error = session_unary_on(task->session, client, &a->arena, &q->what, q->request, q->type, &a->response);
+    a->took_ns = clock_monotonic_ns() - begun;
+    if (q->then != NULL) {
+        q->then(task->session, client, a);
+    }
+    client_free(client);
+    return NULL;
+}
+
+struct endpoint_answer *endpoints_ask(struct session *s, const char *const *endpoints, size_t count,
+                                      const struct endpoint_question *question)
+{
+    struct endpoint_answer *answers = arena_zalloc(&s->call->arena, (count + 1) * sizeof *answers);
+    struct task *tasks = arena_zalloc(&s->call->arena, (count + 1) * sizeof *tasks);
+    for (size_t i = 0; i < count; i++) {
+        answers[i].endpoint = endpoints[i];
+        tasks[i] = (struct task){.session = s, .question = question, .answer = &answers[i]};
+        thread_start(&tasks[i].thread, "endpoint", run, &tasks[i]);
+    }
+    for (size_t i = 0; i < count; i++) {
+        pthread_join(tasks[i].thread, NULL);
+    }
+    return answers;
+}
+
+void endpoints_free(struct endpoint_answer *answers, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        arena_free(&answers[i].arena);
+    }
+}

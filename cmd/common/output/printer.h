@@ -1,0 +1,93 @@
+/* What commands print, in the five formats of etcdctl (output.tsv): simple, fields, json, table, protobuf. Each
+ * function appends to `out` and returns 0, or an exit status after a message when the format has nothing for this
+ * answer. An answer that has no table is printed as in format simple: etcdctl refuses it, after it has done what was
+ * asked, to everybody who has ETCDCTL_WRITE_OUT=table. */
+#ifndef CMD_COMMON_OUTPUT_PRINTER_H
+#define CMD_COMMON_OUTPUT_PRINTER_H
+
+#include "base/arena.h"
+#include "base/bytes.h"
+#include "kv/rpc.pb-c.h"
+
+enum print_format { PRINT_SIMPLE, PRINT_FIELDS, PRINT_JSON, PRINT_TABLE, PRINT_PROTOBUF };
+
+struct printer {
+    enum print_format format;
+    bool hex;        /* --hex */
+    bool value_only; /* --print-value-only */
+    bool count_only; /* --count-only */
+    struct buffer out;
+    struct arena *arena;
+};
+
+/* "simple", ...: false when there is no such format. */
+bool printer_find_format(const char *name, enum print_format *out);
+/* Is it one to be read by people, in which they may be told more? */
+static inline bool printer_is_text(const struct printer *p)
+{
+    return p->format == PRINT_SIMPLE || p->format == PRINT_TABLE;
+}
+/* Writes what was printed to stdout and flushes it. */
+void printer_flush(struct printer *p);
+void printer_free(struct printer *p);
+
+int printer_get(struct printer *p, const Etcdserverpb__RangeResponse *r);
+int printer_put(struct printer *p, const Etcdserverpb__PutResponse *r);
+int printer_delete(struct printer *p, const Etcdserverpb__DeleteRangeResponse *r);
+int printer_txn(struct printer *p, const Etcdserverpb__TxnResponse *r);
+int printer_watch(struct printer *p, const Etcdserverpb__WatchResponse *r);
+int printer_grant(struct printer *p, const Etcdserverpb__LeaseGrantResponse *r);
+int printer_revoke(struct printer *p, int64_t id, const Etcdserverpb__LeaseRevokeResponse *r);
+int printer_keep_alive(struct printer *p, const Etcdserverpb__LeaseKeepAliveResponse *r);
+int printer_time_to_live(struct printer *p, const Etcdserverpb__LeaseTimeToLiveResponse *r, bool keys);
+int printer_leases(struct printer *p, const Etcdserverpb__LeaseLeasesResponse *r);
+int printer_members(struct printer *p, const Etcdserverpb__MemberListResponse *r);
+/* What all answers about members have. */
+struct member_answer {
+    const ProtobufCMessage *message; /* the whole */
+    const Etcdserverpb__ResponseHeader *header;
+    const Etcdserverpb__Member *added; /* NULL but for MemberAdd */
+    Etcdserverpb__Member *const *members;
+    size_t count;
+};
+/* done: what was done to which member, for format simple ("removed from"). */
+int printer_member_change(struct printer *p, const char *done, uint64_t id, const struct member_answer *answer);
+int printer_move_leader(struct printer *p, uint64_t from, uint64_t to, const Etcdserverpb__MoveLeaderResponse *r);
+/* action: "validate", "enable", "cancel". */
+int printer_downgrade(struct printer *p, const char *action, const Etcdserverpb__DowngradeResponse *r);
+int printer_alarms(struct printer *p, const Etcdserverpb__AlarmResponse *r);
+
+/* Answers about users and roles (print_auth.c). These have no table, and some have no fields: who asks for that is told so
+ * after what he asked for was done, as etcdctl does it. */
+int printer_auth_status(struct printer *p, const Etcdserverpb__AuthStatusResponse *r);
+/* A change: `done` is what format simple says of it, the other formats print the header. */
+int printer_auth_change(struct printer *p, const char *done, const ProtobufCMessage *message,
+                        const Etcdserverpb__ResponseHeader *header);
+int printer_user(struct printer *p, const char *name, const Etcdserverpb__AuthUserGetResponse *r);
+int printer_users(struct printer *p, const Etcdserverpb__AuthUserListResponse *r);
+int printer_role(struct printer *p, const char *name, const Etcdserverpb__AuthRoleGetResponse *r);
+int printer_roles(struct printer *p, const Etcdserverpb__AuthRoleListResponse *r);
+
+/* Answers about endpoints, each with the endpoint that it is from. */
+struct endpoint_health {
+    const char *endpoint;
+    bool healthy;
+    const char *took;  /* "3.6ms", "" if nothing was asked */
+    const char *error; /* "" = none */
+};
+struct endpoint_status {
+    const char *endpoint;
+    const Etcdserverpb__StatusResponse *status;
+};
+struct endpoint_hash {
+    const char *endpoint;
+    const Etcdserverpb__HashKVResponse *hash;
+};
+/* In format simple, unhealthy endpoints are told on stderr. */
+int printer_health(struct printer *p, const struct endpoint_health *items, size_t count);
+int printer_status(struct printer *p, const struct endpoint_status *items, size_t count);
+int printer_hashes(struct printer *p, const struct endpoint_hash *items, size_t count);
+
+const char *printer_event_name(int type);
+
+#endif

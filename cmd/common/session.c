@@ -1,0 +1,404 @@
+#include "cmd/common/session.h"
+#include "base/net/loop.h"
+#include "base/net/srv.h"
+#include "base/os/clock.h"
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define MS INT64_C(1000000)
+#define DEFAULT_SEND_LIMIT ((size_t)2 << 20)
+#define RETRY_MS 25
+#define RETRY_ATTEMPTS 100 /* of a call without a time limit, as etcd's client */
+
+/* --- settings ----------------------------------------------------------------------------------------------------- */
+
+static uint64_t milliseconds(const struct cli_call *call, const char *flag)
+{
+    int64_t ns = cli_number(call, flag);
+    return ns <= 0 ? 0 : (uint64_t)((ns + MS - 1) / MS);
+}
+
+static int compare_values(const void *a, const void *b)
+{
+    return strcmp((*(const struct cli_value *const *)a)->flag->name, (*(const struct cli_value *const *)b)->flag->name);
+}
+
+/* --debug: what the settings are, as variables. */
+static void tell_settings(const struct cli_call *call)
+{
+    const struct cli_value *sorted[64];
+    size_t count = 0;
+    for (size_t i = 0; i < call->value_count && count < 64; i++) {
+        if (call->values[i].inherited) {
+            sorted[count++] = &call->values[i];
+        }
+    }
+    qsort(sorted, count, sizeof sorted[0], compare_values);
+    for (size_t i = 0; i < count; i++) {
+        fprintf(stderr, "%s_", call->program->variables);
+        for (const char *p = sorted[i]->flag->name; *p != '\0'; p++) {
+            fputc(*p == '-' ? '_' : *p - (*p >= 'a' && *p <= 'z' ? 'a' - 'A' : 0), stderr);
+        }
+        bool list = sorted[i]->flag->type == CLI_STRINGS;
+        fprintf(stderr, list ? "=[%s]\n" : "=%s\n", sorted[i]->text);
+    }
+}
+
+static bool is_socket(const char *endpoint)
+{
+    return strncmp(endpoint, "unix:", 5) == 0 || strncmp(endpoint, "unixs:", 6) == 0;
+}
+
+/* "host:99999" would be tried in vain. What has no port gets 2379. */
+static bool good_port(const char *endpoint)
+{
+    const char *scheme = strstr(endpoint, "://");
+    const char *host = scheme == NULL ? endpoint : scheme + 3;
+    const char *colon = memrchr(host, ':', strcspn(host, "/"));
+    if (colon == NULL || strchr(colon, ']') != NULL) {
+        return true;
+    }
+    char *end;
+    long port = strtol(colon + 1, &end, 10);
+    return end != colon + 1 && (*end == '\0' || *end == '/') && port > 0 && port <= 65535;
+}
+
+/* "http//host", "http:/host", "https:host". */
+static bool good_scheme(const char *endpoint)
+{
+    size_t len = strncasecmp(endpoint, "http", 4) == 0 ? 4 : 0;
+    len += len > 0 && tolower((unsigned char)endpoint[4]) == 's';
+    return len == 0 || (endpoint[len] != ':' && endpoint[len] != '/') || strncmp(endpoint + len, "://", 3) == 0 ||
+           strspn(endpoint + len + 1, "0123456789") > 0; /* a host of that name */
+}
+
+int session_check_endpoints(const char *const *endpoints)
+{
+    for (; *endpoints != NULL; endpoints++) {
+        const char *wrong = is_socket(*endpoints)               ? NULL /* whose name may have anything */
+                            : strcmp(*endpoints, "=") == 0      ? "no blank may stand around the \"=\" of a flag"
+                            : strpbrk(*endpoints, " ;") != NULL ? "several endpoints have commas between them"
+                            : !good_scheme(*endpoints)          ? "it begins with http:// or https://"
+                            : !good_port(*endpoints)            ? "a port is a number from 1 to 65535"
+                                                                : NULL;
+        if (wrong != NULL) {
+            return cli_fail(CLI_ERROR, "endpoint %s: %s", *endpoints, wrong);
+        }
+    }
+    return 0;
+}
+
+/* Spaces around an endpoint ("a:1, b:1") are none of it. */
+static const char *const *trimmed(struct arena *arena, const char *const *texts)
+{
+    size_t count = 0;
+    while (texts[count] != NULL) {
+        count++;
+    }
+    const char **out = arena_zalloc(arena, (count + 1) * sizeof *out);
+    for (size_t i = 0; i < count; i++) {
+        const char *start = texts[i] + strspn(texts[i], " \t\n");
+        size_t len = strlen(start);
+        while (len > 0 && strchr(" \t\n", start[len - 1]) != NULL) {
+            len--;
+        }
+        out[i] = arena_printf(arena, "%.*s", (int)len, start);
+    }
+    return out;
+}
+
+/* An empty file name is most likely a script's variable that is not set. */
+static int check_files(const struct cli_call *call)
+{
+    static const char *const names[] = {"cert", "key", "cacert"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (cli_given(call, names[i]) && *cli_string(call, names[i]) == '\0') {
+            return cli_fail(CLI_BAD_ARGS, "empty string is passed to --%s option", names[i]);
+        }
+    }
+    return 0;
+}
+
+struct client_options session_options(const struct session *s, const char *const *endpoints)
+{
+    uint64_t dial_ms = milliseconds(s->call, "dial-timeout");
+    struct client_options options = {
+        .endpoints = endpoints,
+        .user_agent = "kedgectl",
+        .tls = &s->tls.options,
+        .tls_always = s->tls.always,
+        .dial_timeout_ms = dial_ms,
+        .connect_wait_ms = dial_ms > s->timeout_ms ? dial_ms : s->timeout_ms,
+        .keepalive_time_ms = client_ping_ms(milliseconds(s->call, "keepalive-time")),
+        .keepalive_timeout_ms = milliseconds(s->call, "keepalive-timeout"),
+        .max_receive_bytes = (size_t)cli_number(s->call, "max-recv-bytes"),
+    };
+    login_apply(&s->login, &options);
+    return options;
+}
+
+uint64_t session_long_timeout_ms(const struct session *s)
+{
+    return cli_given(s->call, "command-timeout") ? s->timeout_ms : 0;
+}
+
+static uint64_t now_ms(void)
+{
+    return clock_monotonic_ns() / 1000000;
+}
+
+/* What a command waits for is told once: soon to who sits at a terminal, later into a log. Whether a command that
+ * succeeds in the end had to wait is nothing that scripts should find in its output. */
+static void on_waiting(void *owner, struct client *client, uint64_t since_ms)
+{
+    enum { PERSON_MS = 1000, LOG_MS = 5000 };
+    struct session *s = owner;
+    struct arena arena = {0};
+    if (s->told_ms != since_ms && now_ms() - since_ms >= (isatty(STDERR_FILENO) ? PERSON_MS : LOG_MS)) {
+        s->told_ms = since_ms;
+        fprintf(stderr, "No connection yet: %s\n", client_trouble(client, &arena));
+        arena_free(&arena);
+    }
+}
+
+/* etcd's client does not begin with limits that are the wrong way round. */
+static int check_limits(const struct cli_call *call)
+{
+    long long receive = cli_number(call, "max-recv-bytes"), send = cli_number(call, "max-request-bytes");
+    return receive <= 0 || send <= receive
+               ? 0
+               : cli_fail(CLI_BAD_CONNECTION,
+                          "gRPC message recv limit (%lld bytes) must be greater than send limit (%lld bytes)", receive,
+                          send);
+}
+
+static void tell_left_out(const char *url)
+{
+    fprintf(stderr, "ignoring discovered insecure endpoint \"%s\"\n", url);
+}
+
+/* --discovery-srv. 0, and maybe no endpoint; or the exit status after a message. */
+static int discover(struct cli_call *call, const char *const **out)
+{
+    const char *domain = cli_string(call, "discovery-srv");
+    struct srv_clients found;
+    const char *error =
+        *domain == '\0' ? NULL : srv_clients(&call->arena, domain, cli_string(call, "discovery-srv-name"), &found);
+    if (*domain == '\0' || error != NULL) {
+        return error == NULL ? 0 : cli_fail(CLI_ERROR, "%s", error);
+    }
+    if (!cli_bool(call, "insecure-discovery")) {
+        srv_clients_secure(&found, tell_left_out);
+    }
+    *out = found.count > 0 ? found.urls : *out;
+    return 0;
+}
+
+/* known: the servers are those of --endpoints, whatever DNS knows. */
+static int open_settings(struct session *s, struct cli_call *call, bool known)
+{
+    static const char *const watch_variables[] = {"ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END", NULL};
+    bool watches = strcmp(call->command->path, "watch") == 0;
+    *s = (struct session){.call = call, .printer = {.arena = &call->arena}};
+    cli_take_variables(call, watches ? watch_variables : NULL);
+    if (cli_bool(call, "debug")) {
+        tell_settings(call);
+    }
+    int status = check_files(call);
+    if (status != 0) {
+        return status;
+    }
+    if (!cli_check_later(call)) {
+        return CLI_BAD_FEATURE;
+    }
+    if ((status = session_settle_tls(call, "", &s->tls)) != 0) {
+        return status;
+    }
+    login_settle(call, "", "Password: ", &s->login);
+    s->endpoints = trimmed(&call->arena, cli_strings(call, "endpoints"));
+    status = known ? 0 : discover(call, &s->endpoints);
+    status = status != 0 ? status : session_check_endpoints(s->endpoints);
+    if (status != 0) {
+        return status;
+    }
+    if (!printer_find_format(cli_string(call, "write-out"), &s->printer.format)) {
+        return cli_fail(CLI_BAD_FEATURE, "unsupported output format%s",
+                        cli_advice(" (simple, json, table, fields or protobuf)"));
+    }
+    s->printer.hex = cli_bool(call, "hex");
+    status = check_limits(call);
+    if (status != 0) {
+        return status;
+    }
+    s->timeout_ms = milliseconds(call, "command-timeout");
+    s->no_time = s->timeout_ms == 0;
+    s->timeout_ms = s->no_time ? 1 : s->timeout_ms;
+    int64_t limit = cli_number(call, "max-request-bytes");
+    s->send_limit = limit > 0 ? (size_t)limit : DEFAULT_SEND_LIMIT;
+    if (s->endpoints[0] != NULL) {
+        struct client_options options = session_options(s, s->endpoints);
+        options.on_waiting = on_waiting;
+        options.owner = s;
+        s->client = client_new(NULL, &options);
+    }
+    return 0;
+}
+
+int session_open_each(struct session *s, struct cli_call *call)
+{
+    return open_settings(s, call, true);
+}
+
+int session_open(struct session *s, struct cli_call *call)
+{
+    int status = open_settings(s, call, false);
+    if (status != 0) {
+        return status;
+    }
+    const char *error = s->client == NULL ? "etcdclient: no available endpoints" : login_begin(s);
+    if (error != NULL) {
+        session_close(s);
+        return cli_fail(CLI_BAD_CONNECTION, "%s", error);
+    }
+    return 0;
+}
+
+void session_close(struct session *s)
+{
+    if (s->client != NULL) {
+        client_free(s->client);
+        s->client = NULL;
+    }
+    printer_free(&s->printer);
+}
+
+int session_end(struct session *s, int status)
+{
+    printer_flush(&s->printer);
+    session_close(s);
+    return status;
+}
+
+/* --- calls -------------------------------------------------------------------------------------------------------- */
+
+/* etcd's client knows these texts and shows them without the gRPC status around them (errors.tsv, kind client). */
+static bool is_etcd_error(const char *text)
+{
+    static const struct {
+        enum grpc_code code;
+        const char *text;
+    } errors[] = {
+#define X(name, grpc, words) {grpc, words},
+        ERROR_LIST(X)
+#undef X
+    };
+    for (size_t i = 0; i < sizeof errors / sizeof errors[0]; i++) {
+        if (errors[i].code != GRPC_UNKNOWN && strncmp(errors[i].text, "etcdserver: ", 12) == 0 &&
+            strcmp(errors[i].text, text) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const char *session_status(struct arena *arena, enum grpc_code code, const char *text)
+{
+    return arena_printf(arena, "rpc error: code = %s desc = %s", grpc_code_name(code), text);
+}
+
+const char *session_error(struct arena *arena, enum grpc_code code, const char *text, bool timed)
+{
+    if (is_etcd_error(text)) {
+        bool nobody = strcmp(text, error_text(ERR_USER_EMPTY)) == 0;
+        return arena_printf(arena, "%s%s", text,
+                            nobody ? cli_advice(" (authentication is on: --user NAME:PASSWORD)") : "");
+    }
+    if (timed && code == GRPC_DEADLINE_EXCEEDED) {
+        return SESSION_TIMED_OUT;
+    }
+    return session_status(arena, code, text);
+}
+
+/* A member answers this also without a leader. */
+static void explain_answer(const struct session *s, struct arena *arena, const char *endpoint)
+{
+    enum { ASK_MS = 500 };
+    const char *const one[] = {endpoint, NULL};
+    struct client_options options = session_options(s, one);
+    struct client *client = client_new(NULL, &options);
+    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    Etcdserverpb__StatusResponse *response;
+    struct client_status status;
+    client_unary(client, MAINTENANCE_STATUS, ASK_MS, &request.base, &etcdserverpb__status_response__descriptor, arena,
+                 (ProtobufCMessage **)&response, &status);
+    if (status.code == GRPC_OK && response->leader == 0) {
+        fprintf(stderr, "No leader: %s does not reach enough members of its cluster\n", endpoint);
+    } else {
+        fprintf(stderr, "No answer: %s is connected, but %s\n", endpoint,
+                status.code == GRPC_OK ? "took too long" : "does not answer");
+    }
+    client_free(client);
+}
+
+static void explain(const struct session *s, struct client *client, struct arena *arena, const char *endpoint)
+{
+    const char *trouble = client_trouble(client, arena);
+    if (endpoint != NULL) {
+        explain_answer(s, arena, endpoint);
+    } else if (trouble != NULL && (client != s->client || s->told_ms == 0)) {
+        fprintf(stderr, "No connection: %s\n", trouble);
+    }
+}
+
+const char *session_failure(const struct session *s, struct client *client, struct arena *arena,
+                            const struct client_status *status, bool timed)
+{
+    if (status->code == GRPC_UNAVAILABLE && client_hopeless(client)) {
+        return client_trouble(client, arena);
+    }
+    timed = timed || status->endpoint == NULL; /* the wait for a connection always has a limit */
+    if (status->code == GRPC_DEADLINE_EXCEEDED && timed) {
+        explain(s, client, arena, status->endpoint);
+    }
+    return session_error(arena, status->code, status->text, timed);
+}
+
+const char *session_unary_on(const struct session *s, struct client *client, struct arena *arena,
+                             const struct session_call *what, const ProtobufCMessage *request,
+                             const ProtobufCMessageDescriptor *type, ProtobufCMessage **response)
+{
+    struct client_status status = {0};
+    uint64_t end = now_ms() + what->timeout_ms, left = what->timeout_ms;
+    size_t size = protobuf_c_message_get_packed_size(request);
+    if (s->no_time && what->timeout_ms == s->timeout_ms) {
+        return SESSION_TIMED_OUT;
+    }
+    if (size > s->send_limit) {
+        return arena_printf(arena,
+                            "rpc error: code = ResourceExhausted desc = trying to send message larger than max "
+                            "(%zu vs. %zu)",
+                            size, s->send_limit);
+    }
+    for (int attempt = 1;; attempt++) {
+        enum grpc_code code = client_unary(client, what->path, left, request, type, arena, response, &status);
+        if (code == GRPC_OK) {
+            return NULL;
+        }
+        uint64_t now = now_ms();
+        bool again = code == GRPC_UNAVAILABLE && what->repeatable &&
+                     (what->timeout_ms > 0 ? now + RETRY_MS < end : attempt < RETRY_ATTEMPTS);
+        if (!again || client_hopeless(client)) {
+            return session_failure(s, client, arena, &status, what->timeout_ms > 0);
+        }
+        usleep(RETRY_MS * 1000);
+        left = what->timeout_ms > 0 ? end - now : 0;
+    }
+}
+
+const char *session_unary(struct session *s, const struct session_call *what, const ProtobufCMessage *request,
+                          const ProtobufCMessageDescriptor *type, ProtobufCMessage **response)
+{
+    return session_unary_on(s, s->client, &s->call->arena, what, request, type, response);
+}

@@ -1,9 +1,0 @@
-/* A start that can't go on. */
-#ifndef CMD_KEDGE_REFUSE_H
-#define CMD_KEDGE_REFUSE_H
-
-/* Ends the process with what is wrong, with which file or folder, and why; advice: what would be right, NULL = it is
- * plain. */
-__attribute__((noreturn)) void refuse_start(const char *what, const char *path, const char *reason, const char *advice);
-
-#endif

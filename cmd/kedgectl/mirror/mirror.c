@@ -1,0 +1,253 @@
+/* make-mirror: copies the keys of one cluster to another, and then every change, in the source's order, until it is
+ * interrupted or something fails.
+ *
+ * The copy is of one revision: pages of keys, their puts sent side by side, since they do not depend on each other.
+ * Changes go one transaction after another, one for all that the source changed at one revision (in pieces of
+ * --max-txn-ops). Both sides may be kedge or etcd. What is sent twice after a broken connection does no harm: puts and
+ * deletes of the newest state, in order.
+ *
+ * A key that the source lost while nobody mirrored it stays in the destination, where it may be somebody else's: only
+ * --delete removes it. Who stops a mirror is told the revision to go on from (--rev), which misses nothing. */
+#include "cmd/kedgectl/mirror/mirror.h"
+
+#include "base/net/loop.h"
+#include "cmd/common/signals.h"
+#include "cmd/kedgectl/verbs.h"
+#include <stdio.h>
+#include <unistd.h>
+
+#define TELL_MS 30000
+#define REOPEN_MS 200
+
+static void on_tell(struct loop_timer *timer)
+{
+    struct mirror *m = container_of(timer, struct mirror, tell);
+    struct loop *loop = client_loop(m->session->client);
+    printf("%lld\n", (long long)m->copied);
+    fflush(stdout);
+    loop_timer_set(loop, timer, loop_now_ms(loop) + TELL_MS);
+}
+
+/* --- where to go on ----------------------------------------------------------------------------------------------- */
+
+static _Atomic int64_t reached; /* the first revision that is not copied yet, once all before it is */
+
+static void tell_reached(void)
+{
+    char text[96] = "To go on from here later: --rev=", digits[24];
+    size_t len = strlen(text), count = 0;
+    int64_t revision = reached;
+    if (revision == 0) {
+        return;
+    }
+    for (; revision > 0; revision /= 10) {
+        digits[count++] = (char)('0' + revision % 10);
+    }
+    while (count > 0) {
+        text[len++] = digits[--count];
+    }
+    text[len++] = '\n';
+    ssize_t written = write(STDERR_FILENO, text, len);
+    (void)written;
+}
+
+static void on_ending(int number)
+{
+    tell_reached();
+    raise(number);
+}
+
+static void note_reached(struct mirror *m, int64_t next_revision)
+{
+    m->next_revision = next_revision;
+    reached = next_revision;
+}
+
+/* --- what changes ------------------------------------------------------------------------------------------------- */
+
+static const char *add_event(struct mirror_txn *txn, const Mvccpb__Event *event)
+{
+    ProtobufCBinaryData key = mirror_renamed(txn->mirror, txn->arena, event->kv->key);
+    return event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE ? mirror_txn_delete(txn, key)
+                                                            : mirror_txn_put(txn, key, event->kv->value);
+}
+
+static const char *take_events(struct mirror *m, struct arena *arena, const Etcdserverpb__WatchResponse *r)
+{
+    struct mirror_txn txn = {.mirror = m, .arena = arena};
+    const char *error = NULL;
+    int64_t revision = 0;
+    txn.ops = arena_alloc(arena, (r->n_events + 1) * sizeof(Etcdserverpb__RequestOp *));
+    for (size_t i = 0; i < r->n_events && error == NULL; i++) {
+        const Mvccpb__Event *event = r->events[i];
+        if (event->kv == NULL) {
+            continue;
+        }
+        if (revision != 0 && event->kv->mod_revision != revision) {
+            error = mirror_txn_commit(&txn);
+        }
+        revision = event->kv->mod_revision;
+        error = error != NULL ? error : add_event(&txn, event);
+    }
+    error = error != NULL ? error : mirror_txn_commit(&txn);
+    if (error == NULL && revision != 0) {
+        note_reached(m, revision + 1);
+    }
+    return error;
+}
+
+static const char *take_answer(struct mirror *m, struct arena *arena, const Etcdserverpb__WatchResponse *r)
+{
+    if (r->compact_revision != 0) {
+        return error_text(ERR_COMPACTED);
+    }
+    if (r->canceled) {
+        return *r->cancel_reason != '\0' ? r->cancel_reason : "the source has ended the watch";
+    }
+    bool progress = r->n_events == 0 && !r->created && r->header != NULL;
+    if (progress && r->header->revision >= m->next_revision) { /* nothing to copy up to there */
+        note_reached(m, r->header->revision + 1);
+    }
+    return take_events(m, arena, r);
+}
+
+static struct client_stream *open_watch(struct mirror *m)
+{
+    Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+    Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+    struct client_stream *stream = client_stream_open(m->session->client, WATCH_WATCH, 0);
+    mirror_range(&m->session->call->arena, m->prefix, &create.key, &create.range_end);
+    create.start_revision = m->next_revision;
+    create.progress_notify = true; /* so that a quiet source may be compacted while we watch */
+    request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    request.create_request = &create;
+    client_stream_send(stream, &request.base);
+    return stream;
+}
+
+/* Until the stream breaks (NULL) or something fails. */
+static const char *follow_stream(struct mirror *m)
+{
+    struct client_stream *stream = open_watch(m);
+    struct client_status status = {0};
+    struct arena arena = {0};
+    ProtobufCMessage *message;
+    const char *error = NULL;
+    while (error == NULL && client_stream_receive(stream, -1, &etcdserverpb__watch_response__descriptor, &arena,
+                                                  &message, &status) > 0) {
+        mirror_answered(m, m->session->client);
+        const Etcdserverpb__WatchResponse *answer = (const Etcdserverpb__WatchResponse *)message;
+        if (answer->canceled && login_renew(answer->cancel_reason, m->session->client)) {
+            break;
+        }
+        error = mirror_kept(m, take_answer(m, &arena, answer));
+        arena_reset(&arena);
+    }
+    bool final = status.code == GRPC_PERMISSION_DENIED || status.code == GRPC_UNAUTHENTICATED ||
+                 status.code == GRPC_UNIMPLEMENTED || status.code == GRPC_INVALID_ARGUMENT;
+    if (error == NULL && final) {
+        error = session_error(&m->session->call->arena, status.code, status.text, false);
+    }
+    client_stream_close(stream);
+    arena_free(&arena);
+    return error;
+}
+
+static const char *follow(struct mirror *m)
+{
+    for (;;) {
+        const char *error = follow_stream(m);
+        if (error != NULL) {
+            return error;
+        }
+        usleep(REOPEN_MS * 1000);
+    }
+}
+
+/* The history that was to be followed is gone: the destination, or this program, was away for too long. */
+static bool is_compacted(const char *error)
+{
+    return strcmp(error, error_text(ERR_COMPACTED)) == 0;
+}
+
+/* --- the command -------------------------------------------------------------------------------------------------- */
+
+static int check_flags(const struct cli_call *call)
+{
+    if (cli_bool(call, "delete") && cli_number(call, "rev") > 1) {
+        return cli_fail(CLI_BAD_ARGS,
+                        "--delete compares all keys at the beginning, and --rev leaves that out: choose one");
+    }
+    if (cli_bool(call, "no-dest-prefix") && *cli_string(call, "dest-prefix") != '\0') {
+        return cli_fail(CLI_BAD_ARGS,
+                        "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one");
+    }
+    return 0;
+}
+
+static const char *mirror(struct mirror *m)
+{
+    const struct cli_call *call = m->session->call;
+    struct loop *loop = client_loop(m->session->client);
+    int64_t revision = cli_number(call, "rev");
+    m->tell.fire = on_tell;
+    loop_timer_set(loop, &m->tell, loop_now_ms(loop) + TELL_MS);
+    signals_catch(on_ending);
+    /* From a given revision on there is nothing to copy: the history is followed from there. */
+    m->next_revision = revision;
+    const char *error = revision > 1 ? NULL : mirror_copy(m);
+    for (;;) {
+        if (error == NULL) {
+            reached = m->next_revision;
+            error = follow(m);
+        }
+        if (!is_compacted(error) || !m->deletes) {
+            break;
+        }
+        fprintf(stderr, "The source has forgotten what changed meanwhile: all keys are compared again\n");
+        reached = 0;
+        error = mirror_copy(m);
+    }
+    loop_timer_stop(loop, &m->tell);
+    if (!is_compacted(error)) {
+        tell_reached();
+    }
+    return error;
+}
+
+int verb_make_mirror(struct cli_call *call)
+{
+    struct session s;
+    struct session_tls to;
+    struct login other_login;
+    if (call->arg_count != 1) {
+        return cli_fail(CLI_BAD_ARGS, "make-mirror takes one destination argument");
+    }
+    int status = session_open(&s, call);
+    if (status != 0) {
+        return status;
+    }
+    const char *const endpoints[] = {call->args[0], NULL};
+    status = check_flags(call);
+    status = status != 0 ? status : session_check_endpoints(endpoints);
+    status = status != 0 ? status : session_settle_tls(call, "dest-", &to);
+    if (status != 0) {
+        return session_end(&s, status);
+    }
+    login_settle(call, "dest-", "Destination Password: ", &other_login);
+    const char *other = cli_string(call, "dest-prefix"), *prefix = cli_string(call, "prefix");
+    struct mirror m = {
+        .session = &s,
+        .prefix = prefix,
+        .other_prefix = cli_bool(call, "no-dest-prefix") || *other != '\0' ? other : prefix,
+        .max_ops = (size_t)cli_number(call, "max-txn-ops"),
+        .deletes = cli_bool(call, "delete"),
+    };
+    client_free(s.client);
+    s.client = mirror_client(&m, NULL, s.endpoints, &s.tls, &s.login);
+    m.destination = mirror_client(&m, client_loop(s.client), endpoints, &to, &other_login);
+    const char *error = mirror(&m);
+    status = cli_fail(CLI_ERROR, "%s", error);
+    client_free(m.destination);
+    return session_end(&s, status);
+}

@@ -1,0 +1,218 @@
+/* top: who fills the store, who floods it, who is there. Printed once; on a terminal it goes on. */
+#include "cmd/kedgectl/status/top.h"
+#include "base/os/clock.h"
+#include "base/text/gotext.h"
+#include "cmd/common/output/print.h"
+#include "cmd/common/signals.h"
+#include "cmd/kedgectl/verbs.h"
+#include <poll.h>
+#include <stdio.h>
+#include <sys/ioctl.h>
+#include <termios.h>
+#include <unistd.h>
+
+#define SAMPLE_MS 1000 /* between two answers where there is no terminal */
+
+/* The last two answers. */
+struct answers {
+    struct top_answer both[2];
+    unsigned last;
+};
+
+/* Whatever a question leaves in the command's arena goes with its answer: a terminal may stay open for days. */
+static const char *look(struct top *top, struct answers *answers)
+{
+    struct top_answer *next = &answers->both[1 - answers->last];
+    struct arena *arena = &top->s.call->arena;
+    const char *error = top->page->begin == NULL ? NULL : top->page->begin(top);
+    if (error != NULL) {
+        return error;
+    }
+    arena_free(&next->arena);
+    struct arena kept = *arena;
+    *next = (struct top_answer){0};
+    *arena = (struct arena){0};
+    error = top->page->ask(top, next);
+    next->at_ns = clock_monotonic_ns();
+    arena_join(&next->arena, arena);
+    *arena = kept;
+    answers->last = 1 - answers->last;
+    return error;
+}
+
+static void print(const struct top *top, const struct answers *answers, const struct top_screen *screen)
+{
+    const struct top_answer *now = &answers->both[answers->last], *before = &answers->both[1 - answers->last];
+    top->page->print(top, now, before->message == NULL ? now : before, screen);
+}
+
+static void forget(struct answers *answers)
+{
+    for (int i = 0; i < 2; i++) {
+        arena_free(&answers->both[i].arena);
+        answers->both[i] = (struct top_answer){0};
+    }
+}
+
+/* --- once --------------------------------------------------------------------------------------------------------- */
+
+static int once(struct top *top, struct answers *answers)
+{
+    struct printer *p = &top->s.printer;
+    const char *error = look(top, answers);
+    if (error == NULL && p->format != PRINT_SIMPLE && p->format != PRINT_TABLE) {
+        return print_encoded(p, answers->both[answers->last].message);
+    }
+    if (error == NULL && top->page->has_rates) {
+        usleep(SAMPLE_MS * 1000);
+        error = look(top, answers);
+    }
+    if (error != NULL) {
+        return cli_fail(CLI_ERROR, "%s", error);
+    }
+    print(top, answers, &(struct top_screen){&p->out, p->arena, SIZE_MAX, SIZE_MAX});
+    if (answers->both[answers->last].missing != NULL) {
+        fprintf(stderr, "%s\n", answers->both[answers->last].missing);
+    }
+    return CLI_OK;
+}
+
+/* --- on a terminal ------------------------------------------------------------------------------------------------ */
+
+static struct termios before; /* the terminal as it was */
+
+static void restore_terminal(void)
+{
+    static const char show[] = "\033[?25h\033[?1049l";
+    tcsetattr(STDIN_FILENO, TCSANOW, &before);
+    (void)!write(STDOUT_FILENO, show, sizeof show - 1);
+}
+
+static void on_ending(int number)
+{
+    restore_terminal();
+    raise(number);
+}
+
+static void take_terminal(void)
+{
+    struct termios quiet;
+    tcgetattr(STDIN_FILENO, &before);
+    quiet = before;
+    quiet.c_lflag &= ~(tcflag_t)(ECHO | ICANON);
+    signals_catch(on_ending);
+    tcsetattr(STDIN_FILENO, TCSANOW, &quiet);
+    printf("\033[?1049h\033[?25l");
+    fflush(stdout);
+}
+
+static void draw(const struct top *top, const struct answers *answers)
+{
+    struct buffer out = {0};
+    struct arena arena = {0};
+    struct winsize size = {0};
+    const char *missing = answers->both[answers->last].missing;
+    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_row < 5 || size.ws_col < 20) {
+        size = (struct winsize){.ws_row = 24, .ws_col = 80};
+    }
+    buffer_printf(&out, "\033[H\033[J%.*s\n", size.ws_col,
+                  missing != NULL ? missing
+                                  : "1 members  2 keys  3 clients  4 watchers  5 events  s: another order  q: end");
+    print(top, answers, &(struct top_screen){&out, &arena, size.ws_row - 4U, size.ws_col});
+    fwrite(out.data, 1, out.len, stdout);
+    fflush(stdout);
+    buffer_free(&out);
+    arena_free(&arena);
+}
+
+/* Another page has answers of its own. */
+static void turn_to(struct top *top, struct answers *answers, char key)
+{
+    const struct top_page *page = top->page;
+    bool groups = page >= top_groups && page < top_groups + TOP_GROUPS;
+    if (key == 's' && groups) {
+        top->page = &top_groups[(page - top_groups + 1) % TOP_GROUPS];
+        return;
+    }
+    if (key == top_groups->key && !groups) {
+        top->page = top_groups;
+    }
+    for (size_t i = 0; i < TOP_MEMBERS; i++) {
+        top->page = key == top_members[i].key ? &top_members[i] : top->page;
+    }
+    if (top->page != page) {
+        forget(answers);
+    }
+}
+
+/* False: the user has had enough. */
+static bool wait_for_key(struct top *top, struct answers *answers, int timeout_ms)
+{
+    struct pollfd in = {.fd = STDIN_FILENO, .events = POLLIN};
+    char key = 0;
+    if (poll(&in, 1, timeout_ms) > 0 && read(STDIN_FILENO, &key, 1) != 1) {
+        return false;
+    }
+    turn_to(top, answers, key);
+    return key != 'q';
+}
+
+static int live(struct top *top, struct answers *answers, int interval_ms)
+{
+    const char *error = NULL;
+    take_terminal();
+    do {
+        error = look(top, answers);
+        if (error == NULL) {
+            draw(top, answers);
+        }
+    } while (error == NULL && wait_for_key(top, answers, interval_ms));
+    signals_release(on_ending);
+    restore_terminal();
+    return error != NULL ? cli_fail(CLI_ERROR, "%s", error) : CLI_OK;
+}
+
+/* --- the command -------------------------------------------------------------------------------------------------- */
+
+static const struct top_page *find_page(const char *by)
+{
+    for (size_t i = 0; i < TOP_GROUPS + TOP_MEMBERS; i++) {
+        const struct top_page *page = i < TOP_GROUPS ? &top_groups[i] : &top_members[i - TOP_GROUPS];
+        if (page->by != NULL && strcmp(by, page->by) == 0) {
+            return page;
+        }
+    }
+    return NULL;
+}
+
+static int settle(struct top *top, struct cli_call *call)
+{
+    int64_t depth = cli_number(call, "depth");
+    const char *by = cli_string(call, "by");
+    top->page = find_page(by);
+    if (top->page == NULL) {
+        return cli_fail(CLI_BAD_ARGS, "--by is bytes, keys, writes, reads, clients, watchers or events, not %s",
+                        gotext_quoted(&call->arena, by));
+    }
+    if (call->arg_count > 1 || depth < 0 || depth > 100 || cli_number(call, "interval") < 100000000) {
+        return cli_fail(CLI_BAD_ARGS,
+                        "top takes one prefix at most, a --depth of 0 to 100, an --interval of 100ms or more");
+    }
+    return 0;
+}
+
+int verb_top(struct cli_call *call)
+{
+    struct top top = {0};
+    struct answers answers = {0};
+    int status = settle(&top, call);
+    status = status != 0 ? status : session_open(&top.s, call);
+    if (status != 0) {
+        return status;
+    }
+    bool terminal = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO) && top.s.printer.format == PRINT_SIMPLE;
+    bool goes_on = terminal && !cli_bool(call, "once");
+    status = goes_on ? live(&top, &answers, (int)(cli_number(call, "interval") / 1000000)) : once(&top, &answers);
+    forget(&answers);
+    return session_end(&top.s, status);
+}

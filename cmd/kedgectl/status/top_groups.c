@@ -1,0 +1,154 @@
+/* top, by groups of keys: who fills the store, and who floods it. */
+#include "base/text/human.h"
+#include "cmd/kedgectl/status/top.h"
+#include "cmd/kedgectl/status/usage.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define ASKED 1000 /* groups of an answer: the busiest need not be the largest */
+
+/* --- rows --------------------------------------------------------------------------------------------------------- */
+
+struct row {
+    const Kedgepb__UsageGroup *group;
+    double writes, written_bytes, reads, read_bytes; /* a second */
+};
+
+struct view {
+    struct row *rows;
+    size_t count;
+    struct row all;
+};
+
+static double value_of(const struct row *row, unsigned order)
+{
+    const double values[TOP_GROUPS] = {(double)row->group->bytes, (double)row->group->keys, row->writes, row->reads};
+    return values[order];
+}
+
+static int compare_rows(const void *a, const void *b, void *order)
+{
+    double x = value_of(a, *(const unsigned *)order), y = value_of(b, *(const unsigned *)order);
+    return (x < y) - (x > y);
+}
+
+static const Kedgepb__UsageGroup *find(const Kedgepb__UsageResponse *r, const Kedgepb__UsageGroup *wanted)
+{
+    for (size_t i = 0; i < r->n_groups; i++) {
+        const ProtobufCBinaryData *name = &r->groups[i]->name;
+        if (name->len == wanted->name.len && memcmp(name->data, wanted->name.data, name->len) == 0) {
+            return r->groups[i];
+        }
+    }
+    return NULL;
+}
+
+/* What was counted between the two; a server that was started anew counts from 0. */
+static struct row row_of(const Kedgepb__UsageGroup *now, const Kedgepb__UsageGroup *before, double seconds)
+{
+    struct row row = {.group = now};
+    if (before != NULL && now->writes >= before->writes && now->reads >= before->reads && seconds > 0) {
+        row.writes = (double)(now->writes - before->writes) / seconds;
+        row.written_bytes = (double)(now->written_bytes - before->written_bytes) / seconds;
+        row.reads = (double)(now->reads - before->reads) / seconds;
+        row.read_bytes = (double)(now->read_bytes - before->read_bytes) / seconds;
+    }
+    return row;
+}
+
+static struct view view_of(struct arena *arena, const Kedgepb__UsageResponse *now, const Kedgepb__UsageResponse *before,
+                           double seconds, unsigned order)
+{
+    struct view view = {.rows = arena_alloc(arena, (now->n_groups + 1) * sizeof(struct row)), .count = now->n_groups};
+    for (size_t i = 0; i < now->n_groups; i++) {
+        view.rows[i] = row_of(now->groups[i], find(before, now->groups[i]), seconds);
+    }
+    view.all = row_of(now->all, before->all, seconds);
+    qsort_r(view.rows, view.count, sizeof *view.rows, compare_rows, &order);
+    return view;
+}
+
+/* --- print -------------------------------------------------------------------------------------------------------- */
+
+/* Of a name only what fits; one that is no text is quoted. */
+static void print_name(struct buffer *out, struct arena *arena, const Kedgepb__UsageGroup *group, size_t room)
+{
+    const char *name = usage_name(arena, bytes_of(group->name.data, group->name.len));
+    name = group->direct ? arena_printf(arena, "%s%s(directly)", name, *name == '\0' ? "" : " ") : name;
+    size_t len = strlen(name);
+    if (len <= room) {
+        buffer_printf(out, "%s\n", name);
+    } else {
+        buffer_printf(out, "%.*s…%s\n", (int)(room / 3), name, name + len - (room - room / 3 - 1));
+    }
+}
+
+/* What a terminal has room for besides the names: on a narrow one the bytes of writes and reads are left out. */
+#define NARROW 40
+#define WIDE 62
+#define LEAST_NAME 48
+
+static void print_rate(struct buffer *out, struct arena *arena, const Kedgepb__UsageGroup *group, double times,
+                       double bytes, bool wide)
+{
+    buffer_printf(out, " %9s", group->counted ? arena_printf(arena, "%.0f", times) : "-");
+    if (wide) {
+        buffer_printf(out, " %9s", group->counted ? human_bytes(arena, (uint64_t)bytes) : "-");
+    }
+}
+
+static void print_view(const struct top_screen *screen, const struct view *view)
+{
+    struct buffer *out = screen->out;
+    struct arena *arena = screen->arena;
+    bool wide = screen->columns >= WIDE + LEAST_NAME;
+    size_t before = wide ? WIDE : NARROW, room = screen->columns > before + 10 ? screen->columns - before : 10;
+    buffer_printf(out, "%9s %9s %9s%s %9s%s  KEYS THAT BEGIN WITH\n", "KEYS", "SIZE", "WRITES/S",
+                  wide ? " WRITTEN/S" : "", "READS/S", wide ? "    READ/S" : "");
+    for (size_t i = 0; i < view->count && i < screen->lines; i++) {
+        const struct row *row = &view->rows[i];
+        buffer_printf(out, "%9" PRIu64 " %9s", row->group->keys, human_bytes(arena, row->group->bytes));
+        print_rate(out, arena, row->group, row->writes, row->written_bytes, wide);
+        print_rate(out, arena, row->group, row->reads, row->read_bytes, wide);
+        buffer_printf(out, "  ");
+        print_name(out, arena, row->group, room);
+    }
+}
+
+/* --- the pages ---------------------------------------------------------------------------------------------------- */
+
+static const char *ask(struct top *top, struct top_answer *answer)
+{
+    Kedgepb__UsageRequest request = KEDGEPB__USAGE_REQUEST__INIT;
+    const Kedgepb__UsageResponse *response = NULL;
+    struct cli_call *call = top->s.call;
+    request.prefix = call->arg_count == 1 ? session_arg(call, 0) : session_bytes("");
+    request.depth = (uint32_t)cli_number(call, "depth");
+    request.limit = ASKED;
+    request.order = (Kedgepb__UsageRequest__Order)(top->page - top_groups);
+    const char *error = usage_ask(&top->s, &answer->arena, &request, &response);
+    answer->message = error == NULL ? &response->base : NULL;
+    return error;
+}
+
+static void print(const struct top *top, const struct top_answer *now, const struct top_answer *before,
+                  const struct top_screen *screen)
+{
+    struct view view = view_of(screen->arena, (const Kedgepb__UsageResponse *)now->message,
+                               (const Kedgepb__UsageResponse *)before->message, top_seconds(now, before),
+                               (unsigned)(top->page - top_groups));
+    if (screen->lines != SIZE_MAX) {
+        buffer_printf(screen->out, "%" PRIu64 " keys, %s, %.0f writes/s, %.0f reads/s; by %s\n", view.all.group->keys,
+                      human_bytes(screen->arena, view.all.group->bytes), view.all.writes, view.all.reads,
+                      top->page->by);
+    }
+    print_view(screen, &view);
+}
+
+const struct top_page top_groups[TOP_GROUPS] = {
+    {'2', "bytes", true, NULL, ask, print},
+    {0, "keys", true, NULL, ask, print},
+    {0, "writes", true, NULL, ask, print},
+    {0, "reads", true, NULL, ask, print},
+};

@@ -1,0 +1,234 @@
+/* top, by what only the members know: all of them are asked. */
+#include "base/text/human.h"
+#include "cmd/common/endpoints.h"
+#include "cmd/kedgectl/status/status.h"
+#include "cmd/kedgectl/status/top.h"
+#include "cmd/kedgectl/status/usage.h"
+#include "grpc/http/overview.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* --- asking ------------------------------------------------------------------------------------------------------- */
+
+static const char *begin(struct top *top)
+{
+    return top->endpoints != NULL ? NULL : endpoints_find(&top->s, &top->endpoints, &top->endpoint_count);
+}
+
+static void *join(struct arena *arena, void *list, size_t *count, void *more, size_t more_count)
+{
+    void **all = arena_alloc(arena, (*count + more_count + 1) * sizeof *all);
+    memcpy(all, *count == 0 ? (void *)&all : list, *count * sizeof *all);
+    memcpy(all + *count, more_count == 0 ? (void *)&all : more, more_count * sizeof *all);
+    *count += more_count;
+    return all;
+}
+
+/* Each line says then whose it is. */
+static void add(struct arena *arena, Kedgepb__ActivityResponse *all, const Kedgepb__ActivityResponse *one)
+{
+    for (size_t i = 0; i < one->n_clients; i++) {
+        one->clients[i]->member = one->member;
+    }
+    for (size_t i = 0; i < one->n_watches; i++) {
+        one->watches[i]->member = one->member;
+    }
+    for (size_t i = 0; i < one->n_events; i++) {
+        one->events[i]->member = one->member;
+    }
+    all->clients = join(arena, all->clients, &all->n_clients, one->clients, one->n_clients);
+    all->watches = join(arena, all->watches, &all->n_watches, one->watches, one->n_watches);
+    all->events = join(arena, all->events, &all->n_events, one->events, one->n_events);
+}
+
+static int busier(const void *a, const void *b)
+{
+    const Kedgepb__Client *x = *(Kedgepb__Client *const *)a, *y = *(Kedgepb__Client *const *)b;
+    return (x->calls_per_s < y->calls_per_s) - (x->calls_per_s > y->calls_per_s);
+}
+
+static int more_behind(const void *a, const void *b)
+{
+    const Kedgepb__WatchStream *x = *(Kedgepb__WatchStream *const *)a, *y = *(Kedgepb__WatchStream *const *)b;
+    return x->waiting_bytes != y->waiting_bytes ? (x->waiting_bytes < y->waiting_bytes ? 1 : -1)
+                                                : (x->watchers < y->watchers) - (x->watchers > y->watchers);
+}
+
+static int newer(const void *a, const void *b)
+{
+    const Kedgepb__Event *x = *(Kedgepb__Event *const *)a, *y = *(Kedgepb__Event *const *)b;
+    return (x->time < y->time) - (x->time > y->time);
+}
+
+/* A member may have several addresses. */
+static bool is_there(const struct endpoint_answer *answers, size_t at)
+{
+    const Kedgepb__ActivityResponse *one = (const Kedgepb__ActivityResponse *)answers[at].response, *before;
+    for (size_t i = 0; i < at; i++) {
+        before = (const Kedgepb__ActivityResponse *)answers[i].response;
+        if (answers[i].error == NULL && before->header->member_id == one->header->member_id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static top_print print_clients, print_watchers, print_events;
+
+static const char *ask_activity(struct top *top, struct top_answer *answer)
+{
+    Kedgepb__ActivityRequest request = KEDGEPB__ACTIVITY_REQUEST__INIT;
+    Kedgepb__ActivityResponse *all = arena_alloc(&answer->arena, sizeof *all);
+    const struct endpoint_question question = {{"/kedgepb.Insight/Activity", false, top->s.timeout_ms},
+                                               &request.base,
+                                               &kedgepb__activity_response__descriptor,
+                                               NULL,
+                                               true};
+    struct endpoint_answer *answers = endpoints_ask(&top->s, top->endpoints, top->endpoint_count, &question);
+    const char *error = "no member has an address for clients";
+    kedgepb__activity_response__init(all);
+    for (size_t i = 0; i < top->endpoint_count; i++) {
+        const Kedgepb__ActivityResponse *one = (const Kedgepb__ActivityResponse *)answers[i].response;
+        if (answers[i].error != NULL) {
+            error = answers[i].error;
+            answer->missing =
+                arena_printf(&answer->arena, "What %s knows is missing (%s)", answers[i].endpoint, answers[i].error);
+        } else if (!is_there(answers, i)) {
+            all->header = one->header;
+            add(&answer->arena, all, one);
+        }
+    }
+    for (size_t i = 0; i < top->endpoint_count; i++) {
+        arena_join(&answer->arena, &answers[i].arena);
+    }
+    all->n_clients = top->page->print == print_clients ? all->n_clients : 0; /* the rest is another page's */
+    all->n_watches = top->page->print == print_watchers ? all->n_watches : 0;
+    all->n_events = top->page->print == print_events ? all->n_events : 0;
+    qsort(all->clients, all->n_clients, sizeof *all->clients, busier);
+    qsort(all->watches, all->n_watches, sizeof *all->watches, more_behind);
+    qsort(all->events, all->n_events, sizeof *all->events, newer);
+    answer->message = all->header == NULL ? NULL : &all->base;
+    return answer->message == NULL ? error : NULL;
+}
+
+static const char *ask_members(struct top *top, struct top_answer *answer)
+{
+    Kedgepb__Overview *overview = arena_alloc(&answer->arena, sizeof *overview);
+    const char *error = status_look(&top->s, &answer->arena, overview);
+    answer->message = error == NULL ? &overview->base : NULL;
+    return error;
+}
+
+/* --- printing ----------------------------------------------------------------------------------------------------- */
+
+/* As much of the text as the screen has room for. */
+static void show(const struct top_screen *screen, struct buffer *text)
+{
+    size_t line = 0, column = 0;
+    for (size_t i = 0; i < text->len && line < screen->lines; i++) {
+        uint8_t c = text->data[i];
+        column += (c & 0xc0) != 0x80; /* bytes that go on a letter take no room */
+        if (c == '\n' || column <= screen->columns) {
+            buffer_append(screen->out, &c, 1);
+        }
+        line += c == '\n';
+        column = c == '\n' ? 0 : column;
+    }
+    buffer_free(text);
+}
+
+static void print_members(const struct top *top, const struct top_answer *now, const struct top_answer *before,
+                          const struct top_screen *screen)
+{
+    struct buffer text = {0};
+    (void)top;
+    (void)before;
+    overview_text((const Kedgepb__Overview *)now->message, &text);
+    show(screen, &text);
+}
+
+static const Kedgepb__Client *find(const Kedgepb__ActivityResponse *r, const Kedgepb__Client *wanted)
+{
+    for (size_t i = 0; i < r->n_clients; i++) {
+        const Kedgepb__Client *c = r->clients[i];
+        if (strcmp(c->address, wanted->address) == 0 && strcmp(c->member, wanted->member) == 0 &&
+            c->calls <= wanted->calls) {
+            return c;
+        }
+    }
+    return NULL;
+}
+
+/* What it did between the two answers; for one that is new there, what its member says. */
+static void settle_rates(const struct top_answer *now, const struct top_answer *before)
+{
+    const Kedgepb__ActivityResponse *r = (const Kedgepb__ActivityResponse *)now->message;
+    double seconds = top_seconds(now, before);
+    for (size_t i = 0; i < r->n_clients && seconds > 0; i++) {
+        Kedgepb__Client *client = r->clients[i];
+        const Kedgepb__Client *then = find((const Kedgepb__ActivityResponse *)before->message, client);
+        if (then != NULL) {
+            client->calls_per_s = (double)(client->calls - then->calls) / seconds;
+            client->bytes_per_s = (double)(client->bytes - then->bytes) / seconds;
+        }
+    }
+    qsort(r->clients, r->n_clients, sizeof *r->clients, busier);
+}
+
+static void print_clients(const struct top *top, const struct top_answer *now, const struct top_answer *before,
+                          const struct top_screen *screen)
+{
+    const Kedgepb__ActivityResponse *r = (const Kedgepb__ActivityResponse *)now->message;
+    struct buffer text = {0};
+    (void)top;
+    settle_rates(now, before);
+    buffer_printf(&text, "%9s %9s %9s  %-10s  %s\n", "CALLS/S", "ANSWERS/S", "STREAMS", "MEMBER", "CLIENT");
+    for (size_t i = 0; i < r->n_clients; i++) {
+        const Kedgepb__Client *c = r->clients[i];
+        buffer_printf(&text, "%9s %9s %9" PRIu64 "  %-10s  %s%s%s\n", human_number(screen->arena, c->calls_per_s),
+                      human_bytes(screen->arena, (uint64_t)c->bytes_per_s), c->streams, c->member, c->address,
+                      *c->common_name == '\0' ? "" : "  ", usage_name(screen->arena, bytes_str(c->common_name)));
+    }
+    show(screen, &text);
+}
+
+static void print_watchers(const struct top *top, const struct top_answer *now, const struct top_answer *before,
+                           const struct top_screen *screen)
+{
+    const Kedgepb__ActivityResponse *r = (const Kedgepb__ActivityResponse *)now->message;
+    struct buffer text = {0};
+    (void)top;
+    (void)before;
+    buffer_printf(&text, "%8s %8s %8s  %-8s  %-21s  %s\n", "WATCHERS", "BEHIND", "WAITING", "MEMBER", "CLIENT",
+                  "ONE OF THEM");
+    for (size_t i = 0; i < r->n_watches; i++) {
+        const Kedgepb__WatchStream *w = r->watches[i];
+        buffer_printf(&text, "%8" PRIu64 " %8" PRIu64 " %8s  %-8s  %-21s  %s\n", w->watchers, w->behind,
+                      human_bytes(screen->arena, w->waiting_bytes), w->member, w->address,
+                      usage_name(screen->arena, bytes_of(w->key.data, w->key.len)));
+    }
+    show(screen, &text);
+}
+
+static void print_events(const struct top *top, const struct top_answer *now, const struct top_answer *before,
+                         const struct top_screen *screen)
+{
+    const Kedgepb__ActivityResponse *r = (const Kedgepb__ActivityResponse *)now->message;
+    struct buffer text = {0};
+    (void)top;
+    (void)before;
+    buffer_printf(&text, "%-20s  %-10s  %s\n", "TIME", "SEEN BY", "WHAT HAPPENED");
+    for (size_t i = 0; i < r->n_events; i++) {
+        const Kedgepb__Event *event = r->events[i];
+        buffer_printf(&text, "%-20s  %-10s  %s\n", human_time(screen->arena, event->time), event->member, event->text);
+    }
+    show(screen, &text);
+}
+
+const struct top_page top_members[TOP_MEMBERS] = {
+    {'1', NULL, false, begin, ask_members, print_members},
+    {'3', "clients", true, begin, ask_activity, print_clients},
+    {'4', "watchers", false, begin, ask_activity, print_watchers},
+    {'5', "events", false, begin, ask_activity, print_events},
+};

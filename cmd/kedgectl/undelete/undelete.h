@@ -1,0 +1,82 @@
+/* undelete has three steps. It finds the deleted keys and their values, in the server's history (undelete_history.c) or in
+ * a backup (undelete_backup.c). It writes them back (undelete_write.c). It reports what happened (undelete.c).
+ *
+ * All values are read before the first write, so a compaction cannot leave the job half done. Functions that return int
+ * return CLI_OK, or the exit status after a message. */
+#ifndef CMD_KEDGECTL_UNDELETE_UNDELETE_H
+#define CMD_KEDGECTL_UNDELETE_UNDELETE_H
+
+#include "cmd/common/session.h"
+#include "snapshot/backup/backup_plan.h"
+
+enum undelete_state {
+    UNDELETE_MISSING,   /* still to be restored */
+    UNDELETE_UNTOUCHED, /* it was never deleted */
+    UNDELETE_EXISTS,    /* it was deleted and has been created again */
+    UNDELETE_RESTORED,
+    UNDELETE_TOO_LARGE, /* the server refuses a transaction with this key alone */
+};
+
+struct undelete_key {
+    struct bytes key, value;
+    int64_t created; /* its create revision before the deletion; 0 = not known */
+    int64_t lease;
+    bool lease_lost;
+    enum undelete_state state;
+};
+
+/* Zeroed is empty. Sorted by key before it is used. */
+struct undelete_keys {
+    struct undelete_key *items;
+    size_t count, capacity;
+};
+
+struct undelete {
+    struct session session;
+    struct arena *arena;     /* the call's; holds keys and values */
+    struct bytes start, end; /* the range, as in a RangeRequest */
+    const char *range;       /* for messages: "config/a", or "prefix config/" */
+    struct backup_aim aim;   /* --revision or --at; zero = the latest deletion */
+    const char *from;        /* "" = the server's history */
+    uint64_t progress_ns;    /* when progress was last printed */
+
+    struct undelete_keys keys;
+    int64_t revision;         /* the values are those of this revision */
+    int64_t deleted_at;       /* the revision of the deletion; 0 = not known, or several */
+    int64_t earlier_deletion; /* the deletion before that one; 0 = none was seen */
+};
+
+/* --- undelete_keys.c ---------------------------------------------------------------------------------------------- */
+
+void undelete_add(struct undelete_keys *keys, struct undelete_key key);
+void undelete_sort(struct undelete_keys *keys);
+size_t undelete_count(const struct undelete_keys *keys, enum undelete_state state);
+/* The smallest key that is greater than this one. */
+struct bytes undelete_successor(struct arena *arena, struct bytes key);
+
+/* Prints a line on standard error, at most once every two seconds. */
+void undelete_progress(struct undelete *u, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Fails with a pointer to --from: the server has compacted this revision. */
+int undelete_fail_compacted(const struct undelete *u, int64_t revision);
+int undelete_current_revision(struct undelete *u, int64_t *out);
+/* Adds the keys that the range had at u->revision to u->keys, without their values. */
+int undelete_list(struct undelete *u);
+/* Marks the keys that exist now as UNDELETE_UNTOUCHED or UNDELETE_EXISTS. */
+int undelete_mark_existing(struct undelete *u, struct undelete_keys *keys);
+/* Reads the values and leases that the missing keys had at u->revision. */
+int undelete_load_values(struct undelete *u);
+
+/* --- the steps ---------------------------------------------------------------------------------------------------- */
+
+/* Both set u->keys and the revisions. */
+int undelete_find_in_history(struct undelete *u);
+int undelete_find_in_backup(struct undelete *u);
+
+/* Sets lease_lost of the missing keys. */
+int undelete_check_leases(struct undelete *u);
+/* Restores the missing keys. NULL, or why it stopped early. */
+const char *undelete_write(struct undelete *u);
+#define UNDELETE_INTERRUPTED "interrupted"
+
+#endif

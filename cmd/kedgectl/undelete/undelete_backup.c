@@ -1,0 +1,252 @@
+/* Finds deleted keys in a snapshot file or a backup destination (--from). */
+#include "cmd/kedgectl/undelete/undelete.h"
+#include "cmd/kedgeutl/diff_side.h"
+#include "cmd/kedgeutl/restore_point.h"
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* Each step back restores a backup, and a misspelt key would otherwise go through all of them. */
+enum { MAX_STEPS_BACK = 24 };
+
+struct version {
+    struct buffer value;
+    int64_t created; /* 0 = there is no such version */
+    int64_t lease;
+};
+
+struct entry {
+    struct keymap_node node;
+    struct entry *next;
+    struct bytes key;
+    struct version live, deleted; /* at the end, and before its last deletion */
+    int64_t deleted_at;
+};
+
+/* The range as a backup has it at one revision. */
+struct state {
+    struct undelete *u;
+    struct arena arena;
+    struct keymap map;
+    struct entry *entries;
+    int64_t revision, compacted;
+    int64_t older_backup;                 /* the revision of the newest backup before the compaction; 0 = none */
+    int64_t deleted_at, earlier_deletion; /* the last two deletions in the range; 0 = none */
+};
+
+/* --- reading one state -------------------------------------------------------------------------------------------- */
+
+static void take_row(void *arg, int64_t revision, bool tombstone, const struct row_fields *row)
+{
+    struct state *s = arg;
+    bool in_range = s->u->end.len == 0 ? bytes_equal(row->key, s->u->start)
+                                       : bytes_begins(row->key, cli_arg(s->u->session.call, 0));
+    undelete_progress(s->u, "Reading the backup: revision %" PRId64, revision);
+    if (!in_range) {
+        return;
+    }
+    struct keymap_node *node = keymap_find(&s->map, row->key);
+    struct entry *e = node != NULL ? container_of(node, struct entry, node) : arena_zalloc(&s->arena, sizeof *e);
+    if (node == NULL) {
+        e->key = arena_copy(&s->arena, row->key);
+        e->next = s->entries;
+        s->entries = e;
+        keymap_insert(&s->map, &e->node, e->key);
+    }
+    if (!tombstone) {
+        e->live.value.len = 0;
+        buffer_append(&e->live.value, row->value.data, row->value.len);
+        e->live.created = row->create_revision;
+        e->live.lease = row->lease;
+        return;
+    }
+    buffer_free(&e->deleted.value);
+    e->deleted = e->live;
+    e->live = (struct version){0};
+    e->deleted_at = revision;
+    if (revision != s->deleted_at) {
+        s->earlier_deletion = s->deleted_at;
+        s->deleted_at = revision;
+    }
+}
+
+static void state_free(struct state *s)
+{
+    for (struct entry *e = s->entries; e != NULL; e = e->next) {
+        buffer_free(&e->live.value);
+        buffer_free(&e->deleted.value);
+    }
+    keymap_free(&s->map);
+    arena_free(&s->arena);
+}
+
+/* The revision of the lineage's newest good backup before this revision; 0 = there is none. */
+static int64_t backup_before(const struct backup_lineage *lineage, int64_t revision)
+{
+    for (size_t i = 0; lineage != NULL && i < lineage->backup_count; i++) {
+        if (backup_manifest_is_good(&lineage->backups[i]) && lineage->backups[i].revision < revision) {
+            return lineage->backups[i].revision;
+        }
+    }
+    return 0;
+}
+
+/* state_free in any case. The backup may have compacted the revision: see is_complete. */
+static int state_read(struct undelete *u, struct backup_aim aim, struct state *s)
+{
+    struct restore_point past = {.aim = aim};
+    struct kv_validation_facts facts = {0};
+    *s = (struct state){.u = u};
+    keymap_init(&s->map, 0);
+    int status = restore_point_reach(u->session.call, u->from, NULL, &past);
+    status = status != CLI_OK ? status : diff_side_scan(u->session.call, &past, take_row, s, &facts);
+    s->revision = past.at_revision != 0 ? past.at_revision : facts.revision;
+    s->compacted = facts.compact_revision;
+    s->older_backup = cli_given(u->session.call, "backup") ? 0 : backup_before(past.plan.lineage, s->compacted);
+    restore_point_end(&past);
+    if (status == CLI_OK && s->revision > facts.revision) {
+        return cli_fail(CLI_ERROR, "%s has no revision %" PRId64 ": it ends at revision %" PRId64, u->from, s->revision,
+                        facts.revision);
+    }
+    return status;
+}
+
+static bool is_complete(const struct state *s)
+{
+    return s->revision >= s->compacted;
+}
+
+/* Collects the keys that the state has (deleted_at 0) or that one deletion removed, and checks which exist now. The keys
+ * point into the state. */
+static int collect(const struct state *s, int64_t deleted_at, struct undelete_keys *out)
+{
+    for (const struct entry *e = s->entries; e != NULL; e = e->next) {
+        const struct version *v = deleted_at == 0 ? &e->live : &e->deleted;
+        if (v->created != 0 && (deleted_at == 0 || e->deleted_at == deleted_at)) {
+            undelete_add(out, (struct undelete_key){.key = e->key,
+                                                    .value = buffer_bytes(&v->value),
+                                                    .created = deleted_at == 0 ? v->created : 0,
+                                                    .lease = v->lease});
+        }
+    }
+    undelete_sort(out);
+    return undelete_mark_existing(s->u, out);
+}
+
+/* These are the keys to restore. Copies them out of their state. */
+static void choose(struct undelete *u, const struct undelete_keys *keys, int64_t revision)
+{
+    u->revision = revision;
+    for (size_t i = 0; i < keys->count; i++) {
+        struct undelete_key key = keys->items[i];
+        key.key = arena_copy(u->arena, key.key);
+        key.value = key.state == UNDELETE_MISSING ? arena_copy(u->arena, key.value) : (struct bytes){0};
+        undelete_add(&u->keys, key);
+    }
+}
+
+/* --- the latest deletion ------------------------------------------------------------------------------------------ */
+
+/* Sets u->keys if the state shows a deletion. A key that the state has and the cluster has lost was deleted after every
+ * deletion in the state's own history. Keys that were created again count too, so a second run makes the same choice. */
+static int choose_deletion(struct undelete *u, const struct state *s, bool newest)
+{
+    struct undelete_keys live = {0}, deleted = {0};
+    int status = collect(s, 0, &live);
+    if (status == CLI_OK && s->deleted_at > s->compacted && s->deleted_at != 0) {
+        status = collect(s, s->deleted_at, &deleted);
+    }
+    size_t later = live.count - undelete_count(&live, UNDELETE_UNTOUCHED);
+    size_t missing = undelete_count(&deleted, UNDELETE_MISSING);
+    if (status == CLI_OK && newest && later > 0 && missing > 0) {
+        status = cli_fail(CLI_ERROR,
+                          "there are two deletions to choose from for %s. Pass one of these:\n"
+                          "  --revision %" PRId64 "  for the keys deleted after the end of the backup (%zu)\n"
+                          "  --revision %" PRId64 "  to also restore the keys deleted at revision %" PRId64 " (%zu)",
+                          u->range, s->revision, later, s->deleted_at - 1, s->deleted_at, missing);
+    } else if (status == CLI_OK && later > 0) {
+        choose(u, &live, s->revision);
+    } else if (status == CLI_OK && deleted.count > 0) {
+        choose(u, &deleted, s->deleted_at - 1);
+        u->deleted_at = s->deleted_at;
+        u->earlier_deletion = s->earlier_deletion;
+    }
+    free(live.items);
+    free(deleted.items);
+    return status;
+}
+
+/* Replaces the state with the newest one from before its compaction: from the WAL archive, or else from an older backup. */
+static int step_back(struct undelete *u, struct state *s, int64_t older_backup)
+{
+    int64_t revision = s->compacted - 1;
+    undelete_progress(u, "Searching older backups: revision %" PRId64, revision);
+    state_free(s);
+    int status = state_read(u, (struct backup_aim){.revision = revision}, s);
+    if (status == CLI_OK && !is_complete(s)) {
+        state_free(s);
+        status = state_read(u, (struct backup_aim){.revision = older_backup}, s);
+    }
+    return status;
+}
+
+static int fail_not_found(const struct undelete *u, int64_t deleted_at, int64_t oldest, int64_t newest, bool has_older)
+{
+    const char *next = has_older ? "To use an older backup, pass --at or --revision"
+                                 : "Check the key and --prefix, or pass a backup that was taken while the keys existed";
+    if (deleted_at != 0) {
+        return cli_fail(CLI_ERROR, "%s has a deletion for %s at revision %" PRId64 ", but not the deleted values. %s",
+                        u->from, u->range, deleted_at, next);
+    }
+    return cli_fail(CLI_ERROR, "found no deletion for %s in %s (searched revisions %" PRId64 " to %" PRId64 "). %s",
+                    u->range, u->from, oldest > 1 ? oldest : 1, newest, next);
+}
+
+static int find_latest_deletion(struct undelete *u, struct state *s)
+{
+    int64_t newest = s->revision;
+    int64_t known = 0; /* a deletion at the very revision of a compaction: its values are in an older state */
+    for (int step = 0;; step++) {
+        int status = choose_deletion(u, s, step == 0);
+        if (status != CLI_OK || (u->keys.count > 0 && (known == 0 || u->deleted_at == 0))) {
+            return status;
+        }
+        int64_t older = s->older_backup;
+        if (known != 0) {
+            return fail_not_found(u, known, 0, 0, older != 0);
+        }
+        known = s->deleted_at;
+        if (older == 0 || step == MAX_STEPS_BACK) {
+            return fail_not_found(u, known, s->compacted, newest, older != 0);
+        }
+        status = step_back(u, s, older);
+        if (status != CLI_OK) {
+            return cli_fail(status, "could not search the older backups for the deletion. Pass --at or --revision");
+        }
+    }
+}
+
+static int take_state(struct undelete *u, const struct state *s)
+{
+    struct undelete_keys live = {0};
+    if (!is_complete(s)) {
+        return cli_fail(CLI_ERROR,
+                        "%s has no revision %" PRId64 ": the backup is compacted at revision %" PRId64
+                        ". Pass the revision of an older backup, or omit --at and --revision",
+                        u->from, s->revision, s->compacted);
+    }
+    int status = collect(s, 0, &live);
+    choose(u, &live, s->revision);
+    free(live.items);
+    return status;
+}
+
+int undelete_find_in_backup(struct undelete *u)
+{
+    struct state state;
+    int status = state_read(u, u->aim, &state);
+    if (status == CLI_OK) {
+        status = u->aim.revision == 0 && u->aim.time_s == 0 ? find_latest_deletion(u, &state) : take_state(u, &state);
+    }
+    state_free(&state);
+    return status;
+}

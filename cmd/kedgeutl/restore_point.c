@@ -1,0 +1,226 @@
+#include "cmd/kedgeutl/restore_point.h"
+
+#include "base/error.h"
+#include "base/text/gotext.h"
+#include "base/text/rfc3339.h"
+#include "cmd/kedgeutl/identity.h"
+#include "snapshot/s3/object_url.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+/* --- what is asked for -------------------------------------------------------------------------------------------- */
+
+bool restore_point_time(const char *text, int64_t *time_s)
+{
+    int64_t ignored;
+    const char *rest = rfc3339_parse(text, time_s, &ignored);
+    return rest != NULL && *rest == '\0' && *time_s > 0;
+}
+
+int restore_point_aim(struct cli_call *call, struct backup_aim *aim)
+{
+    const char *at = cli_string(call, "at");
+    *aim = (struct backup_aim){.revision = cli_number(call, "revision")};
+    if (aim->revision < 0) {
+        return cli_fail(CLI_BAD_ARGS, "--revision must be a revision of the backup, or 0 for the latest");
+    }
+    if (*at == '\0') {
+        return CLI_OK;
+    }
+    if (aim->revision != 0) {
+        return cli_fail(CLI_BAD_ARGS, "--revision and --at cannot be used together");
+    }
+    return restore_point_time(at, &aim->time_s)
+               ? CLI_OK
+               : cli_fail(CLI_BAD_ARGS, "--at takes a time with its zone, such as 2026-11-23T03:14:05Z, not %s",
+                          gotext_quoted(&call->arena, at));
+}
+
+static int read_request(struct cli_call *call, struct backup_aim aim, struct backup_request *request)
+{
+    *request = (struct backup_request){.aim = aim,
+                                       .backup = cli_given(call, "backup") ? cli_string(call, "backup") : NULL,
+                                       .allow_incomplete = cli_bool(call, "allow-incomplete")};
+    return destination_lineage_flag(call, &request->lineage);
+}
+
+/* --- a file ------------------------------------------------------------------------------------------------------- */
+
+/* NULL, or why the file has no usable manifest. */
+static const char *read_manifest(struct arena *arena, const char *path, struct backup_manifest *out)
+{
+    const char *name, *where = destination_of(arena, path, &name);
+    char manifest[BACKUP_NAME_BYTES];
+    struct destination destination;
+    struct buffer text = {0};
+    if (!backup_manifest_name_of(name, manifest)) {
+        return arena_printf(arena, "%s has no manifest", path);
+    }
+    const char *wrong = destination_connect(arena, where, &destination);
+    struct backup_target *target = destination.store.target;
+    if (wrong == NULL && target->ops->get(target, manifest, BACKUP_MANIFEST_MAX_BYTES, &text) != 0) {
+        wrong = arena_printf(arena, "%s", target->reason);
+    } else if (wrong == NULL && !backup_manifest_parse(buffer_bytes(&text), out)) {
+        wrong = arena_printf(arena, "the manifest of %s is corrupt", path);
+    }
+    destination_close(&destination);
+    buffer_free(&text);
+    return wrong;
+}
+
+static const char *cut_at_time(struct arena *arena, struct restore_point *past)
+{
+    const struct backup_manifest *backup = past->backup;
+    if (backup->state_s == 0) {
+        return arena_printf(arena, "the manifest of %s has no times, so --at cannot be used: pass --revision",
+                            past->file);
+    }
+    past->at_revision = backup_manifest_revision_at(backup, past->aim.time_s, &past->reached.time_s);
+    return past->at_revision != 0 ? NULL
+                                  : arena_printf(arena, "%s reaches from %s to %s", past->file,
+                                                 backup_time_text(arena, backup_manifest_since_s(backup)),
+                                                 backup_time_text(arena, backup->state_s));
+}
+
+static const char *find_in_file(struct arena *arena, const char *path, const struct backup_request *request,
+                                struct restore_point *past)
+{
+    struct backup_manifest *manifest = arena_zalloc(arena, sizeof *manifest);
+    const char *unknown = read_manifest(arena, path, manifest);
+    past->file = path;
+    past->at_revision = past->aim.revision;
+    if (unknown == NULL) {
+        manifest->lineage.id = manifest->lineage.id != 0 ? manifest->lineage.id : manifest->cluster_id;
+        past->backup = manifest;
+        past->reached.time_s = past->aim.revision != 0 && past->aim.revision < manifest->revision
+                                   ? backup_manifest_time_of(manifest, past->aim.revision)
+                                   : backup_manifest_state_s(manifest);
+    }
+    if (request->backup != NULL || request->lineage != 0 || past->aim.index != 0) {
+        return arena_printf(
+            arena, "%s is a single file: --lineage, --backup and --raft-index need a directory or a bucket", path);
+    }
+    return past->aim.time_s == 0 ? NULL
+           : unknown != NULL     ? arena_printf(arena, "%s, so --at cannot be used: pass --revision", unknown)
+                                 : cut_at_time(arena, past);
+}
+
+/* Another backup in the file's destination may have what the file lacks. */
+static const char *hint_for_file(struct arena *arena, const struct restore_point *past)
+{
+    struct destination destination;
+    struct backup_plan plan;
+    const struct backup_lineage *lineage;
+    const char *name, *where = destination_of(arena, past->file, &name), *hint = "";
+    if (destination_open(arena, where, &destination) == NULL &&
+        backup_catalog_backup(&destination.catalog, name, &lineage) != NULL &&
+        backup_plan_make(arena, lineage, NULL, past->aim, false, &plan) == NULL &&
+        (strcmp(plan.backup->name, name) != 0 || plan.segment_count > 0)) {
+        hint = plan.segment_count > 0
+                   ? arena_printf(arena, "; the WAL archive after %s has it: name the destination, %s",
+                                  plan.backup->name, where)
+                   : arena_printf(arena, "; %s may have it", plan.backup->name);
+    }
+    destination_close(&destination);
+    return hint;
+}
+
+const char *restore_point_hint(struct cli_call *call, const struct restore_point *past)
+{
+    const struct backup_lineage *lineage = past->plan.lineage;
+    if (lineage == NULL) {
+        return backup_aim_is_latest(past->aim) || past->backup == NULL ? "" : hint_for_file(&call->arena, past);
+    }
+    bool has_older = past->plan.cut_revision == 0 && past->plan.segment_count == 0 &&
+                     past->backup + 1 < lineage->backups + lineage->backup_count;
+    return !has_older ? "" : arena_printf(&call->arena, RESTORE_POINT_OLDER_BACKUP_HINT, past->backup[1].name);
+}
+
+/* --- a file or a destination -------------------------------------------------------------------------------------- */
+
+/* In a bucket, only the name can tell. */
+static bool looks_like_destination(struct arena *arena, const char *where)
+{
+    struct stat about;
+    const char *name;
+    if (!object_url_is_one(where)) {
+        return stat(where, &about) == 0 && S_ISDIR(about.st_mode);
+    }
+    destination_of(arena, where, &name);
+    return strncmp(where, "s3://", 5) == 0 && strstr(name, ".db") == NULL;
+}
+
+/* A snapshot that was saved by hand can have any name. */
+static bool is_object(struct arena *arena, const char *path)
+{
+    const char *name, *where = destination_of(arena, path, &name);
+    struct destination destination;
+    struct snapshot_source *source;
+    if (!object_url_is_one(path) || *name == '\0' || destination_connect(arena, where, &destination) != NULL) {
+        return false;
+    }
+    struct backup_target *target = destination.store.target;
+    bool there = target->ops->open(target, name, &source) == 0;
+    if (there) {
+        target->ops->close(target, source);
+    }
+    destination_close(&destination);
+    return there;
+}
+
+static bool seems_empty(const struct destination *destination)
+{
+    const struct backup_catalog *catalog = &destination->catalog;
+    return destination->error == ERR_PERMISSION_DENIED ||
+           (destination->error == 0 && catalog->count == 0 && catalog->unreadable_count == 0);
+}
+
+int restore_point_reach(struct cli_call *call, const char *where, const char *store, struct restore_point *past)
+{
+    struct arena *arena = &call->arena;
+    struct backup_request request;
+    int status = read_request(call, past->aim, &request);
+    status = status != CLI_OK ? status : identity_find(call, &past->keys);
+    if (status != CLI_OK) {
+        return status;
+    }
+    bool is_destination = looks_like_destination(arena, where);
+    const char *error = is_destination ? destination_open(arena, where, &past->destination) : NULL;
+    if (!is_destination || (seems_empty(&past->destination) && is_object(arena, where))) {
+        error = find_in_file(arena, where, &request, past);
+        return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s%s", error, restore_point_hint(call, past));
+    }
+    error = error != NULL ? error : backup_choose(arena, &past->destination.catalog, &request, &past->plan);
+    error = error != NULL ? error : restore_point_build(arena, where, store, past);
+    return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s", error);
+}
+
+int restore_point_find(struct cli_call *call, const char *store, const volatile sig_atomic_t *stop,
+                       struct restore_point *out)
+{
+    *out = (struct restore_point){.stop = stop};
+    int status = restore_point_aim(call, &out->aim);
+    return status != CLI_OK ? status : restore_point_reach(call, call->args[0], store, out);
+}
+
+const char *restore_point_describe(struct arena *arena, const struct restore_point *past, int64_t revision)
+{
+    const struct backup_manifest *backup = past->backup;
+    if (backup == NULL) {
+        return arena_printf(arena, "revision %" PRId64 " of a snapshot file without a manifest", revision);
+    }
+    return arena_printf(
+        arena, "revision %" PRId64 " (%s) of cluster %" PRIx64 ", lineage %" PRIx64 ", from backup %s%s", revision,
+        past->reached.time_s != 0 ? backup_time_text(arena, past->reached.time_s) : "time unknown", backup->cluster_id,
+        backup->lineage.id, backup->name, past->plan.segment_count > 0 ? " and the WAL archive" : "");
+}
+
+void restore_point_end(struct restore_point *past)
+{
+    const char *error = scratch_remove(&past->scratch);
+    if (error != NULL) {
+        fprintf(stderr, "%s\n", error);
+    }
+    destination_close(&past->destination);
+}

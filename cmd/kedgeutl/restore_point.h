@@ -1,0 +1,63 @@
+/* Finds the point in time that a command is about, and a file that has it. The source is a snapshot file, or the
+ * destination that a cluster writes its backups and its WAL archive to (--backup-dir, --backup-log). */
+#ifndef CMD_KEDGEUTL_RESTORE_POINT_H
+#define CMD_KEDGEUTL_RESTORE_POINT_H
+
+#include "cmd/kedgeutl/destination.h"
+#include "cmd/kedgeutl/scratch.h"
+#include <signal.h>
+
+/* clang-format off */
+/* restore_point_reach reads these. */
+#define RESTORE_POINT_CHOICE_FLAGS \
+    LINEAGE_FLAG, \
+    {"backup", 0, CLI_STRING, "", NULL, false, "the backup in the destination to start from (default: the best one)"}, \
+    {"allow-incomplete", 0, CLI_BOOL, "false", NULL, false, \
+     "accept an older state if a manifest, a backup or a WAL segment is missing or unreadable"}
+#define RESTORE_POINT_TIME_FLAGS \
+    {"revision", 0, CLI_INT64, "0", NULL, false, "use the data as of this revision"}, \
+    {"at", 0, CLI_STRING, "", NULL, false, "use the data as of this time, such as 2026-11-23T03:14:05Z"}
+#define RESTORE_POINT_FLAGS RESTORE_POINT_TIME_FLAGS, RESTORE_POINT_CHOICE_FLAGS
+/* clang-format on */
+
+struct restore_point {
+    struct backup_aim aim;
+    const char *file;    /* a snapshot, or a store that was made from one and the WAL after it */
+    int64_t at_revision; /* cut the file there; 0 = take all of it */
+    const struct age_keys *keys;
+    const volatile sig_atomic_t *stop;
+
+    /* Where the data is from. NULL for a snapshot file without a manifest. */
+    const struct backup_manifest *backup;
+    struct backup_point reached; /* index 0 = unknown, or the file is cut; time 0 = unknown */
+    /* Of a destination; plan.lineage is NULL for a file. */
+    struct destination destination;
+    struct backup_plan plan;
+
+    struct scratch scratch; /* holds the store */
+};
+
+/* Reads --revision and --at. CLI_OK, or the exit status after a message. */
+int restore_point_aim(struct cli_call *call, struct backup_aim *aim);
+/* For a past that has its aim and maybe `stop` (a value other than 0 interrupts the work), and is zeroed otherwise.
+ * store: a directory below which a store may be made; NULL = the one for temporary files. CLI_OK, or the exit status after
+ * a message. Call restore_point_end in both cases. */
+int restore_point_reach(struct cli_call *call, const char *where, const char *store, struct restore_point *past);
+/* Both in one, for the command's first argument. */
+int restore_point_find(struct cli_call *call, const char *store, const volatile sig_atomic_t *stop,
+                       struct restore_point *out);
+void restore_point_end(struct restore_point *past);
+
+/* Parses a time with its zone. Fractions of a second are cut off. */
+bool restore_point_time(const char *text, int64_t *time_s);
+/* After the file turned out to be unusable: what else the user can try, starting with "; ". Or "". */
+const char *restore_point_hint(struct cli_call *call, const struct restore_point *past);
+/* "cluster …, lineage …, backup …, revision …, TIME", as far as that is known. */
+const char *restore_point_describe(struct arena *arena, const struct restore_point *past, int64_t revision);
+
+#define RESTORE_POINT_OLDER_BACKUP_HINT "; if this backup is corrupt, start from the one before it with --backup %s"
+
+/* restore_point_build.c: carries out past->plan. NULL, or what is wrong. */
+const char *restore_point_build(struct arena *arena, const char *where, const char *store, struct restore_point *past);
+
+#endif

@@ -1,0 +1,59 @@
+/* The index for a later start, made beside everything else: a slice a turn, a piece at a time on its way to the disk, so
+ * that it goes no faster than that. Compactions wait meanwhile, and it waits for those that are under way. */
+#include "core/core_impl.h"
+
+#include "base/check.h"
+
+#define KEEP_RETRY_MS (10 * 60 * 1000)
+
+static int write_index_cache(void *arg)
+{
+    struct core *core = arg;
+    return core->env->write_index_cache(core->env, &core->keep.piece);
+}
+
+static void kept(struct core_job *job)
+{
+    struct core *core = job->owner;
+    struct keep *k = &core->keep;
+    k->out = false;
+    k->not_before_ms = job->error != 0 ? core->now_ms + KEEP_RETRY_MS : 0;
+    if (k->kv != NULL) {
+        kv_index_cache_state(k->kv, &k->piece, job->error == 0);
+    }
+    buffer_free(&k->piece.bytes);
+}
+
+static void give(struct core *core)
+{
+    struct keep *k = &core->keep;
+    k->out = true;
+    k->job = (struct core_job){.kind = CORE_WORK, .owner = core, .done = kept};
+    k->job.work = (struct core_work){.run = write_index_cache, .arg = core};
+    list_init(&k->job.node);
+    core_job_start(core, &k->job);
+}
+
+bool index_cache_slice(struct core *core)
+{
+    struct keep *k = &core->keep;
+    if (core->env->write_index_cache == NULL || k->out || core->stopping || install_holds(core)) {
+        return false;
+    }
+    if (k->kv != core->kv) {
+        buffer_free(&k->piece.bytes); /* of another state machine's */
+        k->kv = core->kv;
+    }
+    if (kv_index_cache_step(core->kv, KV_BUDGET, &k->piece)) {
+        give(core);
+        return false;
+    }
+    bool due = core->now_ms >= k->not_before_ms && kv_index_cache_due(core->kv, false);
+    return kv_index_cache_writing(core->kv) || (due && kv_index_cache_begin(core->kv));
+}
+
+void index_cache_writing_free(struct core *core)
+{
+    CHECK(!core->keep.out);
+    buffer_free(&core->keep.piece.bytes);
+}

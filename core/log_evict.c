@@ -1,0 +1,38 @@
+/* What the log keeps in memory is for members that are a little behind, and after a great many writes it is much. What was
+ * applied a while ago leaves memory: who comes back later gets it from the segments, as who was away for longer does. */
+#include "core/core_impl.h"
+
+#define FORGET_MS 15000 /* after one to two of these */
+#define WORTH_BYTES ((size_t)4 << 20)
+
+/* The heap has it then, between things that are in use. Where as much is written all the time it is left there. */
+static void forgotten(struct core *core)
+{
+    size_t left = raft_status(core->raft).log_bytes, before = core->forget.bytes;
+    if (core->env->heap_freed != NULL && before > left && before - left >= WORTH_BYTES && left < before / 4) {
+        core->env->heap_freed(core->env);
+    }
+}
+
+bool log_evict_slice(struct core *core)
+{
+    struct forget *f = &core->forget;
+    if (f->running) {
+        f->running = raft_forget(core->raft, f->index, core_budget(core));
+        if (!f->running) {
+            forgotten(core);
+        }
+    } else if (f->index < core->applied && core->now_ms >= f->due_ms) {
+        f->index = f->recent;
+        f->recent = core->applied;
+        f->due_ms = core->now_ms + FORGET_MS;
+        f->bytes = raft_status(core->raft).log_bytes;
+        f->running = true;
+    }
+    return f->running;
+}
+
+uint64_t log_evict_deadline(const struct core *core)
+{
+    return core->forget.index < core->applied ? core->forget.due_ms : UINT64_MAX;
+}

@@ -1,0 +1,148 @@
+#include "core/member/snapshot_stream.h"
+
+#include "base/check.h"
+#include <stdlib.h>
+
+/* Rows that are laid out at a time, for each blob that is made at a time: both take the worker about as long. */
+#define PLAN_ROWS 625
+
+void snapshot_chunk_free(struct snapshot_chunk *piece)
+{
+    for (size_t i = 0; i < piece->count; i++) {
+        shared_unref(piece->blobs[i]);
+    }
+    piece->count = 0;
+}
+
+/* --- on the worker ------------------------------------------------------------------------------------------------ */
+
+static int make(struct snapshot_stream *feed)
+{
+    struct snapshot_chunk *piece = &feed->made;
+    int progress = SNAPSHOT_MORE;
+    while (piece->count < feed->piece_blobs && progress == SNAPSHOT_MORE) {
+        struct shared *blob = piece->blobs[piece->count++] = shared_new(SNAPSHOT_BLOB_BYTES);
+        progress = snapshot_export_read(feed->export, blob->data, SNAPSHOT_BLOB_BYTES, &blob->len);
+    }
+    if (progress == SNAPSHOT_DONE && feed->checksum) {
+        snapshot_export_checksum(feed->export, piece->checksum);
+    }
+    return progress;
+}
+
+static int work(void *arg)
+{
+    struct snapshot_stream *feed = arg;
+    return feed->planned ? make(feed) : snapshot_export_plan(feed->export, PLAN_ROWS * feed->piece_blobs);
+}
+
+/* --- on the core's thread ----------------------------------------------------------------------------------------- */
+
+static void worked(struct core_view *view, int result);
+
+static void work_next(struct snapshot_stream *feed)
+{
+    feed->working = true;
+    core_view_work(feed->view, work, feed, worked);
+}
+
+static void worked(struct core_view *view, int result)
+{
+    struct snapshot_stream *feed = view->owner;
+    feed->working = false;
+    if (result < 0) {
+        snapshot_chunk_free(&feed->made);
+        feed->target->failed(feed, result);
+    } else if (!feed->planned) {
+        feed->planned = result == SNAPSHOT_DONE;
+        work_next(feed);
+    } else {
+        feed->made.last = result == SNAPSHOT_DONE;
+        if (feed->wanted) {
+            feed->wanted = false;
+            feed->target->ready(feed);
+        }
+    }
+}
+
+static void cut(struct core_view *view, int reason)
+{
+    struct snapshot_stream *feed = view->owner;
+    feed->target->failed(feed, reason);
+}
+
+static void closed(struct core_view *view)
+{
+    struct snapshot_stream *feed = view->owner;
+    snapshot_export_free(feed->export);
+    snapshot_chunk_free(&feed->made);
+    free(view);
+    feed->target->closed(feed);
+}
+
+void snapshot_stream_begin(struct snapshot_stream *feed, struct core_view *view)
+{
+    CHECK(feed->piece_blobs > 0 && feed->piece_blobs <= SNAPSHOT_CHUNK_BLOBS);
+    view->owner = feed;
+    view->cut = cut;
+    view->closed = closed;
+    feed->view = view;
+    feed->export = snapshot_export_new(view->read, feed->checksum);
+    feed->wanted = true;
+    work_next(feed);
+}
+
+static void opened(struct core_view *view, int error)
+{
+    struct snapshot_stream *feed = view->owner;
+    if (error != 0) {
+        feed->target->failed(feed, error);
+        return;
+    }
+    snapshot_stream_begin(feed, view);
+    if (feed->target->opened != NULL) {
+        feed->target->opened(feed);
+    }
+}
+
+int snapshot_stream_open(struct snapshot_stream *feed, struct core *core)
+{
+    struct core_view *view = feed->view = mem_zalloc(sizeof *view);
+    *view = (struct core_view){
+        .opened = opened, .cut = cut, .closed = closed, .owner = feed, .for_client = true, .may_be_unstored = true};
+    int error = core_view_open(core, view, 0);
+    if (error != 0) {
+        free(view);
+    }
+    return error;
+}
+
+uint64_t snapshot_stream_bytes(const struct snapshot_stream *feed)
+{
+    return snapshot_export_bytes(feed->export);
+}
+
+bool snapshot_stream_take(struct snapshot_stream *feed, struct snapshot_chunk *piece)
+{
+    if (feed->working || feed->made.count == 0) {
+        feed->wanted = true;
+        return false;
+    }
+    *piece = feed->made;
+    feed->made = (struct snapshot_chunk){0};
+    snapshot_stream_progress(feed);
+    if (!piece->last) {
+        work_next(feed);
+    }
+    return true;
+}
+
+void snapshot_stream_progress(struct snapshot_stream *feed)
+{
+    core_view_progress(feed->view);
+}
+
+void snapshot_stream_close(struct snapshot_stream *feed)
+{
+    core_view_close(feed->view);
+}

@@ -1,0 +1,73 @@
+/* The store on its way out as an image: a bbolt file (snapshot/export.h) that a worker makes while somebody takes it.
+ * Another member, a client and a backup's target all take it from here.
+ *
+ * First the view is laid out, so that the image's size is known. Then the worker makes one piece after another. Two are
+ * in memory: one is made while the target has the one before. So the target sets the pace, be it a socket or a store
+ * far away. What it took is its own: it may keep a blob for as long as it likes, to send it once more for example. A
+ * target that takes nothing for 30 s loses the view.
+ *
+ * Thread: the core's. */
+#ifndef CORE_MEMBER_SNAPSHOT_STREAM_H
+#define CORE_MEMBER_SNAPSHOT_STREAM_H
+
+#include "core/core.h"
+#include "snapshot/export.h"
+
+/* A blob is small enough to come from the heap and go back to it: larger ones would be mapped, and cleared by the
+ * system, each time anew. */
+enum { SNAPSHOT_BLOB_BYTES = 32768, SNAPSHOT_CHUNK_BLOBS = 32 };
+
+struct snapshot_chunk {
+    struct shared *blobs[SNAPSHOT_CHUNK_BLOBS];
+    size_t count;
+    bool last;
+    uint8_t checksum[SNAPSHOT_CHECKSUM]; /* of the whole image: with its last piece, if it was asked for */
+};
+/* Leaves it empty. */
+void snapshot_chunk_free(struct snapshot_chunk *piece);
+
+struct snapshot_stream;
+
+/* Each may close the feed. */
+struct snapshot_consumer {
+    /* The view is open, and feed->view tells of which moment it is. NULL = the target needn't know. */
+    void (*opened)(struct snapshot_stream *feed);
+    /* There is a piece: the first one, or one that was asked for in vain. */
+    void (*ready)(struct snapshot_stream *feed);
+    /* No more will come: ERR_TIMEOUT (the target took nothing for 30 s, or the view did not open), ERR_STOPPED, ERR_CORRUPT_DATA. The target
+     * closes the feed, soon. */
+    void (*failed)(struct snapshot_stream *feed, int error);
+    /* After snapshot_stream_close: nobody uses the feed any more. */
+    void (*closed)(struct snapshot_stream *feed);
+};
+
+/* Embedded in its owner, zeroed, then the first three set. */
+struct snapshot_stream {
+    const struct snapshot_consumer *target;
+    size_t piece_blobs; /* in a piece; what other work waits for that is behind it at the worker */
+    bool checksum;
+
+    struct core_view *view; /* to be looked at from `opened` on */
+
+    /* private */
+    struct snapshot_export *export;
+    struct snapshot_chunk made;
+    bool planned, working, wanted;
+};
+
+/* Of a view of its own, one that is for a client (core_view.for_client). 0, or ERR_STOPPED: then there is nothing to
+ * close. */
+int snapshot_stream_open(struct snapshot_stream *feed, struct core *core);
+/* Of a view that is open already, heap memory, which becomes the feed's (core_env.send_snapshot). */
+void snapshot_stream_begin(struct snapshot_stream *feed, struct core_view *view);
+
+/* From the first `ready` on: without the checksum. */
+uint64_t snapshot_stream_bytes(const struct snapshot_stream *feed);
+/* The next piece becomes the caller's. False: there is none, and `ready` comes when there is. Counts as progress. */
+bool snapshot_stream_take(struct snapshot_stream *feed, struct snapshot_chunk *piece);
+/* Who takes a piece little by little tells of each bit: 30 s more. */
+void snapshot_stream_progress(struct snapshot_stream *feed);
+/* Once. `closed` comes inside of it, or when the worker is back. */
+void snapshot_stream_close(struct snapshot_stream *feed);
+
+#endif

@@ -1,0 +1,134 @@
+/* Who is there, if not a gRPC server? Most often a server that waits for TLS. Such a one says nothing to plain text (a
+ * Go server hangs up), so it is asked in its own language: whoever answers a ClientHello with a record of TLS speaks
+ * it. */
+#include "base/os/clock.h"
+#include "grpc/client/client_impl.h"
+#include <ctype.h>
+
+#define ASK_MS 1000
+#define ALERT 21
+#define HANDSHAKE 22
+
+/* --- asking for TLS ----------------------------------------------------------------------------------------------- */
+
+/* A record with a ClientHello of TLS 1.2 without extensions. Whether it is accepted or refused with an alert is all the
+ * same. */
+static size_t put_hello(uint8_t *out)
+{
+    static const uint8_t before[] = {HANDSHAKE, 3, 1, 0, 47, 1, 0, 0, 43, 3, 3}; /* lengths, versions */
+    static const uint8_t after[] = {0, 0, 4, 0xc0, 0x2f, 0xc0, 0x2b, 1, 0};      /* session, ciphers, compression */
+    enum { RANDOM = 32 };
+    memcpy(out, before, sizeof before);
+    memset(out + sizeof before, 'k', RANDOM);
+    memcpy(out + sizeof before + RANDOM, after, sizeof after);
+    return sizeof before + RANDOM + sizeof after;
+}
+
+static void hello_read(struct connection *connection, struct bytes in)
+{
+    struct client_link *link = connection->state;
+    link->tls = (in.data[0] == ALERT || in.data[0] == HANDSHAKE) && (in.len < 2 || in.data[1] == 3);
+    connection_close(connection);
+}
+
+static size_t hello_produce(struct connection *connection, uint8_t *out, size_t cap)
+{
+    struct client_link *link = connection->state;
+    (void)cap;
+    if (link->said_hello) {
+        return 0;
+    }
+    link->said_hello = true;
+    return put_hello(out);
+}
+
+static void hello_closed(struct connection *connection)
+{
+    struct client_link *link = connection->state;
+    link->connection = NULL;
+    loop_timer_stop(link->client->loop, &link->timer);
+    if (!link->client->freeing) {
+        client_tls_answered(link, link->tls);
+    }
+}
+
+static void hello_dialed(struct dial *dial, int fd, const char *failure)
+{
+    static const struct connection_protocol protocol = {
+        .on_read = hello_read, .produce = hello_produce, .on_close = hello_closed};
+    struct client_link *link = dial->owner;
+    (void)failure;
+    if (fd < 0) {
+        client_tls_answered(link, false);
+        return;
+    }
+    link->said_hello = false;
+    link->connection = connection_new(link->client->loop, fd, &protocol, link);
+    connection_flush(link->connection);
+    loop_timer_set(link->client->loop, &link->timer, clock_monotonic_ns() / 1000000 + ASK_MS);
+}
+
+void client_tls_ask(struct client_link *link)
+{
+    link->tls = false;
+    link->dial.on_done = hello_dialed;
+    dial_start(&link->dial, link->client->loop, link->endpoint->host, link->endpoint->port, ASK_MS);
+}
+
+/* --- what is said of it ------------------------------------------------------------------------------------------- */
+
+/* The first line of its answer, without what is not for a terminal. */
+static const char *first_line(const struct client_link *link, char *out)
+{
+    size_t n = 0;
+    while (n < link->first_len && link->first[n] != '\r' && link->first[n] != '\n') {
+        out[n] = isprint(link->first[n]) ? (char)link->first[n] : '?';
+        n++;
+    }
+    out[n] = '\0';
+    return out;
+}
+
+static bool has_status(const struct client_link *link, const char *begin)
+{
+    size_t len = strlen(begin);
+    return link->first_len >= 9 + len && memcmp(link->first, "HTTP/1.", 7) == 0 &&
+           memcmp(link->first + 9, begin, len) == 0;
+}
+
+/* A member's port for other members speaks HTTP/1.1 alone, and says so. */
+static bool is_for_members(const struct client_link *link)
+{
+    return has_status(link, "505");
+}
+
+/* A proxy answers so for a server that is just starting. */
+static bool may_pass(const struct client_link *link)
+{
+    return has_status(link, "5") && !is_for_members(link);
+}
+
+void client_diagnose(struct client_link *link)
+{
+    char line[sizeof link->first + 1], text[sizeof line + 256];
+    const char *where = link->endpoint->name;
+    bool lasting = false;
+    if (link->tls || (link->first_len > 1 && link->first[0] == ALERT && link->first[1] == 3)) {
+        lasting = true;
+        snprintf(text, sizeof text, "%.160s speaks TLS: use https:// and --cacert", where);
+    } else if (link->settled || link->draining) {
+        snprintf(text, sizeof text, "%.160s is stopping", where);
+    } else if (is_for_members(link)) {
+        lasting = true;
+        snprintf(text, sizeof text, "%.160s speaks HTTP/1.1 only: is it a peer URL? Clients need a client URL", where);
+    } else if (link->first_len > 0) {
+        lasting = !may_pass(link);
+        snprintf(text, sizeof text, "%.160s %s \"%s\"", where, lasting ? "is no gRPC server, it answers" : "answers",
+                 first_line(link, line));
+    } else if (link->silent) {
+        snprintf(text, sizeof text, "%.160s takes the connection, but says nothing", where);
+    } else {
+        snprintf(text, sizeof text, "%.160s closes the connection without a word", where);
+    }
+    client_link_failed(link, "error reading server preface: ", text, lasting);
+}

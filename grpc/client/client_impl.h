@@ -1,0 +1,154 @@
+/* What the files of the client share: client.c (calls, endpoints, who waits for what), client_link.c (a connection),
+ * client_diagnose.c (what else may be there), client_tokens.c (who calls), client_wire.c (calls on a connection),
+ * client_blocking.c. Nothing else includes this. */
+#ifndef GRPC_CLIENT_CLIENT_IMPL_H
+#define GRPC_CLIENT_CLIENT_IMPL_H
+
+#include "base/net/connection.h"
+#include "base/net/dial.h"
+#include "grpc/client/client.h"
+#include "grpc/frame.h"
+#include "grpc/outgoing.h"
+#include "grpc/pump.h"
+#include <nghttp2/nghttp2.h>
+
+struct client_endpoint {
+    char *host;             /* or a path */
+    int port;               /* -1 = Unix socket */
+    char *authority, *name; /* name: "host:port", or "unix:…" as it was given */
+    bool tls;
+};
+
+enum client_link_phase {
+    LINK_IDLE,
+    LINK_DIALING,
+    LINK_GREETING, /* connected; the server's SETTINGS are awaited */
+    LINK_ASKING,   /* whether it speaks TLS */
+    LINK_READY,
+    LINK_BACKOFF
+};
+
+/* One connection to one endpoint; made again when it breaks. One that the server wants to end while calls are on it is
+ * retired: it stays until they are over, and another link has its place. */
+struct client_link {
+    struct client *client;
+    size_t place; /* in client.links */
+    bool retired;
+    struct list node; /* of client.retired */
+    struct loop_later freeing;
+    const struct client_endpoint *endpoint;
+    int endpoint_index;
+    enum client_link_phase phase;
+    struct dial dial;
+    struct connection *connection;
+    nghttp2_session *session;
+    struct pump pump;
+    struct list calls;       /* of client_call.node */
+    struct loop_timer timer; /* of the phase: greeting, backoff; keepalive */
+    uint64_t last_read_ms, pinged_ms, backoff_ms;
+    bool ping_sent, draining;
+    bool settled; /* the server's SETTINGS came */
+    bool silent;  /* they did not within their time, or a ping got no answer */
+    bool asked_tls, said_hello, tls;
+    uint8_t first[64]; /* what the server said first */
+    size_t first_len;
+    char *trouble; /* why it couldn't be used the last time; NULL since it can */
+    bool lasting;  /* the trouble is of a kind that waiting doesn't end */
+};
+
+struct client_header {
+    struct client_header *next;
+    struct bytes name, value;
+};
+
+struct client {
+    struct loop *loop;
+    bool own_loop;
+    struct client_options options;
+    struct tls *tls;  /* for the endpoints that want it */
+    char *tls_reason; /* why there is none */
+    struct client_endpoint *endpoints;
+    size_t endpoint_count;
+    struct client_link **links;
+    struct list retired;
+    size_t link_count, next_link;
+    struct list waiting; /* of client_call.node: calls without a connection */
+    struct list unnamed; /* of client_call.node: calls that wait for a token */
+    char *token;         /* NULL: to be fetched */
+    unsigned token_number;
+    bool fetching;
+    char *user_agent;
+    struct arena metadata_arena;
+    struct client_header *metadata;
+    uint64_t waiting_since_ms;
+    char *last_failure; /* "transport: Error while dialing: dial tcp …", NULL when none */
+    nghttp2_session_callbacks *callbacks;
+    nghttp2_option *session_options;
+    bool was_connected, freeing;
+};
+
+struct client_call {
+    struct client *client;
+    struct client_link *link; /* NULL while it waits */
+    int32_t id;
+    const struct client_handler *handler;
+    void *state;
+    struct list node;
+    struct arena arena;
+    const char *path;
+    struct client_header *metadata;
+    struct loop_timer deadline;
+    uint64_t deadline_ms; /* 0 = none */
+    struct outgoing out;
+    struct frame_reader reader;
+    struct buffer backlog;
+    bool half_close, deferred, held, was_full, ended, in_callback, headers_told;
+    bool has_status;
+    /* With tokens: what was sent, until there is an answer. */
+    struct buffer sent;
+    unsigned token_number;
+    bool answered, sent_again;
+    bool over; /* the stream has ended, and there is a backlog to be read before the call does */
+    uint32_t over_code;
+    enum grpc_code code;
+    unsigned http_status;
+    struct bytes text;
+};
+
+/* --- client.c ----------------------------------------------------------------------------------------------------- */
+void client_begin(struct client_call *call);
+void client_end(struct client_call *call, enum grpc_code code, const char *text);
+void client_call_released(struct client_call *call); /* after in_callback: frees it if it ended meanwhile */
+void client_link_ready(struct client_link *link);
+void client_link_retire(struct client_link *link);
+void client_link_free(struct client_link *link);
+/* The link has begun its backoff. The failure is told in two parts: grpc-go's words, and what is meant for people. */
+void client_link_failed(struct client_link *link, const char *words, const char *trouble, bool lasting);
+
+/* --- client_link.c ------------------------------------------------------------------------------------------------ */
+void client_link_dial(struct client_link *link);
+void client_link_close(struct client_link *link);
+void client_link_busy(struct client_link *link); /* it has a call */
+void client_link_sent_away(struct client_link *link, const nghttp2_goaway *why);
+void client_tls_answered(struct client_link *link, bool tls);
+
+/* --- client_tokens.c ---------------------------------------------------------------------------------------------- */
+const char *client_token_of(struct client_call *call);    /* NULL = none */
+bool client_token_awaited(struct client_call *call);      /* it waits there then, and begins later */
+void client_keep(struct client_call *call, struct bytes); /* a frame that was sent */
+void client_answered(struct client_call *call);
+/* Was that the end for the token's sake, and does the call go on with a new one? */
+bool client_send_again(struct client_call *call, enum grpc_code code, const char *text);
+
+/* --- client_diagnose.c -------------------------------------------------------------------------------------------- */
+void client_tls_ask(struct client_link *link);  /* client_tls_answered follows */
+void client_diagnose(struct client_link *link); /* client_link_failed with what is there instead of a gRPC server */
+
+/* --- client_wire.c ------------------------------------------------------------------------------------------------ */
+void client_wire_globals(struct client *client);
+void client_wire_start(struct client_link *link, struct client_call *call);
+void client_wire_wake(struct client_call *call);   /* more to send */
+void client_wire_forget(struct client_call *call); /* RST_STREAM, no more callbacks */
+void client_wire_consume(struct client_call *call, size_t n);
+
+#endif

@@ -1,0 +1,27 @@
+/* A client's user and password, or its JWT. The client gets a token when it first needs one, and a new one when the server
+ * no longer accepts it, as etcd's own client does. */
+#ifndef GRPC_CLIENT_CLIENT_LOGIN_H
+#define GRPC_CLIENT_CLIENT_LOGIN_H
+
+#include "grpc/client/client.h"
+
+#define LOGIN_AUTHENTICATE "/etcdserverpb.Auth/Authenticate"
+
+struct login {
+    const char *user, *password; /* "" = none */
+    const char *token;           /* that all further clients begin with; NULL = not known yet */
+    struct client_tokens tokens;
+    struct client_metadata fixed; /* of a token that was given */
+};
+
+/* With an empty password, `user` may have the form "ann:secret". */
+void login_name(struct arena *arena, const char *user, const char *password, struct login *out);
+/* Sets the options of a client. The login must outlive the client. */
+void login_apply(const struct login *login, struct client_options *options);
+/* A watch is refused with a message, not by the end of its stream. True if its token was the reason; the next call then
+ * gets a new one. */
+bool login_renew(const char *cancel_reason, struct client *client);
+/* True if this error of Authenticate means that no token is needed. */
+bool login_auth_is_off(const char *error);
+
+#endif

@@ -1,0 +1,34 @@
+/* What a caller of the gateway sends to a method that takes many messages: JSON values one after another in the body
+ * (http.tsv), given to the service one a turn, as long as it takes them. What is no JSON ends them, as the body's end
+ * does. A body has to be there as a whole: who wants to say more later opens a websocket, whose messages are read as they
+ * come. */
+#ifndef GRPC_GATEWAY_GATEWAY_REQUESTS_H
+#define GRPC_GATEWAY_GATEWAY_REQUESTS_H
+
+#include "base/net/loop.h"
+#include "grpc/call.h"
+#include "grpc/gateway/gateway_socket.h"
+
+struct gateway_requests {
+    struct call *call;
+    struct loop *loop;
+    struct loop_timer next;
+    struct bytes rest;            /* of the body */
+    struct http1_request *socket; /* NULL: a body */
+    struct websocket frames;
+    struct buffer said; /* by its messages, and not yet read */
+    bool paused;        /* nothing more is read until the service has taken some */
+    bool held;
+    bool over; /* the service knows that nothing more comes */
+};
+
+/* The body must live as long as the call. */
+void gateway_requests_begin(struct gateway_requests *requests, struct call *call, struct loop *loop, struct bytes body);
+/* The same for a websocket, which tells by gateway_requests_feed what came. */
+void gateway_requests_listen(struct gateway_requests *requests, struct call *call, struct http1_request *socket);
+/* False: the client ends it. */
+bool gateway_requests_feed(struct gateway_requests *requests, struct bytes data);
+void gateway_requests_hold(struct gateway_requests *requests, bool held); /* call_hold, call_resume */
+void gateway_requests_stop(struct gateway_requests *requests);            /* the call is over */
+
+#endif

@@ -1,0 +1,20 @@
+/* Which path of the gateway is which method, and which HTTP status is which code. A method of a service gets its path here. */
+#ifndef GRPC_GATEWAY_GATEWAY_ROUTES_H
+#define GRPC_GATEWAY_GATEWAY_ROUTES_H
+
+#include "base/bytes.h"
+#include "base/error.h"
+#include <protobuf-c/protobuf-c.h>
+
+struct gateway_route {
+    const char *path, *method;
+    const ProtobufCMessageDescriptor *request;
+};
+
+/* NULL: none has this path. */
+const struct gateway_route *gateway_find(struct bytes path);
+
+/* The HTTP status that stands for a gRPC code. */
+int gateway_status(enum grpc_code code);
+
+#endif

@@ -1,0 +1,18 @@
+/* Websockets at the gateway's streams, for browsers: each message is a request, each line of the answer a message
+ * (docs/internals/etcd/grpc.md "Streams"). */
+#ifndef GRPC_GATEWAY_GATEWAY_SOCKET_H
+#define GRPC_GATEWAY_GATEWAY_SOCKET_H
+
+#include "base/net/http/http1.h"
+#include "base/net/http/websocket.h"
+
+/* Does this request ask for one? */
+bool gateway_socket_asked(const struct http1_request *request);
+/* Begins it. False: the request is not as it must be, and was refused. */
+bool gateway_socket_accept(struct http1_request *request);
+/* Browsers can't set headers, so that a token comes as a subprotocol: "Bearer, TOKEN". data NULL = none. */
+struct bytes gateway_socket_token(const struct http1_request *request);
+
+void gateway_socket_write(struct http1_request *request, enum websocket_frame frame, struct bytes content);
+
+#endif

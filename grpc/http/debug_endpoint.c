@@ -1,0 +1,95 @@
+#include "grpc/http/debug_endpoint.h"
+
+#include "base/text/gojson.h"
+#include "grpc/http/health_endpoint.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+static void print_command_line(struct buffer *out)
+{
+    char arguments[16 * 1024];
+    FILE *file = fopen("/proc/self/cmdline", "re");
+    size_t len = file == NULL ? 0 : fread(arguments, 1, sizeof arguments - 1, file);
+    if (file != NULL) {
+        fclose(file);
+    }
+    arguments[len] = '\0';
+    buffer_printf(out, "[");
+    for (size_t at = 0; at < len; at += strlen(arguments + at) + 1) {
+        buffer_printf(out, at == 0 ? "" : ",");
+        gojson_string(out, bytes_str(arguments + at));
+    }
+    buffer_printf(out, "]");
+}
+
+/* Go's runtime has thirty figures here. This is the one that any process has: bytes that are mapped. */
+static void print_memory(struct buffer *out)
+{
+    uint64_t pages = 0;
+    FILE *file = fopen("/proc/self/statm", "re");
+    if (file != NULL) {
+        if (fscanf(file, "%" SCNu64, &pages) != 1) {
+            pages = 0;
+        }
+        fclose(file);
+    }
+    buffer_printf(out, "{\"Sys\":%" PRIu64 "}", pages * (uint64_t)sysconf(_SC_PAGESIZE));
+}
+
+/* A leader tells how far each member is. */
+static void print_progress(struct core *core, struct buffer *out)
+{
+    static const char *const states[] = {
+        [RAFT_PROBE] = "StateProbe", [RAFT_REPLICATE] = "StateReplicate", [RAFT_SNAPSHOT] = "StateSnapshot"};
+    size_t count;
+    const struct kv_member *members = kv_members(core_kv(core), &count);
+    const char *comma = "";
+    for (size_t i = 0; i < count; i++) {
+        struct raft_progress progress;
+        if (core_progress(core, members[i].id, &progress)) {
+            buffer_printf(out, "%s\"%" PRIx64 "\":{\"match\":%" PRIu64 ",\"next\":%" PRIu64 ",\"state\":\"%s\"}", comma,
+                          members[i].id, progress.match, progress.next, states[progress.state]);
+            comma = ",";
+        }
+    }
+}
+
+static void print_raft(struct core *core, struct buffer *out)
+{
+    static const char *const roles[] = {[RAFT_FOLLOWER] = "StateFollower",
+                                        [RAFT_PRE_CANDIDATE] = "StatePreCandidate",
+                                        [RAFT_CANDIDATE] = "StateCandidate",
+                                        [RAFT_LEADER] = "StateLeader"};
+    struct raft_status raft = core_raft_status(core);
+    buffer_printf(out,
+                  "{\"id\":\"%" PRIx64 "\",\"term\":%" PRIu64 ",\"vote\":\"%" PRIx64 "\",\"commit\":%" PRIu64
+                  ",\"lead\":\"%" PRIx64 "\",\"raftState\":\"%s\",\"applied\":%" PRIu64 ",\"progress\":{",
+                  raft.id, raft.term, raft.vote, raft.commit, raft.leader, roles[raft.role], raft.applied);
+    print_progress(core, out);
+    buffer_printf(out, "},\"leadtransferee\":\"%" PRIx64 "\"}", raft.transferee);
+}
+
+bool debug_endpoint(struct core *core, struct http1_request *request)
+{
+    if (!bytes_equal(request->path, bytes_str("/debug/vars"))) {
+        return false;
+    }
+    if (!http1_is_only(request, "GET")) {
+        return true;
+    }
+    struct buffer out = {0};
+    struct rlimit files;
+    getrlimit(RLIMIT_NOFILE, &files);
+    buffer_printf(&out, "{\n\"cmdline\": ");
+    print_command_line(&out);
+    buffer_printf(&out, ",\n\"file_descriptor_limit\": %" PRIu64 ",\n\"memstats\": ", (uint64_t)files.rlim_cur);
+    print_memory(&out);
+    buffer_printf(&out, ",\n\"raft.status\": ");
+    print_raft(core, &out);
+    buffer_printf(&out, "\n}\n");
+    http1_respond(request, 200, "application/json; charset=utf-8", buffer_bytes(&out));
+    buffer_free(&out);
+    return true;
+}

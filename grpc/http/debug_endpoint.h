@@ -1,0 +1,11 @@
+/* /debug/vars on the client port: what consensus thinks, as etcd tells it (beside.md "Listeners and process"). */
+#ifndef GRPC_HTTP_DEBUG_ENDPOINT_H
+#define GRPC_HTTP_DEBUG_ENDPOINT_H
+
+#include "base/net/http/http1.h"
+#include "core/core.h"
+
+/* False if the path is another one. */
+bool debug_endpoint(struct core *core, struct http1_request *request);
+
+#endif

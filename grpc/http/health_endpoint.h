@@ -1,0 +1,15 @@
+/* /health, /livez and /readyz (http.tsv; grpc.md "Other HTTP"). */
+#ifndef GRPC_HTTP_HEALTH_ENDPOINT_H
+#define GRPC_HTTP_HEALTH_ENDPOINT_H
+
+#include "base/net/http/http1.h"
+#include "core/core.h"
+#include "grpc/metrics/metrics_endpoint.h"
+
+/* False if the path is none of them. Checks that need a linearizable read answer in a later turn, within 5 s. */
+bool health_endpoint(struct core *core, struct http1_request *request);
+
+/* What came of them. Once in a process. */
+void health_metrics_add(struct metrics_endpoint *page);
+
+#endif

@@ -1,0 +1,18 @@
+/* grpc_server_…: the calls of each method, and what they carried (metrics.tsv, beside.md "gRPC rows").
+ *
+ * Thread: the loop's. */
+#ifndef GRPC_METRICS_METRICS_CALLS_H
+#define GRPC_METRICS_METRICS_CALLS_H
+
+#include "grpc/metrics/metrics_endpoint.h"
+#include "grpc/server.h"
+
+struct metrics_calls {
+    struct metrics_source source;
+    const struct server *server;
+    bool extensive; /* --metrics=extensive: how long they took, too */
+};
+
+void metrics_calls_add(struct metrics_calls *calls, struct metrics_endpoint *page);
+
+#endif

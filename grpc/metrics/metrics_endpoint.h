@@ -1,0 +1,30 @@
+/* /metrics on the client and the metrics ports: rows (metrics_format.h) from whoever has some. A source is
+ * registered once, before the ports open, and prints its rows at each request, in a turn of their own.
+ *
+ * Thread: the loop's. */
+#ifndef GRPC_METRICS_METRICS_ENDPOINT_H
+#define GRPC_METRICS_METRICS_ENDPOINT_H
+
+#include "base/containers/list.h"
+#include "base/net/http/http1.h"
+#include "grpc/metrics/metrics_format.h"
+
+struct metrics_source {
+    struct list node;
+    void (*print)(struct metrics_source *source, struct buffer *out);
+    bool names_keys; /* its rows tell how keys begin, which is not for everybody */
+};
+
+/* Zeroed = none yet. */
+struct metrics_endpoint {
+    struct list sources;
+    uint64_t served;
+    size_t longest; /* of those that were served */
+};
+
+void metrics_endpoint_init(struct metrics_endpoint *page);
+void metrics_endpoint_add(struct metrics_endpoint *page, struct metrics_source *source);
+/* Answers, some turns later. names_keys: may whoever asks see how keys begin? */
+void metrics_endpoint(struct metrics_endpoint *page, struct http1_request *request, bool names_keys);
+
+#endif

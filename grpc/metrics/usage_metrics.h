@@ -1,0 +1,22 @@
+/* kedge_prefix_*: the groups of keys that take most, for graphs and alerts. The rows of a scrape are those that were
+ * gathered after the one before it, so that no scrape waits and nothing is done where nobody scrapes. */
+#ifndef GRPC_METRICS_USAGE_METRICS_H
+#define GRPC_METRICS_USAGE_METRICS_H
+
+#include "grpc/metrics/metrics_endpoint.h"
+#include "grpc/service/observe/usage.h"
+
+struct usage_metrics {
+    struct metrics_source source;
+    struct services *services;
+    struct usage usage;
+    struct arena arena;
+    bool gathering;
+    uint64_t gathered_ms;
+    struct buffer rows; /* as they are printed */
+};
+
+void usage_metrics_init(struct usage_metrics *metrics, struct services *services, struct metrics_endpoint *page);
+void usage_metrics_close(struct usage_metrics *metrics); /* before services_close */
+
+#endif

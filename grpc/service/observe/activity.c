@@ -1,0 +1,87 @@
+#include "grpc/service/observe/activity.h"
+
+#include "core/health/vitals.h"
+#include "kv/watch/watch.h"
+
+/* Those with the highest score, in order. */
+struct best {
+    struct arena *arena;
+    size_t most;
+    struct {
+        double score;
+        ProtobufCMessage *message;
+    } rows[ACTIVITY_ROWS];
+    size_t count;
+};
+
+/* A place for a new one; SIZE_MAX: it is not among the best. */
+static size_t best_place(struct best *best, double score)
+{
+    size_t at = best->count;
+    while (at > 0 && best->rows[at - 1].score < score) {
+        at--;
+    }
+    if (at == best->most) {
+        return SIZE_MAX;
+    }
+    best->count += best->count < best->most;
+    memmove(&best->rows[at + 1], &best->rows[at], (best->count - 1 - at) * sizeof best->rows[0]);
+    best->rows[at].score = score;
+    return at;
+}
+
+static void *best_list(const struct best *best, struct arena *arena)
+{
+    ProtobufCMessage **list = arena_alloc(arena, (best->count + 1) * sizeof *list);
+    for (size_t i = 0; i < best->count; i++) {
+        list[i] = best->rows[i].message;
+    }
+    return list;
+}
+
+static void take_client(void *arg, const struct server_client *client)
+{
+    struct best *best = arg;
+    size_t at = best_place(best, client->calls_per_s);
+    if (at != SIZE_MAX) {
+        Kedgepb__Client *message = vitals_new(best->arena, Client, client);
+        message->address = arena_printf(best->arena, "%s", client->peer);
+        message->common_name =
+            arena_printf(best->arena, "%.*s", (int)client->common_name.len, (const char *)client->common_name.data);
+        message->calls_per_s = client->calls_per_s;
+        message->bytes_per_s = client->bytes_per_s;
+        message->calls = client->calls;
+        message->bytes = client->bytes;
+        message->streams = client->streams;
+        best->rows[at].message = &message->base;
+    }
+}
+
+static void take_watch(void *arg, const char *peer, const struct watch_stream_facts *facts)
+{
+    struct best *best = arg;
+    size_t at = best_place(best, (double)facts->waiting_bytes * 1e6 + (double)facts->watchers);
+    if (at != SIZE_MAX) {
+        Kedgepb__WatchStream *message = vitals_new(best->arena, WatchStream, watch_stream);
+        struct bytes key = arena_copy(best->arena, facts->key), end = arena_copy(best->arena, facts->end);
+        message->address = arena_printf(best->arena, "%s", peer);
+        message->watchers = facts->watchers;
+        message->behind = facts->behind;
+        message->waiting_bytes = facts->waiting_bytes;
+        message->key = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)key.data, .len = key.len};
+        message->range_end = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)end.data, .len = end.len};
+        best->rows[at].message = &message->base;
+    }
+}
+
+void activity_tell(const struct services *services, struct arena *arena, size_t most, Kedgepb__ActivityResponse *out)
+{
+    most = most < ACTIVITY_ROWS ? most : ACTIVITY_ROWS;
+    struct best clients = {.arena = arena, .most = most}, watches = {.arena = arena, .most = most};
+    server_each_client(services->server, take_client, &clients);
+    service_watch_each(services, take_watch, &watches);
+    out->clients = best_list(&clients, arena);
+    out->n_clients = clients.count;
+    out->watches = best_list(&watches, arena);
+    out->n_watches = watches.count;
+}

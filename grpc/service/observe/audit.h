@@ -1,0 +1,60 @@
+/* What clients have done, as lines of JSON: who asked for which keys, and how it ended. Never a value, a password or a
+ * token. The lines are only made here; server/report/audit_log.h has the thread that writes them.
+ *
+ * Thread: the loop's. */
+#ifndef GRPC_SERVICE_OBSERVE_AUDIT_H
+#define GRPC_SERVICE_OBSERVE_AUDIT_H
+
+#include "base/containers/list.h"
+#include "grpc/call.h"
+
+enum audit_level {
+    AUDIT_NONE,
+    AUDIT_DELETES, /* what takes something away */
+    AUDIT_WRITES,  /* what changes something, but for the leases that nodes renew all the time: AUDIT_QUIET */
+    AUDIT_ALL,
+};
+#define AUDIT_QUIET "/registry/leases/"
+
+struct audit_client;
+
+enum {
+    AUDIT_CLIENTS = 2048,
+    AUDIT_MANY_BYTES = 192 << 10, /* lines are best written while the processor's cache still has them */
+};
+
+struct audit {
+    enum audit_level level; /* the owner's to set, as is `member` */
+    const char *member;
+    /* Lines were added to an empty `lines`, or have become AUDIT_MANY_BYTES: take them soon. */
+    void (*begun)(struct audit *audit);
+
+    struct buffer lines;
+    uint64_t count; /* of lines in it */
+    uint64_t end;   /* bytes of all lines ever made */
+
+    /* For audit_hold.h: */
+    bool strict;        /* the owner's to set: no change is answered before its line is safe */
+    const char *broken; /* why lines don't get to where they belong; what is no change has none then */
+    uint64_t unmade;    /* so many were left out for that */
+    struct list held;   /* answers that wait, in the order of their lines */
+
+    /* private */
+    struct audit_client *clients[AUDIT_CLIENTS]; /* what all lines of a client have in common */
+    struct buffer key;                           /* of the client that is looked for */
+    struct buffer start;                         /* the same of all lines of a millisecond */
+    int64_t start_ms;
+    const char *path; /* of the last call, and its last part */
+    struct bytes method;
+    size_t begin; /* of the line that is being made, in `lines` */
+};
+
+/* Does it change something that the log is to have? */
+bool audit_changes(const struct audit *audit, const struct call *call, const ProtobufCMessage *request);
+/* A call is over. */
+void audit_call(struct audit *audit, const struct call *call, enum grpc_code code, int64_t wall_ms);
+/* Something else has happened. what: a constant; detail: "" = nothing more is to be said. */
+void audit_event(struct audit *audit, int64_t wall_ms, const char *what, const char *detail);
+void audit_free(struct audit *audit);
+
+#endif

@@ -1,0 +1,88 @@
+#include "grpc/service/observe/audit_hold.h"
+
+#include "base/os/clock.h"
+#include "base/pb/pb.h"
+
+struct held {
+    struct call_ops ops; /* the call's, until there is an answer */
+    const struct call_ops *transport;
+    const struct services *services;
+    struct call *call;
+    struct list node;
+    uint64_t end; /* of its line */
+    struct bytes answer;
+};
+
+static void left(struct call *call, int reason)
+{
+    (void)reason;
+    list_remove(&((struct held *)call->state)->node);
+}
+
+static void keep(struct call *call, struct bytes answer)
+{
+    static const struct call_handler handler = {.on_cancel = left};
+    struct held *held = container_of(call->ops, struct held, ops);
+    struct audit *audit = held->services->audit;
+    call->ops = held->transport;
+    call->handler = &handler;
+    call->state = held;
+    call->stage_ns[CALL_ANSWERED] = clock_monotonic_ns();
+    call->audited = true;
+    audit_call(audit, call, GRPC_OK, core_wall_ms(held->services->core));
+    held->answer = answer;
+    held->end = audit->end;
+    list_push_back(&audit->held, &held->node);
+}
+
+static void reply(struct call *call, const ProtobufCMessage *message)
+{
+    keep(call, pb_pack(message, &call->arena));
+}
+
+static void reply_encoded(struct call *call, struct bytes encoded, bool copied)
+{
+    keep(call, copied ? arena_copy(&call->arena, encoded) : encoded);
+}
+
+bool audit_admit(const struct services *services, struct call *call, const ProtobufCMessage *request)
+{
+    struct audit *audit = services->audit;
+    if (audit == NULL || !audit->strict || call->route->kind != CALL_UNARY || !audit_changes(audit, call, request)) {
+        return true;
+    }
+    if (audit->broken != NULL) {
+        call_fail_text(call, GRPC_UNAVAILABLE,
+                       "nothing is changed while the audit log of this member takes no lines (--audit-strict): %s",
+                       audit->broken);
+        return false;
+    }
+    struct held *held = arena_zalloc(&call->arena, sizeof *held);
+    held->ops = *call->ops;
+    held->ops.reply = reply;
+    held->ops.reply_encoded = reply_encoded;
+    held->transport = call->ops;
+    held->services = services;
+    held->call = call;
+    call->ops = &held->ops;
+    return true;
+}
+
+void audit_settle(struct audit *audit, uint64_t safe, const char *broken)
+{
+    audit->broken = broken;
+    while (!list_empty(&audit->held)) {
+        struct held *held = list_first(&audit->held, struct held, node);
+        if (held->end > safe && broken == NULL) {
+            return;
+        }
+        list_remove(&held->node);
+        if (held->end <= safe) {
+            call_reply_encoded(held->call, held->answer, false);
+        } else {
+            call_fail_text(held->call, GRPC_UNAVAILABLE,
+                           "the change was made, but its line is not in the audit log yet (--audit-strict): %s",
+                           broken);
+        }
+    }
+}

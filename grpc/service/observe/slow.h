@@ -1,0 +1,38 @@
+/* Requests that took too long, in etcd's words and fields. One line of each kind a second at most: the first at once,
+ * then the slowest of those that followed, with their number. A disk that hangs makes thousands of them, which would
+ * say no more and fill another disk.
+ *
+ * Thread: the loop's. */
+#ifndef GRPC_SERVICE_OBSERVE_SLOW_H
+#define GRPC_SERVICE_OBSERVE_SLOW_H
+
+#include "base/net/loop.h"
+#include "grpc/call.h"
+
+struct slow_request;
+
+struct slow_line {
+    uint64_t limit_ns; /* the owner's to fill: what takes longer is logged */
+
+    /* private */
+    struct loop *loop;
+    struct loop_timer quiet; /* runs after each line */
+    uint64_t others;         /* since the last line */
+    struct slow_request *slowest;
+    void (*print)(const struct slow_line *line, const struct slow_request *request, uint64_t others);
+};
+
+struct slow {
+    struct slow_line apply; /* "apply request took too long": reads and changes of the store */
+    struct slow_line unary; /* "request stats": every call of one answer */
+    struct slow_line trace; /* "trace": gets, puts, txns and compactions; its limit is fixed, as in etcd */
+    uint64_t applied;       /* how often apply's limit was passed */
+};
+
+void slow_init(struct slow *slow, struct loop *loop);
+/* For server_options.observe. */
+void slow_observe(struct slow *slow, const struct call *call, enum grpc_code code, struct bytes text,
+                  size_t sent_bytes);
+void slow_close(struct slow *slow); /* tells what is left */
+
+#endif

@@ -1,0 +1,327 @@
+/* The store on disk: opening, creating, locking, closing.
+ *
+ * A new file is built under another name and renamed when it is whole and synced, so a file at the path is always one
+ * that held a complete store: anything less there is damage, and is refused before LMDB (which would quietly make a new
+ * store of an empty file) gets to see it. The lock is flock on the file itself: it goes with the inode through the
+ * rename, and the kernel drops it with the process. */
+#include "base/check.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "base/os/atomic_file.h"
+#include "base/os/deferred_unlink.h"
+#include "base/os/dir.h"
+#include "kv/backend/lmdb/backend_lmdb_impl.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Version of what stands in the file, the row "format" of table `kedge`. */
+#define FORMAT_KEY "format"
+#define FORMAT "1"
+
+static struct backend_stats lmdb_stats(const struct backend *b)
+{
+    const struct lmdb *l = (const struct lmdb *)b;
+    return (struct backend_stats){.size_bytes = atomic_load(&l->size),
+                                  .size_in_use_bytes = atomic_load(&l->size_in_use),
+                                  .limit_bytes = lmdb_env_limit(l),
+                                  .largest_bytes = atomic_load(&l->largest)};
+}
+
+static char *lmdb_fault(const struct backend *b)
+{
+    struct lmdb *l = (struct lmdb *)(uintptr_t)b;
+    pthread_mutex_lock(&l->lock);
+    char *text = l->fault == NULL ? NULL : mem_strdup(l->fault);
+    pthread_mutex_unlock(&l->lock);
+    return text;
+}
+
+/* --- closing ------------------------------------------------------------------------------------------------------ */
+
+static void release(struct lmdb *l)
+{
+    lmdb_reads_close(l);
+    lmdb_guard_remove(l->guard);
+    if (l->env != NULL) {
+        if (l->map != NULL) {
+            lmdb_forget_pages(l->map, atomic_load(&l->size));
+        }
+        mdb_env_close(l->env);
+    }
+    if (l->lock_fd >= 0) {
+        deferred_unlink_close(l->lock_fd, l->path);
+    }
+    pthread_mutex_destroy(&l->lock);
+    free(l->fault);
+    free(l->path);
+    free(l);
+}
+
+static void lmdb_close(struct backend *b)
+{
+    release((struct lmdb *)b);
+}
+
+static const struct backend_driver driver = {
+    .commit = lmdb_commit,
+    .read_begin = lmdb_read_begin,
+    .read_end = lmdb_read_end,
+    .get = lmdb_get,
+    .missing = lmdb_missing,
+    .waited = lmdb_waited,
+    .fetch = lmdb_fetch,
+    .scan = lmdb_scan,
+    .scan_lengths = lmdb_scan_lengths,
+    .check = lmdb_lazy_verify_check,
+    .count = lmdb_count,
+    .stats = lmdb_stats,
+    .repack = lmdb_repack,
+    .fault = lmdb_fault,
+    .close = lmdb_close,
+};
+
+static struct lmdb *lmdb_new(const char *path, bool read_only)
+{
+    struct lmdb *l = mem_zalloc(sizeof *l);
+    l->base.driver = &driver;
+    l->path = mem_strdup(path);
+    l->read_only = read_only;
+    l->lock_fd = -1;
+    pthread_mutex_init(&l->lock, NULL);
+    return l;
+}
+
+static int tables_open(struct lmdb *l, MDB_txn *txn, unsigned flags)
+{
+    int rc = 0;
+    for (int i = 0; i < BACKEND_TABLES && rc == 0; i++) {
+        rc = mdb_dbi_open(txn, backend_table_name((enum backend_table)i), flags, &l->tables[i]);
+    }
+    return rc;
+}
+
+/* --- creating ----------------------------------------------------------------------------------------------------- */
+
+static int fill_new(struct lmdb *l)
+{
+    MDB_txn *txn;
+    int rc = mdb_txn_begin(l->env, NULL, 0, &txn);
+    if (rc != 0) {
+        return rc;
+    }
+    struct bytes key = bytes_str(FORMAT_KEY), value = bytes_str(FORMAT);
+    MDB_val k = lmdb_val(key), v = {.mv_size = value.len + LMDB_ROW_CRC};
+    if ((rc = tables_open(l, txn, MDB_CREATE)) != 0 ||
+        (rc = mdb_put(txn, l->tables[BACKEND_KEDGE], &k, &v, MDB_RESERVE)) != 0) {
+        mdb_txn_abort(txn);
+        return rc;
+    }
+    lmdb_row_seal(BACKEND_KEDGE, key, value, v.mv_data);
+    return mdb_txn_commit(txn);
+}
+
+/* Writes an empty store to the locked, empty file at `path`. */
+static int build_new(const char *path, const struct backend_lmdb_config *config)
+{
+    struct lmdb *l = lmdb_new(path, false);
+    int rc = lmdb_env_open(l, config);
+    if (rc == 0) {
+        rc = fill_new(l);
+    }
+    release(l);
+    char *lock_path = mem_printf("%s-lock", path);
+    unlink(lock_path);
+    free(lock_path);
+    return rc;
+}
+
+/* *fd is then locked and at the path. ERR_AGAIN: somebody else created it meanwhile. */
+static int create(const struct backend_lmdb_config *config, const char *path_new, int *fd, char **reason)
+{
+    *fd = open(path_new, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (*fd < 0) {
+        return lmdb_refuse(reason, lmdb_error(errno), "%s: cannot create: %s", path_new, strerror(errno));
+    }
+    if (flock(*fd, LOCK_EX | LOCK_NB) != 0) {
+        return lmdb_refuse(reason, ERR_LOCKED, "%s: in use by another process", path_new);
+    }
+    if (access(config->path, F_OK) == 0) {
+        return ERR_AGAIN;
+    }
+    int rc = ftruncate(*fd, 0) == 0 ? 0 : errno; /* what an earlier try left */
+    rc = rc != 0 ? rc : build_new(path_new, config);
+    rc = rc != 0 ? rc : atomic_file_commit(*fd, path_new, config->path, ATOMIC_FILE_REPLACE) == 0 ? 0 : errno;
+    if (rc != 0) {
+        return lmdb_refuse(reason, lmdb_error(rc), "%s: cannot create: %s", config->path, mdb_strerror(rc));
+    }
+    return 0;
+}
+
+/* --- locking ------------------------------------------------------------------------------------------------------ */
+
+static bool is_at(int fd, const char *path)
+{
+    struct stat a, b;
+    return fstat(fd, &a) == 0 && stat(path, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+}
+
+static int lock_existing(const struct backend_lmdb_config *config, int *fd, char **reason)
+{
+    *fd = open(config->path, (config->read_only ? O_RDONLY : O_RDWR) | O_CLOEXEC);
+    if (*fd < 0) {
+        int error = errno;
+        return error == ENOENT ? ERR_ABSENT
+                               : lmdb_refuse(reason, ERR_IO, "%s: cannot open: %s", config->path, strerror(error));
+    }
+    if (flock(*fd, (config->read_only ? LOCK_SH : LOCK_EX) | LOCK_NB) != 0) {
+        return lmdb_refuse(reason, ERR_LOCKED, "%s: in use by another process", config->path);
+    }
+    return is_at(*fd, config->path) ? 0 : ERR_AGAIN;
+}
+
+/* Opens or creates the file and locks it. Tries again when the file was renamed or created under its hands. */
+static int open_locked(const struct backend_lmdb_config *config, int *fd, char **reason)
+{
+    char *path_new = mem_printf("%s.new", config->path);
+    int error = ERR_AGAIN;
+    *fd = -1;
+    for (int tries = 0; tries < 10 && error == ERR_AGAIN; tries++) {
+        error = lock_existing(config, fd, reason);
+        if (error == ERR_ABSENT && !config->read_only) {
+            error = create(config, path_new, fd, reason);
+        }
+        if (error != 0 && *fd >= 0) {
+            close(*fd);
+            *fd = -1;
+        }
+    }
+    free(path_new);
+    if (error == ERR_ABSENT) {
+        return lmdb_refuse(reason, error, "%s: no such file", config->path);
+    }
+    return error;
+}
+
+/* --- opening ------------------------------------------------------------------------------------------------------ */
+
+/* The table `kedge` is a single leaf, and the main table has its record, with that page's number. */
+static int find_map(struct lmdb *l, MDB_txn *txn, const void *row)
+{
+    enum { MAIN_TABLE = 1, ROOT_AT = 40 };
+    struct bytes name = bytes_str(backend_table_name(BACKEND_KEDGE));
+    MDB_val k = lmdb_val(name), record;
+    uint64_t root;
+    int rc = mdb_get(txn, MAIN_TABLE, &k, &record);
+    if (rc == 0) {
+        memcpy(&root, (const uint8_t *)record.mv_data + ROOT_AT, sizeof root);
+        rc = lmdb_env_find_map(l, root, row);
+    }
+    return rc;
+}
+
+static int read_format(struct lmdb *l, MDB_txn *txn, char **reason)
+{
+    struct bytes key = bytes_str(FORMAT_KEY), value;
+    MDB_val k = lmdb_val(key), v;
+    int rc = tables_open(l, txn, 0);
+    rc = rc != 0 ? rc : mdb_get(txn, l->tables[BACKEND_KEDGE], &k, &v);
+    rc = rc != 0 ? rc : find_map(l, txn, v.mv_data);
+    if (rc != 0) {
+        return lmdb_refuse(reason, ERR_CORRUPT_DATA, "%s: offset 0: not a kedge store: %s", l->path, mdb_strerror(rc));
+    }
+    if (!lmdb_row_open(BACKEND_KEDGE, key, lmdb_bytes(v), &value)) {
+        return lmdb_refuse(reason, ERR_CORRUPT_DATA, "%s: offset %zu: a row's checksum is wrong", l->path,
+                           (size_t)((const uint8_t *)v.mv_data - l->map));
+    }
+    if (!bytes_equal(value, bytes_str(FORMAT))) {
+        return lmdb_refuse(reason, ERR_INVALID, "%s: format %.*s, known is " FORMAT, l->path, (int)value.len,
+                           (const char *)value.data);
+    }
+    return 0;
+}
+
+static int open_tables(struct lmdb *l, char **reason)
+{
+    MDB_txn *txn;
+    int rc = mdb_txn_begin(l->env, NULL, MDB_RDONLY, &txn);
+    if (rc != 0) {
+        return lmdb_refuse(reason, lmdb_error(rc), "%s: %s", l->path, mdb_strerror(rc));
+    }
+    int error = read_format(l, txn, reason);
+    /* Handles opened in a transaction are the environment's once it was committed. */
+    rc = mdb_txn_commit(txn);
+    CHECK(rc == 0, "%s", mdb_strerror(rc));
+    return error != 0 ? error : lmdb_measure(l);
+}
+
+int backend_open_lmdb(const struct backend_lmdb_config *config, struct backend **out, char **reason)
+{
+    struct lmdb *l = lmdb_new(config->path, config->read_only);
+    struct lmdb_check check;
+    if (reason != NULL) {
+        *reason = NULL;
+    }
+    int error = open_locked(config, &l->lock_fd, reason);
+    if (error == 0) {
+        error = lmdb_check_file(l->lock_fd, config, &check);
+        if (error != 0 && error != ERR_STOPPED) {
+            lmdb_refuse(reason, error, "%s: offset %llu: %s", config->path, (unsigned long long)check.offset,
+                        check.reason);
+        }
+    }
+    if (error == 0) {
+        l->left = check.left;
+        l->left_bytes = (size_t)check.file_bytes;
+        atomic_store(&l->unchecked, check.left.depth > 0);
+        int rc = config->read_only ? 0 : lmdb_settle_meta(l->lock_fd, &check);
+        rc = rc != 0 ? rc : lmdb_env_open(l, config);
+        error = rc == 0 ? open_tables(l, reason)
+                        : lmdb_refuse(reason, lmdb_error(rc), "%s: cannot open: %s", config->path, mdb_strerror(rc));
+    }
+    if (error != 0) {
+        release(l);
+        return error;
+    }
+    l->on_fault = config->fault;
+    *out = &l->base;
+    return 0;
+}
+
+/* --- another name ------------------------------------------------------------------------------------------------- */
+
+static int rename_durably(struct lmdb *l, const char *path)
+{
+    char *lock_from = mem_printf("%s-lock", l->path), *lock_to = mem_printf("%s-lock", path);
+    int rc = rename(l->path, path) == 0 ? 0 : errno;
+    if (rc == 0 && rename(lock_from, lock_to) != 0 && errno != ENOENT) {
+        rc = errno;
+    }
+    free(lock_from);
+    free(lock_to);
+    return rc != 0 ? rc : dir_sync_of(path) == 0 ? 0 : errno;
+}
+
+int backend_lmdb_rename(struct backend *b, const char *path)
+{
+    struct lmdb *l = (struct lmdb *)b;
+    CHECK(b->driver == &driver);
+    int rc = rename_durably(l, path);
+    if (rc != 0) {
+        return lmdb_fail(l, rc, "rename");
+    }
+    pthread_mutex_lock(&l->lock);
+    char *before = l->path;
+    l->path = mem_strdup(path);
+    pthread_mutex_unlock(&l->lock);
+    free(before);
+    /* Faults of the map carry the new name too. Nobody reads from this store yet. */
+    lmdb_guard_remove(l->guard);
+    l->guard = lmdb_guard_add(path, l->map, l->map_bytes);
+    return 0;
+}

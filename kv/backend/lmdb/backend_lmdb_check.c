@@ -1,0 +1,158 @@
+/* The page walk over a store's file: lmdb_check with our tables and our rows' checksums. */
+#include "base/check.h"
+#include "base/error.h"
+#include "base/os/memory.h"
+#include "kv/backend/lmdb/backend_lmdb_impl.h"
+#include "kv/backend/lmdb/backend_lmdb_rows.h"
+#include "kv/backend/lmdb/lmdb_file.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static bool given_up(const atomic_bool *give_up)
+{
+    return give_up != NULL && atomic_load_explicit(give_up, memory_order_relaxed);
+}
+
+static const char *table_name(unsigned table)
+{
+    return backend_table_name((enum backend_table)table);
+}
+
+/* For the check of a row. */
+struct check {
+    struct bytes image;
+    struct lmdb_check *out;
+    const atomic_bool *give_up;
+    struct lmdb_rows *rows; /* who gets those of table `key`; NULL = nobody */
+};
+
+/* arg: a struct check, or NULL. */
+static bool row_is_whole(void *arg, unsigned table, struct bytes key, struct bytes stored)
+{
+    const struct check *check = arg;
+    struct bytes value;
+    if (!lmdb_row_open((enum backend_table)table, key, stored, &value)) {
+        return false;
+    }
+    if (check != NULL && check->rows != NULL && table == BACKEND_KEY) {
+        lmdb_rows_give(check->rows, key, value);
+    }
+    return check == NULL || !given_up(check->give_up);
+}
+
+const struct lmdb_check_tables *lmdb_tables(void)
+{
+    static const struct lmdb_check_tables tables = {.count = BACKEND_TABLES, .name = table_name, .row = row_is_whole};
+    return &tables;
+}
+
+static int check_failed_to_read(struct lmdb_check *out)
+{
+    int error = errno;
+    *out = (struct lmdb_check){.class = LMDB_CHECK_CUT};
+    snprintf(out->reason, sizeof out->reason, "cannot read: %s", strerror(error));
+    return ERR_IO;
+}
+
+/* Meeting the pages one by one would take many times as long, and a place that the disk cannot read would be a signal
+ * in place of an error. */
+static int populate(uint8_t *map, size_t len, const struct backend_lmdb_config *config, struct lmdb_check *out)
+{
+    size_t broken = lmdb_populate(map, len, config->beside_others, config->give_up);
+    if (broken == SIZE_MAX) {
+        return 0;
+    }
+    errno = EIO;
+    check_failed_to_read(out);
+    out->offset = broken;
+    return ERR_IO;
+}
+
+/* A file larger than this share of memory is met page by page: populating it would only push out its own beginning. */
+static bool fits_memory(size_t len)
+{
+    return len < memory_limit() / 2;
+}
+
+static int check_image(void *arg, struct lmdb_rows *rows)
+{
+    struct check *check = arg;
+    struct lmdb_check_tables tables = *lmdb_tables();
+    check->rows = rows;
+    tables.arg = check;
+    return lmdb_check_image(check->image, &tables, check->out);
+}
+
+static int check_whole(struct bytes image, const struct backend_lmdb_config *config, struct lmdb_check *out)
+{
+    struct check check = {.image = image, .out = out, .give_up = config->give_up};
+    int error = config->rows == NULL ? check_image(&check, NULL) : lmdb_rows_run(check_image, &check, config->rows);
+    return given_up(config->give_up) ? ERR_STOPPED : error;
+}
+
+static int check_mapped(uint8_t *map, size_t len, const struct backend_lmdb_config *config, struct lmdb_check *out)
+{
+    struct bytes image = bytes_of(map, len);
+    if (config->unchecked) {
+        return lmdb_check_metas(image, out);
+    }
+    if (config->check_later_above != 0 && len > config->check_later_above) {
+        return lmdb_check_without(image, lmdb_tables(), BACKEND_KEY, out);
+    }
+    int error = fits_memory(len) ? populate(map, len, config, out) : 0;
+    return error != 0 ? error : check_whole(image, config, out);
+}
+
+int lmdb_check_file(int fd, const struct backend_lmdb_config *config, struct lmdb_check *out)
+{
+    CHECK(!config->unchecked || config->rows == NULL);
+    struct stat st;
+    if (fstat(fd, &st) != 0) {
+        return check_failed_to_read(out);
+    }
+    size_t len = (size_t)st.st_size;
+    if (len == 0) {
+        return lmdb_check_metas((struct bytes){0}, out);
+    }
+    void *map = mmap(NULL, len, PROT_READ, MAP_SHARED, fd, 0);
+    if (map == MAP_FAILED) {
+        return check_failed_to_read(out);
+    }
+    struct lmdb_guard *guard = lmdb_guard_add(config->path, map, len);
+    int error = check_mapped(map, len, config, out);
+    lmdb_guard_remove(guard);
+    lmdb_forget_pages(map, len);
+    munmap(map, len);
+    return error;
+}
+
+int lmdb_settle_meta(int fd, const struct lmdb_check *check)
+{
+    uint8_t page[LMDB_FILE_META_END];
+    off_t at = (check->txn & 1) != 0 ? 0 : (off_t)check->page_bytes;
+    if (!check->failed_write) {
+        return 0;
+    }
+    errno = EIO; /* of a short read or write */
+    bool settled = pread(fd, page, sizeof page, at) == sizeof page &&
+                   pwrite(fd, page, sizeof page, at) == sizeof page && fdatasync(fd) == 0;
+    return settled ? 0 : errno;
+}
+
+int backend_check_file(const char *path, struct lmdb_check *out)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        int error = errno == ENOENT ? ERR_ABSENT : ERR_IO;
+        check_failed_to_read(out);
+        return error;
+    }
+    const struct backend_lmdb_config config = {.path = path};
+    int error = lmdb_check_file(fd, &config, out);
+    close(fd);
+    return error;
+}

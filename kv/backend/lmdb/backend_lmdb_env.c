@@ -1,0 +1,131 @@
+/* LMDB's environment over a store's file: how much address space it maps, and where.
+ *
+ * The map is fixed for the life of the process: growing it would have to wait for all readers. Address space costs
+ * nothing, so there is far more of it than quotas ask for, and the disk is full long before the map. Only where it is
+ * limited (ulimit -v, --backend-map-bytes, 39-bit addresses) can it be used up. Then not even a delete finds room, for
+ * LMDB writes new pages before it frees old ones; so nothing but what makes room is admitted a good while before
+ * (backend_stats.limit_bytes), and each start maps more than the file has. */
+#include "base/check.h"
+#include "base/log.h"
+#include "kv/backend/lmdb/backend_lmdb_impl.h"
+#include "kv/backend/lmdb/lmdb_lock_file.h"
+#include <errno.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static const uint64_t map_usual = (uint64_t)1 << 40, kept_most = (uint64_t)256 << 20;
+
+/* LMDB's own assertions: the file contradicts itself in a way that LMDB noticed. */
+__attribute__((noreturn)) static void assertion(MDB_env *env, const char *text)
+{
+    const struct lmdb *l = mdb_env_get_userctx(env);
+    log_fatal("damaged database", log_str("path", l->path), log_str("error", text));
+}
+
+static uint64_t file_bytes(const struct lmdb *l)
+{
+    struct stat st;
+    return stat(l->path, &st) == 0 ? (uint64_t)st.st_size : 0;
+}
+
+/* How much more than the file has is to be mapped. A limit of address space leaves half to others: another store may be
+ * built beside this one. */
+static uint64_t wanted_room(const struct backend_lmdb_config *config, uint64_t file)
+{
+    struct rlimit limit;
+    uint64_t room = file * 3 > map_usual ? file * 3 : map_usual;
+    if (config->map_bytes != 0) {
+        uint64_t left = config->map_bytes > file ? config->map_bytes - file : 0;
+        return left > file / 4 ? left : file / 2;
+    }
+    if (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY && limit.rlim_cur / 2 < room) {
+        room = limit.rlim_cur / 2;
+    }
+    return room;
+}
+
+/* A fault of this thread while LMDB writes to its lock file is put down to that file. */
+static int env_open(struct lmdb *l, unsigned flags)
+{
+    enum { SLOT = 64, HEAD = 4096 };
+    struct lmdb_lock_file lock;
+    lmdb_lock_file_begin(&lock, l->path, LMDB_READERS * SLOT + HEAD);
+    struct lmdb_guard *guard = lmdb_guard_add(l->path, NULL, 1), *before = lmdb_guard_enter(guard);
+    int rc = mdb_env_open(l->env, lock.open_as, flags, 0600);
+    lmdb_guard_leave(before);
+    lmdb_guard_remove(guard);
+    lmdb_lock_file_opened(&lock);
+    return rc;
+}
+
+/* What reads alone takes no lock file, which it might not be allowed to make: the flock keeps writers away. */
+static int env_try(struct lmdb *l, const struct backend_lmdb_config *config, uint64_t map_bytes)
+{
+    unsigned flags = MDB_NOSUBDIR | MDB_NOTLS | MDB_NORDAHEAD;
+    flags |= config->read_only ? MDB_RDONLY | MDB_NOLOCK : 0;
+    flags |= config->unsafe_no_sync ? MDB_NOSYNC : 0;
+    int rc = mdb_env_create(&l->env);
+    if (rc != 0) {
+        return rc;
+    }
+    mdb_env_set_userctx(l->env, l);
+    mdb_env_set_assert(l->env, assertion);
+    if ((rc = mdb_env_set_maxdbs(l->env, BACKEND_TABLES)) != 0 ||
+        (rc = mdb_env_set_maxreaders(l->env, LMDB_READERS)) != 0 ||
+        (rc = mdb_env_set_mapsize(l->env, map_bytes)) != 0 ||
+        (rc = config->read_only ? mdb_env_open(l->env, l->path, flags, 0600) : env_open(l, flags)) != 0) {
+        mdb_env_close(l->env);
+        l->env = NULL;
+    }
+    return rc;
+}
+
+int lmdb_env_open(struct lmdb *l, const struct backend_lmdb_config *config)
+{
+    enum { LEAST_ROOM = 1 << 20 };
+    uint64_t file = file_bytes(l), room = wanted_room(config, file);
+    int rc;
+    while ((rc = env_try(l, config, file + room)) == ENOMEM && room > 0) {
+        room = room / 2 < LEAST_ROOM ? 0 : room / 2;
+    }
+    if (rc == 0) {
+        MDB_envinfo info;
+        MDB_stat stat;
+        mdb_env_info(l->env, &info);
+        mdb_env_stat(l->env, &stat);
+        int dead; /* reads that ended with their process, while a tool kept the lock file in use */
+        mdb_reader_check(l->env, &dead);
+        l->map_bytes = info.me_mapsize;
+        l->page_bytes = stat.ms_psize;
+    }
+    return rc;
+}
+
+uint64_t lmdb_env_limit(const struct lmdb *l)
+{
+    uint64_t kept = l->map_bytes / 4 < kept_most ? l->map_bytes / 4 : kept_most;
+    return l->map_bytes >= map_usual ? 0 : l->map_bytes - kept;
+}
+
+/* LMDB does not tell where it mapped the file. A store's pages may be larger than this machine's (it was made
+ * elsewhere), and then need not lie at multiples of their size in memory. So the row's page is looked for: it begins as
+ * it does in the file. */
+int lmdb_env_find_map(struct lmdb *l, uint64_t page, const void *row)
+{
+    enum { HEAD = 16, MACHINE_PAGE = 4096 /* the least that there is */ };
+    uint8_t head[HEAD];
+    size_t step = l->page_bytes < MACHINE_PAGE ? l->page_bytes : MACHINE_PAGE;
+    const uint8_t *at = (const uint8_t *)row - (uintptr_t)row % step;
+    if (pread(l->lock_fd, head, HEAD, (off_t)(page * l->page_bytes)) != HEAD) {
+        return EIO;
+    }
+    for (size_t i = 0; i < l->page_bytes / step; i++, at -= step) {
+        if (memcmp(at, head, HEAD) == 0) {
+            l->map = at - page * l->page_bytes;
+            l->guard = lmdb_guard_add(l->path, l->map, l->map_bytes);
+            return 0;
+        }
+    }
+    return MDB_CORRUPTED;
+}

@@ -1,0 +1,136 @@
+/* Rows that are not in memory. A read of the map waits for the disk page by page, and nothing tells beforehand. Who
+ * mustn't wait learns of it after the first one (lmdb_waited), and lets another thread fetch the rows to come: that one
+ * asks the kernel for many at a time. */
+#include "base/os/clock.h"
+#include "kv/backend/lmdb/backend_lmdb_impl.h"
+#include <sys/mman.h>
+#include <sys/resource.h>
+#include <time.h>
+#include <unistd.h>
+
+/* --- noticing ----------------------------------------------------------------------------------------------------- */
+
+/* Pages that this thread has waited for since it began. */
+static long waits(void)
+{
+    struct rusage usage;
+    return getrusage(RUSAGE_THREAD, &usage) == 0 ? usage.ru_majflt : 0;
+}
+
+/* To ask the kernel costs more than some rows in memory do, and a look at the clock is felt too. So the clock is looked
+ * at after the first pages, then after every eighth, and the kernel is asked when they took long. */
+bool lmdb_waited(struct backend_read *read)
+{
+    enum { LONG_NS = 40000, PAGES = 8 };
+    static _Thread_local long seen;
+    struct lmdb_read *r = (struct lmdb_read *)read;
+    size_t page = (uintptr_t)r->last / ((struct lmdb *)read->backend)->page_bytes;
+    if (r->looked_ns != 0 && (page == r->looked_page || ++r->pages < r->pages_until_look)) {
+        r->looked_page = page;
+        return false;
+    }
+    uint64_t now = clock_monotonic_ns(), before = r->looked_ns;
+    r->looked_ns = now;
+    r->looked_page = page;
+    r->pages_until_look = before == 0 ? 1 : r->pages_until_look < PAGES ? r->pages_until_look * 2 : PAGES;
+    r->pages = 0;
+    if (before == 0 || now - before < LONG_NS) {
+        return false;
+    }
+    long were = seen;
+    seen = waits();
+    return seen != were;
+}
+
+/* --- fetching ----------------------------------------------------------------------------------------------------- */
+
+static bool in_memory(void *from, size_t len, size_t machine_page)
+{
+    enum { PAGES = 256 }; /* of a longer value the first ones tell */
+    unsigned char in[PAGES];
+    size_t pages = (len + machine_page - 1) / machine_page;
+    pages = pages < PAGES ? pages : PAGES;
+    if (mincore(from, pages * machine_page, in) != 0) {
+        return false;
+    }
+    for (size_t i = 0; i < pages; i++) {
+        if ((in[i] & 1) == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The stretch of the file that was asked for last. */
+struct asked {
+    size_t from, end;
+};
+
+/* Rows that follow one another in the file are fetched in windows, others one by one. False: it is there. */
+static bool ask(const struct lmdb *l, struct asked *a, const void *p, size_t len)
+{
+    enum { NEAR = 64 << 10, WINDOW = 256 << 10 };
+    size_t at = (size_t)((const uint8_t *)p - l->map), machine_page = (size_t)sysconf(_SC_PAGESIZE);
+    if (at >= l->map_bytes || len > l->map_bytes - at || (at >= a->from && at + len <= a->end)) {
+        return false; /* damage is for those who read it to find */
+    }
+    bool goes_on = at >= a->from && at < a->end + NEAR;
+    a->from = at & ~(machine_page - 1);
+    a->end = at + len + (goes_on ? WINDOW : 0);
+    a->end = a->end < l->map_bytes ? a->end : l->map_bytes;
+    void *from = (void *)(uintptr_t)(l->map + a->from);
+    return !in_memory(from, at + len - a->from, machine_page) && madvise(from, a->end - a->from, MADV_WILLNEED) == 0;
+}
+
+void lmdb_expect(const struct lmdb *l, MDB_val value)
+{
+    enum { LONG = 64 << 10 };
+    struct asked nothing = {0};
+    if (value.mv_size >= LONG) {
+        ask(l, &nothing, value.mv_data, value.mv_size);
+    }
+}
+
+static void touch(const struct lmdb *l, struct bytes value)
+{
+    for (size_t i = 0; i < value.len; i += l->page_bytes) {
+        (void)*(const volatile uint8_t *)(value.data + i);
+    }
+    (void)*(const volatile uint8_t *)(value.data + value.len - 1);
+}
+
+static bool find(struct lmdb_read *r, struct bytes key, struct bytes *value)
+{
+    struct lmdb *l = (struct lmdb *)r->base.backend;
+    MDB_val k = lmdb_val(key), v;
+    if (lmdb_is_unverified(l, BACKEND_KEY)) {
+        return lmdb_lazy_verify_get(l, key, value) == 0 && value->len > 0; /* which reads it, too */
+    }
+    bool there = mdb_get(r->txn, l->tables[BACKEND_KEY], &k, &v) == 0 && v.mv_size > 0;
+    *value = there ? lmdb_bytes(v) : (struct bytes){0};
+    return there && value->data >= l->map && value->len < l->map_bytes &&
+           value->data + value->len <= l->map + l->map_bytes;
+}
+
+bool lmdb_fetch(struct backend_read *read, const struct bytes *keys, size_t count)
+{
+    struct lmdb_read *r = (struct lmdb_read *)read;
+    const struct lmdb *l = (struct lmdb *)read->backend;
+    struct asked asked = {0};
+    struct bytes value;
+    bool asked_disk = false;
+    long before = waits();
+    struct lmdb_guard *guard = lmdb_guard_enter(l->guard);
+    for (size_t i = 0; i < count; i++) {
+        if (find(r, keys[i], &value)) {
+            asked_disk |= ask(l, &asked, value.data, value.len);
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (find(r, keys[i], &value)) {
+            touch(l, value);
+        }
+    }
+    lmdb_guard_leave(guard);
+    return asked_disk || waits() != before;
+}

@@ -1,0 +1,116 @@
+/* A large store is open before all of it was checked. Until then nothing is written to the file, so what was found to lead
+ * to its rows goes on doing that; and no row is read through a page that was not looked at, for LMDB follows what a page
+ * says. What such a read finds wrong is reported as everywhere. */
+#include "base/error.h"
+#include "kv/backend/lmdb/backend_lmdb_impl.h"
+#include "kv/backend/lmdb/lmdb_checked_cursor.h"
+
+/* More than a slice of the core reads: this is a start that takes the rows behind its saved index, maybe from the disk. */
+#define LONG_SCAN_BYTES ((size_t)4 << 20)
+
+static struct lmdb_checked_cursor look_of(const struct lmdb *l, struct lmdb_check *out)
+{
+    return (struct lmdb_checked_cursor){
+        .image = bytes_of(l->map, l->left_bytes), .page_bytes = l->page_bytes, .table = l->left, .out = out};
+}
+
+/* ERR_CORRUPT_DATA is reported, the others go through. */
+static int told(struct lmdb *l, const struct lmdb_check *check, int error)
+{
+    return error == ERR_CORRUPT_DATA ? lmdb_damage(l, l->map + check->offset, check->reason) : error;
+}
+
+static int row_of(struct lmdb *l, struct lmdb_checked_cursor *look, struct bytes *key, struct bytes *value)
+{
+    struct bytes stored;
+    int error = told(l, look->out, lmdb_checked_cursor_row(look, key, &stored));
+    return error != 0 ? error : lmdb_row_at(l, BACKEND_KEY, lmdb_val(*key), lmdb_val(stored), value);
+}
+
+int lmdb_lazy_verify_get(struct lmdb *l, struct bytes key, struct bytes *value)
+{
+    struct lmdb_check check;
+    struct lmdb_checked_cursor look = look_of(l, &check);
+    struct lmdb_guard *before = lmdb_guard_enter(l->guard);
+    struct bytes found = {0};
+    int error = told(l, &check, lmdb_checked_cursor_seek(&look, key));
+    error = error != 0 ? error : row_of(l, &look, &found, value);
+    lmdb_guard_leave(before);
+    return error == 0 && !bytes_equal(found, key) ? ERR_ABSENT : error;
+}
+
+int lmdb_lazy_verify_scan(struct lmdb *l, struct bytes from,
+                          bool (*visit)(void *arg, struct bytes key, struct bytes value), void *arg)
+{
+    struct lmdb_check check;
+    struct lmdb_checked_cursor look = look_of(l, &check);
+    struct lmdb_guard *before = lmdb_guard_enter(l->guard);
+    struct bytes key, value;
+    struct lmdb_ahead ahead = {0};
+    size_t bytes = 0;
+    int error = told(l, &check, lmdb_checked_cursor_seek(&look, from));
+    while (error == 0 && (error = row_of(l, &look, &key, &value)) == 0 && visit(arg, key, value)) {
+        bytes += value.len;
+        if (bytes > LONG_SCAN_BYTES) {
+            lmdb_ahead_begin(l, &ahead, false);
+            lmdb_ahead_touch(l, &ahead, (size_t)(value.data - l->map));
+        }
+        error = told(l, &check, lmdb_checked_cursor_next(&look));
+    }
+    lmdb_ahead_end(&ahead);
+    lmdb_guard_leave(before);
+    return error == ERR_ABSENT ? 0 : error;
+}
+
+/* --- the rest of the check ---------------------------------------------------------------------------------------- */
+
+bool backend_lmdb_is_checked(const struct backend *b)
+{
+    return !atomic_load(&((const struct lmdb *)b)->unchecked);
+}
+
+static int check_rest(struct lmdb *l, const struct backend_rows *rows, const atomic_bool *give_up,
+                      struct lmdb_check *check)
+{
+    const struct backend_lmdb_config config = {
+        .path = l->path, .beside_others = true, .rows = rows, .give_up = give_up};
+    int error = atomic_load(&l->unchecked) ? lmdb_check_file(l->lock_fd, &config, check) : 0;
+    if (error == 0) {
+        atomic_store(&l->unchecked, false);
+    }
+    return error;
+}
+
+int backend_lmdb_check(struct backend *b, const struct backend_rows *rows, const atomic_bool *give_up, char **reason)
+{
+    struct lmdb *l = (struct lmdb *)b;
+    struct lmdb_check check;
+    if (reason != NULL) {
+        *reason = NULL;
+    }
+    int error = check_rest(l, rows, give_up, &check);
+    return error == 0 || error == ERR_STOPPED ? error
+                                              : lmdb_refuse(reason, error, "%s: offset %llu: %s", l->path,
+                                                            (unsigned long long)check.offset, check.reason);
+}
+
+static int settle(struct lmdb *l, const struct backend_rows *rows)
+{
+    struct lmdb_check check;
+    int error = check_rest(l, rows, NULL, &check);
+    if (error != 0) {
+        l->failed = true;
+        lmdb_damage(l, l->map + check.offset, check.reason);
+    }
+    return error;
+}
+
+int lmdb_lazy_verify_settle(struct lmdb *l)
+{
+    return settle(l, NULL);
+}
+
+int lmdb_lazy_verify_check(struct backend *b, const struct backend_rows *rows)
+{
+    return backend_lmdb_is_checked(b) ? ERR_ABSENT : settle((struct lmdb *)b, rows);
+}

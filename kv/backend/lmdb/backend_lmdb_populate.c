@@ -1,0 +1,79 @@
+/* A file's pages into the page cache and into a map of it, by several threads: for pages that are in memory this is the
+ * kernel's work alone, for others a disk is asked for several things at a time. And out of the map again.
+ *
+ * While the kernel is at it, no thread of the process gets memory or gives any back. So beside a server's work it is
+ * one thread, and little at a time. */
+#include "base/os/thread.h"
+#include "kv/backend/lmdb/backend_lmdb_impl.h"
+#include <errno.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+enum { THREADS = 4, PIECE = 64 << 20, SMALL_PIECE = 2 << 20 };
+
+struct populate {
+    uint8_t *map;
+    size_t len, piece;
+    const atomic_bool *give_up; /* NULL = never */
+    atomic_size_t next;         /* piece that nobody has taken */
+    atomic_size_t broken;       /* the first place that the disk can't read; SIZE_MAX = none */
+};
+
+static void found_broken(struct populate *p, size_t at)
+{
+    size_t before = atomic_load(&p->broken);
+    while (at < before && !atomic_compare_exchange_weak(&p->broken, &before, at)) {
+    }
+}
+
+static void populate_piece(struct populate *p, size_t at, size_t len)
+{
+    size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    if (madvise(p->map + at, len, MADV_POPULATE_READ) == 0 || (errno != EFAULT && errno != EHWPOISON)) {
+        return;
+    }
+    while (len > page && madvise(p->map + at, page, MADV_POPULATE_READ) == 0) {
+        at += page;
+        len -= page;
+    }
+    found_broken(p, at);
+}
+
+static void *run(void *arg)
+{
+    struct populate *p = arg;
+    for (size_t at; (at = atomic_fetch_add(&p->next, p->piece)) < p->len;) {
+        if (p->give_up != NULL && atomic_load(p->give_up)) {
+            break;
+        }
+        populate_piece(p, at, p->len - at < p->piece ? p->len - at : p->piece);
+    }
+    return NULL;
+}
+
+size_t lmdb_populate(uint8_t *map, size_t len, bool beside_others, const atomic_bool *give_up)
+{
+    struct populate p = {
+        .map = map, .len = len, .piece = beside_others ? SMALL_PIECE : PIECE, .give_up = give_up, .broken = SIZE_MAX};
+    pthread_t threads[THREADS - 1];
+    long processors = sysconf(_SC_NPROCESSORS_ONLN);
+    size_t pieces = beside_others ? 1 : (len + PIECE - 1) / PIECE, count = 0;
+    while (count + 1 < THREADS && count + 1 < pieces && (long)count + 1 < processors &&
+           thread_try_start(&threads[count], "store-read", run, &p) == 0) {
+        count++;
+    }
+    run(&p);
+    while (count > 0) {
+        pthread_join(threads[--count], NULL);
+    }
+    return atomic_load(&p.broken);
+}
+
+void lmdb_forget_pages(const uint8_t *map, size_t len)
+{
+    for (size_t at = 0; at < len; at += SMALL_PIECE) {
+        madvise((void *)(uintptr_t)(map + at), len - at < SMALL_PIECE ? len - at : SMALL_PIECE, MADV_DONTNEED);
+    }
+}

@@ -1,0 +1,126 @@
+/* Reading ahead. LMDB maps its file with MADV_RANDOM, which is right for gets and makes each page that is not in memory
+ * a wait for the disk of its own. Who reads a table in its order knows better: it asks the kernel for the file a window
+ * at a time, some windows before it comes there, and maps each as a whole, before the first touch would fault its pages
+ * in one by one.
+ *
+ * A reader that only passes by gives back, some windows later, the pages that were not in memory before it came. Else the backup
+ * of a large store would push out what clients read. A window that is needed again after that stays: where rows lie in no order,
+ * the whole file is asked for twice at the most. */
+#include "base/os/yield.h"
+#include "kv/backend/lmdb/backend_lmdb_impl.h"
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+/* What is asked for ahead stands in the disk's queue before the log's next sync. */
+enum { WINDOW = 128 << 10, AHEAD = 6, WORTH_IT = 1 << 20 };
+enum { MOST_PAGES = WINDOW / 4096, LOANS = 32, LOANS_AT_ONCE = 2 };
+enum { ASKED = 1, MAPPED = 2, LENT = 4 }; /* of a window */
+
+/* Bytes of the file, of one window, that are in memory for this reader alone. */
+struct lmdb_loan {
+    size_t at, len;
+};
+
+static void *place(const struct lmdb *l, size_t offset)
+{
+    return (uint8_t *)(uintptr_t)l->map + offset;
+}
+
+/* --- what is given back ------------------------------------------------------------------------------------------- */
+
+/* The oldest ones. Each call stops the other processors for a moment, so neighbours go together; many would keep this one for long. */
+static void give_back(const struct lmdb *l, struct lmdb_ahead *a, size_t count)
+{
+    for (size_t i = 0; i < count;) {
+        size_t at = a->loans[i].at, end = at;
+        for (; i < count && a->loans[i].at == end; i++) {
+            a->windows[end / WINDOW] = LENT;
+            end += a->loans[i].len;
+        }
+        madvise(place(l, at), end - at, MADV_DONTNEED);
+        posix_fadvise(l->lock_fd, (off_t)at, (off_t)(end - at), POSIX_FADV_DONTNEED);
+        yield_cpu();
+    }
+    a->loan_count -= count;
+    memmove(a->loans, a->loans + count, a->loan_count * sizeof a->loans[0]);
+}
+
+/* The longest stretch of the window that is not in memory. A window with many gaps is one that clients read in. */
+static struct lmdb_loan absent(const struct lmdb *l, size_t window)
+{
+    unsigned char in[MOST_PAGES];
+    size_t page = (size_t)sysconf(_SC_PAGESIZE), pages = WINDOW / page;
+    struct lmdb_loan longest = {0};
+    if (mincore(place(l, window * WINDOW), WINDOW, in) != 0) {
+        return longest;
+    }
+    for (size_t i = 0, len = 0; i < pages; i++) {
+        len = (in[i] & 1) != 0 ? 0 : len + page;
+        if (len > longest.len) {
+            longest = (struct lmdb_loan){window * WINDOW + (i + 1) * page - len, len};
+        }
+    }
+    return longest;
+}
+
+static void borrow(const struct lmdb *l, struct lmdb_ahead *a, size_t window)
+{
+    struct lmdb_loan loan = absent(l, window);
+    if (loan.len == 0) {
+        return;
+    }
+    if (a->loan_count == LOANS) {
+        give_back(l, a, LOANS_AT_ONCE);
+    }
+    a->loans[a->loan_count++] = loan;
+}
+
+/* --- the face ----------------------------------------------------------------------------------------------------- */
+
+void lmdb_ahead_begin(const struct lmdb *l, struct lmdb_ahead *a, bool passes_by)
+{
+    size_t size = atomic_load(&l->size);
+    if (a->windows == NULL && size >= WORTH_IT) {
+        a->count = size / WINDOW; /* not the last one: it may go beyond the file's end */
+        a->windows = mem_zalloc(a->count);
+    }
+    if (a->windows != NULL && a->loans == NULL && passes_by) {
+        a->loans = mem_alloc(LOANS * sizeof a->loans[0]);
+    }
+}
+
+static void ask(const struct lmdb *l, struct lmdb_ahead *a, size_t window)
+{
+    if (a->loans != NULL && (a->windows[window] & LENT) == 0) {
+        borrow(l, a, window);
+    }
+    a->windows[window] |= ASKED;
+    madvise(place(l, window * WINDOW), WINDOW, MADV_WILLNEED);
+    yield_cpu();
+}
+
+void lmdb_ahead_touch(const struct lmdb *l, struct lmdb_ahead *a, size_t offset)
+{
+    size_t window = offset / WINDOW;
+    if (window >= a->count || (a->windows[window] & MAPPED) != 0) {
+        return;
+    }
+    for (size_t i = window; i < a->count && i <= window + AHEAD; i++) {
+        if (a->windows[i] == 0 || (i == window && a->windows[i] == LENT)) { /* what was given back may not be needed */
+            ask(l, a, i);
+        }
+    }
+    a->windows[window] |= MAPPED;
+    madvise(place(l, window * WINDOW), WINDOW, MADV_POPULATE_READ);
+    yield_cpu();
+}
+
+/* The last few stay: it may be the core that ends a view. */
+void lmdb_ahead_end(struct lmdb_ahead *a)
+{
+    free(a->windows);
+    free(a->loans);
+    *a = (struct lmdb_ahead){0};
+}

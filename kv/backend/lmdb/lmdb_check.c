@@ -1,0 +1,230 @@
+/* The walk as a whole: both meta pages, the trees they record, the tables, every page accounted for. */
+#include "base/error.h"
+#include "kv/backend/lmdb/lmdb_check_impl.h"
+#include <stdlib.h>
+
+const char *lmdb_check_class_name(enum lmdb_check_class class)
+{
+    static const char *const names[LMDB_CHECK_CLASSES] = {"fine",  "cut",   "meta", "page",  "node",
+                                                          "order", "count", "free", "table", "row"};
+    return names[class];
+}
+
+/* --- meta pages --------------------------------------------------------------------------------------------------- */
+
+/* What LMDB never writes again, and asks of both meta pages at each open. */
+static int meta_head(struct walk *w, unsigned number)
+{
+    const uint8_t *p = w->image.data + (size_t)number * w->page_bytes;
+    if (u64(p) != number || u16(p + 10) != P_META) {
+        return walk_refuse(w, LMDB_CHECK_META, p, "meta page calls itself %llu, flags %#x", (unsigned long long)u64(p),
+                           u16(p + 10));
+    }
+    if (!lmdb_file_is_meta(p) || u32(p + 20) != 1) {
+        return walk_refuse(w, LMDB_CHECK_META, p + 16, "not an LMDB file: magic %#x, version %u", u32(p + 16),
+                           u32(p + 20));
+    }
+    if (u32(p + 40) != w->page_bytes) {
+        return walk_refuse(w, LMDB_CHECK_META, p + 40, "page size %u", u32(p + 40));
+    }
+    return 0;
+}
+
+static struct meta meta_of(const struct walk *w, unsigned number)
+{
+    const uint8_t *p = w->image.data + (size_t)number * w->page_bytes;
+    return (struct meta){.offset = (uint64_t)(p - w->image.data),
+                         .free = walk_record(w, p + 40),
+                         .main = walk_record(w, p + 88),
+                         .last_page = u64(p + 136),
+                         .txn = u64(p + 144)};
+}
+
+/* Each commit but a file's first frees at least one page and lists it under its own number, last. So the last number in
+ * the free list of a meta page says what transaction its records are really of. 0: there is none. */
+static int last_freed(struct walk *w, const struct meta *m, uint64_t *txn)
+{
+    uint64_t number = m->free.root;
+    unsigned depth = m->free.depth;
+    const uint8_t *at = w->image.data + m->free.offset + 40;
+    struct node n = {.at = NULL};
+    *txn = 0;
+    if (depth > DEPTH_MOST || (depth == 0) != (number == NO_PAGE)) {
+        return walk_refuse(w, LMDB_CHECK_META, at, "free list of depth %u", depth);
+    }
+    for (; depth > 0; depth--) {
+        unsigned count = 0, used = 0;
+        if (number < 2 || number >= w->file_pages) {
+            return walk_refuse(w, number <= m->last_page ? LMDB_CHECK_CUT : LMDB_CHECK_META, at,
+                               "page number %llu is out of range", (unsigned long long)number);
+        }
+        int error = walk_page_head(w, number, depth == 1 ? P_LEAF : P_BRANCH, &count);
+        if (error == 0 && count == 0) {
+            error = walk_refuse(w, LMDB_CHECK_PAGE, walk_page(w, number) + 12, "empty page");
+        }
+        if (error == 0) {
+            error = walk_node(w, walk_page(w, number), count - 1, depth == 1, &n, &used);
+        }
+        if (error != 0) {
+            return error;
+        }
+        number = n.child;
+        at = n.at;
+    }
+    if (n.at != NULL && n.key.len != 8) {
+        return walk_refuse(w, LMDB_CHECK_NODE, n.at, "key of %zu bytes", n.key.len);
+    }
+    *txn = n.at != NULL ? u64(n.key.data) : 0;
+    return 0;
+}
+
+static int foreign_records(struct walk *w, const struct meta *m)
+{
+    return walk_refuse(w, LMDB_CHECK_META, w->image.data + m->offset + 144,
+                       "meta page of transaction %llu has another one's free list", (unsigned long long)m->txn);
+}
+
+static int newest_meta(struct walk *w, const struct meta *m)
+{
+    uint64_t freed;
+    if (m->last_page < 1 || m->last_page - 1 > w->file_pages + w->image.len / 8) {
+        return walk_refuse(w, LMDB_CHECK_META, w->image.data + m->offset + 136, "last page %llu",
+                           (unsigned long long)m->last_page);
+    }
+    int error = last_freed(w, m, &freed);
+    return error != 0 ? error : freed != 0 && freed != m->txn ? foreign_records(w, m) : 0;
+}
+
+/* Nobody reads the other meta page, and the next commit is written over it. When that write fails, LMDB puts the page's
+ * own number and last page back, but leaves the records of the commit that failed; the write may also have been cut
+ * short, or the disk have kept what was there before. So all that is asked here is whether this page is the newest one
+ * with a damaged number, in whose place an older commit would be taken: its records would be of a later commit. Only
+ * if that one did not make the file longer does it look just like a failed write; the log has what it brought. */
+static int older_meta(struct walk *w, const struct meta *m)
+{
+    const struct lmdb_check before = *w->out;
+    uint64_t freed;
+    bool unreadable = last_freed(w, m, &freed) != 0;
+    *w->out = before;
+    bool later = !unreadable && freed > w->meta.txn;
+    if (later && (freed != w->meta.txn + 1 || m->txn + 1 != w->meta.txn || m->last_page > w->meta.last_page)) {
+        return foreign_records(w, m);
+    }
+    w->out->failed_write = unreadable || later;
+    return 0;
+}
+
+/* LMDB begins with the page of the higher transaction; each one's number says which page it is written to. */
+static int metas(struct walk *w)
+{
+    if (w->image.len < 2 * LMDB_FILE_PAGE_LEAST) {
+        return walk_refuse(w, LMDB_CHECK_CUT, NULL, "file of %zu bytes", w->image.len);
+    }
+    uint32_t size = u32(w->image.data + 40);
+    if (!lmdb_file_is_meta(w->image.data)) {
+        return walk_refuse(w, LMDB_CHECK_META, w->image.data + 16, "not an LMDB file: magic %#x",
+                           u32(w->image.data + 16));
+    }
+    if (size < LMDB_FILE_PAGE_LEAST || size > LMDB_FILE_PAGE_MOST || (size & (size - 1)) != 0) {
+        return walk_refuse(w, LMDB_CHECK_META, w->image.data + 40, "page size %u", size);
+    }
+    if (w->image.len < 2 * (size_t)size) {
+        return walk_refuse(w, LMDB_CHECK_CUT, NULL, "file of %zu bytes", w->image.len);
+    }
+    w->page_bytes = w->out->page_bytes = size;
+    w->out->file_bytes = w->image.len;
+    w->file_pages = w->image.len / size;
+    int error = meta_head(w, 0);
+    error = error != 0 ? error : meta_head(w, 1);
+    if (error != 0) {
+        return error;
+    }
+    const struct meta both[2] = {meta_of(w, 0), meta_of(w, 1)};
+    unsigned newest = both[1].txn > both[0].txn;
+    if ((both[0].txn & 1) != 0 || (both[1].txn & 1) != 1) {
+        return walk_refuse(w, LMDB_CHECK_META, w->image.data + both[newest].offset + 144,
+                           "meta pages of transactions %llu and %llu", (unsigned long long)both[0].txn,
+                           (unsigned long long)both[1].txn);
+    }
+    w->meta = both[newest];
+    w->last_page = w->meta.last_page;
+    w->out->txn = w->meta.txn;
+    w->out->pages = w->last_page + 1;
+    error = newest_meta(w, &w->meta);
+    return error != 0 ? error : older_meta(w, &both[!newest]);
+}
+
+/* --- the whole ---------------------------------------------------------------------------------------------------- */
+
+static int table_trees(struct walk *w)
+{
+    if (w->tables->count != 0 && w->table_count != w->tables->count) {
+        return walk_refuse(w, LMDB_CHECK_TABLE, w->image.data + w->meta.main.offset, "%u tables of %u", w->table_count,
+                           w->tables->count);
+    }
+    for (unsigned i = 0; i < w->table_count; i++) {
+        struct tree t = {.kind = TREE_TABLE, .table = w->table_numbers[i], .record = w->table_records[i]};
+        t.without_leaves = w->without == t.table + 1;
+        int error = walk_tree(w, &t);
+        if (error != 0) {
+            return error;
+        }
+        if (t.without_leaves) {
+            w->out->left = (struct lmdb_left){t.record.depth, t.record.root, t.record.rows};
+        }
+    }
+    return 0;
+}
+
+static int all_pages_seen(struct walk *w)
+{
+    if (w->seen == w->last_page - 1) {
+        return 0;
+    }
+    uint64_t n = 2;
+    while (w->seen_bits[n >> 6] >> (n & 63) & 1) {
+        n++;
+    }
+    const uint8_t *at = n < w->file_pages ? walk_page(w, n) : w->image.data + w->meta.offset + 136;
+    return walk_refuse(w, LMDB_CHECK_PAGE, at, "page %llu is neither in use nor free", (unsigned long long)n);
+}
+
+static int everything(struct walk *w)
+{
+    int error = metas(w);
+    if (error != 0) {
+        return error;
+    }
+    struct tree free_tree = {.kind = TREE_FREE, .record = w->meta.free};
+    struct tree main_tree = {.kind = TREE_MAIN, .record = w->meta.main};
+    w->seen_bits = mem_zalloc((w->last_page / 64 + 1) * sizeof *w->seen_bits);
+    if ((error = walk_tree(w, &free_tree)) == 0 && (error = walk_tree(w, &main_tree)) == 0 &&
+        (error = table_trees(w)) == 0) {
+        error = w->out->left.depth > 0 ? 0 : all_pages_seen(w);
+    }
+    free(w->seen_bits);
+    return error;
+}
+
+int lmdb_check_image(struct bytes image, const struct lmdb_check_tables *tables, struct lmdb_check *out)
+{
+    static const struct lmdb_check_tables any = {0};
+    struct walk w = {.image = image, .tables = tables == NULL ? &any : tables, .out = out};
+    *out = (struct lmdb_check){.class = LMDB_CHECK_FINE};
+    return everything(&w);
+}
+
+int lmdb_check_without(struct bytes image, const struct lmdb_check_tables *tables, unsigned table,
+                       struct lmdb_check *out)
+{
+    struct walk w = {.image = image, .tables = tables, .out = out, .without = table + 1};
+    *out = (struct lmdb_check){.class = LMDB_CHECK_FINE};
+    return everything(&w);
+}
+
+int lmdb_check_metas(struct bytes image, struct lmdb_check *out)
+{
+    struct walk w = {.image = image, .out = out};
+    *out = (struct lmdb_check){.class = LMDB_CHECK_FINE};
+    return metas(&w);
+}

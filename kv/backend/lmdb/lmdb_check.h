@@ -1,0 +1,74 @@
+/* Walks an LMDB 0.9 data file and trusts nothing in it. LMDB itself notices hardly any damage: it has no checksums, and
+ * follows what a page says (of 400 single bit flips 344 went unseen, 25 crashed).
+ *
+ * What must be true of a whole file, and is checked here: the newer meta page is well formed, and the other one is not
+ * of a later commit; every page up to the last one is used exactly once or free exactly once; each page's number, kind,
+ * bounds and nodes are in order; keys ascend through the whole tree and lie between their branch's keys; all leaves are
+ * at the same depth; rows, pages and depth are what the table's record counts; and each row satisfies its table's own
+ * check, if there is one. What cannot be seen: bits in free pages, in the gap of a page between its slots and its
+ * nodes, and in padding. Nobody reads those. And a tree that is whole but older than another one that is gone: the
+ * log's position tells that.
+ *
+ * Works on bytes in memory and allocates one bit for each page. Takes about 0.1 s for a million rows of 300 bytes. */
+#ifndef KV_BACKEND_LMDB_LMDB_CHECK_H
+#define KV_BACKEND_LMDB_LMDB_CHECK_H
+
+#include "base/bytes.h"
+
+/* What kind of thing is wrong. */
+enum lmdb_check_class {
+    LMDB_CHECK_FINE,
+    LMDB_CHECK_CUT,   /* the file is shorter than what it refers to */
+    LMDB_CHECK_META,  /* a meta page */
+    LMDB_CHECK_PAGE,  /* a page's head, or a page used twice or never */
+    LMDB_CHECK_NODE,  /* what a page holds */
+    LMDB_CHECK_ORDER, /* keys out of order or under the wrong branch */
+    LMDB_CHECK_COUNT, /* a table's record does not count what is there */
+    LMDB_CHECK_FREE,  /* the list of free pages */
+    LMDB_CHECK_TABLE, /* a table that must not be there, or is missing */
+    LMDB_CHECK_ROW,   /* a row's own check */
+    LMDB_CHECK_CLASSES,
+};
+
+const char *lmdb_check_class_name(enum lmdb_check_class class); /* "meta", "row", … */
+
+/* A table whose leaves were left out. */
+struct lmdb_left {
+    unsigned depth;
+    uint64_t root, rows; /* rows: as it counts them */
+};
+
+struct lmdb_check {
+    enum lmdb_check_class class;
+    uint64_t offset;  /* in the file, where the damage was noticed */
+    char reason[128]; /* a text; empty if all is well */
+    uint32_t page_bytes;
+    uint64_t file_bytes;
+    uint64_t txn;        /* number of the newest commit */
+    uint64_t pages;      /* up to the last one that was ever used, the meta pages too */
+    uint64_t free_pages; /* of these */
+    uint64_t rows;       /* in all named tables */
+    bool failed_write;   /* the older meta page has what a failed write of the next commit's left there */
+    struct lmdb_left left;
+};
+
+/* The tables that the file must have, and the check of a row. */
+struct lmdb_check_tables {
+    unsigned count; /* numbered from 0; at most 64. 0 = any tables, rows aren't checked */
+    const char *(*name)(unsigned table);
+    bool (*row)(void *arg, unsigned table, struct bytes key, struct bytes value);
+    void *arg;
+};
+
+/* The whole file. 0 or ERR_CORRUPT_DATA; *out is filled either way. */
+int lmdb_check_image(struct bytes image, const struct lmdb_check_tables *tables, struct lmdb_check *out);
+
+/* All but the leaves of this table, and the data that these refer to: what leads to its rows, and all other tables. *out
+ * has in `left` what lmdb_checked_cursor (kv/backend/lmdb/lmdb_checked_cursor.h) needs to read it. */
+int lmdb_check_without(struct bytes image, const struct lmdb_check_tables *tables, unsigned table,
+                       struct lmdb_check *out);
+
+/* The two meta pages only: enough that LMDB will take them for what they are. */
+int lmdb_check_metas(struct bytes image, struct lmdb_check *out);
+
+#endif

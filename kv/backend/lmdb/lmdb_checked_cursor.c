@@ -1,0 +1,185 @@
+#include "kv/backend/lmdb/lmdb_checked_cursor.h"
+#include "base/error.h"
+
+/* A page of rows: its head, its nodes, their order. */
+static int check_leaf(struct walk *w, const uint8_t *page, unsigned count)
+{
+    unsigned used = 0;
+    struct node n = {0}, before = {0};
+    if (count == 0) {
+        return walk_refuse(w, LMDB_CHECK_PAGE, page + 12, "empty leaf");
+    }
+    for (unsigned i = 0; i < count; i++, before = n) {
+        int error = walk_node(w, page, i, true, &n, &used);
+        if (error != 0) {
+            return error;
+        }
+        if (n.key.len == 0 || (n.flags & ~(unsigned)N_BIG) != 0) {
+            return walk_refuse(w, LMDB_CHECK_NODE, n.at + 4, "node has flags %#x", n.flags);
+        }
+        if (i > 0 && bytes_compare(before.key, n.key) >= 0) {
+            return walk_refuse(w, LMDB_CHECK_ORDER, n.key.data, "key is out of order");
+        }
+    }
+    return walk_page_full(w, page, used);
+}
+
+/* The rows of a leaf lie between the keys of the branch above it: a page that is whole but of another time may not. */
+static int check_place(struct lmdb_checked_cursor *look, unsigned leaf)
+{
+    struct walk *w = &look->walk;
+    unsigned slot = leaf == 0 ? 0 : look->stack[leaf - 1].slot, used = 0;
+    struct node n = {0}, bound = {0};
+    int error = 0;
+    if (slot > 0) {
+        error = walk_node(w, look->stack[leaf].page, 0, true, &n, &used);
+        error = error != 0 ? error : walk_node(w, look->stack[leaf - 1].page, slot, false, &bound, &used);
+        if (error == 0 && bytes_compare(n.key, bound.key) < 0) {
+            return walk_refuse(w, LMDB_CHECK_ORDER, n.key.data, "key is out of order");
+        }
+    }
+    if (error == 0 && leaf > 0 && slot + 1 < look->stack[leaf - 1].count) {
+        error = walk_node(w, look->stack[leaf].page, look->stack[leaf].count - 1, true, &n, &used);
+        error = error != 0 ? error : walk_node(w, look->stack[leaf - 1].page, slot + 1, false, &bound, &used);
+        if (error == 0 && bytes_compare(n.key, bound.key) >= 0) {
+            return walk_refuse(w, LMDB_CHECK_ORDER, n.key.data, "key is out of order");
+        }
+    }
+    return error;
+}
+
+/* Enters a page at this depth. */
+static int enter(struct lmdb_checked_cursor *look, uint64_t number, unsigned depth)
+{
+    struct walk *w = &look->walk;
+    bool leaf = depth + 1 == look->table.depth;
+    unsigned count = 0;
+    if (number < 2 || number >= w->file_pages) {
+        return walk_refuse(w, LMDB_CHECK_CUT, NULL, "page %llu is behind the file's end", (unsigned long long)number);
+    }
+    const uint8_t *page = walk_page(w, number);
+    int error = walk_page_head(w, number, leaf ? P_LEAF : P_BRANCH, &count);
+    if (error == 0) {
+        error = leaf         ? check_leaf(w, page, count)
+                : count == 0 ? walk_refuse(w, LMDB_CHECK_PAGE, page + 12, "empty branch page")
+                             : 0;
+    }
+    look->stack[depth].page = page;
+    look->stack[depth].count = count;
+    look->stack[depth].slot = 0;
+    return error == 0 && leaf ? check_place(look, depth) : error;
+}
+
+static int node_at(struct lmdb_checked_cursor *look, unsigned depth, unsigned slot, struct node *n)
+{
+    struct walk *w = &look->walk;
+    unsigned used = 0;
+    return walk_node(w, look->stack[depth].page, slot, depth + 1 == look->table.depth, n, &used);
+}
+
+/* The first slot whose key is not below this one; of a branch the one that leads there. */
+static int find_slot(struct lmdb_checked_cursor *look, unsigned depth, struct bytes key)
+{
+    bool leaf = depth + 1 == look->table.depth;
+    unsigned low = leaf ? 0 : 1, high = look->stack[depth].count; /* a branch's first key counts as "before all" */
+    while (low < high) {
+        unsigned middle = (low + high) / 2;
+        struct node n = {0};
+        int error = node_at(look, depth, middle, &n);
+        if (error != 0) {
+            return error;
+        }
+        int order = bytes_compare(n.key, key);
+        if (order < 0 || (order == 0 && !leaf)) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    look->stack[depth].slot = leaf ? low : low - 1;
+    return 0;
+}
+
+/* Down from the slot of a branch to a leaf: to the key, or to the first row if there is none. */
+static int descend(struct lmdb_checked_cursor *look, unsigned depth, const struct bytes *key)
+{
+    int error = 0;
+    for (; error == 0 && depth + 1 < look->table.depth; depth++) {
+        struct node n = {0};
+        error = node_at(look, depth, look->stack[depth].slot, &n);
+        error = error != 0 ? error : enter(look, n.child, depth + 1);
+        if (error == 0 && key != NULL) {
+            error = find_slot(look, depth + 1, *key);
+        }
+    }
+    return error;
+}
+
+/* The leaf's slot may be one behind its last row: then the next leaf's first one is meant. */
+static int settle(struct lmdb_checked_cursor *look)
+{
+    unsigned leaf = look->table.depth - 1, depth = leaf;
+    if (look->stack[leaf].slot < look->stack[leaf].count) {
+        return 0;
+    }
+    while (depth > 0 && look->stack[depth - 1].slot + 1 >= look->stack[depth - 1].count) {
+        depth--;
+    }
+    if (depth == 0) {
+        return ERR_ABSENT;
+    }
+    look->stack[depth - 1].slot++;
+    return descend(look, depth - 1, NULL);
+}
+
+int lmdb_checked_cursor_seek(struct lmdb_checked_cursor *look, struct bytes key)
+{
+    if (look->table.depth == 0) {
+        return ERR_ABSENT;
+    }
+    look->walk = (struct walk){.image = look->image,
+                               .out = look->out,
+                               .page_bytes = look->page_bytes,
+                               .file_pages = look->image.len / look->page_bytes};
+    int error = enter(look, look->table.root, 0);
+    error = error != 0 ? error : find_slot(look, 0, key);
+    error = error != 0 ? error : descend(look, 0, &key);
+    return error != 0 ? error : settle(look);
+}
+
+int lmdb_checked_cursor_next(struct lmdb_checked_cursor *look)
+{
+    look->stack[look->table.depth - 1].slot++;
+    return settle(look);
+}
+
+/* Data in pages of its own. */
+static int long_value(struct walk *w, struct node *n)
+{
+    uint64_t first = u64(n->data.data), pages = (HEAD - 1 + (uint64_t)n->data_len) / w->page_bytes + 1;
+    if (first < 2 || first >= w->file_pages || pages > w->file_pages - first) {
+        return walk_refuse(w, LMDB_CHECK_CUT, n->data.data, "page %llu is behind the file's end",
+                           (unsigned long long)first);
+    }
+    const uint8_t *p = walk_page(w, first);
+    if (u64(p) != first || u16(p + 10) != P_OVERFLOW || u32(p + 12) < pages) {
+        return walk_refuse(w, LMDB_CHECK_PAGE, p, "overflow page %llu calls itself %llu, flags %#x",
+                           (unsigned long long)first, (unsigned long long)u64(p), u16(p + 10));
+    }
+    n->data = bytes_of(p + HEAD, n->data_len);
+    return 0;
+}
+
+int lmdb_checked_cursor_row(struct lmdb_checked_cursor *look, struct bytes *key, struct bytes *value)
+{
+    struct walk *w = &look->walk;
+    struct node n = {0};
+    unsigned leaf = look->table.depth - 1;
+    int error = node_at(look, leaf, look->stack[leaf].slot, &n);
+    if (error == 0 && (n.flags & N_BIG)) {
+        error = long_value(w, &n);
+    }
+    *key = n.key;
+    *value = n.data;
+    return error;
+}

@@ -1,0 +1,31 @@
+/* Reads rows of a table whose leaves nobody has checked yet (lmdb_check_without), without LMDB, which might crash on them:
+ * each page that a row is read from is checked first. The file must not change meanwhile. Any number of threads. */
+#ifndef KV_BACKEND_LMDB_LMDB_CHECKED_CURSOR_H
+#define KV_BACKEND_LMDB_LMDB_CHECKED_CURSOR_H
+
+#include "kv/backend/lmdb/lmdb_check_impl.h"
+
+enum { LMDB_CHECKED_CURSOR_DEPTH = 32 };
+
+/* Where a reader is. */
+struct lmdb_checked_cursor {
+    struct bytes image;
+    uint32_t page_bytes;
+    struct lmdb_left table;
+    struct lmdb_check *out; /* of a caller that wants to know what was wrong */
+    /* private */
+    struct walk walk;
+    struct {
+        const uint8_t *page;
+        unsigned slot, count;
+    } stack[LMDB_CHECKED_CURSOR_DEPTH]; /* of branches, then a leaf */
+};
+
+/* Goes to the first row whose key is not below this one. 0, ERR_ABSENT: there is none; ERR_CORRUPT_DATA. */
+int lmdb_checked_cursor_seek(struct lmdb_checked_cursor *look, struct bytes key);
+/* Behind either: the row. *value is what the file has of it. 0, ERR_CORRUPT_DATA. */
+int lmdb_checked_cursor_row(struct lmdb_checked_cursor *look, struct bytes *key, struct bytes *value);
+/* Goes to the next row. As lmdb_checked_cursor_seek. */
+int lmdb_checked_cursor_next(struct lmdb_checked_cursor *look);
+
+#endif

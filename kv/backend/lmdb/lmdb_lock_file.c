@@ -1,0 +1,78 @@
+#include "kv/backend/lmdb/lmdb_lock_file.h"
+
+#include "base/arena.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#define MEMORY "/dev/shm"
+
+static bool copies_on_write(const char *path)
+{
+    static const unsigned kinds[] = {0x9123683e /* btrfs */, 0x2fc12fc1 /* ZFS */, 0xca451a4e /* bcachefs */};
+    struct statfs fs;
+    bool found = false;
+    for (size_t i = 0; statfs(path, &fs) == 0 && i < sizeof kinds / sizeof kinds[0]; i++) {
+        found |= (unsigned)fs.f_type == kinds[i];
+    }
+    return found;
+}
+
+/* False: the disk is full. A file system that can't promise space is believed to have some. */
+static bool reserve(const char *open_as, size_t bytes)
+{
+    char *path = mem_printf("%s-lock", open_as);
+    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    int error = fd < 0 || fallocate(fd, 0, 0, (off_t)bytes) != 0 ? errno : 0;
+    if (fd >= 0) {
+        close(fd);
+    }
+    free(path);
+    return error != ENOSPC && error != EDQUOT;
+}
+
+static bool in_memory(struct lmdb_lock_file *lock, const char *store, size_t bytes)
+{
+    char *folder = mem_strdup(MEMORY "/kedge.XXXXXX"), *real = realpath(store, NULL);
+    if (real == NULL || mkdtemp(folder) == NULL) {
+        free(real);
+        free(folder);
+        return false;
+    }
+    lock->folder = folder;
+    lock->open_as = mem_printf("%s/db", folder);
+    bool made = symlink(real, lock->open_as) == 0 && reserve(lock->open_as, bytes);
+    free(real);
+    if (!made) {
+        lmdb_lock_file_opened(lock);
+    }
+    return made;
+}
+
+void lmdb_lock_file_begin(struct lmdb_lock_file *lock, const char *store, size_t bytes)
+{
+    *lock = (struct lmdb_lock_file){.open_as = NULL};
+    bool beside = !copies_on_write(store) && reserve(store, bytes);
+    if (beside || !in_memory(lock, store, bytes)) {
+        lock->open_as = mem_strdup(store); /* without a promise, the blocks may be there from before */
+    }
+}
+
+void lmdb_lock_file_opened(struct lmdb_lock_file *lock)
+{
+    if (lock->folder != NULL) {
+        char *path = mem_printf("%s-lock", lock->open_as);
+        unlink(path);
+        unlink(lock->open_as);
+        rmdir(lock->folder);
+        free(path);
+    }
+    free(lock->folder);
+    free(lock->open_as);
+    *lock = (struct lmdb_lock_file){.open_as = NULL};
+}

@@ -1,0 +1,51 @@
+/* A lineage is one unbroken history of a cluster. Cluster ids, terms and revisions all repeat after a restore, so backups
+ * and WAL segments are filed under a lineage's random id instead.
+ *
+ * The members agree on the id through the log, in an extra field of the entry that publishes a member's attributes. A
+ * member that knows no lineage proposes one, and the first proposal wins. A member can miss that entry, because it ran an
+ * older release or received a Raft snapshot. It then proposes a lineage too; the others see that and publish theirs, which
+ * wins because it is older. The store keeps the lineage in the table `kedge`, which no hash and no snapshot includes. */
+#ifndef KV_CLUSTER_LINEAGE_H
+#define KV_CLUSTER_LINEAGE_H
+
+#include "base/arena.h"
+#include "kv/backend/backend.h"
+#include "kv/lineage.pb-c.h"
+
+/* The numbers are stored. */
+enum kv_lineage_origin {
+    KV_LINEAGE_LEGACY = 0,    /* backups of a release without lineages */
+    KV_LINEAGE_BOOTSTRAP = 1, /* a new, empty cluster */
+    KV_LINEAGE_RESTORE = 2,
+    KV_LINEAGE_FORCE_NEW = 3, /* --force-new-cluster */
+    KV_LINEAGE_UPGRADE = 4,   /* a running cluster that had no lineage; its parent is its cluster id */
+    KV_LINEAGE_DIVERGED = 5,  /* a copy of its parent's data directory, made at an unknown revision */
+    KV_LINEAGE_ORIGINS
+};
+
+#define KV_FINGERPRINT_EMPTY UINT64_C(1)
+
+struct kv_lineage {
+    uint64_t id; /* 0 = not known yet; a restore has set origin, parent, fork_revision and fingerprint already */
+    enum kv_lineage_origin origin;
+    uint64_t parent;       /* 0 = none, or unknown */
+    int64_t fork_revision; /* the last revision that it shares with its parent; 0 = unknown */
+    int64_t start_s;       /* by the clock of the member that proposed it */
+    /* Of the data that the cluster started from: KV_FINGERPRINT_EMPTY, a restore's, or 0 = unknown. */
+    uint64_t fingerprint;
+    uint64_t index; /* of the entry that started it; 0 in a proposal */
+    uint64_t epoch; /* the same if it replaced another lineage in the same log, else 0 */
+};
+
+struct kv;
+
+const struct kv_lineage *kv_lineage(const struct kv *kv);
+/* True if some member published another lineage that loses against this one, and no member has corrected that yet. */
+bool kv_lineage_disputed(const struct kv *kv);
+
+Kedgepb__Lineage kv_lineage_message(const struct kv_lineage *lineage);
+struct backend_op kv_lineage_row(const struct kv_lineage *lineage, struct arena *arena);
+
+const char *kv_lineage_origin_name(enum kv_lineage_origin origin); /* "force-new-cluster" */
+
+#endif

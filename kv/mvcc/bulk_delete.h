@@ -1,0 +1,40 @@
+/* A purge: the deletion of very many keys by one request. It is decided at once, as the log demands: from its revision
+ * on nobody sees the keys, counts are without them, and the answer goes out. The tombstones, one for each key in index,
+ * history and store, are made in slices afterwards, while other entries are applied.
+ *
+ * Until they are all there nothing may be put into the range (an entry that would waits), the store keeps to the
+ * revision before, and watchers who are there get the deletions, and what comes behind them, from history. */
+#ifndef KV_MVCC_BULK_DELETE_H
+#define KV_MVCC_BULK_DELETE_H
+
+#include "kv/index/index.h"
+#include "kv/kv.h"
+#include "kv/lease/lease.h"
+
+/* Fewer are deleted before the next entry: that takes some milliseconds. */
+#define BULK_DELETE_KEYS 10000
+
+struct batch;
+
+struct bulk_delete {
+    int64_t main; /* its revision; 0 = none is under way */
+    int64_t sub;  /* tombstones made */
+    int64_t keys; /* that die */
+    struct index_range range;
+    struct buffer start, end; /* its bytes */
+    struct index_walk walk;
+    struct batch *batch;
+    struct lease_unbinding leases; /* before it is decided: where that stands */
+};
+
+/* Is this deletion to be one? */
+bool bulk_delete_fits(const struct kv *kv, const Etcdserverpb__DeleteRangeRequest *request, bool wanted);
+/* Inside the entry: unbinds the keys from their leases, then decides. KV_MORE, or KV_DONE. */
+int bulk_delete_decide(struct kv *kv, const Etcdserverpb__DeleteRangeRequest *request, size_t *budget);
+/* Does this entry have to wait for the one under way? */
+bool bulk_delete_blocks(const struct kv *kv, const Etcdserverpb__InternalRaftRequest *request);
+/* Works on. */
+void bulk_delete_step(struct kv *kv, size_t *budget);
+void bulk_delete_free(struct kv *kv);
+
+#endif

@@ -1,0 +1,42 @@
+/* The rows that a compaction takes out of the store: collected as the index gives them, sorted once, taken from the
+ * front. In order of revision they lie side by side in the store, so each of its pages is written once.
+ *
+ * One owner at a time: the state machine, or the job that sorts. Memory comes and goes in blocks, for millions of rows
+ * must not cost a turn of the core. */
+#ifndef KV_MVCC_COMPACT_DELETES_H
+#define KV_MVCC_COMPACT_DELETES_H
+
+#include "kv/mvcc/row.h"
+
+struct drop {
+    int64_t main;
+    uint32_t sub;
+    bool tombstone;
+};
+
+struct compact_deletes {
+    struct drop **blocks; /* those before `first` are given back */
+    size_t block_capacity;
+    size_t first, end; /* positions of the first and behind the last */
+};
+
+void compact_deletes_add(struct compact_deletes *drops, const struct drop *drop);
+/* Any thread. */
+void compact_deletes_sort(struct compact_deletes *drops);
+/* NULL: there is none behind this position. */
+const struct drop *compact_deletes_at(const struct compact_deletes *drops, size_t position);
+/* The first one leaves. */
+void compact_deletes_shift(struct compact_deletes *drops);
+void compact_deletes_free(struct compact_deletes *drops); /* empty and valid afterwards */
+
+static inline size_t compact_deletes_count(const struct compact_deletes *drops)
+{
+    return drops->end - drops->first;
+}
+
+static inline struct revision drop_revision(const struct drop *drop)
+{
+    return (struct revision){drop->main, drop->sub};
+}
+
+#endif

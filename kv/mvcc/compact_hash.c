@@ -1,0 +1,226 @@
+#include "kv/mvcc/compact_hash.h"
+#include "base/budget.h"
+#include "base/check.h"
+#include "base/crc32c.h"
+#include "kv/kv.h"
+
+#include <stdlib.h>
+
+#define STRETCH_ROWS 64
+#define STRETCH_COST 4 /* of one that is taken over, in rows */
+
+/* SURVIVORS: is there any? OLD: the stretches. ROWS: those that no stretch holds. */
+enum pass { PASS_SORT, PASS_SURVIVORS, PASS_OLD, PASS_ROWS, PASS_DONE };
+
+/* --- stretches ---------------------------------------------------------------------------------------------------- */
+
+static struct stretch *stretch_begin(struct stretches *s, int64_t main, uint32_t sub)
+{
+    if (s->count == s->capacity) {
+        s->capacity = s->capacity == 0 ? 64 : s->capacity * 2;
+        s->all = mem_realloc(s->all, s->capacity * sizeof s->all[0]);
+    }
+    s->all[s->count] = (struct stretch){.main = main, .sub = sub};
+    return &s->all[s->count++];
+}
+
+static void add_row(struct stretches *s, struct revision revision, struct bytes key, struct bytes value)
+{
+    struct stretch *last = s->count == 0 ? NULL : &s->all[s->count - 1];
+    if (last == NULL || last->rows >= STRETCH_ROWS) {
+        last = stretch_begin(s, revision.main, (uint32_t)revision.sub);
+    }
+    last->crc = crc32c(crc32c(last->crc, key.data, key.len), value.data, value.len);
+    last->bytes += key.len + value.len;
+    last->rows++;
+}
+
+static void add_stretch(struct stretches *s, const struct stretch *more)
+{
+    struct stretch *last = s->count == 0 ? NULL : &s->all[s->count - 1];
+    if (last == NULL || last->rows + more->rows > STRETCH_ROWS) {
+        *stretch_begin(s, 0, 0) = *more;
+        return;
+    }
+    last->crc = crc32c_join(last->crc, more->crc, more->bytes);
+    last->bytes += more->bytes;
+    last->rows += more->rows;
+}
+
+void stretches_free(struct stretches *stretches)
+{
+    free(stretches->all);
+    *stretches = (struct stretches){0};
+}
+
+/* --- rows --------------------------------------------------------------------------------------------------------- */
+
+/* The first row that goes from here on. Asked in ascending order. */
+static const struct drop *next_drop(struct compact_hash_job *job, struct revision from)
+{
+    const struct drop *drop;
+    while ((drop = compact_deletes_at(job->drops, job->drop)) != NULL &&
+           revision_compare(drop_revision(drop), from) < 0) {
+        job->drop++;
+    }
+    return drop;
+}
+
+static bool goes(struct compact_hash_job *job, struct revision revision)
+{
+    const struct drop *drop = next_drop(job, revision);
+    return drop != NULL && revision_compare(drop_revision(drop), revision) == 0;
+}
+
+/* Of what lies below the compaction before this one, etcd hashes the rows that live on. Where none does it leaves out
+ * nothing. Tombstones of that compaction's own revision never count. */
+static void look_at(struct compact_hash_job *job, struct revision revision, bool tombstone, struct bytes key,
+                    struct bytes value)
+{
+    bool gone = goes(job, revision);
+    bool old = revision.main <= job->previous;
+    if (!old || ((!gone || job->nothing_stays) && !(revision.main == job->previous && tombstone))) {
+        job->hash = crc32c(crc32c(job->hash, key.data, key.len), value.data, value.len);
+    }
+    if (!gone && !tombstone) {
+        add_row(&job->fresh, revision, key, value);
+    }
+}
+
+static bool visit(void *arg, struct bytes key, struct bytes value)
+{
+    struct compact_hash_job *job = arg;
+    struct revision revision;
+    bool tombstone;
+    if (row_revision_get(key, &revision, &tombstone) != 0) {
+        job->damaged = true;
+        return false;
+    }
+    if (revision_compare(revision, job->end) >= 0) {
+        return false;
+    }
+    if (job->budget == 0) {
+        job->next = revision;
+        job->more = true;
+        return false;
+    }
+    job->budget--;
+    if (job->pass == PASS_SURVIVORS) {
+        job->nothing_stays = goes(job, revision);
+        return job->nothing_stays;
+    }
+    look_at(job, revision, tombstone, key, value);
+    return true;
+}
+
+/* Looks at the rows from `next` to before `end`. */
+static int scan(struct compact_hash_job *job)
+{
+    uint8_t from[ROW_REVISION_MAX];
+    size_t len = row_revision_put(from, job->next, false);
+    job->more = false;
+    int error = backend_scan(job->view, BACKEND_KEY, bytes_of(from, len), visit, job);
+    if (error != 0 || job->damaged) {
+        return ERR_CORRUPT_DATA;
+    }
+    return job->more ? KV_MORE : KV_DONE;
+}
+
+static void look_from(struct compact_hash_job *job, struct revision next, struct revision end)
+{
+    job->next = next;
+    job->end = end;
+}
+
+/* --- the old ones ------------------------------------------------------------------------------------------------- */
+
+/* Takes the next stretch over as it is. False: it loses a row, and its rows are to be looked at. */
+static bool take_over(struct compact_hash_job *job)
+{
+    const struct stretches *old = job->stretches;
+    const struct stretch *s = &old->all[job->stretch++], *behind = job->stretch < old->count ? s + 1 : NULL;
+    struct revision from = {s->main, s->sub}, end = {job->previous + 1, 0};
+    if (behind != NULL) {
+        end = (struct revision){behind->main, behind->sub};
+    }
+    const struct drop *drop = next_drop(job, from);
+    if (drop != NULL && revision_compare(drop_revision(drop), end) < 0) {
+        look_from(job, from, end);
+        return false;
+    }
+    job->hash = crc32c_join(job->hash, s->crc, s->bytes);
+    add_stretch(&job->fresh, s);
+    budget_spend(&job->budget, STRETCH_COST);
+    return true;
+}
+
+static int pass_old(struct compact_hash_job *job)
+{
+    int progress = job->more ? scan(job) : KV_DONE;
+    while (progress == KV_DONE && job->stretch < job->stretches->count) {
+        if (job->budget == 0) {
+            return KV_MORE;
+        }
+        if (!take_over(job)) {
+            progress = scan(job);
+        }
+    }
+    return progress;
+}
+
+/* --- passes ------------------------------------------------------------------------------------------------------- */
+
+static void begin(struct compact_hash_job *job)
+{
+    const struct revision behind = {job->revision + 1, 0};
+    compact_deletes_sort(job->drops);
+    job->hash = crc32c(0, "key", 3);
+    job->pass = !job->wanted ? PASS_DONE : job->previous > 0 ? PASS_SURVIVORS : PASS_ROWS;
+    look_from(job, (struct revision){0}, behind);
+}
+
+static void survivors_known(struct compact_hash_job *job)
+{
+    job->drop = 0;
+    job->pass = job->stretches->revision == job->previous ? PASS_OLD : PASS_ROWS;
+    look_from(job, (struct revision){0}, job->end);
+}
+
+static void finish(struct compact_hash_job *job)
+{
+    stretches_free(job->stretches);
+    *job->stretches = job->fresh;
+    job->stretches->revision = job->revision;
+    job->fresh = (struct stretches){0};
+    job->pass = PASS_DONE;
+}
+
+static int step(struct compact_hash_job *job)
+{
+    int progress = KV_DONE;
+    if (job->pass == PASS_SORT) {
+        begin(job);
+    }
+    if (job->pass == PASS_SURVIVORS && (progress = scan(job)) == KV_DONE) {
+        survivors_known(job);
+    }
+    if (job->pass == PASS_OLD && progress == KV_DONE && (progress = pass_old(job)) == KV_DONE) {
+        job->pass = PASS_ROWS;
+        look_from(job, (struct revision){job->previous + 1, 0}, (struct revision){job->revision + 1, 0});
+    }
+    if (job->pass == PASS_ROWS && progress == KV_DONE && (progress = scan(job)) == KV_DONE) {
+        finish(job);
+    }
+    return progress;
+}
+
+int compact_hash_step(struct compact_hash_job *job, size_t budget)
+{
+    job->budget = budget;
+    return step(job);
+}
+
+void compact_hash_end(struct compact_hash_job *job)
+{
+    stretches_free(&job->fresh);
+}

@@ -1,0 +1,25 @@
+/* A store as it was at an earlier revision: which rows of a later one belong to it. A store has the whole history since
+ * its last compaction, so each backup reaches back as far as that.
+ *
+ * Rows in the order of snapshot/input.h. One thread at a time. */
+#ifndef KV_RECOVERY_AS_OF_REVISION_H
+#define KV_RECOVERY_AS_OF_REVISION_H
+
+#include "kv/backend/backend.h"
+
+struct kv_as_of;
+
+struct kv_as_of *kv_as_of_new(int64_t revision);
+void kv_as_of_free(struct kv_as_of *cut); /* NULL is allowed */
+
+/* Does the row belong to it? */
+bool kv_as_of_keeps(struct kv_as_of *cut, enum backend_table table, struct bytes key, struct bytes value);
+/* The last revision that any row had. */
+int64_t kv_as_of_last(const struct kv_as_of *cut);
+
+/* Keys that were there may name leases that ended since. They are granted again, for KV_AS_OF_TTL_S each: gives their
+ * rows, after the last one of the store. 0, or what `give` returned. */
+#define KV_AS_OF_TTL_S 3600
+int kv_as_of_leases(struct kv_as_of *cut, int (*give)(void *arg, const struct backend_op *row), void *arg);
+
+#endif

@@ -1,0 +1,212 @@
+/* What came after the image is in the store, and what compactions took out of it can be told: a change that an image has
+ * is dropped by the rules that every compaction follows, and of keys that came and went since there is nothing to know.
+ * Only of a key that died since and was compacted no row is left; so its death was noted behind the image. */
+#include "kv/recovery/index_cache_load.h"
+#include "base/error.h"
+#include "kv/recovery/load.h"
+
+#include <stdlib.h>
+
+#define TALLY "index-tally"
+
+enum { OLD_TALLY_SIZE = 24 }; /* without drops */
+
+struct backend_op index_digest_row(uint64_t index, const struct index_digest *digest,
+                                   const struct compaction_progress *drops, uint8_t value[INDEX_DIGEST_ROW_SIZE])
+{
+    const uint64_t numbers[] = {index,
+                                digest->changes,
+                                digest->sum,
+                                (uint64_t)drops->revision,
+                                (uint64_t)drops->deleted.main,
+                                (uint64_t)drops->deleted.sub,
+                                drops->digest.changes,
+                                drops->digest.sum};
+    for (size_t i = 0; i < INDEX_DIGEST_ROW_SIZE / 8; i++) {
+        put_be64(value + 8 * i, numbers[i]);
+    }
+    return (struct backend_op){BACKEND_PUT, BACKEND_KEDGE, bytes_str(TALLY), bytes_of(value, INDEX_DIGEST_ROW_SIZE)};
+}
+
+bool index_digest_read(struct backend_read *read, uint64_t index, struct index_digest *digest,
+                       struct compaction_progress *drops)
+{
+    struct bytes value;
+    *drops = (struct compaction_progress){0};
+    if (backend_get(read, BACKEND_KEDGE, bytes_str(TALLY), &value) != 0 ||
+        (value.len != INDEX_DIGEST_ROW_SIZE && value.len != OLD_TALLY_SIZE)) {
+        return false;
+    }
+    const uint8_t *at = value.data;
+    *digest = (struct index_digest){get_be64(at + 8), get_be64(at + 16)};
+    if (value.len == INDEX_DIGEST_ROW_SIZE) {
+        drops->revision = (int64_t)get_be64(at + 24);
+        drops->deleted = (struct revision){(int64_t)get_be64(at + 32), (int64_t)get_be64(at + 40)};
+        drops->digest = (struct index_digest){get_be64(at + 48), get_be64(at + 56)};
+    }
+    return get_be64(at) == index;
+}
+
+void interrupted_compaction_free(struct interrupted_compaction *begun)
+{
+    compact_deletes_free(&begun->drops);
+    buffer_free(&begun->tombstones);
+    *begun = (struct interrupted_compaction){0};
+}
+
+struct bringing {
+    struct index_cache *image;
+    bool wrong;
+};
+
+static bool later(const struct index_change *change, const struct index_change *than)
+{
+    return revision_compare((struct revision){change->main, change->sub}, (struct revision){than->main, than->sub}) > 0;
+}
+
+static struct index_key *add(struct index_cache *image, struct index_key *key, struct bytes name,
+                             const struct index_change *change)
+{
+    index_digest_add(&image->digest, index_hash(name), change);
+    image->since++;
+    image->last_main = change->main > image->last_main ? change->main : image->last_main;
+    return index_put(image->index, key, name, change);
+}
+
+/* What compactions have not taken is in the store still. */
+static bool taken(const struct index_change *tombstone, int64_t finished, const struct compaction_progress *drops)
+{
+    const struct revision at = {tombstone->main, tombstone->sub};
+    return at.main <= finished || (at.main <= drops->revision && revision_compare(at, drops->deleted) <= 0);
+}
+
+static void bury(struct index_cache *image, int64_t finished, const struct compaction_progress *drops)
+{
+    struct bytes tombstones = buffer_bytes(&image->tombstones), name;
+    struct index_change tombstone;
+    while (index_tombstone_next(&tombstones, &name, &tombstone)) {
+        struct index_key *key = index_find(image->index, name);
+        if (key != NULL && taken(&tombstone, finished, drops) && later(&tombstone, &key->newest)) {
+            add(image, key, name, &tombstone);
+        }
+    }
+}
+
+static bool add_row(void *arg, struct bytes row_key, struct bytes value)
+{
+    struct bringing *b = arg;
+    struct row_fields fields;
+    struct index_change change;
+    if (load_validate(row_key, value, &fields, &change) != NULL) {
+        b->wrong = true;
+        return false;
+    }
+    struct index_key *key = index_find(b->image->index, fields.key);
+    if (key == NULL || later(&change, &key->newest)) {
+        key = add(b->image, key, fields.key, &change);
+        if (fields.lease != 0 && index_change_live(&change)) {
+            index_cache_add_lease(b->image, key, fields.lease);
+        }
+    }
+    return true;
+}
+
+/* The rows behind the image's revision. */
+static bool add_rows(struct index_cache *image, struct backend_read *read)
+{
+    uint8_t from[ROW_REVISION_MAX];
+    size_t len = row_revision_put(from, (struct revision){image->revision + 1, 0}, false);
+    struct bringing b = {.image = image};
+    return backend_scan(read, BACKEND_KEY, bytes_of(from, len), add_row, &b) == 0 && !b.wrong;
+}
+
+/* Which lease a key had at the image's revision may have been lost while the image was made. */
+static bool lease_in_row(struct backend_read *read, struct index_cache_lease *lent)
+{
+    uint8_t key[ROW_REVISION_MAX];
+    size_t len = row_revision_put(key, (struct revision){lent->at.main, lent->at.sub}, false);
+    struct bytes value;
+    struct row_fields fields;
+    bool there = backend_get(read, BACKEND_KEY, bytes_of(key, len), &value) == 0 && row_decode(value, &fields) == 0;
+    lent->lease = there ? fields.lease : 0;
+    return there;
+}
+
+/* Leaves those that the keys have still. */
+static bool settle_leases(struct index_cache *image, struct backend_read *read)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < image->lent_count; i++) {
+        struct index_cache_lease lent = image->lent[i];
+        if (later(&lent.key->newest, &lent.at)) {
+            continue;
+        }
+        if (lent.lease == 0 && !lease_in_row(read, &lent)) {
+            return false;
+        }
+        image->lent[kept] = lent;
+        kept += lent.lease != 0;
+    }
+    image->lent_count = kept;
+    return true;
+}
+
+static void dropped(void *arg, const struct index_key *key, const struct index_change *change)
+{
+    struct index_cache *image = arg;
+    index_digest_remove(&image->digest, index_hash(index_key_bytes(key)), change);
+}
+
+static void compact(struct index_cache *image, int64_t revision,
+                    void (*drop)(void *arg, const struct index_key *key, const struct index_change *change), void *arg)
+{
+    size_t budget = SIZE_MAX;
+    while (!index_compact(image->index, revision, &budget, drop, arg)) {
+        budget = SIZE_MAX;
+    }
+}
+
+static void drop_again(void *arg, const struct index_key *key, const struct index_change *change)
+{
+    struct interrupted_compaction *begun = arg;
+    struct bytes name = index_key_bytes(key);
+    bool tombstone = !index_change_live(change);
+    index_digest_add(&begun->from.digest, index_hash(name), change);
+    compact_deletes_add(&begun->drops,
+                        &(struct drop){.main = change->main, .sub = change->sub, .tombstone = tombstone});
+    if (tombstone) {
+        index_tombstone_add(&begun->tombstones, name, change);
+    }
+}
+
+/* What it has deleted and the image lacks is in neither; what the image has and the store lacks is deleted again. */
+static void go_on(struct index_cache *image, const struct compaction_progress *drops,
+                  struct interrupted_compaction *begun)
+{
+    begun->from = *drops;
+    begun->from.digest = (struct index_digest){0};
+    compact(image, drops->revision, drop_again, begun);
+}
+
+bool index_cache_catch_up(struct index_cache *image, struct backend_read *read, int64_t finished,
+                          const struct compaction_progress *drops, struct interrupted_compaction *begun)
+{
+    bury(image, finished, drops);
+    if (!add_rows(image, read) || !settle_leases(image, read)) {
+        return false;
+    }
+    if (finished > 0) {
+        compact(image, finished, dropped, image);
+    }
+    if (drops->revision > 0) {
+        go_on(image, drops, begun);
+    }
+    return true;
+}
+
+void index_cache_attach_leases(const struct index_cache *image, struct lease_table *leases)
+{
+    for (size_t i = 0; i < image->lent_count; i++) {
+        lease_attach(leases, image->lent[i].lease, index_key_bytes(image->lent[i].key));
+    }
+}

@@ -1,0 +1,315 @@
+/* Each row of the store becomes a change in the index, which is built when the last one has come. Two threads may share
+ * that (struct backend_rows): one decodes and judges a row, and notes its change; the other one takes notes into the
+ * index. The loader's table is far larger than the processor's caches, so the places of some notes are fetched ahead.
+ *
+ * Or there may be an index already, that an earlier life left (kv/recovery/index_cache_load.h). Then rows are only judged and counted, and it
+ * is taken if it has just these. */
+#include "kv/recovery/load.h"
+#include "base/check.h"
+#include "kv/kv_impl.h"
+#include "kv/recovery/index_cache_load.h"
+
+#include <stdlib.h>
+
+enum { NOTES = 64, AHEAD = 16, NOTE_KEY_BYTES = 96 };
+
+/* A live key that names a lease; the leases may be loaded later. */
+struct attachment {
+    const struct index_key *key;
+    int64_t main;
+    int64_t lease;
+};
+
+/* What the index needs to know of a row. */
+struct note {
+    struct index_change change;
+    int64_t lease;
+    uint64_t hash;
+    size_t key_len;
+    const uint8_t *long_key; /* where it stands in the row; NULL = it is here */
+    uint8_t key[NOTE_KEY_BYTES];
+};
+
+struct kv_rows {
+    struct index_loader *loader; /* NULL = the index was taken */
+    bool counting;
+    struct index_digest digest; /* of all rows */
+    struct index_cache *image;  /* NULL = none */
+    struct interrupted_compaction begun;
+    bool expects;
+    struct index_digest expected; /* of a state machine that has not seen them */
+    struct attachment *attachments;
+    size_t attachment_count, attachment_capacity;
+    struct note notes[NOTES]; /* of rows that kv_rows_add was given */
+    size_t noted;
+    struct backend_rows reader;
+    int64_t last_main;
+    uint64_t count;
+    const char *wrong;
+};
+
+struct kv_rows *kv_rows_new(void)
+{
+    struct kv_rows *rows = mem_zalloc(sizeof *rows);
+    rows->loader = index_load_begin();
+    return rows;
+}
+
+struct kv_rows *kv_rows_count(void)
+{
+    struct kv_rows *rows = kv_rows_new();
+    rows->counting = true;
+    return rows;
+}
+
+void kv_rows_from_cache(struct kv_rows *rows, struct index_cache *image)
+{
+    CHECK(rows->counting && rows->image == NULL);
+    rows->image = image;
+}
+
+struct kv_rows *kv_rows_again(const struct kv *kv)
+{
+    struct kv_rows *rows = kv_rows_count();
+    /* A crash may have ended a compaction between two of its deletes: then nobody knows. */
+    rows->expects = kv->compactions.count == 0;
+    rows->expected = kv->stored_digest;
+    return rows;
+}
+
+const char *kv_rows_wrong(const struct kv_rows *rows)
+{
+    bool unlike = rows->expects && !index_digest_same(&rows->digest, &rows->expected);
+    return rows->wrong != NULL ? rows->wrong : unlike ? "the rows of table key are not those of the saved index" : NULL;
+}
+
+void kv_rows_free(struct kv_rows *rows)
+{
+    if (rows != NULL) {
+        if (rows->loader != NULL) {
+            index_free(index_load_end(rows->loader));
+        }
+        index_cache_free(rows->image);
+        interrupted_compaction_free(&rows->begun);
+        free(rows->attachments);
+        free(rows);
+    }
+}
+
+static void attachment_add(struct kv_rows *rows, const struct index_key *key, int64_t main, int64_t lease)
+{
+    if (rows->attachment_count == rows->attachment_capacity) {
+        rows->attachment_capacity = rows->attachment_capacity == 0 ? 64 : rows->attachment_capacity * 2;
+        rows->attachments = mem_realloc(rows->attachments, rows->attachment_capacity * sizeof rows->attachments[0]);
+    }
+    rows->attachments[rows->attachment_count++] = (struct attachment){key, main, lease};
+}
+
+static void take_note(struct kv_rows *rows, struct index_loader *loader, const struct note *note)
+{
+    struct bytes name = bytes_of(note->long_key != NULL ? note->long_key : note->key, note->key_len);
+    const struct index_key *key = index_load_add(loader, name, note->hash, &note->change);
+    if (note->lease != 0 && index_change_live(&note->change)) {
+        attachment_add(rows, key, note->change.main, note->lease);
+    }
+}
+
+static void take_notes(void *arg, const void *notes, size_t count)
+{
+    struct kv_rows *rows = arg;
+    struct index_loader *loader = rows->loader; /* once: the other thread writes beside it with each row */
+    const struct note *note = notes;
+    for (size_t i = 0; i < count && i < AHEAD; i++) {
+        index_load_expect(loader, note[i].hash);
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (i + AHEAD < count) {
+            index_load_expect(loader, note[i + AHEAD].hash);
+        }
+        take_note(rows, loader, &note[i]);
+    }
+}
+
+static void note_key(struct note *note, struct bytes key, uint64_t hash, const struct index_change *change,
+                     int64_t lease)
+{
+    note->change = *change;
+    note->lease = lease;
+    note->hash = hash;
+    note->key_len = key.len;
+    note->long_key = key.len > NOTE_KEY_BYTES ? key.data : NULL;
+    if (note->long_key == NULL) {
+        memcpy(note->key, key.data, key.len);
+    }
+}
+
+/* etcdutl's bump of revisions leaves a put without a value: a key of no name, that no request can name either. It is a
+ * row like others for compaction and hashes. */
+static void name_bump(struct row_fields *fields, int64_t main)
+{
+    fields->key = bytes_str("");
+    fields->create_revision = fields->mod_revision = main;
+    fields->version = 1;
+}
+
+const char *load_validate(struct bytes key, struct bytes value, struct row_fields *fields, struct index_change *change)
+{
+    struct revision revision;
+    bool tombstone;
+    if (row_revision_get(key, &revision, &tombstone) != 0 || revision.sub > UINT32_MAX) {
+        return "a key of table key is no revision";
+    }
+    int error = row_decode(value, fields);
+    bool bump = error == 0 && value.len == 0 && !tombstone;
+    if (bump) {
+        name_bump(fields, revision.main);
+    }
+    if (error != 0 || (fields->key.len == 0 && !bump) ||
+        (!tombstone &&
+         (fields->mod_revision != revision.main || fields->create_revision <= 0 || fields->version <= 0))) {
+        return "a row of table key does not fit its revision";
+    }
+    *change = (struct index_change){
+        .main = revision.main,
+        .sub = (uint32_t)revision.sub,
+        .created = tombstone ? 0 : fields->create_revision,
+        .version = tombstone ? 0 : fields->version,
+        .len = (uint32_t)value.len,
+    };
+    return NULL;
+}
+
+static bool look(void *arg, struct bytes key, struct bytes value, void *note)
+{
+    struct kv_rows *rows = arg;
+    struct row_fields fields;
+    struct index_change change;
+    rows->count++;
+    if (rows->wrong != NULL || (rows->wrong = load_validate(key, value, &fields, &change)) != NULL) {
+        return false;
+    }
+    uint64_t hash = index_hash(fields.key);
+    index_digest_add(&rows->digest, hash, &change);
+    rows->last_main = change.main;
+    if (!rows->counting) {
+        note_key(note, fields.key, hash, &change, fields.lease);
+    }
+    return !rows->counting;
+}
+
+const struct backend_rows *kv_rows_reader(struct kv_rows *rows)
+{
+    rows->reader =
+        (struct backend_rows){.look = look, .take = take_notes, .arg = rows, .note_bytes = sizeof(struct note)};
+    return &rows->reader;
+}
+
+static void take_noted(struct kv_rows *rows)
+{
+    take_notes(rows, rows->notes, rows->noted);
+    rows->noted = 0;
+}
+
+void kv_rows_add(struct kv_rows *rows, struct bytes key, struct bytes value)
+{
+    const struct note *note = &rows->notes[rows->noted];
+    if (look(rows, key, value, &rows->notes[rows->noted])) {
+        rows->noted++;
+        if (rows->noted == NOTES || note->long_key != NULL) {
+            take_noted(rows);
+        }
+    }
+}
+
+const char *load_wrong(const struct kv_rows *rows)
+{
+    return rows->wrong;
+}
+
+uint64_t load_count(const struct kv_rows *rows)
+{
+    return rows->count;
+}
+
+int64_t load_last_main(const struct kv_rows *rows)
+{
+    return rows->image != NULL ? rows->image->last_main : rows->last_main;
+}
+
+/* Both count in what a compaction that has begun drops, each in its own way. */
+static bool is_stores(const struct kv_rows *rows, struct index_digest expected, const struct compaction_progress *drops)
+{
+    struct index_digest left = rows->image->digest;
+    index_digest_part(&left, &rows->begun.from.digest);
+    index_digest_part(&expected, &drops->digest);
+    return index_digest_same(&left, &expected);
+}
+
+bool load_from_cache(struct kv_rows *rows, struct backend_read *read, int64_t finished, uint64_t index)
+{
+    struct index_cache *image = rows->image;
+    struct index_digest expected = rows->digest;
+    struct compaction_progress drops = {0};
+    bool known =
+        image != NULL && rows->wrong == NULL && (rows->count > 0 || index_digest_read(read, index, &expected, &drops));
+    if (known && index_cache_catch_up(image, read, finished, &drops, &rows->begun) &&
+        is_stores(rows, expected, &drops)) {
+        return true;
+    }
+    index_cache_free(image);
+    interrupted_compaction_free(&rows->begun);
+    rows->image = NULL;
+    return false;
+}
+
+struct interrupted_compaction *load_begun(struct kv_rows *rows)
+{
+    return rows->begun.from.revision == 0 ? NULL : &rows->begun;
+}
+
+const struct index_cache *load_cache(const struct kv_rows *rows)
+{
+    return rows->image;
+}
+
+bool load_again(struct kv_rows *rows)
+{
+    if (!rows->counting || rows->image != NULL || rows->wrong != NULL) {
+        return false;
+    }
+    rows->counting = false;
+    rows->digest = (struct index_digest){0};
+    rows->count = 0;
+    return true;
+}
+
+struct index *load_index(struct kv_rows *rows)
+{
+    if (rows->image != NULL) {
+        return index_cache_take(rows->image);
+    }
+    CHECK(rows->loader != NULL);
+    take_noted(rows);
+    struct index *index = index_load_end(rows->loader);
+    rows->loader = NULL;
+    return index;
+}
+
+struct index_digest load_digest(const struct kv_rows *rows)
+{
+    return rows->image != NULL ? rows->image->digest : rows->digest;
+}
+
+/* A key that names a lease which is not there keeps its value; etcd only logs it. */
+void load_attach(const struct kv_rows *rows, struct lease_table *leases)
+{
+    if (rows->image != NULL) {
+        index_cache_attach_leases(rows->image, leases);
+    }
+    for (size_t i = 0; i < rows->attachment_count; i++) {
+        const struct attachment *a = &rows->attachments[i];
+        if (a->key->newest.main == a->main && index_change_live(&a->key->newest)) {
+            lease_attach(leases, a->lease, index_key_bytes(a->key));
+        }
+    }
+}

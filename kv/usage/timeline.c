@@ -1,0 +1,167 @@
+/* A row's key is "time" and the index of its first moment; its value are the moments, each as what it is more than the one
+ * before: five to seven bytes in all. */
+#include "kv/usage/timeline.h"
+
+#include "base/error.h"
+#include <stdlib.h>
+
+#define PREFIX "time"
+#define STANDS_STILL_S 60
+#define MOMENT_MAX 30
+
+enum { PREFIX_LEN = sizeof PREFIX - 1, KEY_LEN = PREFIX_LEN + 8 };
+
+/* --- a row -------------------------------------------------------------------------------------------------------- */
+
+static struct bytes row_key(uint8_t key[KEY_LEN], uint64_t index)
+{
+    memcpy(key, PREFIX, PREFIX_LEN);
+    put_be64(key + PREFIX_LEN, index);
+    return bytes_of(key, KEY_LEN);
+}
+
+static void append(struct buffer *row, const struct moment *before, const struct moment *moment)
+{
+    uint8_t *at = buffer_reserve(row, MOMENT_MAX);
+    size_t len = varint_put(at, (uint64_t)moment->time_s - (uint64_t)before->time_s);
+    len += varint_put(at + len, moment->index - before->index);
+    len += varint_put(at + len, (uint64_t)moment->revision - (uint64_t)before->revision);
+    row->len += len;
+}
+
+static bool take_number(struct bytes *row, uint64_t *number)
+{
+    uint64_t more = 0;
+    size_t len = varint_get(*row, &more);
+    *row = bytes_skip(*row, len);
+    *number += more;
+    return len > 0;
+}
+
+/* Takes the next moment off the row; *moment is the one before, at first all zero. False: there is none. */
+static bool next(struct bytes *row, struct moment *moment)
+{
+    uint64_t time_s = (uint64_t)moment->time_s, index = moment->index, revision = (uint64_t)moment->revision;
+    if (!take_number(row, &time_s) || !take_number(row, &index) || !take_number(row, &revision)) {
+        return false;
+    }
+    *moment = (struct moment){.time_s = (int64_t)time_s, .index = index, .revision = (int64_t)revision};
+    return true;
+}
+
+/* --- taking in, and noting ---------------------------------------------------------------------------------------- */
+
+static void add_row(struct timeline *t, struct moment first)
+{
+    if ((t->count & (t->count - 1)) == 0) {
+        t->rows = mem_realloc(t->rows, (t->count == 0 ? 1 : t->count * 2) * sizeof *t->rows);
+    }
+    t->rows[t->count++] = first;
+}
+
+/* What a later release may have made of such a row is passed over. */
+static bool load_row(void *arg, struct bytes key, struct bytes value)
+{
+    struct moment first = {0};
+    if (key.len == KEY_LEN && next(&value, &first) && first.index == get_be64(key.data + PREFIX_LEN)) {
+        add_row(arg, first);
+    }
+    return bytes_begins(key, bytes_str(PREFIX)); /* they stand together */
+}
+
+int timeline_load(struct timeline *t, struct backend_read *read)
+{
+    return backend_scan(read, BACKEND_KEDGE, bytes_str(PREFIX), load_row, t);
+}
+
+void timeline_free(struct timeline *t)
+{
+    free(t->rows);
+    buffer_free(&t->last_row);
+    *t = (struct timeline){0};
+}
+
+bool timeline_note(struct timeline *t, struct moment moment, struct timeline_change *out)
+{
+    bool back = moment.time_s < t->last.time_s;
+    if (moment.time_s == t->last.time_s || (back && moment.time_s + STANDS_STILL_S >= t->last.time_s)) {
+        return false;
+    }
+    *out = (struct timeline_change){0};
+    if (t->last_count == 0 || t->last_count == TIMELINE_ROW || back) { /* times ascend within a row */
+        t->last_row.len = t->last_count = 0;
+        t->last = (struct moment){0};
+        add_row(t, moment);
+    }
+    if (t->count > TIMELINE_ROWS) {
+        out->gone = (struct backend_op){BACKEND_DELETE, BACKEND_KEDGE, row_key(out->keys[1], t->rows[0].index), {0}};
+        memmove(t->rows, t->rows + 1, --t->count * sizeof *t->rows);
+    }
+    append(&t->last_row, &t->last, &moment);
+    t->last = moment;
+    t->last_count++;
+    struct bytes key = row_key(out->keys[0], t->rows[t->count - 1].index);
+    out->put = (struct backend_op){BACKEND_PUT, BACKEND_KEDGE, key, buffer_bytes(&t->last_row)};
+    return true;
+}
+
+/* --- looking up --------------------------------------------------------------------------------------------------- */
+
+/* A row that is not stored yet is empty. */
+static int row_at(const struct timeline *t, struct backend_read *read, size_t i, struct bytes *row)
+{
+    uint8_t key[KEY_LEN];
+    *row = buffer_bytes(&t->last_row);
+    if (i + 1 == t->count && t->last_count > 0) {
+        return 0;
+    }
+    int error = backend_get(read, BACKEND_KEDGE, row_key(key, t->rows[i].index), row);
+    row->len = error == 0 ? row->len : 0;
+    return error == ERR_ABSENT ? 0 : error;
+}
+
+int timeline_at(const struct timeline *t, struct backend_read *read, int64_t time_s, struct moment *out)
+{
+    struct moment at = {0};
+    struct bytes row;
+    size_t i = t->count;
+    while (i > 0 && t->rows[i - 1].time_s >= time_s) {
+        i--;
+    }
+    if (i == 0) {
+        *out = t->count == 0 ? at : t->rows[0];
+        return out->time_s == time_s ? 0 : ERR_ABSENT;
+    }
+    int error = row_at(t, read, i - 1, &row);
+    while (error == 0 && next(&row, &at)) {
+        if (at.time_s >= time_s) {
+            *out = at;
+            return 0;
+        }
+    }
+    *out = i < t->count ? t->rows[i] : (struct moment){time_s, UINT64_MAX, INT64_MAX};
+    return error;
+}
+
+int64_t timeline_time(const struct timeline *t, struct backend_read *read, int64_t revision)
+{
+    size_t low = 0, high = t->count; /* rows before low begin below it, those from high on do not */
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (t->rows[middle].revision < revision) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    struct moment at = {0};
+    struct bytes row;
+    if (low == 0 || row_at(t, read, low - 1, &row) != 0) {
+        return 0;
+    }
+    int64_t time_s = t->rows[low - 1].time_s;
+    while (next(&row, &at) && at.revision < revision) {
+        time_s = at.time_s;
+    }
+    return time_s;
+}

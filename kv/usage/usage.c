@@ -1,0 +1,90 @@
+/* Who fills the store: live keys and bytes by groups of keys (kv/usage/traffic.h has what a group is). The index knows the sum
+ * of any range, so a group costs two searches, however many keys it has. */
+#include "kv/kv_impl.h"
+#include "kv/usage/traffic.h"
+
+/* Keys that lie in a group directly, beside deeper ones, are met one by one. */
+#define DIRECT_KEYS 1000
+
+void kv_usage_begin(struct kv_usage *usage, struct bytes prefix, unsigned parts)
+{
+    *usage = (struct kv_usage){.parts = parts};
+    buffer_append(&usage->prefix, prefix.data, prefix.len);
+    buffer_append(&usage->at, prefix.data, prefix.len);
+    buffer_prefix_end(&usage->end, prefix);
+}
+
+void kv_usage_end(struct kv_usage *usage)
+{
+    buffer_free(&usage->prefix);
+    buffer_free(&usage->at);
+    buffer_free(&usage->end);
+    buffer_free(&usage->group);
+    buffer_free(&usage->behind);
+}
+
+static struct bytes group_of(const struct kv_usage *usage, struct bytes key, bool *direct)
+{
+    return traffic_group(key, usage->prefix.len, usage->parts, direct);
+}
+
+/* From this key on: those that lie in the same group directly. `behind` becomes where they end. */
+static void pass_direct(struct kv_usage *usage, struct index_walk *walk, const struct index_key *key)
+{
+    bool direct = true;
+    for (unsigned i = 0; key != NULL && i < DIRECT_KEYS; i++) {
+        struct bytes bytes = index_key_bytes(key), group = group_of(usage, bytes, &direct);
+        if (!direct || !bytes_equal(group, buffer_bytes(&usage->group))) {
+            break;
+        }
+        usage->behind.len = 0;
+        buffer_append(&usage->behind, bytes.data, bytes.len);
+        buffer_append(&usage->behind, "", 1);
+        key = index_walk_next(walk);
+    }
+}
+
+bool kv_usage_next(struct kv *kv, struct kv_usage *usage, struct kv_group *out)
+{
+    const struct index_range rest = {buffer_bytes(&usage->at), buffer_bytes(&usage->end)};
+    struct index_walk walk;
+    index_walk_range(&walk, kv->index, &rest);
+    const struct index_key *key = usage->over ? NULL : index_walk_next(&walk);
+    if (key == NULL) {
+        index_walk_end(&walk);
+        return false;
+    }
+    bool direct;
+    struct bytes first = index_key_bytes(key), group = group_of(usage, first, &direct);
+    usage->group.len = 0;
+    buffer_append(&usage->group, group.data, group.len);
+    if (direct) {
+        pass_direct(usage, &walk, key);
+    } else {
+        buffer_prefix_end(&usage->behind, group);
+    }
+    index_walk_end(&walk);
+    const struct index_range range = {direct ? first : buffer_bytes(&usage->group), buffer_bytes(&usage->behind)};
+    struct index_sum sum = index_measure(kv->index, &range);
+    *out =
+        (struct kv_group){.name = buffer_bytes(&usage->group), .keys = sum.keys, .bytes = sum.bytes, .direct = direct};
+    usage->over = usage->behind.len == 1 && usage->behind.data[0] == 0;
+    usage->at.len = 0;
+    buffer_append(&usage->at, usage->behind.data, usage->behind.len);
+    return true;
+}
+
+struct bytes kv_busiest(struct kv *kv, uint64_t *writes)
+{
+    return traffic_busiest(kv->config.traffic, writes);
+}
+
+bool kv_traffic(const struct kv *kv, struct bytes prefix, bool direct, struct traffic_counts *out)
+{
+    return traffic_of(kv->config.traffic, prefix, direct, out);
+}
+
+void kv_answered(struct kv *kv, struct bytes key, uint64_t bytes)
+{
+    traffic_read(kv->config.traffic, key, bytes);
+}

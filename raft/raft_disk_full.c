@@ -1,0 +1,47 @@
+/* Members whose disks are full. One of them is as good as away for what is written, and must not be in the others' way;
+ * but its vote counts, so it is better than one that has ended. Who lacks room tells the leader, the leader counts once
+ * an election timeout whether those that have some are a quorum, and tells all members. Both ride on heartbeats. */
+#include "raft/raft_impl.h"
+
+/* With the log of a member that has room the others can go on; but they may lack what only this one has. */
+#define TIMES_PASSED_OVER 2
+
+void raft_set_full(struct raft *r, bool full)
+{
+    raft_event(r);
+    r->full = full;
+}
+
+bool raft_quorum_full(const struct raft *r)
+{
+    return raft_alone(r) ? r->full : r->quorum_full;
+}
+
+bool raft_degraded(const struct raft *r)
+{
+    return r->full && !raft_quorum_full(r);
+}
+
+bool raft_passes_over(struct raft *r)
+{
+    return raft_degraded(r) && r->passed_over++ < TIMES_PASSED_OVER;
+}
+
+void raft_count_room(struct raft *r)
+{
+    bool full = r->full;
+    for (size_t i = 0; i < r->member_count; i++) {
+        full |= r->members[i].progress.full;
+    }
+    full = full && !raft_quorum_has_room(r);
+    r->heartbeat_wanted = r->heartbeat_wanted || full != r->quorum_full; /* all are told */
+    r->quorum_full = full;
+}
+
+void raft_room_told(struct member *m, bool full)
+{
+    if (m->progress.full && !full && m->progress.state == RAFT_REPLICATE) {
+        progress_probe(m); /* what was sent to it last was not taken */
+    }
+    m->progress.full = full;
+}

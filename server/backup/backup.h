@@ -1,0 +1,57 @@
+/* The server as the host of the backup agent (core/backup/agent.h): a thread for each lane, a timer, the peer port's
+ * endpoints, metrics, and the gRPC service kedgepb.Backup. Nothing here decides.
+ *
+ * Thread: the loop's. */
+#ifndef SERVER_BACKUP_BACKUP_H
+#define SERVER_BACKUP_BACKUP_H
+
+#include "core/backup/agent.h"
+#include "grpc/metrics/metrics_endpoint.h"
+#include "grpc/service/services.h"
+#include "server/member.h"
+
+struct backup_thread {
+    struct loop *loop;
+    pthread_t thread;
+    struct mailbox jobs, finished;
+    struct loop_hook hook;
+    size_t waiting; /* jobs that are not back */
+    bool started;
+};
+
+void backup_thread_start(struct backup_thread *thread, struct loop *loop);
+void backup_thread_post(struct backup_thread *thread, struct backup_job *job);
+/* False if the thread hangs: it is left alone then, and ends with the process. */
+bool backup_thread_stop(struct backup_thread *thread);
+
+struct backup {
+    struct backup_host host;
+    struct member *member;
+    struct backup_agent_config settings;
+    struct backup_agent *agent;
+    struct backup_thread threads[BACKUP_LANES];
+    struct loop_hook hook;
+    struct loop_timer timer;
+    uint64_t next_write_ns; /* the write lane's */
+
+    struct loop_timer room_timer;
+    struct loop_work room_work;
+    bool has_room; /* the pool thread's while the work is out */
+
+    struct metrics_source metrics;
+};
+
+/* After peers_start and services_register. */
+void backup_start(struct backup *backup, struct member *member, struct services *services);
+/* The loop continues, but no backup starts any more and the current one is aborted. */
+void backup_give_up(struct backup *backup);
+/* The loop has ended. */
+void backup_stop(struct backup *backup);
+
+/* A request on the peer port: false if it is not about backups. */
+bool backup_page(struct backup *backup, struct http1_request *request);
+
+/* backup_calls.c */
+void backup_calls_register(struct backup *backup, struct services *services);
+
+#endif

@@ -1,0 +1,201 @@
+#include "server/cluster/snapshot_receive.h"
+
+#include "base/check.h"
+#include "base/error.h"
+#include "base/os/atomic_file.h"
+#include "base/os/deferred_unlink.h"
+#include "base/os/write_all.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* What may wait for the thread that writes. Beyond it the connection isn't read. */
+#define WAITING_BYTES ((size_t)1 << 20)
+
+struct snapshot_receive {
+    uv_work_t work;
+    struct peers *peers;
+    struct peer_snapshot *image; /* NULL: aborted */
+    /* Of one that was aborted while it was saved. */
+    struct raft_message message;
+    struct raft_message_owner owner;
+    int file;
+    struct buffer waiting, writing;
+    bool busy, paused, complete, saving;
+    int error; /* errno of the first failure */
+    uint64_t begun_ns;
+    char temporary[512], final[512];
+};
+
+/* --- another thread's --------------------------------------------------------------------------------------------- */
+
+static int save(struct snapshot_receive *in)
+{
+    uint64_t begun_ns = clock_monotonic_ns();
+    bool synced = fsync(in->file) == 0;
+    histogram_observe(&in->peers->image_syncs, clock_monotonic_ns() - begun_ns);
+    bool saved = synced && atomic_file_commit(-1, in->temporary, in->final, ATOMIC_FILE_REPLACE) == 0;
+    return saved ? 0 : errno;
+}
+
+static void run(uv_work_t *work)
+{
+    struct snapshot_receive *in = container_of(work, struct snapshot_receive, work);
+    if (in->file < 0) {
+        in->file = open(in->temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+        in->error = in->file < 0 ? errno : 0;
+    }
+    if (in->error == 0) {
+        in->error = write_all(in->file, buffer_bytes(&in->writing));
+    }
+    if (in->error == 0 && in->saving) {
+        in->error = save(in);
+    }
+}
+
+static void clean_up(uv_work_t *work)
+{
+    struct snapshot_receive *in = container_of(work, struct snapshot_receive, work);
+    if (in->file >= 0) {
+        close(in->file);
+    }
+    deferred_unlink(in->temporary);
+}
+
+static void cleaned_up(uv_work_t *work, int status)
+{
+    (void)status;
+    struct snapshot_receive *in = container_of(work, struct snapshot_receive, work);
+    buffer_free(&in->waiting);
+    buffer_free(&in->writing);
+    raft_message_owner_free(&in->owner);
+    free(in);
+}
+
+/* --- the loop's --------------------------------------------------------------------------------------------------- */
+
+static void queue(struct snapshot_receive *in, uv_work_cb work, uv_after_work_cb after)
+{
+    struct loop *loop = in->peers->member->loop;
+    CHECK(uv_queue_work(&loop->uv, &in->work, work, after) == 0);
+    loop_uv_changed(loop);
+}
+
+static void end(struct snapshot_receive *in)
+{
+    queue(in, clean_up, cleaned_up);
+}
+
+static void go_on(struct snapshot_receive *in);
+
+/* All of it is there, under its name: raft takes it, or has it removed. */
+static void tell(struct peers *peers, const struct raft_message *message)
+{
+    core_step(peers->member->core, message);
+    loop_again(peers->member->loop);
+}
+
+static void done(struct snapshot_receive *in)
+{
+    struct peer_snapshot *image = in->image;
+    struct peers *peers = in->peers;
+    char reason[128] = "";
+    int error = 0;
+    if (in->error != 0) {
+        error = in->error == ENOSPC ? ERR_DISK_FULL : ERR_IO;
+        snprintf(reason, sizeof reason, "%s", strerror(in->error));
+    } else {
+        histogram_observe(&peers->snapshot_receives, clock_monotonic_ns() - in->begun_ns);
+        tell(peers, image->message);
+    }
+    in->image = NULL;
+    end(in);
+    peer_snapshot_done(image, error, error == 0 ? NULL : reason);
+}
+
+static void ran(uv_work_t *work, int status)
+{
+    (void)status;
+    struct snapshot_receive *in = container_of(work, struct snapshot_receive, work);
+    in->busy = false;
+    in->writing.len = 0;
+    if (in->image == NULL) {
+        if (in->saving && in->error == 0 && in->peers->transport != NULL) {
+            tell(in->peers, &in->message);
+        }
+        end(in);
+    } else if (in->error != 0 || in->saving) {
+        done(in);
+    } else {
+        go_on(in);
+    }
+}
+
+static void go_on(struct snapshot_receive *in)
+{
+    if (in->busy) {
+        return;
+    }
+    if (in->waiting.len > 0 || in->complete) {
+        struct buffer swap = in->writing;
+        in->writing = in->waiting;
+        in->waiting = swap;
+        in->busy = true;
+        in->saving = in->complete;
+        queue(in, run, ran);
+    }
+    if (in->paused && in->waiting.len < WAITING_BYTES) {
+        in->paused = false;
+        peer_snapshot_more(in->image);
+    }
+}
+
+int snapshot_receive_begin(void *owner, struct peer_snapshot *image)
+{
+    static unsigned number;
+    struct peers *peers = owner;
+    struct snapshot_receive *in = mem_zalloc(sizeof *in);
+    in->peers = peers;
+    in->image = image;
+    in->file = -1;
+    in->begun_ns = clock_monotonic_ns();
+    snprintf(in->temporary, sizeof in->temporary, "%s/tmp%u.snap.db", peers->member->snap_dir, number++);
+    snprintf(in->final, sizeof in->final, "%s/%016" PRIx64 ".snap.db", peers->member->snap_dir,
+             image->message->snapshot.index);
+    image->state = in;
+    return 0;
+}
+
+bool snapshot_receive_data(void *owner, struct peer_snapshot *image, struct bytes data)
+{
+    (void)owner;
+    struct snapshot_receive *in = image->state;
+    buffer_append(&in->waiting, data.data, data.len);
+    in->paused = in->waiting.len >= WAITING_BYTES;
+    bool more = !in->paused;
+    go_on(in);
+    return more;
+}
+
+void snapshot_receive_finish(void *owner, struct peer_snapshot *image)
+{
+    (void)owner;
+    struct snapshot_receive *in = image->state;
+    in->complete = true;
+    go_on(in);
+}
+
+void snapshot_receive_abort(void *owner, struct peer_snapshot *image)
+{
+    (void)owner;
+    struct snapshot_receive *in = image->state;
+    in->image = NULL;
+    if (!in->busy) {
+        end(in);
+    } else if (in->saving) {
+        raft_message_copy(&in->message, &in->owner, image->message);
+    }
+}

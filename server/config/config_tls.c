@@ -1,0 +1,119 @@
+/* Are the flags about certificates whole? The words are etcd's (tls.md "What stops the start"). */
+#include "base/net/tls/tls.h"
+#include "base/text/gotext.h"
+#include "server/security/auto_tls.h"
+
+#define wrong(c, ...) arena_printf(&(c)->arena, __VA_ARGS__)
+
+/* An empty flag is a list of one empty text. */
+static void drop_empty(struct string_list *list)
+{
+    if (list->count == 1 && *list->items[0] == '\0') {
+        list->count = 0;
+    }
+}
+
+static const char *check_pair(struct config *c, const char *cert, const char *key, const char *names)
+{
+    return (*cert == '\0') == (*key == '\0') ? NULL
+                                             : wrong(c, "%s must both be present[key: %s, cert: %s]", names, key, cert);
+}
+
+static const char *check_side(struct config *c, struct config_tls *tls)
+{
+    drop_empty(&tls->allowed_hostname);
+    drop_empty(&tls->allowed_cn);
+    const char *error = check_pair(c, tls->cert_file, tls->key_file, "KeyFile and CertFile");
+    error = error != NULL
+                ? error
+                : check_pair(c, tls->client_cert_file, tls->client_key_file, "ClientKeyFile and ClientCertFile");
+    if (error == NULL && tls->allowed_cn.count > 0 && tls->allowed_hostname.count > 0) {
+        error = wrong(c, "AllowedCNs and AllowedHostnames are mutually exclusive (cns=%s, hostnames=%s)",
+                      gotext_quoted_list(&c->arena, tls->allowed_cn.items, tls->allowed_cn.count),
+                      gotext_quoted_list(&c->arena, tls->allowed_hostname.items, tls->allowed_hostname.count));
+    }
+    return error != NULL || !tls->automatic ? error : auto_tls_check_years(c->self_signed_cert_validity);
+}
+
+static const char *check_version(struct config *c, const char *text)
+{
+    return *text == '\0' || strcmp(text, "TLS1.2") == 0 || strcmp(text, "TLS1.3") == 0
+               ? NULL
+               : wrong(c, "unexpected TLS version %s (must be one of: TLS1.2, TLS1.3)", gotext_quoted(&c->arena, text));
+}
+
+static const char *check_suites(struct config *c)
+{
+    drop_empty(&c->cipher_suites);
+    for (size_t i = 0; i < c->cipher_suites.count; i++) {
+        if (!tls_suite_known(c->cipher_suites.items[i])) {
+            return wrong(c, "unexpected TLS cipher suite %s", gotext_quoted(&c->arena, c->cipher_suites.items[i]));
+        }
+    }
+    return c->cipher_suites.count > 0 && strcmp(c->tls_min_version, "TLS1.3") == 0
+               ? "cipher suites cannot be configured when only TLS1.3 is enabled"
+               : NULL;
+}
+
+/* What a URL without TLS makes of the settings for it; etcd has other words for members than for clients. */
+static void warn_of_ignored(const struct url *url, const struct config_tls *tls, bool member)
+{
+    const char *name = member ? "peer-url" : "client-url";
+    if (*tls->cert_file != '\0' || tls->automatic) {
+        log_warn(member ? "scheme is HTTP while key and cert files are present; ignoring key and cert files"
+                        : "scheme is http or unix while key and cert files are present; ignoring key and cert files",
+                 log_str(name, url->text));
+    }
+    if (tls->cert_auth) {
+        log_warn(member
+                     ? "scheme is HTTP while --peer-client-cert-auth is enabled; ignoring client cert auth for this URL"
+                     : "scheme is http or unix while --client-cert-auth is enabled; ignoring client cert auth for this "
+                       "URL",
+                 log_str(name, url->text));
+    }
+}
+
+/* https without a pair, and a pair without https. */
+static const char *check_urls(struct config *c, const struct url_list *urls, const struct config_tls *tls,
+                              const char *missing)
+{
+    for (size_t i = 0; i < urls->count; i++) {
+        const struct url *url = &urls->items[i];
+        bool secure = url->scheme == URL_HTTPS || url->scheme == URL_UNIXS;
+        if (secure && *tls->cert_file == '\0' && !tls->automatic) {
+            return wrong(c, missing, url->text);
+        }
+        if (!secure && urls != &c->listen_metrics_urls) {
+            warn_of_ignored(url, tls, tls == &c->peer_tls);
+        }
+    }
+    return NULL;
+}
+
+const char *config_check_tls(struct config *c)
+{
+    const char *error = check_side(c, &c->client_tls);
+    error = error != NULL ? error : check_side(c, &c->peer_tls);
+    error = error != NULL ? error : check_version(c, c->tls_min_version);
+    error = error != NULL ? error : check_version(c, c->tls_max_version);
+    if (error == NULL && strcmp(c->tls_min_version, "TLS1.3") == 0 && strcmp(c->tls_max_version, "TLS1.2") == 0) {
+        error = "min version (TLS1.3) is greater than max version (TLS1.2)";
+    }
+    error = error != NULL ? error : check_suites(c);
+    error = error != NULL ? error
+                          : check_urls(c, &c->listen_client_urls, &c->client_tls,
+                                       "TLS key/cert (--cert-file, --key-file) must be provided for client url %s with "
+                                       "HTTPS scheme");
+    error = error != NULL ? error
+                          : check_urls(c, &c->listen_client_http_urls, &c->client_tls,
+                                       "TLS key/cert (--cert-file, --key-file) must be provided for client http url %s "
+                                       "with HTTPS scheme");
+    error = error != NULL ? error
+                          : check_urls(c, &c->listen_metrics_urls, &c->client_tls,
+                                       "client TLS key/cert (--cert-file, --key-file) must be provided for metrics "
+                                       "secure url %s");
+    return error != NULL ? error
+                         : check_urls(c, &c->listen_peer_urls, &c->peer_tls,
+                                      "cannot listen on TLS for %s: KeyFile and CertFile are not presented "
+                                      "(--peer-cert-file, --peer-key-file)");
+}

@@ -1,0 +1,112 @@
+#include "server/config/feature_gates.h"
+
+#include "base/text/gotext.h"
+#include <ctype.h>
+
+#define ALPHA "ALPHA"
+#define BETA "BETA"
+
+/* clang-format off */
+const struct gate_info gates_table[GATE_COUNT] = {
+    [GATE_ALL_ALPHA] = {"AllAlpha", ALPHA, false, "all alpha gates that are not named"},
+    [GATE_ALL_BETA] = {"AllBeta", BETA, false, "all beta gates that are not named"},
+    [GATE_COMPACT_HASH_CHECK] = {"CompactHashCheck", ALPHA, false,
+        "the leader compares the hashes of compactions, each --compact-hash-check-time"},
+    [GATE_FAST_LEASE_KEEP_ALIVE] = {"FastLeaseKeepAlive", BETA, true,
+        "no effect: a keepalive never waits for entries that do not concern its lease"},
+    [GATE_INITIAL_CORRUPT_CHECK] = {"InitialCorruptCheck", ALPHA, false,
+        "a member compares its hash with the others' before it serves anybody"},
+    [GATE_LEASE_CHECKPOINT] = {"LeaseCheckpoint", ALPHA, false,
+        "the time that leases have left is in the log each 5 minutes, so that a new leader does not start it anew"},
+    [GATE_LEASE_CHECKPOINT_PERSIST] = {"LeaseCheckpointPersist", ALPHA, false,
+        "no effect, checkpoints are always kept; needs LeaseCheckpoint"},
+    [GATE_PRIORITY_REQUEST] = {"PriorityRequest", ALPHA, false,
+        "no effect: the ends of leases are never refused when much is under way"},
+    [GATE_SET_MEMBER_LOCAL_ADDR] = {"SetMemberLocalAddr", ALPHA, false,
+        "connections to other members come from the first address in --initial-advertise-peer-urls that is a number"},
+    [GATE_STOP_GRPC_SERVICE_ON_DEFRAG] = {"StopGRPCServiceOnDefrag", ALPHA, false,
+        "no effect: calls are served as ever while the store is copied, so nobody has to go elsewhere"},
+    [GATE_TXN_MODE_WRITE_WITH_SHARED_BUFFER] = {"TxnModeWriteWithSharedBuffer", BETA, true,
+        "no effect: transactions copy no buffer"},
+};
+/* clang-format on */
+
+static char *trimmed(struct arena *arena, const char *text, size_t len)
+{
+    while (len > 0 && isspace((unsigned char)*text)) {
+        text++;
+        len--;
+    }
+    while (len > 0 && isspace((unsigned char)text[len - 1])) {
+        len--;
+    }
+    return arena_printf(arena, "%.*s", (int)len, text);
+}
+
+static int find(const char *name)
+{
+    for (int i = 0; i < GATE_COUNT; i++) {
+        if (strcmp(gates_table[i].name, name) == 0) {
+            return i;
+        }
+    }
+    return -1;
+}
+
+/* One "Name=bool". */
+static const char *read_one(struct arena *arena, const char *text, size_t len, int *gate, bool *on)
+{
+    const char *equals = memchr(text, '=', len);
+    if (equals == NULL) {
+        return arena_printf(arena, "missing bool value for %s", trimmed(arena, text, len));
+    }
+    const char *name = trimmed(arena, text, (size_t)(equals - text));
+    const char *state = trimmed(arena, equals + 1, len - (size_t)(equals + 1 - text));
+    const char *error = gotext_bool(arena, state, on);
+    if (error != NULL) {
+        return arena_printf(arena, "invalid value of %s=%s, err: %s", name, state, error);
+    }
+    *gate = find(name);
+    return *gate >= 0 ? NULL : arena_printf(arena, "unrecognized feature gate: %s", name);
+}
+
+/* Gates that were named, now or before, stay as they are: so a later "AllAlpha=false" switches nothing off. */
+static void switch_stage(struct gates *gates, enum gate all)
+{
+    for (int i = 0; i < GATE_COUNT; i++) {
+        if (!gates->named[i] && strcmp(gates_table[i].stage, gates_table[all].stage) == 0) {
+            gates->named[i] = true;
+            gates->on[i] = gates->on[all];
+        }
+    }
+}
+
+const char *gates_add(struct arena *arena, struct gates *gates, const char *text)
+{
+    bool told[GATE_COUNT] = {false};
+    for (const char *p = text; *p != '\0'; p += *p == ',') {
+        size_t len = strcspn(p, ",");
+        int gate = GATE_ALL_ALPHA;
+        bool on = false;
+        if (*trimmed(arena, p, len) != '\0') {
+            const char *error = read_one(arena, p, len, &gate, &on);
+            if (error != NULL) {
+                return error;
+            }
+            gates->named[gate] = told[gate] = true;
+            gates->on[gate] = on;
+        }
+        p += len;
+    }
+    for (enum gate all = GATE_ALL_ALPHA; all <= GATE_ALL_BETA; all++) {
+        if (told[all]) {
+            switch_stage(gates, all);
+        }
+    }
+    return NULL;
+}
+
+bool gates_on(const struct gates *gates, enum gate gate)
+{
+    return gates->named[gate] ? gates->on[gate] : gates_table[gate].preset;
+}

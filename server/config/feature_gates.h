@@ -1,0 +1,40 @@
+/* Feature gates: switches that etcd's flag --feature-gates sets by name. What each does: docs/reference/kedge.md, made from
+ * gates_table. */
+#ifndef SERVER_CONFIG_FEATURE_GATES_H
+#define SERVER_CONFIG_FEATURE_GATES_H
+
+#include "base/arena.h"
+
+enum gate {
+    GATE_ALL_ALPHA, /* these two switch the gates of their stage that nobody has named */
+    GATE_ALL_BETA,
+    GATE_COMPACT_HASH_CHECK,
+    GATE_FAST_LEASE_KEEP_ALIVE,
+    GATE_INITIAL_CORRUPT_CHECK,
+    GATE_LEASE_CHECKPOINT,
+    GATE_LEASE_CHECKPOINT_PERSIST,
+    GATE_PRIORITY_REQUEST,
+    GATE_SET_MEMBER_LOCAL_ADDR,
+    GATE_STOP_GRPC_SERVICE_ON_DEFRAG,
+    GATE_TXN_MODE_WRITE_WITH_SHARED_BUFFER,
+    GATE_COUNT
+};
+
+struct gate_info {
+    const char *name;
+    const char *stage; /* "ALPHA", "BETA" */
+    bool preset;
+    const char *help;
+};
+extern const struct gate_info gates_table[GATE_COUNT];
+
+struct gates {
+    bool named[GATE_COUNT]; /* by somebody, or by a stage's switch */
+    bool on[GATE_COUNT];
+};
+
+/* Adds what a text says ("Name=bool,..."; the last of a name wins) to what was said before. NULL, or etcd's error. */
+const char *gates_add(struct arena *arena, struct gates *gates, const char *text);
+bool gates_on(const struct gates *gates, enum gate gate);
+
+#endif

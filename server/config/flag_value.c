@@ -1,0 +1,210 @@
+/* From a flag's text to its value in the config. */
+#include "base/text/gotext.h"
+#include "server/config/flags.h"
+#include <stdlib.h>
+
+const char FLAG_UNSUPPORTED[] = "not supported by kedge yet";
+
+/* A parsed value; which member counts follows from the flag's type. */
+struct value {
+    const char *text;
+    bool truth;
+    int64_t number;
+    uint64_t natural;
+    struct url_list urls;
+    struct string_list strings;
+};
+
+static int compare_texts(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static void parse_strings(struct arena *arena, const char *text, struct string_list *out)
+{
+    size_t room = 1;
+    for (const char *p = text; *p != '\0'; p++) {
+        room += *p == ',';
+    }
+    out->items = arena_alloc(arena, room * sizeof *out->items);
+    out->count = 0;
+    for (const char *p = text;; p++) {
+        size_t len = strcspn(p, ",");
+        out->items[out->count++] = arena_printf(arena, "%.*s", (int)len, p);
+        p += len;
+        if (*p == '\0') {
+            break;
+        }
+    }
+    qsort(out->items, out->count, sizeof *out->items, compare_texts);
+    size_t kept = 1;
+    for (size_t i = 1; i < out->count; i++) {
+        if (strcmp(out->items[i], out->items[kept - 1]) != 0) {
+            out->items[kept++] = out->items[i];
+        }
+    }
+    out->count = kept;
+}
+
+static const char *parse_origins(struct arena *arena, const char *text, struct string_list *out)
+{
+    struct url_list urls;
+    if (*text == '\0' || strcmp(text, "*") == 0) {
+        parse_strings(arena, "*", out);
+        return NULL;
+    }
+    const char *error = url_list_parse(arena, text, &urls);
+    if (error == NULL) {
+        parse_strings(arena, url_list_text(arena, &urls), out);
+    }
+    return error;
+}
+
+static bool is_allowed(const char *allowed, const char *word, size_t len)
+{
+    for (const char *p = allowed; *p != '\0';) {
+        size_t n = strcspn(p, "|");
+        if (n == len && memcmp(p, word, len) == 0) {
+            return true;
+        }
+        p += n + (p[n] == '|');
+    }
+    return false;
+}
+
+static const char *check_enums(struct arena *arena, const struct flag_info *flag, const char *text)
+{
+    for (const char *p = text;; p++) {
+        size_t len = strcspn(p, ",");
+        if (!is_allowed(flag->allowed, p, len)) {
+            return arena_printf(arena, "invalid value %s",
+                                gotext_quoted(arena, arena_printf(arena, "%.*s", (int)len, p)));
+        }
+        p += len;
+        if (*p == '\0') {
+            return NULL;
+        }
+    }
+}
+
+/* --- any flag ----------------------------------------------------------------------------------------------------- */
+
+/* Package flag says only "parse error" or "value out of range" about numbers; what is right is added. */
+static const char *shorten(struct arena *arena, const char *error, const char *right)
+{
+    if (error == NULL) {
+        return NULL;
+    }
+    return gotext_is_range_error(error) ? "value out of range" : arena_printf(arena, "parse error: it takes %s", right);
+}
+
+static const char *wrong_choice(struct arena *arena, const char *allowed)
+{
+    char *choices = arena_printf(arena, "%s", allowed);
+    for (char *bar; (bar = strchr(choices, '|')) != NULL;) {
+        *bar = '/';
+    }
+    return arena_printf(arena, "invalid value: it takes %s", choices);
+}
+
+/* "localhost:2379" is what most people type; Go's words for it are of path segments and colons. */
+static const char *parse_urls(struct arena *arena, const char *text, struct url_list *out)
+{
+    const char *error = *text == '\0' ? NULL : url_list_parse(arena, text, out);
+    return error == NULL || strstr(text, "://") != NULL ? error
+                                                        : arena_printf(arena, "%s: a URL begins with http://", error);
+}
+
+static const char *parse_value(struct arena *arena, const struct flag_info *flag, const char *text, struct value *out)
+{
+    *out = (struct value){.text = arena_printf(arena, "%s", text)};
+    switch (flag->type) {
+    case FLAG_BOOL:
+        return shorten(arena, gotext_bool(arena, text, &out->truth), "true or false");
+    case FLAG_INT:
+        return shorten(arena, gotext_int(arena, text, 0, 64, &out->number), "a whole number");
+    case FLAG_UINT:
+        return shorten(arena, gotext_uint(arena, text, 0, 64, &out->natural), "a whole number from 0");
+    case FLAG_UINT32:
+        return gotext_uint(arena, text, 0, 32, &out->natural);
+    case FLAG_DURATION:
+        return shorten(arena, gotext_duration(arena, text, &out->number), "a time with its unit, as 500ms or 1h30m");
+    case FLAG_URLS:
+        return parse_urls(arena, text, &out->urls);
+    case FLAG_ORIGINS:
+        return parse_origins(arena, text, &out->strings);
+    case FLAG_STRINGS:
+        parse_strings(arena, text, &out->strings);
+        return NULL;
+    case FLAG_ENUM:
+        return is_allowed(flag->allowed, text, strlen(text)) ? NULL : wrong_choice(arena, flag->allowed);
+    case FLAG_ENUMS:
+        return *text == '\0' ? NULL : check_enums(arena, flag, text);
+    case FLAG_GATES: /* added to what was given before: flags_set */
+    case FLAG_STRING:
+    case FLAG_IGNORED:
+        return NULL;
+    }
+    return NULL;
+}
+
+static void store_value(struct config *c, const struct flag_info *flag, const struct value *value)
+{
+    void *field = (char *)c + flag->field;
+    switch (flag->type) {
+    case FLAG_BOOL:
+        *(bool *)field = value->truth;
+        break;
+    case FLAG_INT:
+    case FLAG_DURATION:
+        *(int64_t *)field = value->number;
+        break;
+    case FLAG_UINT:
+    case FLAG_UINT32:
+        *(uint64_t *)field = value->natural;
+        break;
+    case FLAG_URLS: /* an empty text, as of a script's variable that is not set, leaves what there was */
+        if (*value->text != '\0') {
+            *(struct url_list *)field = value->urls;
+        }
+        break;
+    case FLAG_ORIGINS:
+    case FLAG_STRINGS:
+        *(struct string_list *)field = value->strings;
+        break;
+    default:
+        *(const char **)field = value->text;
+        break;
+    }
+}
+
+const char *flags_set(struct config *c, const struct flag_info *flag, const char *text)
+{
+    struct value value;
+    if (flag->type == FLAG_GATES) {
+        return gates_add(&c->arena, &c->gates, text);
+    }
+    const char *error = parse_value(&c->arena, flag, text, &value);
+    if (error != NULL) {
+        return error;
+    }
+    if (flag->field != FLAG_NO_FIELD) {
+        store_value(c, flag, &value);
+    }
+    return NULL;
+}
+
+void flags_set_defaults(struct config *c, bool own)
+{
+    c->gates = (struct gates){0};
+    for (size_t i = 0; i < flag_count; i++) {
+        const struct flag_info *flag = &flag_table[i];
+        if (flag->state == FLAG_OWN && !own) {
+            continue;
+        }
+        if (flag->type == FLAG_URLS && flag->field != FLAG_NO_FIELD) {
+            *(struct url_list *)((char *)c + flag->field) = (struct url_list){0};
+        }
+        flags_set(c, flag, flag->preset);
+    }
+}

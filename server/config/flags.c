@@ -1,0 +1,353 @@
+/* Reading flags from the command line and the environment, as Go's package flag and etcd's pkg/flags do it. */
+#include "server/config/flags.h"
+#include "base/cli/wrap.h"
+#include "base/text/gotext.h"
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+static const size_t NONE = (size_t)-1;
+
+static size_t find_place(const char *name, size_t len)
+{
+    for (size_t i = 0; i < flag_count; i++) {
+        if (strlen(flag_table[i].name) == len && memcmp(flag_table[i].name, name, len) == 0) {
+            return i;
+        }
+    }
+    return NONE;
+}
+
+const struct flag_info *flags_find(const char *name, size_t len)
+{
+    size_t place = find_place(name, len);
+    return place == NONE ? NULL : &flag_table[place];
+}
+
+const char *flags_variable(struct arena *arena, const struct flag_info *flag)
+{
+    char *name = arena_printf(arena, "%s_%s", flag->state == FLAG_OWN ? "KEDGE" : "ETCD", flag->name);
+    for (char *p = name; *p != '\0'; p++) {
+        *p = *p == '-' ? '_' : (char)toupper((unsigned char)*p);
+    }
+    return name;
+}
+
+/* --- command line ------------------------------------------------------------------------------------------------- */
+
+__attribute__((format(printf, 1, 2))) static int refuse(const char *format, ...)
+{
+    struct buffer usage = {0};
+    va_list args;
+    va_start(args, format);
+    vfprintf(stderr, format, args);
+    va_end(args);
+    flags_print_usage(&usage);
+    fprintf(stderr, "\n%.*s", (int)usage.len, (const char *)usage.data);
+    buffer_free(&usage);
+    return 2;
+}
+
+static int set_given(struct config *c, const struct flag_info *flag, const char *value)
+{
+    const char *error = flags_set(c, flag, value);
+    if (error == NULL) {
+        return 0;
+    }
+    const char *quoted = gotext_quoted(&c->arena, value);
+    if (flag->type == FLAG_BOOL) {
+        return refuse("invalid boolean value %s for -%s: %s", quoted, flag->name, error);
+    }
+    return refuse("invalid value %s for flag -%s: %s", quoted, flag->name, error);
+}
+
+/* The flag's value: behind "=", or in the next argument. A bool is true without one. NULL = there is none. */
+static const char *value_at(int argc, char **argv, int *at, const char *equals, bool truth)
+{
+    if (*equals == '=') {
+        return equals + 1;
+    }
+    return truth ? "true" : *at + 1 < argc ? argv[++*at] : NULL;
+}
+
+static int parse_old(struct config *c, const char *name, const char *value, struct flags_given *given)
+{
+    const char *error = flags_set_old(c, given, name, value);
+    return error == NULL ? 0
+                         : refuse("invalid value %s for flag -%s: %s", gotext_quoted(&c->arena, value), name, error);
+}
+
+/* One flag at argv[*at]; steps over its value if that stands in the next argument. */
+static int parse_one(struct config *c, int argc, char **argv, int *at, struct flags_given *given)
+{
+    const char *name = argv[*at] + 1, *prefix = "";
+    name += *name == '-';
+    size_t len = strcspn(name, "=");
+    if (len == 0 || *name == '-') {
+        return refuse("bad flag syntax: %s", argv[*at]);
+    }
+    const struct flag_info *flag = flags_find(name, len);
+    const struct flag_info *old = flag == NULL ? flags_find_old(name, len, &prefix) : NULL;
+    if (flag == NULL && old == NULL) {
+        given->help = (len == 4 && memcmp(name, "help", 4) == 0) || (len == 1 && *name == 'h');
+        return given->help ? 0 : refuse("flag provided but not defined: -%.*s", (int)len, name);
+    }
+    enum flag_type type = old != NULL ? old->type : flag->type;
+    const char *value =
+        value_at(argc, argv, at, name + len, type == FLAG_BOOL || type == FLAG_IGNORED || *prefix != '\0');
+    const char *full_name = arena_printf(&c->arena, "%.*s", (int)len, name);
+    if (value == NULL) {
+        return refuse("flag needs an argument: -%s", full_name);
+    }
+    if (old != NULL) {
+        return parse_old(c, full_name, value, given);
+    }
+    given->set[flag - flag_table] = true;
+    given->empty_encryption |= flag->field == offsetof(struct config, backup_encrypt) && *value == '\0';
+    return set_given(c, flag, value);
+}
+
+char *flags_secret(const char *name, size_t len, char *value)
+{
+    static const char user[] = "discovery-user", password[] = "discovery-password";
+    if (len == sizeof user - 1 && strncmp(name, user, len) == 0) {
+        char *colon = strchr(value, ':');
+        return colon == NULL ? NULL : colon + 1;
+    }
+    return len == sizeof password - 1 && strncmp(name, password, len) == 0 ? value : NULL;
+}
+
+void flags_hide_secrets(int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++) {
+        const char *name = argv[i] + strspn(argv[i], "-");
+        size_t len = strcspn(name, "=");
+        char *value = name[len] == '=' ? argv[i] + (name - argv[i]) + len + 1 : i + 1 < argc ? argv[i + 1] : NULL;
+        char *secret = value == NULL ? NULL : flags_secret(name, len, value);
+        if (secret != NULL) {
+            memset(secret, '*', strlen(secret));
+        }
+    }
+}
+
+int flags_parse(struct config *c, int argc, char **argv, struct flags_given *given, const char **error)
+{
+    for (int at = 1; at < argc && !given->help; at++) {
+        const char *arg = argv[at];
+        if (strcmp(arg, "--") == 0) {
+            at++;
+        } else if (arg[0] == '-' && arg[1] != '\0') {
+            int status = parse_one(c, argc, argv, &at, given);
+            if (status != 0) {
+                return status;
+            }
+            continue;
+        }
+        if (at < argc) {
+            *error = arena_printf(&c->arena, "%s is not a valid flag%s", gotext_quoted(&c->arena, argv[at]),
+                                  strcmp(argv[at - 1], "=") == 0 ? " (no blank may stand around the = of a flag)" : "");
+            return 1;
+        }
+    }
+    return 0;
+}
+
+/* --- environment -------------------------------------------------------------------------------------------------- */
+
+static const char *lookup(char **env, const char *name)
+{
+    size_t len = strlen(name);
+    for (; *env != NULL; env++) {
+        if (strncmp(*env, name, len) == 0 && (*env)[len] == '=') {
+            return *env + len + 1;
+        }
+    }
+    return NULL;
+}
+
+/* ETCD_EXPERIMENTAL_...: not fatal beside its flag, as etcd 3.7 knows neither. */
+static bool take_old_variable(struct config *c, const char *variable, const char *value, struct flags_given *given,
+                              const char **error)
+{
+    char *name = arena_printf(&c->arena, "%s", variable + sizeof "ETCD_" - 1);
+    const char *prefix;
+    for (char *p = name; *p != '\0'; p++) {
+        *p = *p == '_' ? '-' : (char)tolower((unsigned char)*p);
+    }
+    const struct flag_info *flag = flags_find_old(name, strlen(name), &prefix);
+    if (flag == NULL || *value == '\0' || given->set[flag - flag_table]) {
+        return false;
+    }
+    const char *wrong = flags_set_old(c, given, name, value);
+    if (wrong != NULL) {
+        *error =
+            arena_printf(&c->arena, "invalid value %s for %s: %s", gotext_quoted(&c->arena, value), variable, wrong);
+    }
+    return true;
+}
+
+static const char *take_variable(struct config *c, const struct flag_info *flag, const char *variable,
+                                 const char *value)
+{
+    const char *error = flags_set(c, flag, value);
+    if (error != NULL) {
+        return arena_printf(&c->arena, "invalid value %s for %s: %s", gotext_quoted(&c->arena, value), variable, error);
+    }
+    char *shown = arena_printf(&c->arena, "%s", value), *secret = flags_secret(flag->name, strlen(flag->name), shown);
+    if (secret != NULL) {
+        memset(secret, '*', strlen(secret));
+    }
+    log_info("recognized and used environment variable", log_str("variable-name", variable),
+             log_str("variable-value", shown));
+    return NULL;
+}
+
+/* The place of the flag that a variable "NAME=value" belongs to. */
+static size_t place_of_variable(struct arena *arena, const char *entry)
+{
+    size_t len = strcspn(entry, "=");
+    for (size_t i = 0; i < flag_count; i++) {
+        const char *variable = flags_variable(arena, &flag_table[i]);
+        if (strlen(variable) == len && memcmp(variable, entry, len) == 0) {
+            return i;
+        }
+    }
+    return NONE;
+}
+
+/* The backup flag that a variable "ETCD_BACKUP_NAME=value" stands for; NULL = none. */
+static const struct flag_info *flag_of_alias(struct arena *arena, const char *entry)
+{
+    static const char prefix[] = "ETCD_BACKUP_";
+    if (strncmp(entry, prefix, sizeof prefix - 1) != 0 || strchr(entry, '=') == NULL) {
+        return NULL;
+    }
+    size_t place = place_of_variable(arena, arena_printf(arena, "KEDGE_BACKUP_%s", entry + sizeof prefix - 1));
+    return place == NONE ? NULL : &flag_table[place];
+}
+
+const char *flags_from_backup_aliases(struct config *c, char **env, struct flags_given *given)
+{
+    const char *error = NULL;
+    for (char **entry = env; *entry != NULL && error == NULL; entry++) {
+        const struct flag_info *flag = flag_of_alias(&c->arena, *entry);
+        if (flag == NULL) {
+            continue;
+        }
+        const char *value = strchr(*entry, '=') + 1, *own = lookup(env, flags_variable(&c->arena, flag));
+        const char *variable = arena_printf(&c->arena, "%.*s", (int)(value - 1 - *entry), *entry);
+        if (flag->field == offsetof(struct config, backup_encrypt)) {
+            given->empty_encryption |= *value == '\0';
+            flags_note_unused_variable(c, given, *entry); /* an empty flag or key may override it */
+        }
+        if (*value == '\0') {
+            continue;
+        }
+        if (given->set[flag - flag_table] || (own != NULL && *own != '\0')) {
+            log_warn("ignored an environment variable that another setting overrides",
+                     log_str("variable-name", variable));
+        } else {
+            error = take_variable(c, flag, variable, value);
+        }
+    }
+    return error;
+}
+
+static void warn_of_others(struct config *c, char **env, struct flags_given *given, bool *conflict, const char **error)
+{
+    for (; *env != NULL; env++) {
+        bool foreign = (given->file || strncmp(*env, "ETCD_", 5) != 0) && strncmp(*env, "KEDGE_", 6) != 0;
+        if (flag_of_alias(&c->arena, *env) != NULL) {
+            continue;
+        }
+        size_t place = foreign ? NONE : place_of_variable(&c->arena, *env);
+        if (place == NONE) {
+            flags_note_unused_variable(c, given, *env);
+        }
+        if (foreign || strncmp(*env, "ETCD_VERSION=", 13) == 0) {
+            continue;
+        }
+        given->empty_encryption |= strcmp(*env, "KEDGE_BACKUP_ENCRYPT=") == 0;
+        const char *variable = arena_printf(&c->arena, "%.*s", (int)strcspn(*env, "="), *env);
+        if (place != NONE && given->set[place]) {
+            *conflict = true;
+            log_line(LOG_FATAL,
+                     "conflicting environment variable is shadowed by corresponding command-line flag (either unset "
+                     "environment variable or disable flag))",
+                     log_str("environment-variable", variable));
+        } else if (place == NONE && take_old_variable(c, variable, *env + strlen(variable) + 1, given, error)) {
+            continue;
+        } else if (place == NONE || (*env)[strlen(variable) + 1] == '\0') {
+            log_warn("unrecognized environment variable", log_str("environment-variable", *env));
+        }
+    }
+}
+
+const char *flags_file(const struct config *c, char **env)
+{
+    const char *variable = *c->config_file != '\0' ? NULL : lookup(env, "ETCD_CONFIG_FILE");
+    return variable != NULL ? variable : c->config_file;
+}
+
+const char *flags_from_environment(struct config *c, char **env, struct flags_given *given, bool *conflict)
+{
+    const char *error = NULL;
+    const char *version = lookup(env, "ETCD_VERSION");
+    *conflict = false;
+    if (version != NULL && *version != '\0' && !given->file) {
+        log_warn("cannot set special environment variable", log_str("key", "ETCD_VERSION"), log_str("value", version));
+    }
+    warn_of_others(c, env, given, conflict, &error);
+    for (size_t i = 0; i < flag_count && !*conflict; i++) {
+        const struct flag_info *flag = &flag_table[i];
+        const char *variable = flags_variable(&c->arena, flag);
+        bool skip = given->set[i] || flag->field == offsetof(struct config, print_version) ||
+                    (given->file && flag->state != FLAG_OWN);
+        const char *value = skip ? NULL : lookup(env, variable);
+        if (value == NULL || *value == '\0') {
+            continue;
+        }
+        const char *wrong = take_variable(c, flag, variable, value);
+        if (wrong == NULL) {
+            given->set[i] = true;
+        } else {
+            error = wrong;
+        }
+    }
+    return error;
+}
+
+/* --- usage -------------------------------------------------------------------------------------------------------- */
+
+void flags_print_usage(struct buffer *out)
+{
+    buffer_printf(out, "Usage:\n\n"
+                       "  kedge [flags]\n    Start a member.\n\n"
+                       "  kedge --version\n    Show the version.\n\n"
+                       "  kedge gateway start [flags]\n    Pass connections on to members.\n\n"
+                       "  kedge grpc-proxy start [flags]\n    Pass calls on to members.\n\n"
+                       "  kedge -h | --help\n    Show all flags.\n");
+}
+
+static void print_help_of(struct buffer *out, const struct flag_info *flag)
+{
+    buffer_printf(out, "  --%s '%s'\n    ", flag->name, flag->preset);
+    wrap_words(out, flag->help == NULL ? "" : flag->help, 4, 4);
+    buffer_printf(out, "\n");
+}
+
+void flags_print_help(struct buffer *out)
+{
+    const char *section = NULL;
+    for (size_t i = 0; i < flag_count; i++) {
+        const struct flag_info *flag = &flag_table[i];
+        if (flag->section == NULL) {
+            continue;
+        }
+        if (section != flag->section) {
+            section = flag->section;
+            buffer_printf(out, "\n%s:\n", section);
+        }
+        print_help_of(out, flag);
+    }
+}

@@ -1,0 +1,111 @@
+/* The flags of the server as data: one table from which parsing, variables and the usage text come.
+ *
+ * The table has every flag of etcd 3.7.1. One that kedge does not have yet is refused by its name, unless it is given
+ * the value that it has anyway: a flag is never ignored, except those that etcd ignores itself. */
+#ifndef SERVER_CONFIG_FLAGS_H
+#define SERVER_CONFIG_FLAGS_H
+
+#include "server/config/config.h"
+
+enum flag_type {
+    FLAG_STRING,
+    FLAG_BOOL,
+    FLAG_INT, /* 64 bits, as in Go */
+    FLAG_UINT,
+    FLAG_UINT32,
+    FLAG_DURATION,
+    FLAG_URLS,    /* URLs separated by commas; empty = none */
+    FLAG_ORIGINS, /* the same, "*" allowed */
+    FLAG_STRINGS, /* texts separated by commas */
+    FLAG_ENUM,    /* one of `allowed` */
+    FLAG_ENUMS,   /* some of `allowed` */
+    FLAG_GATES,   /* Name=bool,... */
+    FLAG_IGNORED, /* takes anything, like a bool without meaning */
+};
+
+enum flag_state {
+    FLAG_WORKS,
+    FLAG_MUTE, /* accepted without effect, as in etcd */
+    FLAG_MOOT, /* the same, and etcd's has one: help says why there is none here */
+    FLAG_OWN,  /* not etcd's: its variable begins with KEDGE_ */
+};
+
+struct flag_info {
+    const char *name;
+    enum flag_type type;
+    enum flag_state state;
+    const char *preset;  /* the default as text */
+    const char *allowed; /* "a|b" for enums */
+    size_t field;        /* offset in struct config; FLAG_NO_FIELD where nothing is stored */
+    const char *section; /* heading in the usage text; NULL = not shown */
+    const char *help;
+};
+#define FLAG_NO_FIELD ((size_t)-1)
+
+extern const struct flag_info flag_table[];
+extern const size_t flag_count;
+
+const struct flag_info *flags_find(const char *name, size_t len);
+/* The part of a flag's value that is a password; NULL = none of it. */
+char *flags_secret(const char *name, size_t len, char *value);
+/* In place of passwords stand stars: whoever lists processes, or asks for /debug/vars, reads the arguments. */
+void flags_hide_secrets(int argc, char **argv);
+/* "ETCD_LISTEN_CLIENT_URLS" */
+const char *flags_variable(struct arena *arena, const struct flag_info *flag);
+
+extern const char FLAG_UNSUPPORTED[]; /* what is wrong with a good value that does not work yet */
+
+/* Stores the flag's value in the config. NULL, or what is wrong with it (package flag's or etcd's text). */
+const char *flags_set(struct config *c, const struct flag_info *flag, const char *text);
+/* Gives every field its flag's default; own false = but for those of kedge's own flags. */
+void flags_set_defaults(struct config *c, bool own);
+
+/* Which flags argv set, by their place in the table. */
+struct flags_given {
+    bool *set; /* flag_count long, in the config's arena */
+    bool help;
+    bool file;                    /* a configuration file counts in place of etcd's flags and variables */
+    struct string_list old;       /* warnings about former names */
+    const char *maybe_encryption; /* the first setting that must not be ignored if backups are in plain text */
+    bool empty_encryption;        /* --backup-encrypt was set to "" somewhere */
+};
+
+/* "experimental-NAME", as flags were called until etcd 3.6: the flag that it is now, and in *prefix what its value has
+ * before it ("CompactHashCheck=" of --feature-gates). NULL = there was none such. */
+const struct flag_info *flags_find_old(const char *name, size_t len, const char **prefix);
+/* Gives it a value and notes the warning. NULL, or the error as flags_set has it. */
+const char *flags_set_old(struct config *c, struct flags_given *given, const char *name, const char *value);
+
+/* Go's flag syntax: -name value, --name=value, a bool needs "=". 0; 2 after a message on stderr; 1 for an argument that
+ * is no flag (message in *error). */
+int flags_parse(struct config *c, int argc, char **argv, struct flags_given *given, const char **error);
+
+/* Takes ETCD_BACKUP_* as defaults of the backup flags: the flag, its KEDGE_ variable and the configuration file all override
+ * them. Call it after flags_parse and before the others. NULL, or the error. */
+const char *flags_from_backup_aliases(struct config *c, char **env, struct flags_given *given);
+
+/* Takes the variables of flags that argv did not set. NULL, or the error; conflicts and unknown variables are logged,
+ * *conflict is set for the former. */
+const char *flags_from_environment(struct config *c, char **env, struct flags_given *given, bool *conflict);
+
+/* Takes a configuration file (YAML or JSON, as etcd 3.7.1 reads it) in place of etcd's flags and variables. kedge's own
+ * flags count as they were given, or else as the file has them. NULL, or the error. */
+const char *flags_from_file(struct config *c, const char *path, struct flags_given *given);
+/* The same of a file's text; path is for the log, which names it and the line of a mistake. */
+const char *flags_from_text(struct config *c, const char *path, struct bytes text, struct flags_given *given);
+/* --config-file, or its variable; "" = neither. */
+const char *flags_file(const struct config *c, char **env);
+
+/* flags_encryption.c: each notes a setting that may have been meant to encrypt backups. entry is "NAME=value". */
+void flags_note_unused_variable(struct config *c, struct flags_given *given, const char *entry);
+void flags_note_unknown_key(struct config *c, struct flags_given *given, const char *path);
+void flags_note_file(struct config *c, struct flags_given *given, struct bytes text);
+/* The error if one was noted and the member would write unencrypted backups; otherwise NULL. */
+const char *flags_check_encryption(struct config *c, const struct flags_given *given);
+
+void flags_print_usage(struct buffer *out);    /* the short form, for stderr */
+void flags_print_help(struct buffer *out);     /* every flag */
+void flags_print_markdown(struct buffer *out); /* docs/reference/kedge.md */
+void flags_print_man(struct buffer *out);      /* the manual page */
+
+#endif

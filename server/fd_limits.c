@@ -1,0 +1,46 @@
+#include "server/fd_limits.h"
+
+#include "base/check.h"
+#include "base/log.h"
+#include <sys/resource.h>
+
+/* Descriptors that are kept back from clients (limits.tsv). */
+#define RESERVED 150
+/* Of those, for the member itself. */
+#define OWN 64
+
+void fd_limits_raise(void)
+{
+    struct rlimit limit;
+    CHECK(getrlimit(RLIMIT_NOFILE, &limit) == 0);
+    if (limit.rlim_cur < limit.rlim_max) {
+        limit.rlim_cur = limit.rlim_max;
+        setrlimit(RLIMIT_NOFILE, &limit); /* refused: what there is has to do */
+    }
+}
+
+static size_t all(void)
+{
+    struct rlimit limit;
+    CHECK(getrlimit(RLIMIT_NOFILE, &limit) == 0);
+    if (limit.rlim_cur <= RESERVED) {
+        log_fatal("file descriptor limit is too low", log_uint("limit", limit.rlim_cur),
+                  log_uint("needed-more-than", RESERVED));
+    }
+    return (size_t)limit.rlim_cur;
+}
+
+size_t fd_limits_for_connections(void)
+{
+    return all() - OWN;
+}
+
+size_t fd_limits_for_clients(void)
+{
+    return all() - RESERVED;
+}
+
+size_t fd_limits_for_http(size_t ports)
+{
+    return (RESERVED - OWN + fd_limits_for_clients() / 4) / ports;
+}

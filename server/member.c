@@ -1,0 +1,471 @@
+#include "server/member.h"
+
+#include "base/check.h"
+#include "base/error.h"
+#include "base/os/clock.h"
+#include "base/random.h"
+#include "base/version.h"
+#include "core/member/assemble.h"
+#include "core/member/history.h"
+#include "grpc/service/services.h"
+#include "server/migrate/convert.h"
+#include "server/migrate/etcd_readable.h"
+#include "server/security/token_signer.h"
+#include "server/startup/bootstrap.h"
+#include "server/startup/data_dir.h"
+#include "server/startup/data_dir_check.h"
+#include "server/startup/failed_bootstrap.h"
+#include "server/startup/force_new.h"
+#include "server/startup/identity_check.h"
+#include "server/startup/refuse.h"
+#include "server/storage/index_cache_file.h"
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+/* Entries that are kept in memory behind the log: what a member that is a little behind asks for. Older ones come back
+ * from the files. */
+#define LOG_MEMORY_BYTES ((size_t)16 << 20)
+#define LEASE_CHECKPOINT_MS (5 * 60 * 1000)
+
+static __attribute__((noreturn)) void refuse(const char *what, const char *path, const char *reason)
+{
+    refuse_start(what, path, reason, NULL);
+}
+
+int64_t member_wall_ms(void)
+{
+    return clock_wall_ns() / 1000000;
+}
+
+/* --- store and log ------------------------------------------------------------------------------------------------ */
+
+/* Damage that somebody met, or a disk that fails: the member ends here, whoever it was. */
+static void store_fault(const char *text)
+{
+    log_fatal("the store is damaged or cannot be read", log_str("error", text));
+}
+
+static struct backend_lmdb_config store_settings(struct member *member)
+{
+    return (struct backend_lmdb_config){
+        .path = member->store_path,
+        .map_bytes = member->config->backend_map_bytes,
+        .unsafe_no_sync = member->config->unsafe_no_fsync,
+        .fault = store_fault,
+    };
+}
+
+void member_open_store(struct member *member)
+{
+    struct backend_lmdb_config config = store_settings(member);
+    char *reason = NULL;
+    struct index_cache_reading *saved = index_cache_file_begin(member->snap_dir);
+    member->rows = index_cache_file_rows(saved);
+    config.rows = kv_rows_reader(member->rows);
+    config.check_later_above = saved == NULL ? 0 : member->config->backend_check_first_bytes + 1;
+    int error = backend_open_lmdb(&config, &member->backend, &reason);
+    if (error != 0) {
+        refuse_start("failed to open the store", member->store_path, reason != NULL ? reason : error_text(error),
+                     data_dir_advice_without_store(member, error));
+    }
+    index_cache_file_end(saved, member->rows);
+}
+
+static struct wal_config wal_settings(struct member *member)
+{
+    return (struct wal_config){
+        .fs = wal_fs_posix(), .dir = member->wal_dir, .no_sync = member->config->unsafe_no_fsync};
+}
+
+/* --- a new member ------------------------------------------------------------------------------------------------- */
+
+static void bootstrap(struct member *member)
+{
+    struct bootstrap begin;
+    const char *wrong = bootstrap_begin(member->config, &begin);
+    if (wrong != NULL) {
+        log_fatal("discovery failed", log_str("error", wrong));
+    }
+    member->id = begin.member_id;
+    member->cluster_id = begin.cluster_id;
+    member->remotes = begin.remotes;
+    member->remote_count = begin.remote_count;
+    struct wal_config settings = wal_settings(member);
+    char *reason = NULL;
+    int error = wal_create(&settings, (struct wal_metadata){member->id, member->cluster_id}, begin.entries,
+                           begin.entry_count, begin.entry_count == 0 ? NULL : &begin.state, &member->wal, &reason);
+    if (error != 0) {
+        refuse("failed to create the write-ahead log", member->wal_dir, reason != NULL ? reason : error_text(error));
+    }
+    bootstrap_free(&begin);
+    wal_close(member->wal); /* and opened as every other time: one path */
+    log_info("starting local member", log_hex("local-member-id", member->id),
+             log_hex("cluster-id", member->cluster_id));
+}
+
+/* --- what is there ------------------------------------------------------------------------------------------------ */
+
+static void take_ids(struct member *member)
+{
+    member->id = member->contents.metadata.node_id;
+    member->cluster_id = member->contents.metadata.cluster_id;
+}
+
+static void log_must_do(struct member *member, int error, const char *what, const char *reason)
+{
+    if (error != 0) {
+        refuse_start(what, member->wal_dir, reason != NULL ? reason : error_text(error),
+                     data_dir_advice_without_log(member, error));
+    }
+    take_ids(member);
+}
+
+/* Reads the log without a change to it. */
+static void read_log(struct member *member)
+{
+    struct wal_config settings = wal_settings(member);
+    char *reason = NULL;
+    int error = wal_verify(&settings, &member->contents, &reason);
+    log_must_do(member, error, "failed to read the write-ahead log", reason);
+}
+
+/* etcd's store becomes kedge's before anything else looks at it (server/migrate/convert.h). */
+static void convert(struct member *member, bool have_log)
+{
+    const struct config *config = member->config;
+    const struct convert_config settings = {.snap_dir = member->snap_dir,
+                                            .db_path = member->db_path,
+                                            .store_path = member->store_path,
+                                            .wal_dir = member->wal_dir,
+                                            .disable_auth = config->migrate_disable_auth};
+    char *reason = NULL;
+    if (!have_log) {
+        data_dir_refuse_etcds_store(member);
+    }
+    read_log(member);
+    if (convert_store(&settings, &member->contents, &reason) != 0) {
+        refuse("cannot convert the store of etcd", member->db_path, reason);
+    }
+    wal_contents_free(&member->contents);
+}
+
+/* A store that was lost can only be made again from a whole log. Said before an empty one is made in its place. */
+static void check_store_is_there(struct member *member)
+{
+    if (access(member->store_path, F_OK) == 0) {
+        return;
+    }
+    read_log(member);
+    if (member->contents.first_index > 1) {
+        data_dir_refuse_without_store(member);
+    }
+    wal_contents_free(&member->contents);
+}
+
+/* From here on the log is this process's; it is as it was. */
+static void look_at_log(struct member *member)
+{
+    struct wal_config settings = wal_settings(member);
+    char *reason = NULL;
+    int error = wal_look(&settings, &member->wal, &member->contents, &reason);
+    log_must_do(member, error, "failed to read the write-ahead log", reason);
+}
+
+static void take_log(struct member *member)
+{
+    char *reason = NULL;
+    int error = wal_take(member->wal, &member->contents, &reason);
+    log_must_do(member, error, "failed to open the write-ahead log", reason);
+    if (member->contents.repaired) {
+        log_warn("repaired the end of the write-ahead log", log_str("path", member->contents.repaired_file),
+                 log_uint("offset", member->contents.repaired_offset),
+                 log_uint("bytes", member->contents.repaired_bytes));
+    }
+}
+
+static void open_log(struct member *member)
+{
+    look_at_log(member);
+    take_log(member);
+}
+
+static uint32_t election_ticks(const struct config *config)
+{
+    return (uint32_t)(config->election_timeout_ms / config->heartbeat_interval_ms);
+}
+
+static struct kv_config state_settings(const struct member *member)
+{
+    const struct config *config = member->config;
+    /* ceil(3/2 election timeouts) in seconds, from ticks as etcd reckons it (mvcc.md "Leases") */
+    uint64_t min_ttl_ms = (uint64_t)(3 * election_ticks(config)) / 2 * config->heartbeat_interval_ms;
+    return (struct kv_config){
+        .member_id = member->id,
+        .quota_bytes = config->quota_backend_bytes,
+        .max_txn_ops = (uint32_t)config->max_txn_ops,
+        .max_request_bytes = (uint32_t)config->max_request_bytes,
+        .token_ttl_ms = config->auth_token_ttl_s * 1000,
+        .signer = member->signer,
+        .traffic = member->traffic,
+        .max_learners = config->max_learners <= 0 ? KV_NO_LEARNERS : (uint32_t)config->max_learners,
+        .lease = {.min_ttl_s = (int64_t)((min_ttl_ms + 999) / 1000),
+                  .retry_ms = 5000 + 2 * config->election_timeout_ms,
+                  .checkpoint_interval_ms = gates_on(&config->gates, GATE_LEASE_CHECKPOINT) ? LEASE_CHECKPOINT_MS : 0,
+                  .hash_seed = random_entropy()},
+    };
+}
+
+static void open_state(struct member *member)
+{
+    struct kv_config settings = state_settings(member);
+    char *reason = NULL;
+    settings.rows = member->rows;
+    member->rows = NULL;
+    int error = kv_open(&settings, member->backend, &member->kv, &reason);
+    if (error != 0) {
+        refuse_start("the store cannot be used", member->store_path, reason != NULL ? reason : error_text(error),
+                     data_dir_advice_without_store(member, error));
+    }
+    index_cache_file_trim(member->snap_dir, member->kv);
+    member_check_serves(member->kv);
+}
+
+void member_check_serves(const struct kv *kv)
+{
+    if (kv_cluster_too_new(kv)) {
+        log_fatal("invalid downgrade; server version is lower than determined cluster version",
+                  log_str("current-server-version", VERSION_ETCD),
+                  log_str("determined-cluster-version", kv_cluster_version(kv)));
+    }
+}
+
+/* --- images ------------------------------------------------------------------------------------------------------- */
+
+static void set_generation(struct member *member)
+{
+    member->generation = (struct generation_config){
+        .snap_dir = member->snap_dir,
+        .store = store_settings(member),
+        .kv = state_settings(member),
+        .member_id = member->id,
+        .cluster_id = member->cluster_id,
+        .keeps_snapshots = member->config->etcd_readable,
+    };
+}
+
+struct received_images {
+    struct history_snapshots images;
+    struct member *member;
+    struct generation built;
+};
+
+static int build_image(struct history_snapshots *images, struct core_install *install)
+{
+    struct received_images *received = container_of(images, struct received_images, images);
+    struct member *member = received->member;
+    char *reason = NULL, *image = generation_snapshot(&member->generation, install->at.index);
+    int error = access(image, F_OK) == 0 ? 0 : ERR_ABSENT;
+    if (error == 0) {
+        log_info("recovering from a received snapshot", log_str("path", image),
+                 log_uint("snapshot-index", install->at.index),
+                 log_uint("store-applied-index", kv_applied_index(member->kv)));
+        if (generation_build(&member->generation, install->at, NULL, &received->built, &reason) != 0) {
+            refuse("cannot recover from a received snapshot", image, reason);
+        }
+    }
+    install->kv = received->built.kv;
+    free(image);
+    return error;
+}
+
+static int place_image(struct history_snapshots *images, const struct core_install *install)
+{
+    struct received_images *received = container_of(images, struct received_images, images);
+    struct member *member = received->member;
+    if (generation_place(&member->generation, &received->built, install->at.index) != 0) {
+        refuse("cannot recover from a received snapshot", member->store_path, "the store could not be replaced");
+    }
+    return 0;
+}
+
+static void take_image(struct member *member)
+{
+    struct received_images received = {.images = {.build = build_image, .place = place_image}, .member = member};
+    CHECK(history_take_snapshot(&member->kv, &member->contents, &received.images) == 0);
+    index_cache_file_trim(member->snap_dir, member->kv);
+    member->backend = kv_backend(member->kv);
+}
+
+/* --- the parts together ------------------------------------------------------------------------------------------- */
+
+static struct core_config core_settings(struct member *member, bool have_log)
+{
+    const struct config *config = member->config;
+    return (struct core_config){
+        .member_id = member->id,
+        .cluster_id = member->cluster_id,
+        .heartbeat_ms = (uint32_t)config->heartbeat_interval_ms,
+        .election_ms = (uint32_t)config->election_timeout_ms,
+        .batch_interval_ms = (uint32_t)(config->backend_batch_interval_ns / 1000000),
+        .snapshot_count = config->snapshot_count,
+        .checkpoints_told = config->etcd_readable,
+        .strict_reconfig = config->strict_reconfig_check,
+        .auto_compact_period_ms = ((uint64_t)config->auto_compaction_period_ns + 999999) / 1000000,
+        .auto_compact_revisions = config->auto_compaction_revisions,
+        .initial_corrupt_check = have_log && gates_on(&config->gates, GATE_INITIAL_CORRUPT_CHECK),
+        .corrupt_check_ms = (uint64_t)config->corrupt_check_ns / 1000000,
+        .compact_hash_check_ms =
+            gates_on(&config->gates, GATE_COMPACT_HASH_CHECK) ? (uint64_t)config->compact_hash_check_ns / 1000000 : 0,
+        .lineage_seed = random_entropy(),
+        .name = config->name,
+        .client_urls = bootstrap_url_texts(&member->arena, &config->advertise_client_urls),
+        .client_url_count = config->advertise_client_urls.count,
+    };
+}
+
+static void make_core(struct member *member, bool have_log)
+{
+    const struct config *config = member->config;
+    const struct assembly assembly = {
+        .wal = member->wal,
+        .log = &member->contents,
+        .kv = member->kv,
+        .env = &member->engine.env,
+        .now_ms = clock_monotonic_ns() / 1000000,
+        .wall_ms = member_wall_ms(),
+        .core = core_settings(member, have_log),
+        .raft = {.seed = random_entropy(), .notice_ms = 1, .pre_vote = config->pre_vote, .log_bytes = LOG_MEMORY_BYTES},
+        .watch = {.max_request_bytes = config->max_request_bytes,
+                  .progress_interval_ms = (uint64_t)config->watch_progress_notify_interval_ns / 1000000,
+                  .seed = random_entropy(),
+                  .ready = service_watch_ready},
+    };
+    char *reason = NULL;
+    struct assembled parts;
+    if (assemble(&assembly, &parts, &reason) != 0) {
+        refuse("failed to read the write-ahead log", member->wal_dir, reason);
+    }
+    member->core = parts.core;
+    member->hub = parts.hub;
+}
+
+static struct background_verify what_is_left_to_check(struct member *member)
+{
+    if (backend_lmdb_is_checked(member->backend)) {
+        return (struct background_verify){0};
+    }
+    return (struct background_verify){
+        .path = member->store_path,
+        .snap_dir = member->snap_dir,
+        .advice = data_dir_advice_corrupt(member, member->contents.first_index == 1, member->id),
+        .rows = kv_rows_again(member->kv)};
+}
+
+static void start_engine(struct member *member)
+{
+    const struct config *config = member->config;
+    const struct log_jobs log = {.wal = member->wal,
+                                 .fs = wal_fs_posix(),
+                                 .snap_dir = member->snap_dir,
+                                 .max_wals = config->max_wals,
+                                 .max_snapshots = config->max_snapshots,
+                                 .catchup_entries = config->snapshot_catchup_entries};
+    const struct background_verify background_verify = what_is_left_to_check(member);
+    engine_start(&member->engine, member->loop, &log, member->backend, &background_verify);
+    engine_installs(&member->engine, &member->generation);
+    engine_attach(&member->engine, member->core);
+}
+
+/* What is there is looked at as a whole before anything of it is changed: opening the log repairs its end. */
+static void open_existing(struct member *member)
+{
+    look_at_log(member);
+    data_dir_check_ids(member);
+    identity_check(member);
+    open_state(member);
+    set_generation(member);
+    take_image(member);
+    data_dir_check_positions(member);
+    take_log(member);
+    data_dir_check_claim(member);
+    if (member->config->force_new_cluster) {
+        force_new_cluster(member, random_entropy() | 1, member_wall_ms() / 1000);
+        wal_close(member->wal);
+        wal_contents_free(&member->contents);
+        open_log(member);
+    }
+}
+
+static void open_new(struct member *member)
+{
+    data_dir_check_unused(member);
+    bootstrap(member);
+    open_log(member);
+    data_dir_check_claim(member);
+    open_state(member);
+    set_generation(member);
+}
+
+static struct auth_signer *open_signer(const struct config *config)
+{
+    struct arena arena = {0};
+    struct auth_signer *signer;
+    const char *reason = token_signer_open(config->auth_token, &arena, &signer);
+    if (reason != NULL) {
+        log_fatal("invalid auth options", log_str("auth-token", config->auth_token), log_str("error", reason));
+    }
+    arena_free(&arena);
+    return signer;
+}
+
+void member_start(struct member *member, struct config *config, struct loop *loop)
+{
+    *member = (struct member){.config = config, .loop = loop, .signer = open_signer(config)};
+    member->traffic = traffic_new(random_entropy());
+    data_dir_prepare(member);
+    bool have_log = false;
+    char *reason = NULL;
+    if (wal_exists(wal_fs_posix(), member->wal_dir, &have_log, &reason) != 0) {
+        refuse("cannot read directory", member->wal_dir, reason);
+    }
+    etcd_readable_adopt(member);
+    bool converted = config->etcd_readable && access(member->store_path, F_OK) == 0;
+    if (!converted && convert_is_needed(member->db_path)) {
+        convert(member, have_log);
+    }
+    if (have_log) {
+        check_store_is_there(member);
+    }
+    member_open_store(member); /* from here on the directory is this process's alone */
+    data_dir_remove_leftovers(member);
+    have_log = have_log && !failed_bootstrap_remove(member);
+    if (have_log) {
+        open_existing(member);
+    } else {
+        open_new(member);
+    }
+    if (!config->etcd_readable) {
+        generation_remove_snapshots(&member->generation, UINT64_MAX);
+    }
+    make_core(member, have_log);
+    start_engine(member);
+    if (have_log) {
+        log_info("restarting local member", log_hex("cluster-id", member->cluster_id),
+                 log_hex("local-member-id", member->id),
+                 log_uint("commit-index", core_raft_status(member->core).commit));
+    }
+    wal_contents_free(&member->contents);
+}
+
+void member_stop(struct member *member)
+{
+    engine_stop_threads(&member->engine);
+    index_cache_file_write(member->snap_dir, core_kv(member->core));
+    core_free(member->core);
+    watch_hub_free(member->hub);
+    traffic_free(member->traffic);
+    engine_close(&member->engine);
+    token_signer_free(member->signer);
+    arena_free(&member->arena);
+}

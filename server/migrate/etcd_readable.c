@@ -1,0 +1,142 @@
+#include "server/migrate/etcd_readable.h"
+
+#include "base/check.h"
+#include "server/migrate/convert.h"
+#include "server/startup/refuse.h"
+#include <errno.h>
+#include <unistd.h>
+
+#define LOOK_MS 1000
+#define RETRY_MS 30000
+
+/* No rename: until there is an image, the store must keep a name that nobody takes for a leftover's. A store
+ * that has the other name already stays: `db` may be an image whose head is damaged. */
+void etcd_readable_adopt(const struct member *member)
+{
+    if (!member->config->etcd_readable || access(member->db_path, F_OK) != 0 || convert_is_needed(member->db_path)) {
+        return;
+    }
+    if (link(member->db_path, member->store_path) != 0 && errno != EEXIST) {
+        refuse_start(
+            "cannot give the store a second name", member->store_path, strerror(errno),
+            "a data directory that etcd can read needs a file system with hard links: move it to one, or start "
+            "with --etcd-readable=never");
+    }
+}
+
+static void tell(const struct readable *r, int error)
+{
+    if (error == 0) {
+        log_info("renewed the store that etcd reads", log_str("path", r->member->db_path),
+                 log_uint("index", r->file.index), log_uint("bytes", r->file.bytes));
+    } else if (error != ERR_STOPPED) {
+        log_warn("failed to renew the store that etcd reads; the write-ahead log is kept, and grows",
+                 log_str("path", r->member->db_path),
+                 log_str("error", error == ERR_IO ? strerror(r->file.failed) : error_text(error)));
+    }
+}
+
+/* --- one image ---------------------------------------------------------------------------------------------------- */
+
+static void closed(struct core_view *view)
+{
+    struct readable *r = view->owner;
+    etcd_readable_file_end(&r->file);
+    loop_timer_set(r->member->loop, &r->timer, loop_now_ms(r->member->loop) + r->rest_ms);
+}
+
+static void finish(struct core_view *view, int error)
+{
+    struct readable *r = view->owner;
+    tell(r, error);
+    if (error == 0) {
+        r->log_bytes = wal_written_bytes(r->member->engine.log_jobs.wal);
+        core_checkpoint_at(r->member->core, view->at);
+    }
+    r->rest_ms = error == 0 ? LOOK_MS : RETRY_MS;
+    core_view_close(view);
+}
+
+static int step(void *file)
+{
+    return etcd_readable_file_step(file);
+}
+
+static void go_on(struct core_view *view, int progress)
+{
+    struct readable *r = view->owner;
+    if (progress == SNAPSHOT_MORE) {
+        core_view_work(view, step, &r->file, go_on);
+    } else {
+        finish(view, progress);
+    }
+}
+
+static void opened(struct core_view *view, int error)
+{
+    struct readable *r = view->owner;
+    if (error == 0) {
+        etcd_readable_file_begin(&r->file, view->read, view->at.index);
+    }
+    go_on(view, error == 0 ? SNAPSHOT_MORE : error);
+}
+
+/* --- when --------------------------------------------------------------------------------------------------------- */
+
+/* A large store waits until the log has grown by half of its size: images cost the disk twice what the log does, at most. */
+static bool is_due(const struct readable *r)
+{
+    const struct member *member = r->member;
+    bool received = core_checkpoint_index(member->core) > r->file.index;
+    bool wanted = core_checkpoint_wanted(member->core) > r->file.index;
+    bool many = kv_applied_index(core_kv(member->core)) >= r->file.index + member->config->snapshot_count;
+    bool much = wal_written_bytes(member->engine.log_jobs.wal) - r->log_bytes >= r->file.bytes / 2;
+    return r->file.index == 0 || received || wanted || (many && much);
+}
+
+static void look(struct loop_timer *timer)
+{
+    struct readable *r = container_of(timer, struct readable, timer);
+    if (!is_due(r)) {
+        loop_timer_set(r->member->loop, timer, loop_now_ms(r->member->loop) + LOOK_MS);
+        return;
+    }
+    r->view = (struct core_view){.opened = opened, .cut = finish, .closed = closed, .owner = r, .for_client = true};
+    int error = core_view_open(r->member->core, &r->view, 0);
+    CHECK(error == 0 || error == ERR_STOPPED);
+}
+
+void etcd_readable_init(struct readable *r, struct member *member)
+{
+    *r = (struct readable){.member = member->config->etcd_readable ? member : NULL, .timer.fire = look};
+    etcd_readable_file_init(&r->file, &member->generation);
+}
+
+void etcd_readable_begin(struct readable *r)
+{
+    if (r->member != NULL) {
+        look(&r->timer);
+    }
+}
+
+void etcd_readable_end(struct readable *r)
+{
+    if (r->member == NULL) {
+        return;
+    }
+    struct kv *kv = core_kv(r->member->core);
+    struct backend_read *read;
+    uint64_t index = kv_stats(kv).stored_index;
+    loop_timer_stop(r->member->loop, &r->timer);
+    if (index > r->file.index && backend_lmdb_is_checked(kv_backend(kv)) &&
+        backend_view_open(kv_backend(kv), &read) == 0) {
+        int progress;
+        r->file.ending = true;
+        etcd_readable_file_begin(&r->file, read, index);
+        while ((progress = etcd_readable_file_step(&r->file)) == SNAPSHOT_MORE) {
+        }
+        tell(r, progress);
+        etcd_readable_file_end(&r->file);
+        backend_view_close(read);
+    }
+}

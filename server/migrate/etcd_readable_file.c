@@ -1,0 +1,110 @@
+#include "server/migrate/etcd_readable_file.h"
+
+#include "base/error.h"
+#include "base/os/atomic_file.h"
+#include "base/os/deferred_unlink.h"
+#include "base/os/dir.h"
+#include "base/os/write_all.h"
+#include "base/os/writeback.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#define PLAN_ROWS 20000
+#define SPARE_BYTES ((uint64_t)64 << 20) /* an image never takes the room that the log needs for its next segment */
+
+void etcd_readable_file_init(struct etcd_readable_file *file, const struct generation_config *config)
+{
+    *file = (struct etcd_readable_file){.config = config, .held = -1, .next.fd = -1};
+}
+
+void etcd_readable_file_begin(struct etcd_readable_file *file, struct backend_read *view, uint64_t index)
+{
+    file->next.export = snapshot_export_new(view, false);
+    file->next.path = mem_printf("%s/tmp.image", file->config->snap_dir);
+    file->next.index = index;
+    file->next.written = 0;
+}
+
+static int fail(struct etcd_readable_file *file, int failed)
+{
+    file->failed = failed;
+    return ERR_IO;
+}
+
+static int plan(struct etcd_readable_file *file)
+{
+    int progress = snapshot_export_plan(file->next.export, PLAN_ROWS);
+    if (progress != SNAPSHOT_DONE) {
+        return progress;
+    }
+    int fd = file->next.fd = open(file->next.path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0) {
+        return fail(file, errno);
+    }
+    return dir_free_bytes(fd) < snapshot_export_bytes(file->next.export) + SPARE_BYTES ? fail(file, ENOSPC)
+                                                                                       : SNAPSHOT_MORE;
+}
+
+static int place(struct etcd_readable_file *file)
+{
+    char *db = mem_printf("%s/db", file->config->snap_dir);
+    int failed = fsync(file->next.fd) == 0 ? 0 : errno;
+    if (failed == 0 && file->held >= 0) {
+        close(file->held);
+        file->held = -1;
+    }
+    failed = failed != 0                                                                   ? failed
+             : atomic_file_commit(-1, file->next.path, db, ATOMIC_FILE_REPLACE_LARGE) == 0 ? 0
+                                                                                           : errno;
+    free(db);
+    if (failed != 0) {
+        return fail(file, failed);
+    }
+    file->held = file->next.fd;
+    file->next.fd = -1;
+    file->index = file->next.index;
+    file->bytes = file->next.written;
+    generation_remove_snapshots(file->config, file->index);
+    return SNAPSHOT_DONE;
+}
+
+/* Nobody reads it soon, so it does not stay in the page cache, where the store is. */
+static int write_piece(struct etcd_readable_file *file, struct bytes piece)
+{
+    int fd = file->next.fd, failed = write_all(fd, piece);
+    off_t from = (off_t)file->next.written;
+    file->next.written += piece.len;
+    if (failed == 0 && !file->ending) {
+        failed = writeback_file(fd, from, (off_t)file->next.written);
+        posix_fadvise(fd, from, (off_t)piece.len, POSIX_FADV_DONTNEED);
+    }
+    return failed;
+}
+
+int etcd_readable_file_step(struct etcd_readable_file *file)
+{
+    if (file->next.fd < 0) {
+        return plan(file);
+    }
+    size_t len;
+    uint8_t *piece = buffer_reserve(&file->next.piece, WRITEBACK_BYTES);
+    int progress = snapshot_export_read(file->next.export, piece, WRITEBACK_BYTES, &len);
+    int failed = progress < 0 ? 0 : write_piece(file, bytes_of(piece, len));
+    return failed != 0 ? fail(file, failed) : progress == SNAPSHOT_DONE ? place(file) : progress;
+}
+
+void etcd_readable_file_end(struct etcd_readable_file *file)
+{
+    if (file->next.fd >= 0) {
+        close(file->next.fd);
+        deferred_unlink(file->next.path);
+    }
+    snapshot_export_free(file->next.export);
+    buffer_free(&file->next.piece);
+    free(file->next.path);
+    file->next = (typeof(file->next)){.fd = -1};
+}

@@ -1,0 +1,38 @@
+/* The file `db` of a data directory that etcd can read (server/migrate/etcd_readable.h): an image is written beside it, in steps, and
+ * takes its name when it is whole and durable.
+ *
+ * Any thread, one at a time. */
+#ifndef SERVER_MIGRATE_ETCD_READABLE_FILE_H
+#define SERVER_MIGRATE_ETCD_READABLE_FILE_H
+
+#include "server/storage/generation.h"
+#include "snapshot/export.h"
+
+#define READABLE_STORE "tmp.store"
+
+struct etcd_readable_file {
+    uint64_t index, bytes; /* of the last image that this process has made; 0 = none */
+    int failed;            /* after ERR_IO: the errno */
+    bool ending;           /* the owner's to set: no log waits for the disk any more */
+
+    /* private */
+    const struct generation_config *config;
+    int held; /* that image, locked as etcd locks it, until the process ends */
+    struct {
+        struct snapshot_export *export;
+        struct buffer piece;
+        char *path;
+        int fd;
+        uint64_t index, written;
+    } next;
+};
+
+void etcd_readable_file_init(struct etcd_readable_file *file, const struct generation_config *config);
+/* index: the last entry that the view has. */
+void etcd_readable_file_begin(struct etcd_readable_file *file, struct backend_read *view, uint64_t index);
+/* SNAPSHOT_MORE, SNAPSHOT_DONE, ERR_IO or ERR_CORRUPT_DATA. */
+int etcd_readable_file_step(struct etcd_readable_file *file);
+/* However it ended; half an image goes. Harmless if none was begun. */
+void etcd_readable_file_end(struct etcd_readable_file *file);
+
+#endif

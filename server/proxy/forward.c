@@ -1,0 +1,261 @@
+#include "server/proxy/forward.h"
+#include "base/pb/pb.h"
+#include "grpc/service/services.h"
+#include "server/proxy/call_log.h"
+#include "server/proxy/metadata.h"
+#include "server/proxy/namespace.h"
+#include <stdlib.h>
+
+/* One call, in the arena of its client's side. */
+struct passage {
+    struct forward *forward;
+    struct call *call;       /* NULL: it is over, and the members' side ends too */
+    struct client_call *far; /* NULL: it is over */
+    struct bytes answer;     /* of a unary call */
+    bool answered;
+};
+
+/* --- from the members --------------------------------------------------------------------------------------------- */
+
+static bool begins(const char *path, const char *with)
+{
+    return strncmp(path, with, strlen(with)) == 0;
+}
+
+static bool has_keys(const struct forward *forward, const char *path)
+{
+    return forward->prefix.len > 0 && begins(path, "/etcdserverpb.KV/");
+}
+
+static bool tells_keys(const struct forward *forward, const char *path)
+{
+    return has_keys(forward, path) ||
+           (forward->prefix.len > 0 && strcmp(path, "/etcdserverpb.Lease/LeaseTimeToLive") == 0);
+}
+
+/* The message as the proxy's client is to see it. */
+static struct bytes translated(const struct passage *p, struct arena *arena, struct bytes message)
+{
+    const struct call_route *route = p->call->route;
+    if (!tells_keys(p->forward, route->path)) {
+        return message;
+    }
+    ProtobufCMessage *answer = pb_unpack(route->response, message, arena, NULL);
+    if (answer == NULL) {
+        return message;
+    }
+    namespace_leave(p->forward->prefix, answer);
+    return pb_pack(answer, arena);
+}
+
+static void on_message(struct client_call *far, struct bytes message)
+{
+    struct passage *p = client_call_state(far);
+    if (p->call->route->kind == CALL_UNARY) {
+        struct bytes answer = translated(p, &p->call->arena, message);
+        p->answer = answer.data == message.data ? arena_copy(&p->call->arena, message) : answer;
+        p->answered = true;
+        return;
+    }
+    struct arena arena = {0};
+    const struct call_part part = {.bytes = translated(p, &arena, message)};
+    call_log_answer(p->call, &part, 1);
+    call_send(p->call, &part, 1);
+    arena_free(&arena);
+    if (!call_writable(p->call)) {
+        client_hold(far, true);
+    }
+}
+
+static void on_headers(struct client_call *far)
+{
+    struct passage *p = client_call_state(far);
+    if (p->call->route->kind != CALL_UNARY) {
+        call_headers(p->call);
+    }
+}
+
+static void on_room(struct client_call *far)
+{
+    struct passage *p = client_call_state(far);
+    if (p->call->route->kind == CALL_STREAM) {
+        call_resume(p->call);
+    }
+}
+
+static void send_request(struct passage *p);
+
+static void on_end(struct client_call *far, enum grpc_code code, const char *text)
+{
+    struct passage *p = client_call_state(far);
+    struct call *call = p->call;
+    p->far = NULL;
+    if (call == NULL) {
+        return;
+    }
+    if (code == GRPC_OK && p->answered) {
+        if (!ordering_take(&p->forward->ordering, call, (ProtobufCMessage *)(uintptr_t)call->request, p->answer)) {
+            send_request(p);
+            return;
+        }
+        call_log_answer(call, &(struct call_part){.bytes = p->answer}, 1);
+        call_reply_encoded(call, p->answer, false);
+    } else {
+        call_finish(call, code, text);
+    }
+}
+
+static const struct client_handler members_side = {
+    .on_message = on_message, .on_headers = on_headers, .on_writable = on_room, .on_end = on_end};
+
+/* --- from the client ---------------------------------------------------------------------------------------------- */
+
+static void on_client_message(struct call *call, const ProtobufCMessage *message)
+{
+    struct passage *p = call->state;
+    call_log_request(call, message);
+    client_send_message(p->far, message);
+    if (!client_writable(p->far)) {
+        call_hold(call);
+    }
+}
+
+static void on_half_close(struct call *call)
+{
+    client_half_close(((struct passage *)call->state)->far);
+}
+
+static void on_client_room(struct call *call)
+{
+    client_hold(((struct passage *)call->state)->far, false);
+}
+
+static void on_cancel(struct call *call, int reason)
+{
+    struct passage *p = call->state;
+    (void)reason;
+    p->call = NULL;
+    client_cancel(p->far);
+}
+
+static const struct call_handler clients_side = {.on_message = on_client_message,
+                                                 .on_half_close = on_half_close,
+                                                 .on_writable = on_client_room,
+                                                 .on_cancel = on_cancel};
+
+static void call_member(struct passage *p)
+{
+    const struct call *call = p->call;
+    struct client_metadata metadata[METADATA_MAX];
+    struct client_call_options options = {.metadata = metadata, .state = p};
+    uint64_t now_ms = loop_now_ms(p->forward->members->loop);
+    options.metadata_count = metadata_of(call, metadata);
+    if (call->deadline_ms != CALL_NO_DEADLINE) {
+        options.timeout_ms = call->deadline_ms > now_ms ? call->deadline_ms - now_ms : 1;
+    }
+    p->far = client_open(p->forward->members->client, call->route->path, &members_side, &options);
+}
+
+static struct passage *begin(struct forward *forward, struct call *call)
+{
+    struct passage *p = arena_zalloc(&call->arena, sizeof *p);
+    *p = (struct passage){.forward = forward, .call = call};
+    call->state = p;
+    call->handler = &clients_side;
+    return p;
+}
+
+static void open_stream(void *service, struct call *call)
+{
+    call_member(begin(service, call));
+}
+
+static void open_watches(void *service, struct call *call)
+{
+    struct forward *forward = service;
+    watches_open(&forward->watches, call);
+}
+
+static void send_request(struct passage *p)
+{
+    call_member(p);
+    client_send_message(p->far, p->call->request);
+    client_half_close(p->far);
+}
+
+static void pass_on(void *service, struct call *call, const ProtobufCMessage *request)
+{
+    struct forward *forward = service;
+    if (call->request_bytes > forward->max_send_bytes) {
+        call_fail_text(call, GRPC_RESOURCE_EXHAUSTED, "trying to send message larger than max (%zu vs. %zu)",
+                       call->request_bytes, forward->max_send_bytes);
+        return;
+    }
+    call_log_request(call, request);
+    if (has_keys(forward, call->route->path)) {
+        namespace_enter(&call->arena, forward->prefix, (ProtobufCMessage *)(uintptr_t)request);
+    }
+    ordering_prepare(&forward->ordering, call, (ProtobufCMessage *)(uintptr_t)request);
+    send_request(begin(forward, call));
+}
+
+/* Clients that look for all members are to come back here. */
+static void list_members(void *service, struct call *call, const ProtobufCMessage *request)
+{
+    struct forward *forward = service;
+    if (*forward->registry->advertised == '\0') {
+        pass_on(service, call, request);
+    } else {
+        registry_list(forward->registry, call);
+    }
+}
+
+/* --- the methods -------------------------------------------------------------------------------------------------- */
+
+struct catalogue {
+    struct forward *forward;
+    struct server *server;
+    size_t count;
+};
+
+static void add(void *arg, const struct call_route *route, const struct call_counts *counts)
+{
+    struct catalogue *all = arg;
+    struct call_route *own = &all->forward->routes[all->count++];
+    (void)counts;
+    *own = *route;
+    own->unary = route->unary == NULL ? NULL : pass_on;
+    own->open = route->open == NULL ? NULL : open_stream;
+    if (strcmp(route->path, "/etcdserverpb.Cluster/MemberList") == 0) {
+        own->unary = list_members;
+    } else if (strcmp(route->path, "/etcdserverpb.Watch/Watch") == 0) {
+        own->open = open_watches;
+    }
+    server_route(all->server, own, 1, all->forward);
+}
+
+static void count(void *arg, const struct call_route *route, const struct call_counts *counts)
+{
+    (void)route, (void)counts;
+    ++*(size_t *)arg;
+}
+
+/* The members' own table tells which there are: a server that listens nowhere has it. */
+void forward_register(struct forward *forward, struct server *server)
+{
+    static void (*const each[])(struct services *, struct server *) = {
+        service_kv,   service_watch, service_lease,    service_cluster, service_maintenance,
+        service_auth, service_lock,  service_election, service_health,  service_insight};
+    struct services services = {0};
+    struct server_options options = {0};
+    struct server *members = server_new(forward->members->loop, &options);
+    size_t methods = 0;
+    for (size_t i = 0; i < sizeof each / sizeof each[0]; i++) {
+        each[i](&services, members);
+    }
+    server_each_route(members, count, &methods);
+    forward->routes = mem_zalloc(methods * sizeof *forward->routes);
+    server_each_route(members, add, &(struct catalogue){.forward = forward, .server = server});
+    server_free(members);
+    access_free(&services);
+}

@@ -1,0 +1,88 @@
+#include "server/proxy/members.h"
+#include "base/log.h"
+#include "base/pb/pb.h"
+#include "kv/rpc.pb-c.h"
+
+#define ANSWER_MS 5000
+
+void members_open(struct members *members, struct loop *loop, const struct client_options *options)
+{
+    members->loop = loop;
+    members->options = *options;
+    members->client = client_new(loop, options);
+}
+
+static bool same(const char *const *a, const char *const *b)
+{
+    while (*a != NULL && *b != NULL && strcmp(*a, *b) == 0) {
+        a++;
+        b++;
+    }
+    return *a == NULL && *b == NULL;
+}
+
+/* Those who vote, and have told their names. */
+static const char **urls_of(const Etcdserverpb__MemberListResponse *answer, struct arena *arena)
+{
+    size_t most = 1, count = 0;
+    for (size_t i = 0; i < answer->n_members; i++) {
+        most += answer->members[i]->n_clienturls;
+    }
+    const char **urls = arena_zalloc(arena, most * sizeof *urls);
+    for (size_t i = 0; i < answer->n_members; i++) {
+        const Etcdserverpb__Member *member = answer->members[i];
+        bool serves = *member->name != '\0' && !member->islearner;
+        for (size_t j = 0; serves && j < member->n_clienturls; j++) {
+            urls[count++] = arena_printf(arena, "%s", member->clienturls[j]);
+        }
+    }
+    return urls;
+}
+
+/* Calls under way go on at the client that there was. It stays, with a few kilobytes: clusters change members rarely. */
+static void on_message(struct client_call *call, struct bytes message)
+{
+    struct members *members = client_call_state(call);
+    struct arena answered = {0}, urls = {0};
+    const Etcdserverpb__MemberListResponse *answer = (const Etcdserverpb__MemberListResponse *)pb_unpack(
+        &etcdserverpb__member_list_response__descriptor, message, &answered, NULL);
+    const char **told = answer == NULL ? NULL : urls_of(answer, &urls);
+    if (told != NULL && *told != NULL && !same(told, members->options.endpoints)) {
+        log_info("the cluster has other members", log_strs("endpoints", told));
+        members->options.endpoints = told;
+        members->client = client_new(members->loop, &members->options);
+        arena_free(&members->urls);
+        members->urls = urls;
+    } else {
+        arena_free(&urls);
+    }
+    arena_free(&answered);
+}
+
+static void on_end(struct client_call *call, enum grpc_code code, const char *text)
+{
+    struct members *members = client_call_state(call);
+    if (code != GRPC_OK) {
+        log_warn("the cluster does not tell its members", log_str("error", text));
+    }
+    loop_timer_set(members->loop, &members->timer, loop_now_ms(members->loop) + members->interval_ms);
+}
+
+static void ask(struct loop_timer *timer)
+{
+    static const struct client_handler handler = {.on_message = on_message, .on_end = on_end};
+    struct members *members = container_of(timer, struct members, timer);
+    const struct client_call_options options = {.timeout_ms = ANSWER_MS, .state = members};
+    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    request.linearizable = true;
+    struct client_call *call = client_open(members->client, "/etcdserverpb.Cluster/MemberList", &handler, &options);
+    client_send_message(call, &request.base);
+    client_half_close(call);
+}
+
+void members_follow(struct members *members, uint64_t interval_ms)
+{
+    members->interval_ms = interval_ms;
+    members->timer.fire = ask;
+    loop_timer_set(members->loop, &members->timer, loop_now_ms(members->loop) + interval_ms);
+}

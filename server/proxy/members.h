@@ -1,0 +1,22 @@
+/* The cluster behind a proxy: who is called.
+ *
+ * Thread: the loop's. */
+#ifndef SERVER_PROXY_MEMBERS_H
+#define SERVER_PROXY_MEMBERS_H
+
+#include "grpc/client/client.h"
+
+struct members {
+    struct client *client; /* for new calls: another one when the cluster has other members */
+    struct loop *loop;
+    struct client_options options; /* what it points to lives as long */
+    uint64_t interval_ms;
+    struct loop_timer timer;
+    struct arena urls; /* those that are called */
+};
+
+void members_open(struct members *members, struct loop *loop, const struct client_options *options);
+/* Asks the cluster for its members now and then. */
+void members_follow(struct members *members, uint64_t interval_ms);
+
+#endif

@@ -1,0 +1,29 @@
+#include "server/proxy/metadata.h"
+
+/* What members ask the metadata of a call for, and who traces it. */
+static const char *const names[] = {"token",       "authorization", "hasleader", "client-api-version",
+                                    "traceparent", "tracestate",    "baggage"};
+enum { JUDGED_BY = 3, ALL = sizeof names / sizeof names[0] };
+_Static_assert(ALL <= METADATA_MAX, "room for all of them");
+
+static size_t take_metadata(const struct call *call, size_t most, struct client_metadata *out)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < most; i++) {
+        struct bytes value = call_metadata(call, names[i]);
+        if (value.data != NULL) {
+            out[count++] = (struct client_metadata){names[i], value};
+        }
+    }
+    return count;
+}
+
+size_t metadata_of(const struct call *call, struct client_metadata out[METADATA_MAX])
+{
+    return take_metadata(call, ALL, out);
+}
+
+size_t metadata_identity(const struct call *call, struct client_metadata out[METADATA_MAX])
+{
+    return take_metadata(call, JUDGED_BY, out);
+}

@@ -1,0 +1,13 @@
+/* What a client's call tells members beside its message. */
+#ifndef SERVER_PROXY_METADATA_H
+#define SERVER_PROXY_METADATA_H
+
+#include "grpc/call.h"
+#include "grpc/client/client.h"
+
+#define METADATA_MAX 8
+/* All that members ask for; of these, what they judge by who may do it. Return how many. */
+size_t metadata_of(const struct call *call, struct client_metadata out[METADATA_MAX]);
+size_t metadata_identity(const struct call *call, struct client_metadata out[METADATA_MAX]);
+
+#endif

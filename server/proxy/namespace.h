@@ -1,0 +1,14 @@
+/* --namespace: a client of the proxy sees a store of its own, which is what stands below a prefix in the cluster's. */
+#ifndef SERVER_PROXY_NAMESPACE_H
+#define SERVER_PROXY_NAMESPACE_H
+
+#include "base/arena.h"
+#include <protobuf-c/protobuf-c.h>
+
+/* A request to KV or Watch: each key and the end of each range get the prefix. "\0", the end of all keys, becomes the end of the
+ * prefix. */
+void namespace_enter(struct arena *arena, struct bytes prefix, ProtobufCMessage *request);
+/* Its answer, or that of Lease.LeaseTimeToLive: keys lose it; a lease's keys outside of the namespace are left out. */
+void namespace_leave(struct bytes prefix, ProtobufCMessage *answer);
+
+#endif

@@ -1,0 +1,147 @@
+#include "server/proxy/proxy_endpoints.h"
+#include "base/net/http/http1_client.h"
+#include "grpc/http/health_endpoint.h"
+#include "kv/rpc.pb-c.h"
+#include <stdlib.h>
+
+#define METRICS_MS 10000
+#define METRICS_BYTES ((size_t)64 << 20)
+#define HEALTH_MS 1000
+
+/* --- a member's metrics ------------------------------------------------------------------------------------------- */
+
+struct relayed {
+    struct http1_client client;
+    struct http1_request *request; /* NULL: who asked has gone */
+    struct buffer body;
+    bool too_long;
+    struct loop_later freeing;
+};
+
+static void free_relayed(struct loop_later *later)
+{
+    struct relayed *r = container_of(later, struct relayed, freeing);
+    http1_client_close(&r->client);
+    buffer_free(&r->body);
+    free(r);
+}
+
+static void on_data(struct http1_client *client, struct bytes data)
+{
+    struct relayed *r = client->owner;
+    r->too_long |= r->body.len + data.len > METRICS_BYTES;
+    if (!r->too_long) {
+        buffer_append(&r->body, data.data, data.len);
+    }
+}
+
+/* What the member has refused is no page of metrics, and is told as the member told it. */
+static void pass_on(struct http1_client *client, struct http1_request *request, struct bytes body)
+{
+    struct bytes type = http1_client_header(client, "content-type");
+    const char *as = client->status == 200 ? "text/plain; version=0.0.4"
+                     : type.len == 0       ? NULL
+                                     : arena_printf(&request->arena, "%.*s", (int)type.len, (const char *)type.data);
+    http1_respond(request, client->status, as, body);
+}
+
+static void on_done(struct http1_client *client, const char *failure)
+{
+    struct relayed *r = client->owner;
+    if (r->request != NULL && (failure != NULL || r->too_long)) {
+        http1_error(r->request, 500, "Internal server error");
+    } else if (r->request != NULL) {
+        pass_on(client, r->request, buffer_bytes(&r->body));
+    }
+    loop_later(client->loop, &r->freeing, free_relayed);
+}
+
+static void on_metrics_abort(struct http1_request *request)
+{
+    ((struct relayed *)request->state)->request = NULL;
+}
+
+static void relay_metrics(struct proxy_pages *pages, struct http1_request *request)
+{
+    struct relayed *r = mem_zalloc(sizeof *r);
+    r->request = request;
+    r->client = (struct http1_client){.loop = request->loop, .owner = r, .on_data = on_data, .on_done = on_done};
+    request->state = r;
+    request->on_abort = on_metrics_abort;
+    http1_client_start(&r->client, &(struct http1_ask){.host = pages->measured.host,
+                                                       .port = pages->measured.port,
+                                                       .tls = pages->tls,
+                                                       .method = "GET",
+                                                       .target = "/metrics",
+                                                       .dial_ms = METRICS_MS,
+                                                       .total_ms = METRICS_MS});
+}
+
+/* --- health ------------------------------------------------------------------------------------------------------- */
+
+struct question {
+    struct http1_request *request; /* NULL: who asked has gone */
+};
+
+static void on_answer(struct client_call *call, enum grpc_code code, const char *text)
+{
+    struct question *question = client_call_state(call);
+    struct http1_request *request = question->request;
+    free(question);
+    if (request == NULL) {
+        return;
+    }
+    if (code == GRPC_OK || code == GRPC_PERMISSION_DENIED) {
+        http1_respond_text(request, 200, "text/plain; charset=utf-8", "{\"health\":\"true\",\"reason\":\"\"}");
+        return;
+    }
+    char *why = arena_printf(&request->arena, "%s", text);
+    for (char *quote; (quote = strpbrk(why, "\"\\\n")) != NULL;) {
+        *quote = '\'';
+    }
+    http1_error(request, 503, arena_printf(&request->arena, "{\"health\":\"false\",\"reason\":\"GET ERROR:%s\"}", why));
+}
+
+static void on_health_abort(struct http1_request *request)
+{
+    ((struct question *)request->state)->request = NULL;
+}
+
+static void ask_health(struct proxy_pages *pages, struct http1_request *request)
+{
+    static const struct client_handler handler = {.on_end = on_answer};
+    struct question *question = mem_zalloc(sizeof *question);
+    struct client_call_options options = {.timeout_ms = HEALTH_MS, .state = question};
+    Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    uint8_t key = 'a';
+    question->request = request;
+    request->state = question;
+    request->on_abort = on_health_abort;
+    range.key = (ProtobufCBinaryData){.data = &key, .len = 1};
+    struct client_call *call = client_open(pages->members->client, "/etcdserverpb.KV/Range", &handler, &options);
+    client_send_message(call, &range.base);
+    client_half_close(call);
+}
+
+/* --- all of them -------------------------------------------------------------------------------------------------- */
+
+static bool is_path(const struct http1_request *request, const char *path)
+{
+    return bytes_equal(request->path, bytes_str(path));
+}
+
+void proxy_pages_handle(void *owner, struct http1_request *request)
+{
+    struct proxy_pages *pages = owner;
+    if (is_path(request, "/metrics")) {
+        relay_metrics(pages, request);
+    } else if (is_path(request, "/health") || is_path(request, "/proxy/health")) {
+        if (http1_is_only(request, "GET")) {
+            ask_health(pages, request);
+        }
+    } else if (is_path(request, "/proxy/metrics")) {
+        metrics_endpoint(&pages->own, request, true); /* a proxy knows no keys */
+    } else {
+        http1_not_found(request);
+    }
+}

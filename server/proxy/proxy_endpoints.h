@@ -1,0 +1,26 @@
+/* What `kedge grpc-proxy` serves by HTTP: /metrics as one member has them, /proxy/metrics of its own, and /health and /proxy/health,
+ * which ask the cluster for a key.
+ *
+ * Thread: the loop's. */
+#ifndef SERVER_PROXY_PROXY_ENDPOINTS_H
+#define SERVER_PROXY_PROXY_ENDPOINTS_H
+
+#include "base/net/http/http1.h"
+#include "base/net/srv.h"
+#include "grpc/metrics/metrics_endpoint.h"
+#include "server/proxy/members.h"
+
+struct tls;
+
+/* Filled in, to outlive the ports. */
+struct proxy_pages {
+    struct members *members;
+    struct srv_record measured; /* whose metrics */
+    struct tls *tls;            /* what it is asked over; NULL = plain text */
+    struct metrics_endpoint own;
+};
+
+/* For http1_options.handle; owner is a struct proxy_pages. */
+void proxy_pages_handle(void *owner, struct http1_request *request);
+
+#endif

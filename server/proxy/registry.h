@@ -1,0 +1,28 @@
+/* Of whom clients are told when they ask for the members: the cluster's own, this proxy, or all proxies that have registered below
+ * a prefix (--resolver-prefix), each with a key that lives as long as it does.
+ *
+ * Thread: the loop's. */
+#ifndef SERVER_PROXY_REGISTRY_H
+#define SERVER_PROXY_REGISTRY_H
+
+#include "grpc/call.h"
+#include "server/proxy/members.h"
+
+/* Zeroed, then filled in down to ttl_s. */
+struct registry {
+    struct members *members;
+    const char *advertised; /* "" = clients are told of the members themselves */
+    const char *prefix;     /* with --namespace before it; "" = none */
+    int64_t ttl_s;
+    int step;
+    bool taken;
+    int64_t lease;
+    struct loop_timer timer;
+};
+
+/* Registers, if there is a prefix, and stays registered. */
+void registry_begin(struct registry *registry);
+/* Answers MemberList, if the proxies are to be told of. */
+void registry_list(const struct registry *registry, struct call *call);
+
+#endif

@@ -1,0 +1,41 @@
+/* Connections passed on to the servers of a list, as they are: whoever calls has the bytes of one of them, TLS included.
+ *
+ * Each new connection goes to the next server that is up; of servers with priorities those of the lowest number count, by
+ * their weights (RFC 2782). One that can't be reached is left out until a connection to it succeeds, which is tried now and
+ * then, and the connection goes to another one. With nobody left it is closed.
+ *
+ * Thread: the loop's. */
+#ifndef SERVER_PROXY_RELAY_H
+#define SERVER_PROXY_RELAY_H
+
+#include "base/net/dial.h"
+#include "base/net/listener.h"
+#include "base/net/srv.h"
+
+struct relay_server {
+    struct srv_record to;
+    const char *address; /* "host:port" */
+    bool down;
+    struct relay *relay;
+    struct dial trial; /* of one that is down */
+};
+
+/* Zeroed, then filled in down to count. */
+struct relay {
+    struct loop *loop;
+    uint64_t retry_ms; /* between two trials */
+    size_t most;       /* clients at a time, each with two descriptors; others wait. 0 = no limit */
+    struct relay_server *servers;
+    size_t count;
+    struct listener listener;
+    struct loop_timer retry;
+    size_t turn; /* whose it is */
+};
+
+/* As listener_open. */
+int relay_open(struct relay *relay, const char *host, int port, char *reason, size_t reason_size);
+
+/* Whose turn it is; NULL = all are down. dice: any random number. */
+struct relay_server *relay_pick(struct relay *relay, uint64_t dice);
+
+#endif

@@ -1,0 +1,386 @@
+/* Watches at members: from one client's each, to one of many (watches.h). */
+#include "base/error.h"
+#include "base/pb/pb.h"
+#include "server/proxy/metadata.h"
+#include "server/proxy/namespace.h"
+#include "server/proxy/watches_impl.h"
+#include <stdlib.h>
+
+#define AGAIN_MS 100 /* after a member was lost */
+
+/* --- what is equal ------------------------------------------------------------------------------------------------ */
+
+static struct bytes key_of(const struct call *call, const Etcdserverpb__WatchCreateRequest *create, struct arena *arena)
+{
+    struct client_metadata metadata[METADATA_MAX];
+    struct buffer key = {0};
+    pb_append(&key, &create->base);
+    size_t count = metadata_identity(call, metadata);
+    for (size_t i = 0; i < count; i++) {
+        buffer_printf(&key, "%c%s=", 0, metadata[i].name);
+        buffer_append(&key, metadata[i].value.data, metadata[i].value.len);
+    }
+    struct bytes copy = arena_copy(arena, buffer_bytes(&key));
+    buffer_free(&key);
+    return copy;
+}
+
+static struct kind *kind_of(struct viewer *viewer, const Etcdserverpb__WatchCreateRequest *asked)
+{
+    struct watches *all = viewer->all;
+    struct arena arena = {0};
+    Etcdserverpb__WatchCreateRequest create = *asked;
+    create.start_revision = create.watch_id = 0;
+    create.prev_kv = false;
+    create.progress_notify = true;
+    struct bytes key = key_of(viewer->call, &create, &arena);
+    struct keymap_node *found = keymap_find(&all->kinds, key);
+    if (found != NULL) {
+        arena_free(&arena);
+        return container_of(found, struct kind, node);
+    }
+    struct kind *kind = mem_zalloc(sizeof *kind);
+    struct bytes packed = pb_pack(&create.base, &arena);
+    kind->create = (Etcdserverpb__WatchCreateRequest *)pb_unpack(create.base.descriptor, packed, &arena, NULL);
+    kind->arena = arena;
+    list_init(&kind->upstreams);
+    keymap_insert(&all->kinds, &kind->node, key);
+    return kind;
+}
+
+/* --- beginning and end -------------------------------------------------------------------------------------------- */
+
+static const struct client_handler members_side;
+
+static struct watcher *first_of(const struct upstream *t)
+{
+    return list_first(&t->watchers, struct watcher, among);
+}
+
+static void ask_member(struct upstream *t)
+{
+    const struct watcher *w = first_of(t);
+    struct client_metadata metadata[METADATA_MAX];
+    struct client_call_options options = {.metadata = metadata, .state = t};
+    options.metadata_count = metadata_of(w->viewer->call, metadata);
+    Etcdserverpb__WatchCreateRequest create = *t->kind->create;
+    Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+    create.start_revision = w->next;
+    create.prev_kv = t->prev_kv;
+    request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    request.create_request = &create;
+    t->far = client_open(t->all->members->client, "/etcdserverpb.Watch/Watch", &members_side, &options);
+    client_send_message(t->far, &request.base);
+    client_hold(t->far, t->held);
+}
+
+static void on_time(struct loop_timer *timer)
+{
+    ask_member(container_of(timer, struct upstream, timer));
+}
+
+static void enter(struct upstream *t, struct watcher *w)
+{
+    w->upstream = t;
+    list_push_back(&t->watchers, &w->among);
+    t->count++;
+}
+
+static struct upstream *new_trunk(struct watches *all, struct kind *kind, struct watcher *w)
+{
+    struct upstream *t = mem_zalloc(sizeof *t);
+    *t = (struct upstream){.all = all, .kind = kind, .prev_kv = w->prev_kv, .timer.fire = on_time};
+    etcdserverpb__response_header__init(&t->header);
+    list_init(&t->watchers);
+    list_push_back(&kind->upstreams, &t->node);
+    all->upstreams++;
+    enter(t, w);
+    return t;
+}
+
+void upstream_begin(struct watcher *w, const Etcdserverpb__WatchCreateRequest *create)
+{
+    ask_member(new_trunk(w->viewer->all, kind_of(w->viewer, create), w));
+}
+
+static void free_trunk(struct loop_later *later)
+{
+    free(container_of(later, struct upstream, freeing));
+}
+
+/* Whoever works with it may go on doing so until the turn is over. */
+static void close_trunk(struct upstream *t)
+{
+    struct loop *loop = t->all->members->loop;
+    t->closing = true;
+    t->all->upstreams--;
+    list_remove(&t->node);
+    if (list_empty(&t->kind->upstreams)) {
+        keymap_remove(&t->all->kinds, &t->kind->node);
+        arena_free(&t->kind->arena);
+        free(t->kind);
+    }
+    loop_timer_stop(loop, &t->timer);
+    if (t->far != NULL) {
+        client_cancel(t->far);
+    }
+    loop_later(loop, &t->freeing, free_trunk);
+}
+
+void upstream_leave(struct watcher *w)
+{
+    struct upstream *t = w->upstream;
+    list_remove(&w->among);
+    if (--t->count == 0) {
+        close_trunk(t);
+    }
+}
+
+/* --- alone and together ------------------------------------------------------------------------------------------- */
+
+/* From where it is. */
+static struct upstream *by_itself(struct watcher *w)
+{
+    struct upstream *before = w->upstream;
+    list_remove(&w->among);
+    struct upstream *own = new_trunk(before->all, before->kind, w);
+    if (--before->count == 0) {
+        close_trunk(before);
+    }
+    return own;
+}
+
+/* Does it tell all that this one's clients still have to be told? */
+static bool covers(const struct upstream *t, const struct upstream *other)
+{
+    return t != other && t->begun && !t->inside && !t->held && t->next <= other->next &&
+           (t->prev_kv || !other->prev_kv);
+}
+
+static void join(struct upstream *t)
+{
+    list_each(node, &t->kind->upstreams)
+    {
+        struct upstream *other = container_of(node, struct upstream, node);
+        if (!covers(other, t)) {
+            continue;
+        }
+        bool asked = false;
+        list_each(one, &t->watchers)
+        {
+            struct watcher *w = container_of(one, struct watcher, among);
+            list_remove(&w->among);
+            enter(other, w);
+            asked = asked || w->asked;
+        }
+        t->count = 0;
+        close_trunk(t);
+        if (asked) {
+            upstream_ask_progress(other);
+        }
+        return;
+    }
+}
+
+void upstream_ask_progress(struct upstream *t)
+{
+    Etcdserverpb__WatchProgressRequest progress = ETCDSERVERPB__WATCH_PROGRESS_REQUEST__INIT;
+    Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+    request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST;
+    request.progress_request = &progress;
+    if (t->begun) { /* else it is asked when it begins */
+        client_send_message(t->far, &request.base);
+    }
+}
+
+void upstream_resume(struct upstream *t)
+{
+    if (t->held) {
+        t->held = false;
+        if (t->far != NULL) {
+            client_hold(t->far, false);
+        }
+    }
+}
+
+/* --- what members say --------------------------------------------------------------------------------------------- */
+
+/* One that goes on here after its member was lost, and may not, is told that it was lost: its client begins again as it would with the
+ * members themselves, with another token if need be. */
+static void begun(struct upstream *t, const Etcdserverpb__WatchResponse *answer)
+{
+    struct watcher *w = first_of(t);
+    if (answer->canceled && w->begun) {
+        viewer_fail(w->viewer, GRPC_UNAVAILABLE, answer->cancel_reason);
+        return;
+    }
+    if (!w->begun) {
+        w->next = w->next == 0 ? t->header.revision + 1 : w->next;
+        viewer_begun(w, answer);
+    }
+    t->begun = !answer->canceled;
+    if (t->begun) {
+        t->next = w->next;
+        if (w->asked) {
+            upstream_ask_progress(t);
+        }
+        join(t);
+    }
+}
+
+/* What is compacted for the one that began this watch may be there for others who joined it. */
+static void canceled(struct upstream *t, const Etcdserverpb__WatchResponse *answer)
+{
+    while (!list_empty(&t->watchers)) {
+        struct watcher *w = first_of(t);
+        if (answer->compact_revision > 0 && w->next >= answer->compact_revision) {
+            ask_member(by_itself(w));
+        } else {
+            viewer_tell(w, answer, NULL);
+            viewer_end(w);
+        }
+    }
+}
+
+/* All up to the header's revision was told. t->next stays: a lower one is as true, and lets more watches join. */
+static void progressed(struct upstream *t, const Etcdserverpb__WatchResponse *answer)
+{
+    list_each(node, &t->watchers)
+    {
+        struct watcher *w = container_of(node, struct watcher, among);
+        if (w->next > t->header.revision + 1) {
+            continue; /* it was told more elsewhere, or begins in the future */
+        }
+        w->next = t->header.revision + 1;
+        if (answer->watch_id < 0) {
+            viewer_progressed(w, &t->header);
+        } else if (w->progress) {
+            viewer_tell(w, answer, NULL);
+        }
+    }
+}
+
+static struct shared *encode(const Etcdserverpb__WatchResponse *answer, size_t from, bool prev_kv)
+{
+    Etcdserverpb__WatchResponse events = ETCDSERVERPB__WATCH_RESPONSE__INIT;
+    struct arena arena = {0};
+    events.n_events = answer->n_events - from;
+    events.events = answer->events + from;
+    if (!prev_kv) {
+        Mvccpb__Event *copies = arena_alloc(&arena, events.n_events * sizeof *copies);
+        events.events = arena_alloc(&arena, events.n_events * sizeof *events.events);
+        for (size_t i = 0; i < events.n_events; i++) {
+            copies[i] = *answer->events[from + i];
+            copies[i].prev_kv = NULL;
+            events.events[i] = &copies[i];
+        }
+    }
+    size_t size = pb_size(&events.base);
+    struct shared *encoded = shared_new(size);
+    pb_write(&events.base, encoded->data, size);
+    arena_free(&arena);
+    return encoded;
+}
+
+/* encoded: all events without and with previous pairs, for those who get all. */
+static void tell_events(struct watcher *w, const Etcdserverpb__WatchResponse *answer, struct shared *encoded[2])
+{
+    size_t from = 0;
+    while (from < answer->n_events && answer->events[from]->kv->mod_revision < w->next) {
+        from++;
+    }
+    if (from > 0 && from < answer->n_events) {
+        struct shared *rest = encode(answer, from, w->prev_kv);
+        viewer_tell(w, answer, rest);
+        shared_unref(rest);
+    } else if (from == 0) {
+        struct shared **all = &encoded[w->prev_kv];
+        *all = *all == NULL ? encode(answer, 0, w->prev_kv) : *all;
+        viewer_tell(w, answer, *all);
+    }
+}
+
+static void pass_on(struct upstream *t, const Etcdserverpb__WatchResponse *answer)
+{
+    struct shared *encoded[2] = {NULL, NULL};
+    int64_t next = answer->events[answer->n_events - 1]->kv->mod_revision + 1;
+    t->all->shared += t->count - 1;
+    list_each(node, &t->watchers)
+    {
+        struct watcher *w = container_of(node, struct watcher, among);
+        if (t->count > 1 && !t->inside && !call_writable(w->viewer->call)) {
+            struct upstream *own = by_itself(w);
+            own->held = true;
+            ask_member(own);
+            continue;
+        }
+        tell_events(w, answer, encoded);
+        if (!answer->fragment && w->next < next) {
+            w->next = next;
+        }
+    }
+    shared_unref(encoded[0]);
+    shared_unref(encoded[1]);
+    t->inside = answer->fragment;
+    t->next = t->inside || t->next > next ? t->next : next;
+    if (t->count == 1 && !call_writable(first_of(t)->viewer->call)) {
+        t->held = true;
+        client_hold(t->far, true);
+    } else if (!t->inside) {
+        join(t);
+    }
+}
+
+static bool events_have_keys(const Etcdserverpb__WatchResponse *answer)
+{
+    for (size_t i = 0; i < answer->n_events; i++) {
+        if (answer->events[i]->kv == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void on_message(struct client_call *far, struct bytes message)
+{
+    struct upstream *t = client_call_state(far);
+    struct arena arena = {0};
+    Etcdserverpb__WatchResponse *answer =
+        (Etcdserverpb__WatchResponse *)pb_unpack(&etcdserverpb__watch_response__descriptor, message, &arena, NULL);
+    if (answer != NULL && answer->header != NULL && events_have_keys(answer)) {
+        t->header = *answer->header;
+        t->header.base.n_unknown_fields = 0; /* they lie in the message */
+        if (t->all->prefix.len > 0) {
+            namespace_leave(t->all->prefix, &answer->base);
+        }
+        if (answer->created) {
+            begun(t, answer);
+        } else if (answer->canceled) {
+            canceled(t, answer);
+        } else if (answer->n_events == 0) {
+            progressed(t, answer);
+        } else {
+            pass_on(t, answer);
+        }
+    }
+    arena_free(&arena);
+}
+
+/* Another member may serve those who were served here; what else there is to say is their clients' business. */
+static void on_end(struct client_call *far, enum grpc_code code, const char *text)
+{
+    struct upstream *t = client_call_state(far);
+    bool lost = (code == GRPC_UNAVAILABLE || code == GRPC_INTERNAL) && strcmp(text, error_text(ERR_NO_LEADER)) != 0;
+    t->far = NULL;
+    while (!t->closing) {
+        struct watcher *w = first_of(t);
+        if (lost && w->begun) {
+            struct loop *loop = t->all->members->loop;
+            loop_timer_set(loop, &by_itself(w)->timer, loop_now_ms(loop) + AGAIN_MS);
+        } else {
+            viewer_fail(w->viewer, code, text);
+        }
+    }
+}
+
+static const struct client_handler members_side = {.on_message = on_message, .on_end = on_end};

@@ -1,0 +1,77 @@
+/* What watches.c (clients' streams) and upstream_watches.c (watches at members) share. Nothing else includes this. */
+#ifndef SERVER_PROXY_WATCHES_IMPL_H
+#define SERVER_PROXY_WATCHES_IMPL_H
+
+#include "base/arena.h"
+#include "base/net/loop.h"
+#include "kv/rpc.pb-c.h"
+#include "server/proxy/watches.h"
+
+/* What a member is asked for, short of where it begins and of previous pairs; and who asks. */
+struct kind {
+    struct keymap_node node;
+    struct arena arena;
+    Etcdserverpb__WatchCreateRequest *create;
+    struct list upstreams;
+};
+
+/* A watch at a member. */
+struct upstream {
+    struct watches *all;
+    struct kind *kind;
+    struct list node;     /* of kind.upstreams */
+    struct list watchers; /* of watcher.among: never empty but when it closes */
+    size_t count;
+    struct client_call *far; /* NULL: not yet, or it has ended */
+    struct loop_timer timer; /* until it is asked for */
+    struct loop_later freeing;
+    Etcdserverpb__ResponseHeader header; /* the last one */
+    int64_t next;                        /* all events of lower revisions were told here */
+    bool prev_kv;
+    bool begun;  /* the member has taken it */
+    bool inside; /* more fragments of the last message follow */
+    bool held;   /* its only client has no room */
+    bool closing;
+};
+
+/* A client's stream; in the arena of its call. */
+struct viewer {
+    struct watches *all;
+    struct call *call;
+    struct list watchers; /* of watcher.mine */
+    int64_t next_id;
+    bool numbered;                         /* the client has chosen an id itself */
+    Etcdserverpb__ResponseHeader header;   /* the last one that the client was told */
+    size_t asked;                          /* watchers whose progress is awaited */
+    Etcdserverpb__ResponseHeader progress; /* the lowest so far */
+};
+
+/* A watch of a client. */
+struct watcher {
+    struct list mine, among;
+    struct viewer *viewer;
+    struct upstream *upstream; /* NULL: the member has ended it */
+    int64_t id;
+    int64_t next; /* where it goes on; before it has begun as the client asked: 0 = from now on */
+    bool begun, progress, prev_kv;
+    bool asked; /* how far it is */
+};
+
+/* --- watches.c ---------------------------------------------------------------------------------------------------- */
+/* The answer with this watcher's id; events: encoded ones in place of the answer's own, or NULL. */
+void viewer_tell(struct watcher *w, const Etcdserverpb__WatchResponse *answer, struct shared *events);
+/* The member has taken it, or refused it. */
+void viewer_begun(struct watcher *w, const Etcdserverpb__WatchResponse *answer);
+/* Nothing more comes. Its id is its client's until that cancels it, as a member has it. */
+void viewer_end(struct watcher *w);
+/* Its upstream has told everything up to the header's revision. */
+void viewer_progressed(struct watcher *w, const Etcdserverpb__ResponseHeader *header);
+void viewer_fail(struct viewer *viewer, enum grpc_code code, const char *text);
+
+/* --- upstream_watches.c ----------------------------------------------------------------------------------------------------- */
+void upstream_begin(struct watcher *w, const Etcdserverpb__WatchCreateRequest *create);
+void upstream_leave(struct watcher *w);
+void upstream_ask_progress(struct upstream *t);
+void upstream_resume(struct upstream *t); /* its client has room */
+
+#endif

@@ -1,0 +1,297 @@
+#include "server/report/audit_log.h"
+
+#include "base/check.h"
+#include "base/log.h"
+#include "base/net/address.h"
+#include "base/os/thread.h"
+#include "base/text/size.h"
+#include "grpc/service/observe/audit_hold.h"
+#include "server/member.h"
+#include <stdlib.h>
+
+#define LATE_MS 100
+#define WAITING_BYTES ((size_t)8 << 20)
+#define STUCK_MS 5000 /* a target that has taken nothing for so long takes nothing */
+#define AGAIN_S 1     /* what it did not take is tried again */
+#define END_S 1
+
+/* --- the thread's ------------------------------------------------------------------------------------------------- */
+
+static void lose(struct audit_log *log, uint64_t count)
+{
+    atomic_fetch_add(&log->lost, count);
+    atomic_fetch_add(&log->lost_untold, count);
+}
+
+static uint64_t count_lines(struct bytes lines)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < lines.len; i++) {
+        count += lines.data[i] == '\n';
+    }
+    return count;
+}
+
+/* False: the process ends. */
+static bool may_try_again(struct audit_log *log)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec += AGAIN_S;
+    pthread_mutex_lock(&log->lock);
+    while (!log->ending && !log->anew && pthread_cond_timedwait(&log->more, &log->lock, &until) == 0) {
+    }
+    bool ending = log->ending, anew = log->anew;
+    log->anew = false;
+    pthread_mutex_unlock(&log->lock);
+    if (anew) {
+        audit_target_close(&log->target);
+    }
+    return !ending;
+}
+
+static void write_lines(struct audit_log *log, struct bytes lines)
+{
+    bool strict = log->audit.strict;
+    while (lines.len > 0) {
+        int error;
+        size_t taken = audit_target_write(&log->target, lines, &error);
+        lines = bytes_skip(lines, taken);
+        atomic_fetch_add(&log->safe, taken);
+        atomic_store(&log->error, error);
+        if (strict) {
+            loop_wake(log->loop);
+        }
+        if (error != 0 && !(strict && may_try_again(log))) {
+            lose(log, count_lines(lines));
+            return;
+        }
+    }
+}
+
+static void *run(void *arg)
+{
+    struct audit_log *log = arg;
+    struct buffer lines = {0};
+    pthread_mutex_lock(&log->lock);
+    while (!log->ending || log->waiting.len > 0) {
+        if (log->waiting.len == 0 && !log->anew) {
+            pthread_cond_wait(&log->more, &log->lock);
+            continue;
+        }
+        struct buffer taken = log->waiting;
+        bool anew = log->anew;
+        log->waiting = lines;
+        log->anew = false;
+        pthread_mutex_unlock(&log->lock);
+        lines = taken;
+        write_lines(log, buffer_bytes(&lines));
+        if (anew) { /* what was said before it belongs to the old file */
+            audit_target_close(&log->target);
+        }
+        lines.len = 0;
+        pthread_mutex_lock(&log->lock);
+    }
+    pthread_mutex_unlock(&log->lock);
+    buffer_free(&lines);
+    return NULL;
+}
+
+/* --- the loop's side ---------------------------------------------------------------------------------------------- */
+
+/* A gap is told with the first lines behind it, and once in ten seconds in the server's own log. */
+static void tell_losses(struct audit_log *log, struct buffer *into)
+{
+    uint64_t lost = atomic_exchange(&log->lost_untold, 0), now_ms = loop_now_ms(log->loop);
+    if (lost == 0) {
+        return;
+    }
+    char text[32];
+    snprintf(text, sizeof text, "%llu", (unsigned long long)lost);
+    audit_event(&log->audit, member_wall_ms(), "lines were lost", text);
+    buffer_append(into, log->audit.lines.data, log->audit.lines.len);
+    log->audit.lines.len = 0;
+    log->audit.count = 0;
+    if (now_ms >= log->told_ms + 10000) {
+        log->told_ms = now_ms;
+        log_warn("lines of the audit log were lost: it takes them too slowly, or not at all",
+                 log_str("audit-log", log->target.name), log_uint("lines", lost));
+    }
+}
+
+/* As a rule the thread has taken all that came before, and nothing is copied. */
+static void add_waiting(struct audit_log *log, struct buffer *lines)
+{
+    struct buffer before = log->waiting;
+    if (before.len > 0) {
+        buffer_append(&log->waiting, lines->data, lines->len);
+    } else {
+        log->waiting = *lines;
+        *lines = before;
+    }
+}
+
+static void hand_over(struct audit_log *log)
+{
+    struct buffer lines = log->audit.lines;
+    uint64_t count = log->audit.count;
+    log->audit.lines = (struct buffer){0};
+    log->audit.count = 0;
+    pthread_mutex_lock(&log->lock);
+    if (!log->audit.strict && log->waiting.len + lines.len > WAITING_BYTES) {
+        lose(log, count);
+    } else {
+        add_waiting(log, &lines);
+        if (log->audit.broken == NULL) {
+            tell_losses(log, &log->waiting);
+        }
+        log->written += count;
+        pthread_cond_signal(&log->more);
+    }
+    pthread_mutex_unlock(&log->lock);
+    lines.len = 0;
+    buffer_free(&log->audit.lines);
+    log->audit.lines = lines; /* its memory is used again */
+}
+
+static void due(struct loop_timer *timer)
+{
+    hand_over(container_of(timer, struct audit_log, due));
+}
+
+static void begun(struct audit *audit)
+{
+    struct audit_log *log = container_of(audit, struct audit_log, audit);
+    if (audit->strict) {
+        loop_again(log->loop);
+    } else if (audit->lines.len >= AUDIT_MANY_BYTES) {
+        loop_timer_set(log->loop, &log->due, loop_now_ms(log->loop));
+    } else if (log->due.node.slot == 0) {
+        loop_timer_set(log->loop, &log->due, loop_now_ms(log->loop) + LATE_MS);
+    }
+}
+
+/* Why what is said now would not be written soon; NULL = it would. */
+static const char *obstacle(struct audit_log *log, uint64_t safe)
+{
+    uint64_t now_ms = loop_now_ms(log->loop), behind = log->audit.end - safe;
+    int error = atomic_load(&log->error);
+    if (safe != log->safe_before || behind == 0 || log->safe_ms == 0) {
+        log->safe_before = safe;
+        log->safe_ms = now_ms;
+    }
+    return error != 0                                                                   ? address_error(error)
+           : behind > WAITING_BYTES || (behind > 0 && now_ms > log->safe_ms + STUCK_MS) ? "it takes lines too slowly"
+                                                                                        : NULL;
+}
+
+/* Each turn: lines go out at once, and what waited for them goes on. */
+static bool settle(struct loop_hook *hook)
+{
+    struct audit_log *log = container_of(hook, struct audit_log, hook);
+    bool was_broken = log->audit.broken != NULL;
+    if (log->audit.lines.len > 0) {
+        hand_over(log);
+    }
+    uint64_t safe = atomic_load(&log->safe);
+    audit_settle(&log->audit, safe, obstacle(log, safe));
+    if (log->audit.broken != NULL && !was_broken) {
+        log_warn("changes are refused, because the audit log takes no lines (--audit-strict)",
+                 log_str("audit-log", log->target.name), log_str("error", log->audit.broken));
+    } else if (log->audit.broken == NULL && was_broken) {
+        log_info("the audit log takes lines again, and changes are made", log_str("audit-log", log->target.name));
+        lose(log, log->audit.unmade);
+        log->audit.unmade = 0;
+    }
+    return false;
+}
+
+static void print_metrics(struct metrics_source *source, struct buffer *out)
+{
+    struct audit_log *log = container_of(source, struct audit_log, metrics);
+    if (log->target.name != NULL) {
+        metrics_counter(out, "kedge_audit_lines_total", "Lines for the audit log.", log->written);
+        metrics_counter(out, "kedge_audit_lost_lines_total", "Lines that it did not take.",
+                        atomic_load(&log->lost) + log->audit.unmade);
+    }
+}
+
+static enum audit_level level_of(const char *name)
+{
+    return strcmp(name, "deletes") == 0 ? AUDIT_DELETES : strcmp(name, "all") == 0 ? AUDIT_ALL : AUDIT_WRITES;
+}
+
+void audit_log_start(struct audit_log *log, struct loop *loop, const struct config *config)
+{
+    *log = (struct audit_log){.loop = loop, .target.fd = -1, .metrics = {.print = print_metrics}};
+    if (*config->audit_log == '\0') {
+        return;
+    }
+    log->target.name = config->audit_log;
+    log->target.durable = config->audit_strict;
+    size_parse(config->audit_log_max, &log->target.max_bytes); /* config.c has checked it */
+    log->due.fire = due;
+    log->audit.level = level_of(config->audit);
+    log->audit.member = config->name;
+    log->audit.begun = begun;
+    log->audit.strict = config->audit_strict;
+    list_init(&log->audit.held);
+    list_init(&log->hook.node);
+    int error = audit_target_open(&log->target);
+    if (error != 0) {
+        log_fatal("the audit log cannot be opened", log_str("audit-log", log->target.name),
+                  log_str("error", address_error(error)),
+                  log_str("advice", "--audit-log takes a file, - for standard output, or unix:SOCKET"));
+    }
+    pthread_mutex_init(&log->lock, NULL);
+    pthread_cond_init(&log->more, NULL);
+    thread_start(&log->thread, "audit", run, log);
+    if (log->audit.strict) {
+        log->hook.run = settle;
+        loop_hook_add(loop, &log->hook);
+    }
+    audit_event(&log->audit, member_wall_ms(), "started", "");
+}
+
+bool audit_log_is_file(const struct audit_log *log)
+{
+    return audit_target_is_file(&log->target);
+}
+
+void audit_log_anew(struct audit_log *log)
+{
+    hand_over(log);
+    pthread_mutex_lock(&log->lock);
+    log->anew = true;
+    pthread_cond_signal(&log->more);
+    pthread_mutex_unlock(&log->lock);
+}
+
+void audit_log_end(struct audit_log *log)
+{
+    struct timespec until;
+    if (log->target.name == NULL) {
+        return;
+    }
+    audit_event(&log->audit, member_wall_ms(), "stopped", "");
+    loop_timer_stop(log->loop, &log->due);
+    loop_hook_remove(log->loop, &log->hook);
+    hand_over(log);
+    pthread_mutex_lock(&log->lock);
+    log->ending = true;
+    pthread_cond_signal(&log->more);
+    pthread_mutex_unlock(&log->lock);
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec += END_S;
+    bool ended = pthread_timedjoin_np(log->thread, NULL, &until) == 0;
+    uint64_t lost = atomic_load(&log->lost_untold) + log->audit.unmade;
+    if (!ended || lost > 0) {
+        log_warn("the audit log did not take its last lines", log_str("audit-log", log->target.name),
+                 log_uint("lines", lost));
+    }
+    if (ended) {
+        audit_free(&log->audit);
+        buffer_free(&log->waiting);
+        audit_target_close(&log->target);
+    }
+}

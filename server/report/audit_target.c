@@ -1,0 +1,253 @@
+#include "server/report/audit_target.h"
+
+#include "base/os/write_all.h"
+#include "base/os/writeback.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#define PAGE 4096
+#define PIECE ((size_t)256 << 10) /* of a file, at a time: less than half of the least max_bytes */
+#define SOCKET "unix:"
+
+/* --- open, close -------------------------------------------------------------------------------------------------- */
+
+static bool is_socket(const struct audit_target *t)
+{
+    return strncmp(t->name, SOCKET, strlen(SOCKET)) == 0;
+}
+
+bool audit_target_is_file(const struct audit_target *t)
+{
+    return t->name != NULL && strcmp(t->name, "-") != 0 && !is_socket(t);
+}
+
+/* Packets are lines that stay whole; who listens for a stream gets one. */
+static int open_socket(struct audit_target *t)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    const char *path = t->name + strlen(SOCKET);
+    int fd = -1, error = ENAMETOOLONG;
+    if (strlen(path) < sizeof address.sun_path) {
+        memcpy(address.sun_path, path, strlen(path)); /* what is behind it is zero */
+        for (int packets = 1; packets >= 0; packets--) {
+            fd = socket(AF_UNIX, (packets ? SOCK_DGRAM : SOCK_STREAM) | SOCK_CLOEXEC, 0);
+            error = connect(fd, (struct sockaddr *)&address, sizeof address) == 0 ? 0 : errno;
+            t->packets = packets;
+            if (error != EPROTOTYPE) {
+                break;
+            }
+            close(fd);
+        }
+    }
+    t->fd = error == 0 ? fd : -1;
+    if (error != 0 && fd >= 0) {
+        close(fd);
+    }
+    return error;
+}
+
+int audit_target_open(struct audit_target *t)
+{
+    if (strcmp(t->name, "-") == 0) {
+        t->fd = STDOUT_FILENO;
+        return 0;
+    }
+    if (is_socket(t)) {
+        return open_socket(t);
+    }
+    t->fd = open(t->name, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    return t->fd >= 0 ? 0 : errno;
+}
+
+void audit_target_close(struct audit_target *t)
+{
+    if (t->fd > STDERR_FILENO) {
+        close(t->fd);
+    }
+    t->fd = -1;
+    buffer_free(&t->laid_out);
+}
+
+/* --- lines -------------------------------------------------------------------------------------------------------- */
+
+/* The first of them that fit into `most` bytes, or the first one alone. */
+static struct bytes first_lines(struct bytes lines, size_t most)
+{
+    const uint8_t *last = lines.len <= most ? lines.data + lines.len - 1 : memrchr(lines.data, '\n', most);
+    last = last != NULL ? last : memchr(lines.data, '\n', lines.len);
+    return last == NULL ? lines : bytes_of(lines.data, (size_t)(last + 1 - lines.data));
+}
+
+/* A piece that was not taken whole counts as not taken: somebody else may listen when it comes again. */
+static size_t write_stream(int fd, struct bytes lines, int *error)
+{
+    size_t done = 0;
+    while (done < lines.len && *error == 0) {
+        struct bytes piece = first_lines(bytes_skip(lines, done), PAGE);
+        *error = write_all(fd, piece);
+        done += *error == 0 ? piece.len : 0;
+    }
+    return done;
+}
+
+static size_t write_packets(int fd, struct bytes lines, int *error)
+{
+    size_t done = 0;
+    while (done < lines.len) {
+        struct bytes line = first_lines(bytes_skip(lines, done), 1);
+        if (send(fd, line.data, line.len, MSG_NOSIGNAL) >= 0) {
+            done += line.len;
+        } else if (errno != EINTR) {
+            *error = errno;
+            return done;
+        }
+    }
+    return done;
+}
+
+/* --- a file ------------------------------------------------------------------------------------------------------- */
+
+/* The lines with blanks between them, so that none crosses a page's border in the file, which has `size` bytes. */
+static void lay_out(struct buffer *out, struct bytes lines, uint64_t size)
+{
+    while (lines.len > 0) {
+        size_t room = PAGE - (size_t)((size + out->len) % PAGE);
+        if (lines.len <= room) {
+            buffer_append(out, lines.data, lines.len);
+            return;
+        }
+        const uint8_t *last = memrchr(lines.data, '\n', room);
+        size_t whole = last == NULL ? 0 : (size_t)(last + 1 - lines.data);
+        const uint8_t *end = memchr(lines.data + whole, '\n', lines.len - whole);
+        size_t next = end == NULL ? lines.len - whole : (size_t)(end + 1 - lines.data) - whole;
+        if (next > PAGE) { /* it crosses one wherever it begins */
+            buffer_append(out, lines.data, whole + next);
+            lines = bytes_skip(lines, whole + next);
+            continue;
+        }
+        buffer_append(out, lines.data, whole);
+        lines = bytes_skip(lines, whole);
+        if (room > whole) { /* blanks stand behind a line's end: JSON readers pass over them */
+            uint8_t *blanks = buffer_reserve(out, room - whole);
+            memset(blanks, ' ', room - whole);
+            out->len += room - whole;
+        }
+    }
+}
+
+/* Where it ends. One that was deleted would never be read by anybody: it is made again. */
+static int find_end(struct audit_target *t, struct stat *info)
+{
+    for (bool again = false;; again = true) {
+        int error = t->fd >= 0 ? 0 : audit_target_open(t);
+        if (error != 0 || fstat(t->fd, info) != 0) {
+            return error != 0 ? error : errno;
+        }
+        if (info->st_nlink > 0 || again) {
+            return 0;
+        }
+        audit_target_close(t);
+    }
+}
+
+/* The file becomes the one before it, and that one goes. */
+static int begin_anew(struct audit_target *t)
+{
+    char before[4096];
+    if (snprintf(before, sizeof before, "%s.1", t->name) >= (int)sizeof before) {
+        return ENAMETOOLONG;
+    }
+    if (rename(t->name, before) != 0 && errno != ENOENT) {
+        return errno;
+    }
+    audit_target_close(t);
+    return audit_target_open(t);
+}
+
+static void lay_out_behind(struct audit_target *t, struct bytes lines, uint64_t size)
+{
+    struct buffer *out = &t->laid_out;
+    uint8_t last = '\n';
+    out->len = 0;
+    if (size > 0 && pread(t->fd, &last, 1, (off_t)size - 1) == 1 && last != '\n' && last != ' ') {
+        buffer_append(out, "\n", 1); /* somebody has left half a line */
+    }
+    lay_out(out, lines, size);
+}
+
+/* The page cache is for the store, and what the kernel gathers it writes all at once, before the log's syncs. The first advice
+ * about a stretch sends it to the disk, the second one frees its pages. */
+static void leave_cache(const struct audit_target *t, off_t before, off_t now)
+{
+    off_t end = now / WRITEBACK_BYTES * WRITEBACK_BYTES;
+    if (end > before) {
+        posix_fadvise(t->fd, 0, end, POSIX_FADV_DONTNEED);
+    }
+}
+
+/* All of it or nothing. */
+static int append(const struct audit_target *t, struct bytes bytes, uint64_t size)
+{
+    int error = write_all(t->fd, bytes);
+    if (error == 0 && t->durable && fdatasync(t->fd) != 0 && errno != EINVAL) { /* EINVAL: it is no file on a disk */
+        error = errno;
+    }
+    if (error != 0) {
+        (void)!ftruncate(t->fd, (off_t)size); /* or half a line stays, and the next one begins behind it */
+    }
+    leave_cache(t, (off_t)size, (off_t)(size + bytes.len));
+    return error;
+}
+
+static int write_piece(struct audit_target *t, struct bytes lines)
+{
+    struct stat info;
+    int error = find_end(t, &info);
+    if (error != 0) {
+        return error;
+    }
+    uint64_t size = (uint64_t)info.st_size;
+    lay_out_behind(t, lines, size);
+    if (t->max_bytes > 0 && size > 0 && size + t->laid_out.len > t->max_bytes / 2) {
+        error = begin_anew(t);
+        size = 0;
+        lay_out_behind(t, lines, size);
+    }
+    return error != 0 ? error : append(t, buffer_bytes(&t->laid_out), size);
+}
+
+static size_t write_file(struct audit_target *t, struct bytes lines, int *error)
+{
+    size_t done = 0;
+    while (done < lines.len && *error == 0) {
+        struct bytes piece = first_lines(bytes_skip(lines, done), PIECE);
+        *error = write_piece(t, piece);
+        done += *error == 0 ? piece.len : 0;
+    }
+    return done;
+}
+
+/* --- */
+
+size_t audit_target_write(struct audit_target *t, struct bytes lines, int *error)
+{
+    *error = 0;
+    if (audit_target_is_file(t)) {
+        return write_file(t, lines, error);
+    }
+    *error = t->fd >= 0 ? 0 : audit_target_open(t);
+    if (*error != 0) {
+        return 0;
+    }
+    size_t done = (is_socket(t) && t->packets ? write_packets : write_stream)(t->fd, lines, error);
+    if (*error != 0 && is_socket(t)) {
+        audit_target_close(t); /* whoever listens may have been started again */
+    }
+    return done;
+}

@@ -1,0 +1,36 @@
+/* What has happened to the store and the cluster since the last turn of the core, told in the log (logs.tsv): the core
+ * itself speaks to nobody. Who leads is told by server/cluster/leadership.h. */
+#ifndef SERVER_REPORT_LOG_EVENTS_H
+#define SERVER_REPORT_LOG_EVENTS_H
+
+#include "server/member.h"
+
+struct log_events {
+    const struct member *member;
+    const struct kv *kv; /* the generation that was looked at last */
+    uint64_t alarm_changes;
+    struct log_events_alarm {
+        uint64_t member_id;
+        Etcdserverpb__AlarmType type;
+    } * alarms;
+    size_t alarm_count;
+    char cluster_version[32];
+    int64_t compacted, compacting; /* told, or finished before this start; the newest one that was asked for */
+    uint64_t compacting_since_ns;
+    bool crowded; /* it was told that most descriptors are in use */
+    uint64_t reads_repeated, reads_told_ms;
+    uint64_t due_ms, late_told_ms; /* of the core's next turn; 0 = before the first */
+    /* For the metrics. */
+    uint64_t late_heartbeats, keys_compacted;
+    int64_t compacted_at_s; /* since 1970; 0 = not since the start */
+    struct histogram compactions;
+};
+
+/* member has started. */
+void log_events_init(struct log_events *news, const struct member *member);
+/* Before a turn of the core: does it come late? */
+void log_events_late(struct log_events *news, uint64_t now_ms);
+/* After it. due_ms: when the next one is due at the latest, UINT64_MAX = never. */
+void log_events_write(struct log_events *news, uint64_t now_ms, uint64_t due_ms);
+
+#endif

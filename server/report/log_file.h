@@ -1,0 +1,31 @@
+/* A file that the log goes to, and its rotation as etcd has it (beside.md "Logs"): a file that is full gets the time in its
+ * name (e.log: e-2026-12-18T22-14-20.145.log), and what is too old or too many goes.
+ *
+ * Thread: that of server/report/log_outputs.h. */
+#ifndef SERVER_REPORT_LOG_FILE_H
+#define SERVER_REPORT_LOG_FILE_H
+
+#include "base/arena.h"
+#include "base/bytes.h"
+
+struct log_rotation {
+    bool enabled, local_time, compress;
+    uint64_t max_bytes;
+    uint64_t max_age_days, max_backups; /* 0 = all stay */
+};
+/* --log-rotation-config-json. NULL, or what is wrong with it. */
+const char *log_rotation_parse(struct arena *arena, const char *json, struct log_rotation *out);
+
+struct log_file {
+    const char *path;
+    struct log_rotation rotation;
+    int fd;
+    uint64_t bytes;
+};
+
+/* Appends to what is there. 0, or an errno. */
+int log_file_open(struct log_file *file);
+/* Whole lines. Never fails for the caller: what the disk refuses is lost. */
+void log_file_write(struct log_file *file, struct bytes lines);
+
+#endif

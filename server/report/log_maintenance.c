@@ -1,0 +1,209 @@
+#include "server/report/log_maintenance.h"
+
+#include "base/error.h"
+#include "base/log.h"
+
+/* --- compaction --------------------------------------------------------------------------------------------------- */
+
+/* The field that both modes have, each with its own name. */
+static struct log_field retention(const struct config *config)
+{
+    return config->auto_compaction_period_ns != 0
+               ? log_duration("compact-period", config->auto_compaction_period_ns)
+               : log_int("revision-compaction-retention", config->auto_compaction_revisions);
+}
+
+static void tell_compaction(const struct config *config, const struct core_event *note)
+{
+    bool periodic = config->auto_compaction_period_ns != 0;
+    struct log_field revision = log_int("revision", note->revision), kept = retention(config);
+    if (note->kind == CORE_EVENT_COMPACT_BEGIN) {
+        log_info(periodic ? "starting auto periodic compaction" : "starting auto revision compaction", revision, kept);
+    } else if (note->error == 0) {
+        log_info(periodic ? "completed auto periodic compaction" : "completed auto revision compaction", revision, kept,
+                 log_duration("took", note->took_ms * 1000000));
+    } else {
+        log_warn(periodic ? "failed auto periodic compaction" : "failed auto revision compaction", revision, kept,
+                 log_str("error", error_text(note->error)));
+    }
+}
+
+/* --- all members' data -------------------------------------------------------------------------------------------- */
+
+static void tell_difference(const struct core_event *note)
+{
+    struct log_field peer = log_hex("follower-peer-id", note->member);
+    if (note->kind == CORE_EVENT_REVISION_AHEAD) {
+        log_warn("revision from follower must be less than or equal to leader's",
+                 log_int("leader-revision", note->own.current_revision),
+                 log_int("follower-revision", note->other.current_revision), peer);
+    } else if (note->kind == CORE_EVENT_COMPACT_AHEAD) {
+        log_warn("compact revision from follower must be less than or equal to leader's",
+                 log_int("leader-compact-revision", note->own.compact_revision),
+                 log_int("follower-compact-revision", note->other.compact_revision), peer);
+    } else {
+        log_warn("same compact revision then hashes must match",
+                 log_int("leader-compact-revision", note->own.compact_revision),
+                 log_uint("leader-hash", note->own.hash),
+                 log_int("follower-compact-revision", note->other.compact_revision),
+                 log_uint("follower-hash", note->other.hash), peer);
+    }
+}
+
+static void tell_own_change(const struct core_event *note)
+{
+    log_warn("found hash mismatch", log_int("revision-1", note->own.hash_revision),
+             log_int("compact-revision-1", note->own.compact_revision), log_uint("hash-1", note->own.hash),
+             log_int("revision-2", note->other.hash_revision),
+             log_int("compact-revision-2", note->other.compact_revision), log_uint("hash-2", note->other.hash));
+}
+
+/* --- before this member serves anybody ---------------------------------------------------------------------------- */
+
+static void tell_initial_peer(const struct member *member, const struct core_event *note)
+{
+    struct log_field self = log_hex("local-member-id", member->id), peer = log_hex("remote-peer-id", note->member);
+    struct log_field revision = log_int("local-member-revision", note->own.hash_revision);
+    struct log_field compacted = log_int("local-member-compact-revision", note->own.compact_revision);
+    struct log_field hash = log_uint("local-member-hash", note->own.hash);
+    if (note->kind == CORE_EVENT_INITIAL_UNKNOWN) {
+        log_warn("cannot fetch hash from remote peer", self, revision, compacted, hash, peer);
+        return;
+    }
+    log_warn(note->kind == CORE_EVENT_INITIAL_DIFFERS ? "found different hash values from remote peer"
+                                                      : "found different compact revision values from remote peer",
+             self, revision, compacted, hash, peer, log_int("remote-peer-revision", note->other.current_revision),
+             log_int("remote-peer-compact-revision", note->other.compact_revision),
+             log_uint("remote-peer-hash", note->other.hash));
+}
+
+static void tell_initial_end(const struct member *member, int error)
+{
+    if (error == 0) {
+        log_info("initial corruption checking passed; no corruption", log_hex("local-member-id", member->id));
+        return;
+    }
+    log_fatal("checkInitialHashKV failed",
+              log_str("error", error == ERR_CORRUPT ? "found data inconsistency with peers" : error_text(error)),
+              log_hex("local-member-id", member->id),
+              log_str("advice", "the other members hold other data than this one: remove this member from the cluster, "
+                                "empty its data directory and add it again; or find out who is wrong with "
+                                "`kedgectl endpoint hashkv --cluster`"));
+}
+
+/* --- compactions' hashes ------------------------------------------------------------------------------------------ */
+
+static void tell_compaction_differs(const struct member *member, const struct core_event *note)
+{
+    log_error("Detected compaction hash mismatch", log_hex("leader-id", member->id),
+              log_int("leader-revision", note->own.hash_revision),
+              log_int("leader-compact-revision", note->own.compact_revision), log_uint("leader-hash", note->own.hash),
+              log_uint("peer-hash", note->other.hash), log_hex("peer-ids", note->member),
+              log_bool("quorum-exist", note->quorum));
+}
+
+static void tell(const struct member *member, const struct core_event *note)
+{
+    switch (note->kind) {
+    case CORE_EVENT_NONE:
+        break;
+    case CORE_EVENT_COMPACT_BEGIN:
+    case CORE_EVENT_COMPACT_END:
+        tell_compaction(member->config, note);
+        break;
+    case CORE_EVENT_OWN_HASH_CHANGED:
+        tell_own_change(note);
+        break;
+    case CORE_EVENT_REVISION_AHEAD:
+    case CORE_EVENT_COMPACT_AHEAD:
+    case CORE_EVENT_HASH_DIFFERS:
+        tell_difference(note);
+        break;
+    case CORE_EVENT_DATA_CHECKED:
+        log_info("finished peer corruption check", log_uint("number-of-peers-checked", note->count));
+        break;
+    case CORE_EVENT_INITIAL_BEGIN:
+        log_info("starting initial corruption check", log_hex("local-member-id", member->id));
+        break;
+    case CORE_EVENT_INITIAL_DIFFERS:
+    case CORE_EVENT_INITIAL_COMPACTED:
+    case CORE_EVENT_INITIAL_UNKNOWN:
+        tell_initial_peer(member, note);
+        break;
+    case CORE_EVENT_INITIAL_END:
+        tell_initial_end(member, note->error);
+        break;
+    case CORE_EVENT_COMPACTIONS_BEGIN:
+        log_info("starting compact hash check", log_hex("local-member-id", member->id),
+                 log_duration("timeout", (5000 + 2 * member->config->election_timeout_ms) * 1000000));
+        break;
+    case CORE_EVENT_COMPACTIONS_CHECKED:
+        log_info("finished compaction hash check", log_uint("number-of-hashes-checked", note->count));
+        break;
+    case CORE_EVENT_COMPACTION_SAME:
+        log_info("successfully checked hash on whole cluster", log_uint("number-of-peers-checked", note->count),
+                 log_int("revision", note->own.hash_revision), log_int("compactRevision", note->own.compact_revision));
+        break;
+    case CORE_EVENT_COMPACTION_SKIPPED:
+        log_warn("skipped revision in compaction hash check; was not able to check all peers",
+                 log_uint("number-of-peers-checked", note->count), log_int("revision", note->own.hash_revision),
+                 log_int("compactRevision", note->own.compact_revision));
+        break;
+    case CORE_EVENT_COMPACTION_DIFFERS:
+        tell_compaction_differs(member, note);
+        break;
+    }
+}
+
+void log_maintenance_write(const struct member *member)
+{
+    struct core_event note;
+    while (core_take_event(member->core, &note)) {
+        tell(member, &note);
+    }
+}
+
+/* --- at the start ------------------------------------------------------------------------------------------------- */
+
+static void defragmented(struct core_request *request, int error, ProtobufCMessage *response)
+{
+    (void)request;
+    (void)response;
+    if (error != 0 && error != ERR_STOPPED) {
+        log_warn("failed to defragment the store", log_str("error", error_text(error)));
+    }
+}
+
+/* etcd does it before it serves anybody; here it holds nobody back. */
+static void defragment(const struct member *member)
+{
+    static struct core_request request;
+    struct kv_stats stats = kv_stats(core_kv(member->core));
+    uint64_t threshold = member->config->defrag_threshold_mb, free_mb = 0;
+    if (stats.size_bytes > stats.size_in_use_bytes) {
+        free_mb = (stats.size_bytes - stats.size_in_use_bytes) >> 20;
+    }
+    if (threshold == 0) {
+        return;
+    }
+    if (free_mb < threshold) {
+        log_info("Skipping defragmentation", log_uint("current-db-size-bytes", stats.size_bytes),
+                 log_uint("current-db-size-in-use-bytes", stats.size_in_use_bytes),
+                 log_uint("bootstrap-defrag-threshold-megabytes", threshold));
+        return;
+    }
+    log_info("defragmenting the store", log_uint("current-db-size-bytes", stats.size_bytes),
+             log_uint("current-db-size-in-use-bytes", stats.size_in_use_bytes));
+    request.done = defragmented;
+    (void)core_defragment(member->core, &request);
+}
+
+void log_maintenance_begin(const struct member *member)
+{
+    const struct config *config = member->config;
+    if (config->corrupt_check_ns > 0) {
+        log_info("enabled corruption checking", log_hex("local-member-id", member->id),
+                 log_duration("interval", config->corrupt_check_ns));
+    }
+    defragment(member);
+}

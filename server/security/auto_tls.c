@@ -1,0 +1,190 @@
+#include "server/security/auto_tls.h"
+
+#include "base/check.h"
+#include "base/os/atomic_file.h"
+#include "base/os/dir.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define SERIAL_BITS 128
+#define MOST_YEARS 290 /* as far as etcd can count */
+#define TEXT_OF_(x) #x
+#define TEXT_OF(x) TEXT_OF_(x)
+
+/* --- the certificate ---------------------------------------------------------------------------------------------- */
+
+static void extend(X509 *certificate, int kind, const char *value)
+{
+    X509V3_CTX context;
+    X509V3_set_ctx(&context, certificate, certificate, NULL, NULL, 0);
+    X509_EXTENSION *extension = X509V3_EXT_conf_nid(NULL, &context, kind, value);
+    CHECK(extension != NULL && X509_add_ext(certificate, extension, -1) == 1, "%s", value);
+    X509_EXTENSION_free(extension);
+}
+
+static void add_names(struct buffer *out, const struct url_list *urls, bool addresses)
+{
+    for (size_t i = 0; i < urls->count; i++) {
+        const struct url *url = &urls->items[i];
+        bool named = strcmp(url->host, "localhost") == 0; /* the only name that one can listen at */
+        if ((url->scheme == URL_HTTP || url->scheme == URL_HTTPS) && named != addresses) {
+            buffer_printf(out, "%s%s:%s", out->len == 0 ? "" : ",", named ? "DNS" : "IP", url->host);
+        }
+    }
+}
+
+/* Names before addresses, as etcd has them. */
+static void name_hosts(X509 *certificate, const struct url_list *urls, const struct url_list *more)
+{
+    struct buffer names = {0};
+    add_names(&names, urls, false);
+    add_names(&names, more, false);
+    add_names(&names, urls, true);
+    add_names(&names, more, true);
+    if (names.len > 0) {
+        buffer_append(&names, "", 1);
+        extend(certificate, NID_subject_alt_name, (const char *)names.data);
+    }
+    buffer_free(&names);
+}
+
+static void number(X509 *certificate)
+{
+    BIGNUM *serial = BN_new();
+    CHECK(serial != NULL && BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ANY, BN_RAND_BOTTOM_ANY) == 1);
+    CHECK(BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(certificate)) != NULL);
+    BN_free(serial);
+}
+
+static X509 *make(EVP_PKEY *key, const struct url_list *urls, const struct url_list *more, int days)
+{
+    X509 *certificate = X509_new();
+    CHECK(certificate != NULL && X509_set_version(certificate, X509_VERSION_3) == 1);
+    X509_NAME *subject = X509_get_subject_name(certificate);
+    number(certificate);
+    X509_gmtime_adj(X509_getm_notBefore(certificate), 0);
+    X509_time_adj_ex(X509_getm_notAfter(certificate), days, 0, NULL);
+    X509_NAME_add_entry_by_txt(subject, "O", MBSTRING_ASC, (const unsigned char *)"etcd", -1, -1, 0);
+    X509_set_issuer_name(certificate, subject);
+    X509_set_pubkey(certificate, key);
+    extend(certificate, NID_key_usage, "critical,digitalSignature,keyEncipherment,cRLSign");
+    extend(certificate, NID_ext_key_usage, "serverAuth");
+    extend(certificate, NID_basic_constraints, "critical,CA:TRUE");
+    extend(certificate, NID_subject_key_identifier, "hash");
+    name_hosts(certificate, urls, more);
+    CHECK(X509_sign(certificate, key, EVP_sha512()) > 0);
+    return certificate;
+}
+
+/* --- its files ---------------------------------------------------------------------------------------------------- */
+
+static __attribute__((noreturn)) void give_up(const char *path)
+{
+    log_fatal("cannot make certificates", log_str("path", path), log_str("error", strerror(errno)));
+}
+
+/* A file that has its name is whole. */
+static FILE *create(const char *part, mode_t mode)
+{
+    unlink(part);
+    int fd = open(part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+    FILE *file = fd < 0 ? NULL : fdopen(fd, "w");
+    if (file == NULL) {
+        give_up(part);
+    }
+    return file;
+}
+
+static void settle(FILE *file, bool written, const char *part, const char *path)
+{
+    bool whole = written && fflush(file) == 0 && atomic_file_commit(fileno(file), part, path, ATOMIC_FILE_REPLACE) == 0;
+    if (!whole || fclose(file) != 0) {
+        give_up(path);
+    }
+}
+
+static void make_pair(struct arena *arena, const struct auto_tls_pair *files, const struct url_list *urls,
+                      const struct url_list *more, int days)
+{
+    const char *cert = arena_printf(arena, "%s.part", files->cert_file),
+               *key = arena_printf(arena, "%s.part", files->key_file);
+    EVP_PKEY *pair = EVP_EC_gen("P-521");
+    CHECK(pair != NULL);
+    X509 *certificate = make(pair, urls, more, days);
+    log_warn("automatically generate certificates",
+             log_time("certificate-validity-bound-not-after", ((int64_t)time(NULL) + (int64_t)days * 86400) * 1000000));
+    FILE *file = create(cert, 0644);
+    settle(file, PEM_write_X509(file, certificate) == 1, cert, files->cert_file);
+    log_info("created cert file", log_str("path", files->cert_file));
+    file = create(key, 0600);
+    BIO *out = BIO_new_fp(file, BIO_NOCLOSE);
+    CHECK(out != NULL);
+    settle(file, PEM_write_bio_PrivateKey_traditional(out, pair, NULL, NULL, 0, NULL, NULL) == 1, key, files->key_file);
+    log_info("created key file", log_str("path", files->key_file));
+    BIO_free(out);
+    X509_free(certificate);
+    EVP_PKEY_free(pair);
+}
+
+const char *auto_tls_check_years(uint64_t years)
+{
+    return years == 0 ? "selfSignedCertValidity is invalid,it should be greater than 0 (--self-signed-cert-validity)"
+           : years > MOST_YEARS ? "--self-signed-cert-validity: at most " TEXT_OF(MOST_YEARS) " years"
+                                : NULL;
+}
+
+struct auto_tls_pair auto_tls_pair(struct arena *arena, const char *folder, const struct url_list *urls,
+                                   const struct url_list *more, uint64_t years)
+{
+    const struct auto_tls_pair files = {.cert_file = arena_printf(arena, "%s/cert.pem", folder),
+                                        .key_file = arena_printf(arena, "%s/key.pem", folder)};
+    if (dir_make_parents(files.cert_file) != 0) {
+        give_up(folder);
+    }
+    if (access(files.cert_file, F_OK) != 0 || access(files.key_file, F_OK) != 0) {
+        make_pair(arena, &files, urls, more, (int)years * 365);
+    }
+    return files;
+}
+
+static void prepare_side(struct config *c, struct config_tls *tls, const struct url_list *urls,
+                         const struct url_list *more, const char *side)
+{
+    struct arena *arena = &c->arena;
+    if (!tls->automatic) {
+        return;
+    }
+    if (*tls->cert_file != '\0') {
+        log_warn(arena_printf(arena, "ignoring %s auto TLS since certs given", side));
+        tls->automatic = false;
+        return;
+    }
+    if (tls->cert_auth || *tls->trusted_ca_file != '\0') {
+        log_warn("auto TLS asks nobody for a certificate: settings about whom to believe are ignored",
+                 log_str("side", side), log_str("advice", "give this side a certificate and a key too"));
+    }
+    const char *folder = arena_printf(arena, "%s/fixtures/%s", c->data_dir, side);
+    const struct auto_tls_pair files = auto_tls_pair(arena, folder, urls, more, c->self_signed_cert_validity);
+    *tls = (struct config_tls){.automatic = true,
+                               .cert_file = files.cert_file,
+                               .key_file = files.key_file,
+                               .client_cert_file = "",
+                               .client_key_file = "",
+                               .trusted_ca_file = "",
+                               .crl_file = ""};
+}
+
+void auto_tls_prepare(struct config *config)
+{
+    const struct url_list none = {0};
+    prepare_side(config, &config->peer_tls, &config->listen_peer_urls, &none, "peer");
+    prepare_side(config, &config->client_tls, &config->listen_client_urls, &config->listen_client_http_urls, "client");
+}

@@ -1,0 +1,32 @@
+/* How long this member's own certificates are still good: on /metrics, and in the log once a day when it is less than a
+ * month. Files are looked at each minute, by another thread, so that the figure is right on a server that nobody calls.
+ *
+ * Thread: the loop's. */
+#ifndef SERVER_SECURITY_CERT_EXPIRY_H
+#define SERVER_SECURITY_CERT_EXPIRY_H
+
+#include "grpc/metrics/metrics_endpoint.h"
+#include "server/security/certificates.h"
+
+struct expiry_side {
+    const char *name, *file; /* name: as its label on /metrics */
+    struct tls *tls;         /* NULL = it has no certificate */
+    int64_t found;           /* by the other thread */
+    int64_t ends;            /* the same when the loop last heard of it; seconds since 1970 */
+    int64_t told;            /* when the log was told, and of which end */
+    int64_t told_ends;
+};
+
+struct cert_expiry {
+    struct loop *loop;
+    struct loop_timer timer;
+    struct loop_work work;
+    struct metrics_source metrics;
+    struct expiry_side sides[2];
+};
+
+/* Lives as long as the loop. */
+void cert_expiry_start(struct cert_expiry *expiry, struct loop *loop, const struct certificates *certificates,
+                       const struct config *config);
+
+#endif

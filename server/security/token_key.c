@@ -1,0 +1,302 @@
+#include "server/security/token_key.h"
+
+#include "base/check.h"
+#include <errno.h>
+#include <openssl/decoder.h>
+#include <openssl/ecdsa.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <openssl/pem.h>
+#include <openssl/rsa.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define SECRET_BYTES_MAX ((size_t)1024 * 1024) /* longest file that is read */
+
+enum family { HS, RS, PS, ES, ED };
+
+struct method {
+    const char *name;
+    enum family family;
+    const char *key_type; /* as OpenSSL names it */
+    const char *digest;   /* NULL: the key's own */
+    int bits;             /* ES: of the curve */
+};
+
+static const struct method methods[] = {
+    {"HS256", HS, NULL, "SHA256", 0},   {"HS384", HS, NULL, "SHA384", 0},   {"HS512", HS, NULL, "SHA512", 0},
+    {"RS256", RS, "RSA", "SHA256", 0},  {"RS384", RS, "RSA", "SHA384", 0},  {"RS512", RS, "RSA", "SHA512", 0},
+    {"PS256", PS, "RSA", "SHA256", 0},  {"PS384", PS, "RSA", "SHA384", 0},  {"PS512", PS, "RSA", "SHA512", 0},
+    {"ES256", ES, "EC", "SHA256", 256}, {"ES384", ES, "EC", "SHA384", 384}, {"ES512", ES, "EC", "SHA512", 521},
+    {"EdDSA", ED, "ED25519", NULL, 0},
+};
+
+struct token_key {
+    const struct method *method;
+    EVP_PKEY *pair; /* of HS none */
+    struct buffer secret;
+    bool can_sign;
+};
+
+const char *token_key_method(const struct token_key *key)
+{
+    return key->method->name;
+}
+
+bool token_key_can_sign(const struct token_key *key)
+{
+    return key->can_sign;
+}
+
+void token_key_free(struct token_key *key)
+{
+    if (key != NULL) {
+        EVP_PKEY_free(key->pair);
+        OPENSSL_cleanse(key->secret.data, key->secret.len);
+        buffer_free(&key->secret);
+        free(key);
+    }
+}
+
+/* --- files -------------------------------------------------------------------------------------------------------- */
+
+static const char *read_file(const char *path, struct buffer *out, struct arena *arena)
+{
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return arena_printf(arena, "open %s: %s", path, strerror(errno));
+    }
+    size_t n = 1;
+    while (n > 0 && out->len <= SECRET_BYTES_MAX) {
+        n = fread(buffer_reserve(out, 4096), 1, 4096, file);
+        out->len += n;
+    }
+    bool failed = ferror(file) != 0;
+    fclose(file);
+    return failed                        ? arena_printf(arena, "read %s: %s", path, strerror(errno))
+           : out->len > SECRET_BYTES_MAX ? arena_printf(arena, "%s is too long for a key", path)
+           : out->len == 0               ? arena_printf(arena, "%s is empty", path)
+                                         : NULL;
+}
+
+/* A key with a passphrase is none: nobody is there to be asked. */
+static int no_passphrase(char *out, int size, int writing, void *arg)
+{
+    (void)out;
+    (void)size;
+    (void)writing;
+    (void)arg;
+    return -1;
+}
+
+static EVP_PKEY *private_of(struct bytes text)
+{
+    BIO *bio = BIO_new_mem_buf(text.data, (int)text.len);
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(bio, NULL, no_passphrase, NULL);
+    BIO_free(bio);
+    return key;
+}
+
+/* A public key, or the one of a certificate. */
+static EVP_PKEY *public_of(struct bytes text)
+{
+    EVP_PKEY *key = NULL;
+    const unsigned char *data = text.data;
+    size_t len = text.len;
+    OSSL_DECODER_CTX *decoder = OSSL_DECODER_CTX_new_for_pkey(&key, "PEM", NULL, NULL, EVP_PKEY_PUBLIC_KEY, NULL, NULL);
+    if (OSSL_DECODER_from_data(decoder, &data, &len) != 1) {
+        BIO *bio = BIO_new_mem_buf(text.data, (int)text.len);
+        X509 *certificate = PEM_read_bio_X509(bio, NULL, no_passphrase, NULL);
+        key = certificate == NULL ? NULL : X509_get_pubkey(certificate);
+        X509_free(certificate);
+        BIO_free(bio);
+    }
+    OSSL_DECODER_CTX_free(decoder);
+    return key;
+}
+
+static const char *read_pair(const struct method *method, const char *path, EVP_PKEY *(*parse)(struct bytes),
+                             EVP_PKEY **out, struct arena *arena)
+{
+    struct buffer text = {0};
+    const char *reason = read_file(path, &text, arena);
+    if (reason == NULL) {
+        *out = parse(buffer_bytes(&text));
+        if (*out == NULL || !EVP_PKEY_is_a(*out, method->key_type)) {
+            reason = arena_printf(arena, "%s has no %s key of the type %s, which %s needs, in PEM", path,
+                                  parse == private_of ? "private" : "public", method->key_type, method->name);
+        } else if (method->bits != 0 && EVP_PKEY_get_bits(*out) != method->bits) {
+            reason = arena_printf(arena, "%s has a key on a curve of %d bits, and %s needs %d", path,
+                                  EVP_PKEY_get_bits(*out), method->name, method->bits);
+        }
+    }
+    if (text.data != NULL) {
+        OPENSSL_cleanse(text.data, text.len);
+    }
+    buffer_free(&text);
+    return reason;
+}
+
+/* --- opening ------------------------------------------------------------------------------------------------------ */
+
+static const char *open_pair(struct token_key *key, const char *public_file, const char *private_file,
+                             struct arena *arena)
+{
+    EVP_PKEY *shown = NULL;
+    const char *reason = NULL;
+    if (*private_file != '\0') {
+        reason = read_pair(key->method, private_file, private_of, &key->pair, arena);
+        key->can_sign = true;
+    }
+    if (reason == NULL && *public_file != '\0') {
+        reason = read_pair(key->method, public_file, public_of, &shown, arena);
+    }
+    if (reason == NULL && key->pair != NULL && shown != NULL && EVP_PKEY_eq(key->pair, shown) != 1) {
+        reason = arena_printf(arena, "%s and %s are not of one pair", public_file, private_file);
+    }
+    if (key->pair == NULL) {
+        key->pair = shown;
+    } else {
+        EVP_PKEY_free(shown);
+    }
+    return reason;
+}
+
+static const struct method *find(const char *name)
+{
+    for (size_t i = 0; i < sizeof methods / sizeof methods[0]; i++) {
+        if (strcmp(methods[i].name, name) == 0) {
+            return &methods[i];
+        }
+    }
+    return NULL;
+}
+
+struct token_key *token_key_open(const char *method, const char *public_file, const char *private_file,
+                                 struct arena *arena, const char **reason)
+{
+    struct token_key *key = mem_zalloc(sizeof *key);
+    key->method = find(method);
+    if (key->method == NULL) {
+        *reason = arena_printf(
+            arena, "sign-method is \"%s\": take HS256, RS256, PS256, ES256 (or with 384 or 512), or EdDSA", method);
+    } else if (*private_file == '\0' && (*public_file == '\0' || key->method->family == HS)) {
+        *reason = key->method->family == HS ? "HS needs its secret as priv-key=FILE"
+                                            : "it needs a key: priv-key=FILE, or pub-key=FILE to only check tokens";
+    } else if (key->method->family == HS) {
+        *reason = read_file(private_file, &key->secret, arena);
+        key->can_sign = true;
+    } else {
+        *reason = open_pair(key, public_file, private_file, arena);
+    }
+    if (*reason != NULL) {
+        token_key_free(key);
+        return NULL;
+    }
+    return key;
+}
+
+/* --- ES: two numbers of fixed length, where OpenSSL has DER -------------------------------------------------------- */
+
+static int number_bytes(const struct method *method)
+{
+    return (method->bits + 7) / 8;
+}
+
+static void numbers_of(const struct method *method, struct bytes der, struct buffer *out)
+{
+    const unsigned char *at = der.data;
+    ECDSA_SIG *pair = d2i_ECDSA_SIG(NULL, &at, (long)der.len);
+    int size = number_bytes(method);
+    CHECK(pair != NULL);
+    uint8_t *room = buffer_reserve(out, (size_t)size * 2);
+    CHECK(BN_bn2binpad(ECDSA_SIG_get0_r(pair), room, size) == size);
+    CHECK(BN_bn2binpad(ECDSA_SIG_get0_s(pair), room + size, size) == size);
+    out->len += (size_t)size * 2;
+    ECDSA_SIG_free(pair);
+}
+
+/* Heap, *len bytes; NULL: they are no two numbers. */
+static unsigned char *der_of(const struct method *method, struct bytes numbers, int *len)
+{
+    int size = number_bytes(method);
+    if (numbers.len != (size_t)size * 2) {
+        return NULL;
+    }
+    unsigned char *der = NULL;
+    ECDSA_SIG *pair = ECDSA_SIG_new();
+    CHECK(ECDSA_SIG_set0(pair, BN_bin2bn(numbers.data, size, NULL), BN_bin2bn(numbers.data + size, size, NULL)) == 1);
+    *len = i2d_ECDSA_SIG(pair, &der);
+    ECDSA_SIG_free(pair);
+    return der;
+}
+
+/* --- signatures --------------------------------------------------------------------------------------------------- */
+
+static void hash(const struct token_key *key, struct bytes text, uint8_t out[EVP_MAX_MD_SIZE], unsigned *len)
+{
+    const EVP_MD *digest = EVP_get_digestbyname(key->method->digest);
+    CHECK(HMAC(digest, key->secret.data, (int)key->secret.len, text.data, text.len, out, len) != NULL);
+}
+
+/* PSS: a salt as long as the digest is written, and any is read. */
+static void set_padding(const struct token_key *key, EVP_PKEY_CTX *settings, int salt)
+{
+    if (key->method->family == PS) {
+        CHECK(EVP_PKEY_CTX_set_rsa_padding(settings, RSA_PKCS1_PSS_PADDING) == 1);
+        CHECK(EVP_PKEY_CTX_set_rsa_pss_saltlen(settings, salt) == 1);
+    }
+}
+
+void token_key_sign(const struct token_key *key, struct bytes text, struct buffer *signature)
+{
+    uint8_t out[1024]; /* an RSA key of 8192 bits */
+    if (key->method->family == HS) {
+        unsigned len = 0;
+        hash(key, text, out, &len);
+        buffer_append(signature, out, len);
+        return;
+    }
+    EVP_PKEY_CTX *settings = NULL;
+    EVP_MD_CTX *signing = EVP_MD_CTX_new();
+    size_t len = sizeof out;
+    CHECK(EVP_DigestSignInit_ex(signing, &settings, key->method->digest, NULL, NULL, key->pair, NULL) == 1);
+    set_padding(key, settings, RSA_PSS_SALTLEN_DIGEST);
+    CHECK(EVP_DigestSign(signing, out, &len, text.data, text.len) == 1, "a key of %d bits does not sign",
+          EVP_PKEY_get_bits(key->pair));
+    EVP_MD_CTX_free(signing);
+    if (key->method->family == ES) {
+        numbers_of(key->method, bytes_of(out, len), signature);
+    } else {
+        buffer_append(signature, out, len);
+    }
+}
+
+static bool check_pair(const struct token_key *key, struct bytes text, struct bytes signature)
+{
+    EVP_PKEY_CTX *settings = NULL;
+    EVP_MD_CTX *checking = EVP_MD_CTX_new();
+    CHECK(EVP_DigestVerifyInit_ex(checking, &settings, key->method->digest, NULL, NULL, key->pair, NULL) == 1);
+    set_padding(key, settings, RSA_PSS_SALTLEN_AUTO);
+    bool good = EVP_DigestVerify(checking, signature.data, signature.len, text.data, text.len) == 1;
+    EVP_MD_CTX_free(checking);
+    return good;
+}
+
+bool token_key_check(const struct token_key *key, struct bytes text, struct bytes signature)
+{
+    if (key->method->family == HS) {
+        uint8_t own[EVP_MAX_MD_SIZE];
+        unsigned len = 0;
+        hash(key, text, own, &len);
+        return signature.len == len && CRYPTO_memcmp(own, signature.data, len) == 0;
+    }
+    if (key->method->family != ES) {
+        return check_pair(key, text, signature);
+    }
+    int len = 0;
+    unsigned char *der = der_of(key->method, signature, &len);
+    bool good = der != NULL && check_pair(key, text, bytes_of(der, (size_t)len));
+    OPENSSL_free(der);
+    return good;
+}

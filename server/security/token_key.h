@@ -1,0 +1,23 @@
+/* What signed tokens are signed and checked with (RFC 7518): HS, RS, PS and ES with 256, 384 and 512 bits, EdDSA. */
+#ifndef SERVER_SECURITY_TOKEN_KEY_H
+#define SERVER_SECURITY_TOKEN_KEY_H
+
+#include "base/arena.h"
+#include "base/bytes.h"
+
+struct token_key;
+
+/* method: "RS256". The files are PEM, but for HS, whose private one is the secret as it is; "" = not given. Without a
+ * private one tokens are only checked. NULL: *reason (in the arena) says what is wrong and what would be right. */
+struct token_key *token_key_open(const char *method, const char *public_file, const char *private_file,
+                                 struct arena *arena, const char **reason);
+void token_key_free(struct token_key *key); /* NULL is allowed */
+
+const char *token_key_method(const struct token_key *key);
+/* These two run on any thread. */
+bool token_key_can_sign(const struct token_key *key);
+/* Appends the signature of the text. */
+void token_key_sign(const struct token_key *key, struct bytes text, struct buffer *signature);
+bool token_key_check(const struct token_key *key, struct bytes text, struct bytes signature);
+
+#endif

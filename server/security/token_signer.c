@@ -1,0 +1,273 @@
+#include "server/security/token_signer.h"
+
+#include "base/error.h"
+#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/text/gojson.h"
+#include "base/text/gotext.h"
+#include "base/text/json_field.h"
+#include "base/text/json_value.h"
+#include "server/security/token_key.h"
+#include <inttypes.h>
+#include <openssl/evp.h>
+#include <stdlib.h>
+#include <time.h>
+
+#define TTL_NS (INT64_C(300) * 1000000000)
+#define REMEMBERED 1024 /* tokens whose signature was right */
+#define TOKEN_BYTES_MAX ((size_t)16 * 1024)
+
+struct remembered {
+    struct buffer token;
+    char *user;
+    uint64_t revision;
+    double from_s, until_s; /* until 0 = for ever */
+};
+
+struct token_signer {
+    struct auth_signer face;
+    struct token_key *key; /* NULL: nobody gets a token (--auth-token="") */
+    int64_t ttl_ns;
+    struct remembered remembered[REMEMBERED]; /* by the end of their signature */
+};
+
+static struct token_signer *of(const struct auth_signer *face)
+{
+    return container_of((struct auth_signer *)(uintptr_t)face, struct token_signer, face);
+}
+
+/* --- base64 as tokens have it: without padding, and with other signs for the last two ------------------------------ */
+
+static void put_base64(struct buffer *out, struct bytes content)
+{
+    uint8_t *text = buffer_reserve(out, (content.len + 2) / 3 * 4 + 1);
+    size_t len = (size_t)EVP_EncodeBlock(text, content.data, (int)content.len);
+    while (len > 0 && text[len - 1] == '=') {
+        len--;
+    }
+    for (size_t i = 0; i < len; i++) {
+        text[i] = text[i] == '+' ? '-' : text[i] == '/' ? '_' : text[i];
+    }
+    out->len += len;
+}
+
+static bool from_base64(struct bytes text, struct arena *arena, struct bytes *out)
+{
+    uint8_t *content = arena_alloc(arena, text.len + 1);
+    size_t len = text.len;
+    memcpy(content, text.data, text.len);
+    bool good = text.len > 0 && json_value_base64(content, &len);
+    *out = bytes_of(content, len);
+    return good;
+}
+
+/* --- what a token says -------------------------------------------------------------------------------------------- */
+
+/* False: it is there, and no number. */
+static bool number_of(struct bytes value, struct arena *arena, double *out)
+{
+    *out = 0;
+    if (value.len == 0) {
+        return true;
+    }
+    char *end;
+    const char *text = arena_printf(arena, "%.*s", (int)value.len, (const char *)value.data);
+    *out = strtod(text, &end);
+    return *end == '\0' && (*text == '-' || (*text >= '0' && *text <= '9'));
+}
+
+static bool read_claims(struct bytes claims, struct arena *arena, struct remembered *out)
+{
+    double revision;
+    struct bytes written = json_field(claims, "revision", arena);
+    out->user = json_field_string(claims, "username", arena);
+    if (out->user == NULL || written.len == 0 || !number_of(written, arena, &revision) || revision < 0 ||
+        revision >= 0x1p63 || !number_of(json_field(claims, "exp", arena), arena, &out->until_s) ||
+        !number_of(json_field(claims, "nbf", arena), arena, &out->from_s)) {
+        return false;
+    }
+    out->revision = (uint64_t)revision;
+    return true;
+}
+
+/* Is it signed by our key, by the method that we use? Then *out has what it says, in the arena. */
+static bool read_token(const struct token_signer *signer, struct bytes token, struct arena *arena,
+                       struct remembered *out)
+{
+    const uint8_t *last = token.len == 0 ? NULL : memrchr(token.data, '.', token.len);
+    const uint8_t *first = last == NULL ? NULL : memchr(token.data, '.', (size_t)(last - token.data));
+    if (first == NULL || memchr(first + 1, '.', (size_t)(last - first - 1)) != NULL) {
+        return false;
+    }
+    const uint8_t *end = token.data + token.len;
+    struct bytes header, claims, signature;
+    if (!from_base64(bytes_of(token.data, (size_t)(first - token.data)), arena, &header) ||
+        !from_base64(bytes_of(first + 1, (size_t)(last - first - 1)), arena, &claims) ||
+        !from_base64(bytes_of(last + 1, (size_t)(end - last - 1)), arena, &signature)) {
+        return false;
+    }
+    const char *method = json_field_string(header, "alg", arena);
+    return method != NULL && strcmp(method, token_key_method(signer->key)) == 0 &&
+           token_key_check(signer->key, bytes_of(token.data, (size_t)(last - token.data)), signature) &&
+           read_claims(claims, arena, out);
+}
+
+/* --- reading ------------------------------------------------------------------------------------------------------ */
+
+static struct remembered *place_of(struct token_signer *signer, struct bytes token)
+{
+    uint64_t end = 0;
+    memcpy(&end, token.data + token.len - sizeof end, sizeof end);
+    return &signer->remembered[end * UINT64_C(0x9E3779B97F4A7C15) >> 54];
+}
+
+static void forget(struct remembered *r)
+{
+    buffer_free(&r->token);
+    free(r->user);
+    *r = (struct remembered){0};
+}
+
+/* A client sends the same token with each request: its signature is looked at once. */
+static struct remembered *look_up(struct token_signer *signer, struct bytes token)
+{
+    struct remembered *place = place_of(signer, token), found = {0};
+    if (place->user != NULL && bytes_equal(buffer_bytes(&place->token), token)) {
+        return place;
+    }
+    struct arena arena = {0};
+    bool good = read_token(signer, token, &arena, &found);
+    if (good) {
+        forget(place);
+        *place = found;
+        place->user = mem_printf("%s", found.user);
+        buffer_append(&place->token, token.data, token.len);
+    }
+    arena_free(&arena);
+    return good ? place : NULL;
+}
+
+static int read_face(struct auth_signer *face, struct bytes token, struct auth_who *who)
+{
+    struct token_signer *signer = of(face);
+    if (signer->key == NULL || token.len < sizeof(uint64_t) || token.len > TOKEN_BYTES_MAX) {
+        return ERR_INVALID_AUTH_TOKEN;
+    }
+    struct remembered *found = look_up(signer, token);
+    double now_s = (double)time(NULL);
+    if (found == NULL || now_s < found->from_s || (found->until_s != 0 && now_s >= found->until_s)) {
+        return ERR_INVALID_AUTH_TOKEN;
+    }
+    *who = (struct auth_who){.name = found->user, .revision = found->revision};
+    return 0;
+}
+
+/* --- signing ------------------------------------------------------------------------------------------------------ */
+
+static int sign_face(const struct auth_signer *face, const struct auth_who *who, struct arena *arena, char **token)
+{
+    const struct token_signer *signer = of(face);
+    if (signer->key == NULL || !token_key_can_sign(signer->key)) {
+        return signer->key == NULL ? ERR_AUTH_FAILED : ERR_VERIFY_ONLY;
+    }
+    struct buffer part = {0}, text = {0}, signature = {0};
+    buffer_printf(&part, "{\"alg\":\"%s\",\"typ\":\"JWT\"}", token_key_method(signer->key));
+    put_base64(&text, buffer_bytes(&part));
+    part.len = 0;
+    buffer_printf(&part, "{\"exp\":%" PRId64 ",\"revision\":%" PRIu64 ",\"username\":",
+                  (clock_wall_ns() + signer->ttl_ns) / 1000000000, who->revision);
+    gojson_string(&part, bytes_str(who->name));
+    buffer_append(&part, "}", 1);
+    buffer_append(&text, ".", 1);
+    put_base64(&text, buffer_bytes(&part));
+    token_key_sign(signer->key, buffer_bytes(&text), &signature);
+    buffer_append(&text, ".", 1);
+    put_base64(&text, buffer_bytes(&signature));
+    *token = arena_printf(arena, "%.*s", (int)text.len, (const char *)text.data);
+    buffer_free(&part);
+    buffer_free(&text);
+    buffer_free(&signature);
+    return 0;
+}
+
+/* --- the option --------------------------------------------------------------------------------------------------- */
+
+enum { SIGN_METHOD, PUBLIC_KEY, PRIVATE_KEY, TTL, OPTIONS };
+
+/* "jwt,name=value,…": each once. */
+static const char *read_options(char *text, struct arena *arena, const char *values[OPTIONS])
+{
+    static const char *const names[OPTIONS] = {"sign-method", "pub-key", "priv-key", "ttl"};
+    for (char *next = text, *name; (name = strsep(&next, ",")) != NULL;) {
+        char *value = strchr(name, '=');
+        if (value == NULL || strchr(value + 1, '=') != NULL) {
+            return arena_printf(arena, "\"%s\" is no option: write name=value", name);
+        }
+        *value++ = '\0';
+        size_t i = 0;
+        while (i < OPTIONS && strcmp(names[i], name) != 0) {
+            i++;
+        }
+        if (i == OPTIONS) {
+            log_warn("unknown JWT options", log_str("key", name));
+        } else if (values[i] != NULL) {
+            return arena_printf(arena, "%s is there twice", name);
+        } else {
+            values[i] = value;
+        }
+    }
+    return NULL;
+}
+
+static const char *read_jwt(struct token_signer *signer, char *options, struct arena *arena)
+{
+    const char *values[OPTIONS] = {0};
+    const char *reason = options == NULL ? NULL : read_options(options, arena, values);
+    for (size_t i = 0; i < OPTIONS; i++) {
+        values[i] = values[i] == NULL ? "" : values[i];
+    }
+    signer->ttl_ns = TTL_NS;
+    if (reason == NULL && *values[TTL] != '\0') {
+        reason = gotext_duration(arena, values[TTL], &signer->ttl_ns);
+    }
+    if (reason == NULL) {
+        signer->key = token_key_open(values[SIGN_METHOD], values[PUBLIC_KEY], values[PRIVATE_KEY], arena, &reason);
+    }
+    return reason;
+}
+
+const char *token_signer_open(const char *option, struct arena *arena, struct auth_signer **out)
+{
+    char *options = arena_printf(arena, "%s", option);
+    const char *kind = strsep(&options, ",");
+    *out = NULL;
+    if (strcmp(kind, "simple") == 0) {
+        const char *unused[OPTIONS] = {0};
+        return options == NULL ? NULL : read_options(options, arena, unused);
+    }
+    if (*kind != '\0' && strcmp(kind, "jwt") != 0) {
+        return arena_printf(arena, "there are no tokens of the kind \"%s\": take simple or jwt", kind);
+    }
+    struct token_signer *signer = mem_zalloc(sizeof *signer);
+    signer->face = (struct auth_signer){.read = read_face, .sign = sign_face};
+    const char *reason = *kind == '\0' ? NULL : read_jwt(signer, options, arena);
+    if (reason != NULL) {
+        free(signer);
+        return reason;
+    }
+    *out = &signer->face;
+    return NULL;
+}
+
+void token_signer_free(struct auth_signer *face)
+{
+    if (face == NULL) {
+        return;
+    }
+    struct token_signer *signer = of(face);
+    for (size_t i = 0; i < REMEMBERED; i++) {
+        forget(&signer->remembered[i]);
+    }
+    token_key_free(signer->key);
+    free(signer);
+}

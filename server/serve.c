@@ -1,0 +1,578 @@
+#include "server/serve.h"
+
+#include "base/check.h"
+#include "base/cli/version_text.h"
+#include "base/net/address.h"
+#include "base/net/listener.h"
+#include "base/os/clock.h"
+#include "base/version.h"
+#include "grpc/gateway/gateway.h"
+#include "grpc/http/endpoints.h"
+#include "grpc/http/health_endpoint.h"
+#include "grpc/http/status_page.h"
+#include "grpc/metrics/metrics_calls.h"
+#include "grpc/metrics/metrics_endpoint.h"
+#include "grpc/metrics/usage_metrics.h"
+#include "grpc/server.h"
+#include "grpc/service/services.h"
+#include "server/backup/backup.h"
+#include "server/cluster/leadership.h"
+#include "server/cluster/peers.h"
+#include "server/fd_limits.h"
+#include "server/member.h"
+#include "server/migrate/etcd_readable.h"
+#include "server/notify.h"
+#include "server/report/audit_log.h"
+#include "server/report/log_events.h"
+#include "server/report/log_maintenance.h"
+#include "server/report/process_metrics.h"
+#include "server/report/server_metrics.h"
+#include "server/security/cert_expiry.h"
+#include "server/security/certificates.h"
+#include <errno.h>
+#include <inttypes.h>
+#include <malloc.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+
+#define STOP_GRACE_MS 5000
+#define REMOVED_STOP_MS 1000 /* mvcc.md "Membership" */
+#define REMOVED_HANDS_OVER_MS 200
+#define GRPC_OVERHEAD_BYTES ((size_t)512 * 1024)
+
+struct http_port {
+    struct listener listener;
+    struct pages pages;
+    struct http1_options options;
+};
+
+struct serving {
+    struct config *config;
+    struct loop loop;
+    struct certificates certificates;
+    struct cert_expiry expiry;
+    struct member member;
+    struct readable readable;
+    struct server *server;
+    struct services services;
+    struct pages client_pages;
+    struct gateway gateway;
+    struct peers peers;
+    struct leadership leadership;
+    struct log_events news;
+    struct backup backup;
+    struct metrics_endpoint metrics;
+    struct process_metrics process_metrics;
+    struct server_metrics server_metrics;
+    struct metrics_calls call_metrics;
+    struct usage_metrics usage_metrics;
+    struct status_page status;
+    struct audit_log audit;
+    struct http_port *ports; /* metrics and peer listeners */
+    size_t port_count;
+    struct loop_hook core_hook;
+    struct loop_timer core_timer, removal;
+    uv_signal_t signals[4];
+    int stop_signal;
+    uint64_t removed_ms; /* from the cluster; 0 = it is a member */
+    bool served, stopping, calls_ended, clients_gone, peers_gone;
+};
+
+/* --- the core's turn on the loop ---------------------------------------------------------------------------------- */
+
+/* The turn that follows frees their connections. */
+static void end_peers(struct serving *serving)
+{
+    if (serving->peers_gone) {
+        loop_stop(&serving->loop);
+        return;
+    }
+    serving->peers_gone = true;
+    peers_stop(&serving->peers);
+    loop_again(&serving->loop);
+}
+
+/* Nobody tells a removed member what becomes of its clients' calls, so they end, and new ones are refused. One that
+ * leads learns that by itself until it has handed over (core/apply.c), which may take longer than clients should
+ * wait. */
+static void end_calls_of_removed(struct serving *serving)
+{
+    struct core *core = serving->member.core;
+    bool waits = core_raft_status(core).role == RAFT_LEADER &&
+                 loop_now_ms(&serving->loop) < serving->removed_ms + REMOVED_HANDS_OVER_MS;
+    if (serving->removed_ms != 0 && !serving->calls_ended && !waits) {
+        serving->calls_ended = true;
+        core_stop(core);
+    }
+}
+
+static bool run_core(struct loop_hook *hook)
+{
+    struct serving *serving = container_of(hook, struct serving, core_hook);
+    struct core *core = serving->member.core;
+    /* Later than all that was read in this turn: a lease counts from no time before its renewal was sent. */
+    uint64_t now_ms = clock_monotonic_ns() / 1000000;
+    log_events_late(&serving->news, now_ms);
+    bool more = core_turn(core, now_ms, member_wall_ms());
+    member_check_serves(core_kv(core)); /* before anything of this turn is sent */
+    uint64_t deadline = core_deadline(core);
+    if (deadline == UINT64_MAX) {
+        loop_timer_stop(&serving->loop, &serving->core_timer);
+    } else {
+        loop_timer_set(&serving->loop, &serving->core_timer, deadline);
+    }
+    leadership_log(&serving->leadership);
+    log_events_write(&serving->news, now_ms, deadline);
+    log_maintenance_write(&serving->member);
+    if (!serving->served && !serving->stopping) {
+        notify_busy(core_has_leader(core)); /* what others have is on its way, or being applied */
+    }
+    end_calls_of_removed(serving);
+    if (serving->clients_gone && core_stopped(core) && trace_finish(&serving->services.trace)) {
+        end_peers(serving);
+        return false;
+    }
+    return more;
+}
+
+static void core_due(struct loop_timer *timer)
+{
+    (void)timer; /* the turn that follows does what is due */
+}
+
+/* --- stopping ----------------------------------------------------------------------------------------------------- */
+
+static void close_port(struct http_port *port)
+{
+    listener_close(&port->listener);
+    list_each(node, &port->listener.connections)
+    {
+        connection_close(container_of(node, struct connection, node));
+    }
+}
+
+static void clients_stopped(void *owner)
+{
+    struct serving *serving = owner;
+    for (size_t i = 0; i < serving->port_count; i++) {
+        close_port(&serving->ports[i]);
+    }
+    status_page_stop(&serving->status);
+    engine_give_up(&serving->member.engine);
+    core_stop(serving->member.core);
+    serving->clients_gone = true;
+    loop_wake(&serving->loop);
+}
+
+/* How long the loop's turns were since the last such line. */
+static void log_turns(struct serving *serving)
+{
+    struct loop_turns *turns = &serving->loop.turns;
+    log_info("turns of the core's loop", log_uint("turns", turns->total),
+             log_uint("longest-us", turns->longest_ns / 1000), log_uint("above-500us", turns->longer[1]),
+             log_uint("above-1ms", turns->longer[2]), log_uint("above-2ms", turns->longer[3]),
+             log_uint("above-4ms", turns->longer[4]));
+    *turns = (struct loop_turns){0};
+}
+
+static void stop_clients(void *owner)
+{
+    struct serving *serving = owner;
+    services_stop(&serving->services);
+    server_stop(serving->server, STOP_GRACE_MS, clients_stopped, serving);
+}
+
+/* Leadership goes first, while clients are still served: what they ask meanwhile is forwarded. */
+static void stop(struct serving *serving)
+{
+    if (!serving->stopping) {
+        serving->stopping = true;
+        log_info("closing etcd server", log_str("name", serving->config->name),
+                 log_str("data-dir", serving->config->data_dir));
+        notify_stopping();
+        backup_give_up(&serving->backup);
+        leadership_leave(&serving->leadership, stop_clients, serving);
+    }
+}
+
+/* --- removed from the cluster ------------------------------------------------------------------------------------- */
+
+static void removal_due(struct loop_timer *timer)
+{
+    stop(container_of(timer, struct serving, removal));
+}
+
+static void removed(void *owner)
+{
+    struct serving *serving = owner;
+    log_warn("this member was removed from the cluster; it stops", log_hex("local-member-id", serving->member.id));
+    serving->removed_ms = loop_now_ms(&serving->loop);
+    serving->removal.fire = removal_due;
+    loop_timer_set(&serving->loop, &serving->removal, loop_now_ms(&serving->loop) + REMOVED_STOP_MS);
+}
+
+static void on_signal(uv_signal_t *handle, int signum)
+{
+    struct serving *serving = handle->data;
+    if (signum == SIGHUP) {
+        audit_log_anew(&serving->audit);
+        return;
+    }
+    if (signum == SIGUSR1) {
+        log_turns(serving);
+        return;
+    }
+    if (serving->stop_signal != 0) {
+        return;
+    }
+    serving->stop_signal = signum;
+    log_info("received signal; shutting down", log_str("signal", signum == SIGINT ? "interrupt" : "terminated"));
+    stop(serving);
+}
+
+static void watch_signals(struct serving *serving)
+{
+    static const int numbers[] = {SIGINT, SIGTERM, SIGUSR1, SIGHUP};
+    size_t count = sizeof numbers / sizeof numbers[0] - !audit_log_is_file(&serving->audit);
+    signal(SIGPIPE, SIG_IGN);
+    for (size_t i = 0; i < count; i++) {
+        CHECK(uv_signal_init(&serving->loop.uv, &serving->signals[i]) == 0);
+        serving->signals[i].data = serving;
+        CHECK(uv_signal_start(&serving->signals[i], on_signal, numbers[i]) == 0);
+        uv_unref((uv_handle_t *)&serving->signals[i]);
+    }
+}
+
+/* --- ports -------------------------------------------------------------------------------------------------------- */
+
+static void accept_http(struct listener *listener, struct connection *connection)
+{
+    struct http_port *port = listener->owner;
+    http1_serve(connection, &port->options, (struct bytes){0});
+}
+
+static int url_port(const struct url *url)
+{
+    return url->scheme == URL_UNIX || url->scheme == URL_UNIXS ? -1 : url->port;
+}
+
+static __attribute__((noreturn)) void refuse_port(const struct url *url, const char *reason)
+{
+    if (strstr(reason, "permission denied") != NULL && url_port(url) >= 0) {
+        log_fatal("listener failed", log_str("address", url->text), log_str("error", reason),
+                  log_str("advice", "ports below 1024 are root's: take a higher one, or give the program the right "
+                                    "(CAP_NET_BIND_SERVICE; AmbientCapabilities= in a unit of systemd)"));
+    }
+    log_fatal("listener failed", log_str("address", url->text), log_str("error", reason));
+}
+
+/* What the peer port has beside etcd's pages. */
+static bool peer_page(void *owner, struct http1_request *request)
+{
+    struct serving *serving = owner;
+    return backup_page(&serving->backup, request) || status_peer_page(&serving->status, request) ||
+           peer_handle(serving->peers.transport, request);
+}
+
+static void open_http_port(struct serving *serving, const struct url *url, enum pages_port kind)
+{
+    struct http_port *port = &serving->ports[serving->port_count++];
+    char reason[256];
+    port->pages = (struct pages){.core = serving->member.core, .port = kind, .metrics = &serving->metrics};
+    port->options = (struct http1_options){.handle = pages_handle, .owner = &port->pages};
+    if (kind == PAGES_METRICS) {
+        port->pages.status = &serving->status;
+    }
+    if (kind == PAGES_PEER) {
+        port->pages.more = peer_page;
+        port->pages.more_owner = serving;
+        port->options.take = peer_take;
+        port->options.take_owner = serving->peers.transport;
+    }
+    if (listener_open(&port->listener, &serving->loop, url->host, url_port(url), reason, sizeof reason) != 0) {
+        refuse_port(url, reason);
+    }
+    port->listener.limit =
+        fd_limits_for_http(serving->config->listen_peer_urls.count + serving->config->listen_metrics_urls.count);
+    if (url->scheme == URL_HTTPS) {
+        port->listener.tls = kind == PAGES_PEER ? serving->certificates.members : serving->certificates.metrics;
+    }
+    port->listener.on_accept = accept_http;
+    port->listener.owner = port;
+    log_info(kind == PAGES_PEER ? "serving peer traffic" : "serving metrics", log_str("address", url->text));
+}
+
+static void open_http_ports(struct serving *serving)
+{
+    const struct config *config = serving->config;
+    size_t count = config->listen_peer_urls.count + config->listen_metrics_urls.count;
+    serving->ports = mem_zalloc((count + 1) * sizeof *serving->ports);
+    for (size_t i = 0; i < config->listen_peer_urls.count; i++) {
+        open_http_port(serving, &config->listen_peer_urls.items[i], PAGES_PEER);
+    }
+    for (size_t i = 0; i < config->listen_metrics_urls.count; i++) {
+        open_http_port(serving, &config->listen_metrics_urls.items[i], PAGES_METRICS);
+    }
+}
+
+static struct server_options server_settings(struct serving *serving)
+{
+    const struct config *config = serving->config;
+    return (struct server_options){
+        .max_concurrent_streams =
+            config->max_concurrent_streams >= UINT32_MAX ? 0 : (uint32_t)config->max_concurrent_streams,
+        .max_receive_bytes = config->max_request_bytes + GRPC_OVERHEAD_BYTES,
+        .keepalive_min_time_ms = (uint64_t)config->grpc_keepalive_min_time_ns / 1000000,
+        .keepalive_interval_ms = (uint64_t)config->grpc_keepalive_interval_ns / 1000000,
+        .keepalive_timeout_ms = (uint64_t)config->grpc_keepalive_timeout_ns / 1000000,
+        .max_connections = fd_limits_for_clients(),
+        .lanes = {[CALL_CONTROL] = {.operations = 4096, .bytes = (size_t)64 << 20},
+                  [CALL_NORMAL] = {.operations = 0, .bytes = (size_t)256 << 20}},
+        .http1 = {.handle = pages_handle,
+                  .owner = &serving->client_pages,
+                  .max_body_bytes = gateway_body_bytes(config->max_request_bytes + GRPC_OVERHEAD_BYTES)},
+        .intercept = services_intercept,
+        .check = services_check,
+        .observe = services_observe,
+        .owner = &serving->services,
+    };
+}
+
+static void listen_to_clients(struct serving *serving, const struct url_list *urls, enum server_protocols protocols)
+{
+    for (size_t i = 0; i < urls->count; i++) {
+        const struct url *url = &urls->items[i];
+        char reason[256];
+        struct tls *tls;
+        if (!certificates_for_clients(&serving->certificates, urls, url, &tls)) {
+            continue;
+        }
+        if (server_listen(serving->server, url->host, url_port(url), protocols, tls, reason, sizeof reason) < 0) {
+            refuse_port(url, reason);
+        }
+    }
+}
+
+static void offer_metrics(struct serving *serving)
+{
+    bool extensive = strcmp(serving->config->metrics, "extensive") == 0;
+    process_metrics_add(&serving->process_metrics, &serving->metrics);
+    serving->server_metrics = (struct server_metrics){
+        .member = &serving->member, .peers = &serving->peers, .news = &serving->news, .services = &serving->services};
+    server_metrics_add(&serving->server_metrics, &serving->metrics);
+    serving->call_metrics = (struct metrics_calls){.server = serving->server, .extensive = extensive};
+    metrics_calls_add(&serving->call_metrics, &serving->metrics);
+    health_metrics_add(&serving->metrics);
+}
+
+static void begin_tracing(struct serving *serving)
+{
+    const struct config *config = serving->config;
+    if (config->tracing.enabled) {
+        const struct trace_export_options options = {.address = config->tracing.address,
+                                                     .service = config->tracing.service_name,
+                                                     .instance = config->tracing.instance_id,
+                                                     .attributes = getenv("OTEL_RESOURCE_ATTRIBUTES"),
+                                                     .headers = getenv("OTEL_EXPORTER_OTLP_HEADERS")};
+        serving->services.trace.to = trace_export_new(&serving->loop, &options);
+        serving->services.trace.per_million = (uint32_t)config->tracing.sampling_rate;
+        random_seed(&serving->services.trace.random, random_entropy());
+    }
+}
+
+static void lease_ran_out(struct core_env *env, int64_t id)
+{
+    struct serving *serving = container_of(env, struct serving, member.engine.env);
+    char text[24];
+    snprintf(text, sizeof text, "%016" PRIx64, (uint64_t)id);
+    audit_event(&serving->audit.audit, member_wall_ms(), "a lease ran out", text);
+}
+
+static void applied_late(struct core_env *env, uint64_t request_id, int64_t revision)
+{
+    services_applied_late(&container_of(env, struct serving, member.engine.env)->services, request_id, revision);
+}
+
+static void watch_over(struct serving *serving)
+{
+    serving->status = (struct status_page){.core = serving->member.core,
+                                           .env = &serving->member.engine.env,
+                                           .services = &serving->services,
+                                           .server = serving->server,
+                                           .vitals = {.program = "kedge " VERSION_KEDGE}};
+    serving->services.vitals = &serving->status.vitals;
+    serving->status.vitals.last_backup_s = &backup_agent_stats(serving->backup.agent)->last.time_s;
+    serving->member.engine.env.applied_late = applied_late;
+    if (serving->audit.audit.level != AUDIT_NONE) {
+        serving->services.audit = &serving->audit.audit;
+        serving->member.engine.env.lease_ran_out = lease_ran_out;
+    }
+    metrics_endpoint_add(&serving->metrics, &serving->audit.metrics);
+    status_page_start(&serving->status);
+}
+
+static void open_client_ports(struct serving *serving)
+{
+    struct config *config = serving->config;
+    serving->client_pages = (struct pages){.core = serving->member.core,
+                                           .port = PAGES_CLIENT,
+                                           .metrics = &serving->metrics,
+                                           .status = &serving->status,
+                                           .cors = config->cors.items,
+                                           .cors_count = config->cors.count,
+                                           .hosts = config->host_whitelist.items,
+                                           .host_count = config->host_whitelist.count};
+    struct server_options settings = server_settings(serving);
+    serving->server = server_new(&serving->loop, &settings);
+    serving->gateway = (struct gateway){.server = serving->server,
+                                        .max_receive_bytes = settings.max_receive_bytes,
+                                        .intercept = services_intercept,
+                                        .check = services_check,
+                                        .observe = services_observe,
+                                        .by_certificate = access_by_certificate,
+                                        .owner = &serving->services};
+    if (config->enable_grpc_gateway) {
+        serving->client_pages.more = gateway_handle;
+        serving->client_pages.more_owner = &serving->gateway;
+    }
+    serving->services = (struct services){.core = serving->member.core,
+                                          .loop = &serving->loop,
+                                          .max_txn_ops = (uint32_t)config->max_txn_ops,
+                                          .max_request_bytes = config->max_request_bytes,
+                                          .election_ms = (uint32_t)config->election_timeout_ms,
+                                          .bcrypt_cost = (unsigned)config->bcrypt_cost,
+                                          .certificates_name_users = config->client_tls.cert_auth,
+                                          .slow = {.apply = {.limit_ns = (uint64_t)config->warning_apply_duration_ns},
+                                                   .unary = {.limit_ns = (uint64_t)config->warning_unary_duration_ns}}};
+    begin_tracing(serving);
+    /* In the order in which a turn runs them: what the server lets through, the core, what the services go on with. */
+    serving->core_hook.run = run_core;
+    serving->core_timer.fire = core_due;
+    loop_hook_add(&serving->loop, &serving->core_hook);
+    services_register(&serving->services, serving->server);
+    metrics_endpoint_init(&serving->metrics);
+    backup_start(&serving->backup, &serving->member, &serving->services);
+    metrics_endpoint_add(&serving->metrics, &serving->backup.metrics);
+    usage_metrics_init(&serving->usage_metrics, &serving->services, &serving->metrics);
+    watch_over(serving);
+    cert_expiry_start(&serving->expiry, &serving->loop, &serving->certificates, config);
+    metrics_endpoint_add(&serving->metrics, &serving->expiry.metrics);
+    offer_metrics(serving);
+    bool apart = config->listen_client_http_urls.count > 0;
+    listen_to_clients(serving, &config->listen_client_urls, apart ? SERVER_GRPC_ONLY : SERVER_BOTH);
+    listen_to_clients(serving, &config->listen_client_http_urls, SERVER_HTTP_ONLY);
+}
+
+static void tell_served(const struct url_list *urls, const char *traffic)
+{
+    for (size_t i = 0; i < urls->count; i++) {
+        const struct url *url = &urls->items[i];
+        bool secure = url->scheme == URL_HTTPS || url->scheme == URL_UNIXS;
+        log_info(secure ? "serving client traffic securely"
+                        : "serving client traffic insecurely; this is strongly discouraged!",
+                 log_str("traffic", traffic), log_str("address", url->text));
+    }
+}
+
+/* The member has published itself: clients may come (grpc.md "Ports"). */
+static void ready(void *arg)
+{
+    struct serving *serving = arg;
+    const struct config *config = serving->config;
+    log_info("published local member to cluster through raft", log_hex("local-member-id", serving->member.id),
+             log_hex("cluster-id", serving->member.cluster_id));
+    log_info("ready to serve client requests");
+    server_start(serving->server);
+    etcd_readable_begin(&serving->readable);
+    serving->served = true;
+    notify_ready();
+    bool apart = config->listen_client_http_urls.count > 0;
+    tell_served(&config->listen_client_urls, apart ? "grpc" : "grpc+http");
+    tell_served(&config->listen_client_http_urls, "http");
+}
+
+/* Blocks of 64 KiB and more (a batch's rows are in such) come from the system and go back to it one by one. The heap of
+ * small ones is never cut: that comes in pieces of any size, and takes a millisecond for a few MiB, in the midst of a
+ * turn. Nor are the smallest kept in lists of their own, all of which one later allocation would have to join. */
+static void settle_memory(void)
+{
+    mallopt(M_MXFAST, 0);
+    mallopt(M_MMAP_THRESHOLD, 64 * 1024);
+    mallopt(M_TRIM_THRESHOLD, -1);
+}
+
+/* Members see this one under the address that it advertises (tls.md, "Local address"). */
+static void choose_source(struct serving *serving)
+{
+    static struct address from;
+    const struct url_list *urls = &serving->config->initial_advertise_peer_urls;
+    for (size_t i = 0; i < urls->count && gates_on(&serving->config->gates, GATE_SET_MEMBER_LOCAL_ADDR); i++) {
+        const char *host = urls->items[i].host;
+        bool usable = strncmp(host, "127.", 4) != 0 && strcmp(host, "::1") != 0 && strcmp(host, "0.0.0.0") != 0 &&
+                      strcmp(host, "::") != 0;
+        if (usable && url_port(&urls->items[i]) >= 0 && address_literal(host, 0, &from) == 0) {
+            log_info("connections to other members come from their own address", log_str("local-address", host));
+            serving->loop.dial_from = &from;
+            return;
+        }
+    }
+}
+
+/* What was read stays; what was not does not come in for it. The store's map alone is larger than any limit, so without
+ * the right to lock memory this ends the member, as in etcd. */
+static void lock_memory(const struct config *config)
+{
+    if (config->memory_mlock && mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0) {
+        log_fatal("mlock error", log_str("error", strerror(errno)),
+                  log_str("advice", "--memory-mlock needs the right CAP_IPC_LOCK, or no limit of locked memory "
+                                    "(LimitMEMLOCK=infinity in a unit of systemd)"));
+    }
+}
+
+int serve(struct config *config)
+{
+    /* Never freed: the process ends when it is over, and with it what the loop still holds (connections that close). */
+    static struct serving the_one;
+    struct serving *serving = &the_one;
+    settle_memory();
+    serving->config = config;
+    log_info("starting an etcd server", log_str("etcd-version", VERSION_ETCD), log_str("kedge-version", VERSION_KEDGE),
+             log_str("name", config->name), log_str("data-dir", config->data_dir));
+    notify_begin();
+    if (loop_init(&serving->loop) != 0) {
+        log_fatal("failed to make an event loop");
+    }
+    serving->loop.max_connections = fd_limits_for_connections();
+    serving->loop.reuse_port = config->reuse_port;
+    choose_source(serving);
+    certificates_open(&serving->certificates, config);
+    member_start(&serving->member, config, &serving->loop);
+    etcd_readable_init(&serving->readable, &serving->member);
+    lock_memory(config);
+    peers_start(&serving->peers, &serving->member, removed, serving);
+    leadership_init(&serving->leadership, &serving->peers);
+    log_events_init(&serving->news, &serving->member);
+    log_maintenance_begin(&serving->member);
+    audit_log_start(&serving->audit, &serving->loop, config);
+    watch_signals(serving);
+    open_client_ports(serving);
+    open_http_ports(serving);
+    core_on_ready(serving->member.core, ready, serving);
+    loop_wake(&serving->loop);
+    loop_run(&serving->loop);
+
+    backup_stop(&serving->backup);
+    loop_hook_remove(&serving->loop, &serving->core_hook);
+    usage_metrics_close(&serving->usage_metrics);
+    services_close(&serving->services);
+    server_free(serving->server);
+    services_free(&serving->services);
+    etcd_readable_end(&serving->readable);
+    member_stop(&serving->member);
+    audit_log_end(&serving->audit);
+    log_info("closed etcd server", log_str("name", config->name), log_str("data-dir", config->data_dir));
+    notify_end();
+    return serving->stop_signal;
+}

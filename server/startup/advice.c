@@ -1,0 +1,62 @@
+#include "server/startup/advice.h"
+
+#include "server/migrate/convert.h"
+#include <inttypes.h>
+
+const char *advice_word(struct arena *arena, const char *text)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789@%_+=:,./-[]";
+    if (*text != '\0' && text[strspn(text, plain)] == '\0') {
+        return text;
+    }
+    struct buffer out = {0};
+    buffer_append(&out, "'", 1);
+    for (const char *quote; (quote = strchr(text, '\'')) != NULL; text = quote + 1) {
+        buffer_printf(&out, "%.*s'\\''", (int)(quote - text), text);
+    }
+    buffer_printf(&out, "%s'", text);
+    const char *quoted = arena_printf(arena, "%.*s", (int)out.len, (const char *)out.data);
+    buffer_free(&out);
+    return quoted;
+}
+
+const char *advice_rejoin(struct arena *arena, const struct config *c, uint64_t id)
+{
+    const char *forget = id == 0 ? "" : arena_printf(arena, "`kedgectl member remove %" PRIx64 "` and ", id);
+    return arena_printf(
+        arena,
+        "run %s`kedgectl member add %s --peer-urls=%s` through another member, then start this one with "
+        "an empty data directory, `--initial-cluster-state=existing`, and the --initial-cluster that "
+        "was printed",
+        forget, advice_word(arena, c->name), advice_word(arena, url_list_text(arena, &c->initial_advertise_peer_urls)));
+}
+
+/* All that `snapshot restore` asks for, so that the member is the same to others. */
+static const char *restore_command(struct arena *arena, const struct config *c, const char *file, const char *data_dir)
+{
+    const char *bare = file != NULL && convert_is_needed(file) ? " --skip-hash-check" : ""; /* etcd's own has none */
+    bool token = strcmp(c->initial_cluster_token, "etcd-cluster") != 0;
+    return arena_printf(arena,
+                        "kedgeutl snapshot restore %s%s --data-dir=%s --name=%s --initial-cluster=%s "
+                        "--initial-advertise-peer-urls=%s%s%s",
+                        file == NULL ? "BACKUP" : advice_word(arena, file), bare, advice_word(arena, data_dir),
+                        advice_word(arena, c->name),
+                        advice_word(arena, config_members_text(arena, c->initial_members, c->initial_member_count)),
+                        advice_word(arena, url_list_text(arena, &c->initial_advertise_peer_urls)),
+                        token ? " --initial-cluster-token=" : "",
+                        token ? advice_word(arena, c->initial_cluster_token) : "");
+}
+
+const char *advice_lost(struct arena *arena, const struct config *c, uint64_t id, bool others, const char *file)
+{
+    const char *data_dir = arena_printf(arena, "%s.restored", c->data_dir), *join = "";
+    if (others) {
+        join = arena_printf(arena, "if the other members run, they have all data: %s; if they are lost too, ",
+                            advice_rejoin(arena, c, id));
+    }
+    return arena_printf(arena, "%s%s `%s`%s, then start with `--data-dir=%s`%s", join,
+                        file == NULL ? "restore a backup with" : "make a whole data directory of this store with",
+                        restore_command(arena, c, file, data_dir),
+                        c->initial_member_count > 1 ? ", and the same on each other member with the same file" : "",
+                        advice_word(arena, data_dir), *c->wal_dir != '\0' ? " and without --wal-dir" : "");
+}

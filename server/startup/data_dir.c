@@ -1,0 +1,155 @@
+#include "server/startup/data_dir.h"
+
+#include "base/os/dir.h"
+#include "base/os/permission.h"
+#include "server/migrate/etcd_readable_file.h"
+#include "server/startup/advice.h"
+#include "server/startup/refuse.h"
+#include "server/storage/index_cache_file.h"
+#include <dirent.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* --- permissions -------------------------------------------------------------------------------------------------- */
+
+/* What gives this process the right to use the folder `top`. */
+static const char *remedy(struct arena *arena, const struct permission *lacking, const char *top)
+{
+    const char *folder = advice_word(arena, top), *refusing = advice_word(arena, lacking->path);
+    unsigned user = getuid(), group = getgid();
+    bool above = strncmp(lacking->path, top, strlen(top)) != 0;
+    if (lacking->read_only) {
+        return "mount it for writing";
+    }
+    if (lacking->own) {
+        return arena_printf(arena, "run `chmod -R u+rwX %s`", above ? refusing : folder);
+    }
+    if (above && access(top, F_OK) != 0 && errno == ENOENT) {
+        return arena_printf(arena, "as root, run `mkdir -p %s && chown %u:%u %s`", folder, user, group, folder);
+    }
+    return above ? arena_printf(arena, "as root, run `chmod o+x %s`", refusing)
+                 : arena_printf(arena, "as root, run `chown -R %u:%u %s`", user, group, folder);
+}
+
+/* flag: the one that names the folder `top`, which the path is in. */
+static void check_path(struct member *member, const char *path, int mode, const char *top, const char *flag)
+{
+    struct permission lacking;
+    struct arena *arena = &member->arena;
+    if (!permission_given(arena, path, mode, &lacking)) {
+        refuse_start("no permission for the member's data", path, lacking.text,
+                     arena_printf(arena, "%s, or name another folder with --%s", remedy(arena, &lacking, top), flag));
+    }
+}
+
+/* What a member opens for writing: the store, its lock, checkpoints, segments. */
+static void check_files(struct member *member, const char *dir, const char *top, const char *flag)
+{
+    check_path(member, dir, R_OK | W_OK | X_OK, top, flag);
+    DIR *stream = opendir(dir);
+    for (struct dirent *entry; stream != NULL && (entry = readdir(stream)) != NULL;) {
+        const char *path = arena_printf(&member->arena, "%s/%s", dir, entry->d_name);
+        if (entry->d_type == DT_REG) {
+            check_path(member, path, R_OK | W_OK, top, flag);
+        }
+    }
+    if (stream != NULL) {
+        closedir(stream);
+    }
+}
+
+static void check_permissions(struct member *member)
+{
+    const struct config *config = member->config;
+    bool own_wal = *config->wal_dir != '\0';
+    check_path(member, config->data_dir, R_OK | W_OK | X_OK, config->data_dir, "data-dir");
+    check_path(member, member->member_dir, R_OK | W_OK | X_OK, config->data_dir, "data-dir");
+    check_files(member, member->snap_dir, config->data_dir, "data-dir");
+    check_files(member, member->wal_dir, own_wal ? config->wal_dir : config->data_dir,
+                own_wal ? "wal-dir" : "data-dir");
+}
+
+/* --- making ------------------------------------------------------------------------------------------------------- */
+
+static void make_above(const char *path)
+{
+    if (dir_make_parents(path) != 0) {
+        refuse_start("cannot create the folders above", path, strerror(errno), NULL);
+    }
+}
+
+static void make_dir(const char *path)
+{
+    struct stat info;
+    if (mkdir(path, 0700) == 0) {
+        return;
+    }
+    if (errno != EEXIST || stat(path, &info) != 0) {
+        refuse_start("cannot create directory", path, strerror(errno), NULL);
+    }
+    if (!S_ISDIR(info.st_mode)) {
+        refuse_start("cannot create directory", path, "there is something else of that name", NULL);
+    }
+    if ((info.st_mode & 0777) != 0700) {
+        log_warn("check file permission",
+                 log_str("error", "directory exists, but others than its owner may use it; 0700 is"
+                                  " recommended to prevent possible unprivileged access"),
+                 log_str("path", path));
+    }
+}
+
+/* "DATA/member" or "DATA/member/snap" in the place of DATA: an empty member would begin in there. */
+static void check_level(const struct member *member)
+{
+    static const char *const stores[][2] = {{"snap/db", ".."}, {"../snap/db", "../.."}};
+    struct arena *arena = &((struct member *)(uintptr_t)member)->arena;
+    const char *dir = member->config->data_dir;
+    for (size_t i = 0; i < 2 && access(member->member_dir, F_OK) != 0; i++) {
+        const char *store = arena_printf(arena, "%s/%s", dir, stores[i][0]);
+        char *above = access(store, F_OK) == 0 ? realpath(arena_printf(arena, "%s/%s", dir, stores[i][1]), NULL) : NULL;
+        if (above != NULL) {
+            refuse_start("the data directory is inside of another one", dir,
+                         arena_printf(arena, "there is a member's store in it: %s", store),
+                         arena_printf(arena, "start it with `--data-dir=%s`", advice_word(arena, above)));
+        }
+    }
+}
+
+void data_dir_prepare(struct member *member)
+{
+    const struct config *config = member->config;
+    struct arena *arena = &member->arena;
+    member->member_dir = arena_printf(arena, "%s/member", config->data_dir);
+    member->snap_dir = arena_printf(arena, "%s/snap", member->member_dir);
+    member->wal_dir = config->wal_dir[0] != '\0' ? config->wal_dir : arena_printf(arena, "%s/wal", member->member_dir);
+    member->db_path = arena_printf(arena, "%s/db", member->snap_dir);
+    member->store_path =
+        config->etcd_readable ? arena_printf(arena, "%s/" READABLE_STORE, member->snap_dir) : member->db_path;
+    check_permissions(member);
+    check_level(member);
+    make_above(config->data_dir);
+    make_dir(config->data_dir);
+    make_above(member->wal_dir);
+    make_dir(member->member_dir);
+    make_dir(member->snap_dir);
+}
+
+void data_dir_remove_leftovers(const struct member *member)
+{
+    DIR *stream = opendir(member->snap_dir);
+    if (stream == NULL) {
+        refuse_start("cannot list directory", member->snap_dir, strerror(errno), NULL);
+    }
+    for (struct dirent *entry; (entry = readdir(stream)) != NULL;) {
+        bool leftover = strncmp(entry->d_name, "tmp", 3) == 0 || strncmp(entry->d_name, "db.tmp", 6) == 0;
+        bool in_use =
+            member->config->etcd_readable && bytes_begins(bytes_str(entry->d_name), bytes_str(READABLE_STORE));
+        if (leftover && !in_use &&
+            strcmp(entry->d_name, INDEX_CACHE_FILE_NAME) != 0) { /* index_cache_file_trim judges it */
+            unlinkat(dirfd(stream), entry->d_name, 0);
+        }
+    }
+    closedir(stream);
+}

@@ -1,0 +1,297 @@
+/* The protocol of etcd 3.7.1 (etcdserver/api/v3discovery), so that members of both kinds find one another: below
+ * /_etcd/registry/TOKEN stands how many are to come, and each enters itself. The first so many begin the cluster, in the order in
+ * which they came, and all of them see the same. */
+#include "base/net/tls/tls.h"
+#include "grpc/client/client.h"
+#include "grpc/client/client_login.h"
+#include "kv/rpc.pb-c.h"
+#include "server/notify.h"
+#include "server/startup/discover.h"
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define MS INT64_C(1000000)
+#define MOST_DOUBLINGS 8 /* of the pause after a failure: 2 s, 4 s, ... 256 s */
+
+struct registry {
+    struct config *c;
+    struct client *client;
+    struct login login;
+    const char **endpoints; /* NULL-terminated */
+    struct arena arena;     /* of one look at it */
+    const char *prefix, *size_key, *own_key;
+    uint64_t timeout_ms;
+    unsigned failures; /* one after the other */
+    size_t size;       /* members that are to come */
+    int64_t revision;
+    Mvccpb__KeyValue **members; /* in the order in which they came */
+    size_t count, told;
+};
+
+/* --- requests: repeated until they succeed ------------------------------------------------------------------------ */
+
+static ProtobufCBinaryData binary(const char *text)
+{
+    return (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)text, .len = strlen(text)};
+}
+
+static ProtobufCBinaryData behind(struct arena *arena, const char *prefix)
+{
+    struct bytes end = arena_prefix_end(arena, bytes_str(prefix));
+    return (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)end.data, .len = end.len};
+}
+
+static void pause_after(struct registry *r, const char *what, const char *error)
+{
+    r->failures++;
+    unsigned seconds = 1U << (r->failures < MOST_DOUBLINGS ? r->failures : MOST_DOUBLINGS);
+    log_warn("retry connecting to discovery service", log_str("discovery-token", r->c->discovery.token),
+             log_strs("discovery-endpoints", r->endpoints), log_str("reason", what), log_str("error", error),
+             log_duration("backoff", seconds * 1000 * MS));
+    sleep(seconds);
+}
+
+static void ask(struct registry *r, const char *what, const char *path, const ProtobufCMessage *request,
+                const ProtobufCMessageDescriptor *type, ProtobufCMessage **response)
+{
+    struct client_status status;
+    while (client_unary(r->client, path, r->timeout_ms, request, type, &r->arena, response, &status) != GRPC_OK) {
+        const char *trouble = client_trouble(r->client, &r->arena);
+        pause_after(r, what, trouble != NULL ? trouble : status.text);
+    }
+    r->failures = 0;
+}
+
+static Etcdserverpb__RangeResponse *range(struct registry *r, const char *key, bool below)
+{
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__RangeResponse *response;
+    request.key = binary(key);
+    if (below) {
+        request.range_end = behind(&r->arena, key);
+        request.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__CREATE;
+        request.sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND;
+    }
+    ask(r, "cluster status check", "/etcdserverpb.KV/Range", &request.base, &etcdserverpb__range_response__descriptor,
+        (ProtobufCMessage **)&response);
+    return response;
+}
+
+/* --- the registry ------------------------------------------------------------------------------------------------- */
+
+static const char *text_of(struct arena *arena, ProtobufCBinaryData data)
+{
+    return arena_printf(arena, "%.*s", (int)data.len, (const char *)data.data);
+}
+
+static const char *read_size(struct registry *r)
+{
+    Etcdserverpb__RangeResponse *found = range(r, r->size_key, false);
+    const char *text = found->n_kvs == 0 ? "" : text_of(&r->arena, found->kvs[0]->value);
+    char *end;
+    long size = strtol(text, &end, 10);
+    if (found->n_kvs > 0 && size > 0 && *text != '\0' && *end == '\0') {
+        r->size = (size_t)size;
+        return NULL;
+    }
+    return arena_printf(&r->c->arena,
+                        "discovery: size key %s: first tell it how many members are to come: etcdctl put %s 3",
+                        found->n_kvs == 0 ? "not found" : "is bad", r->size_key);
+}
+
+static void tell_members(struct registry *r)
+{
+    for (; r->told < r->count; r->told++) {
+        log_info("found peer from discovery service",
+                 log_str("memberKey", text_of(&r->arena, r->members[r->told]->key)),
+                 log_str("memberInfo", text_of(&r->arena, r->members[r->told]->value)));
+    }
+}
+
+/* What is no "NAME=URL" was written by nobody of ours. */
+static void read_members(struct registry *r)
+{
+    Etcdserverpb__RangeResponse *found = range(r, arena_printf(&r->arena, "%s/members", r->prefix), true);
+    r->revision = found->header->revision;
+    r->members = found->kvs;
+    r->count = 0;
+    for (size_t i = 0; i < found->n_kvs; i++) {
+        if (memchr(found->kvs[i]->value.data, '=', found->kvs[i]->value.len) != NULL) {
+            r->members[r->count++] = found->kvs[i];
+        }
+    }
+    tell_members(r);
+}
+
+/* Has this member a place among those that begin the cluster, or can it still get one? */
+static const char *look(struct registry *r)
+{
+    arena_reset(&r->arena);
+    const char *error = read_size(r);
+    if (error != NULL) {
+        return error;
+    }
+    read_members(r);
+    for (size_t i = 0; i < r->size && i < r->count; i++) {
+        if (strcmp(text_of(&r->arena, r->members[i]->key), r->own_key) == 0) {
+            return NULL;
+        }
+    }
+    return r->count < r->size
+               ? NULL
+               : "discovery: cluster is full: as many members as were to come have used this token, which "
+                 "serves once: a new cluster needs a new one, and who joins this one needs none";
+}
+
+static void enter(struct registry *r)
+{
+    struct config *c = r->c;
+    const struct config_member self = {.name = c->name, .peer_urls = c->initial_advertise_peer_urls};
+    const char *info = config_members_text(&c->arena, &self, 1);
+    Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
+    Etcdserverpb__PutResponse *response;
+    request.key = binary(r->own_key);
+    request.value = binary(info);
+    ask(r, "register member itself", "/etcdserverpb.KV/Put", &request.base, &etcdserverpb__put_response__descriptor,
+        (ProtobufCMessage **)&response);
+    log_info("register member itself successfully", log_str("memberKey", r->own_key), log_str("memberInfo", info));
+}
+
+/* Until something below the members' keys has changed since they were read, or nobody can tell any more. */
+static void await_change(struct registry *r)
+{
+    const char *key = arena_printf(&r->arena, "%s/members", r->prefix);
+    Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+    Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+    Etcdserverpb__WatchResponse *news;
+    struct client_status status;
+    create.key = binary(key);
+    create.range_end = behind(&r->arena, key);
+    create.start_revision = r->revision + 1;
+    request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    request.create_request = &create;
+    struct client_stream *stream = client_stream_open(r->client, "/etcdserverpb.Watch/Watch", 0);
+    client_stream_send(stream, &request.base);
+    int got;
+    do {
+        got = client_stream_receive(stream, -1, &etcdserverpb__watch_response__descriptor, &r->arena,
+                                    (ProtobufCMessage **)&news, &status);
+    } while (got > 0 && news->n_events == 0 && !news->canceled);
+    client_stream_close(stream);
+    if (got < 0) {
+        pause_after(r, "waiting for peers", status.text);
+    } else if (news->canceled && !login_renew(news->cancel_reason, r->client)) {
+        pause_after(r, "waiting for peers", news->cancel_reason);
+    }
+}
+
+static const char *gather(struct registry *r)
+{
+    const char *error = look(r);
+    if (error != NULL) {
+        return error;
+    }
+    enter(r);
+    error = look(r);
+    if (error == NULL && r->count < r->size) {
+        log_info("waiting for peers from discovery service", log_uint("clusterSize", r->size),
+                 log_uint("found-peers", r->count));
+    }
+    notify_busy(false); /* whoever started this member may lose patience with the others */
+    while (error == NULL && r->count < r->size) {
+        await_change(r);
+        error = look(r);
+    }
+    notify_busy(true);
+    return error;
+}
+
+/* --- the initial cluster ------------------------------------------------------------------------------------------ */
+
+static const char *settle(struct registry *r)
+{
+    struct config *c = r->c;
+    const char *text = "";
+    log_info("found all needed peers from discovery service", log_uint("clusterSize", r->size),
+             log_uint("found-peers", r->count));
+    for (size_t i = 0; i < r->size; i++) {
+        text = arena_printf(&c->arena, "%s%s%s", text, i == 0 ? "" : ",", text_of(&r->arena, r->members[i]->value));
+    }
+    c->initial_cluster = text;
+    const char *error = config_parse_members(c);
+    if (error == NULL && c->initial_member_count < r->size) {
+        error = arena_printf(&c->arena, "two members have the same --name: %s: give each its own, and use a new token",
+                             text);
+    }
+    return error;
+}
+
+/* Who may not ask is told so at once. Later questions are repeated until they succeed, with a new token where the old one's time
+ * is over. */
+static const char *log_in(struct registry *r)
+{
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    ProtobufCMessage *response;
+    struct client_status status;
+    request.key = binary(r->size_key);
+    if (*r->login.user != '\0' && *r->login.password == '\0') {
+        return "--discovery-user has no password: give it by --discovery-password, or as NAME:PASSWORD";
+    }
+    return *r->login.user == '\0' ||
+                   client_unary(r->client, "/etcdserverpb.KV/Range", r->timeout_ms, &request.base,
+                                &etcdserverpb__range_response__descriptor, &r->arena, &response, &status) == GRPC_OK
+               ? NULL
+               : arena_printf(&r->c->arena, "--discovery-user: %s", status.text);
+}
+
+/* The flags mean what those of kedgectl do. NULL, or what is wrong with a file. */
+static const char *connect_to(struct registry *r)
+{
+    const struct config_discovery *d = &r->c->discovery;
+    const struct tls_options secure = {.cert_file = d->cert,
+                                       .key_file = d->key,
+                                       .ca_file = d->cacert,
+                                       .crl_file = "",
+                                       .verify = !d->skip_verify,
+                                       .http2 = true};
+    char *reason = NULL;
+    bool files = *d->cert != '\0' || *d->cacert != '\0';
+    tls_free(files ? tls_new(&secure, &reason) : NULL);
+    if (reason != NULL) {
+        const char *text = arena_printf(&r->c->arena, "%s", reason);
+        free(reason);
+        return text;
+    }
+    r->endpoints = arena_zalloc(&r->c->arena, (d->endpoints.count + 1) * sizeof *r->endpoints);
+    memcpy(r->endpoints, d->endpoints.items, d->endpoints.count * sizeof *r->endpoints);
+    struct client_options options = {
+        .endpoints = r->endpoints,
+        .dial_timeout_ms = (uint64_t)(d->dial_timeout_ns / MS),
+        .keepalive_time_ms = client_ping_ms((uint64_t)(d->keepalive_time_ns / MS)),
+        .keepalive_timeout_ms = (uint64_t)(d->keepalive_timeout_ns / MS),
+        .tls = &secure,
+        .tls_always = files || d->skip_verify || !d->insecure_transport,
+    };
+    login_name(&r->c->arena, d->user, d->password, &r->login);
+    login_apply(&r->login, &options);
+    r->client = client_new(NULL, &options);
+    return log_in(r);
+}
+
+const char *discover_by_cluster(struct config *c, uint64_t member_id)
+{
+    struct registry r = {.c = c, .timeout_ms = (uint64_t)(c->discovery.request_timeout_ns / MS)};
+    r.prefix = arena_printf(&c->arena, "/_etcd/registry/%s", c->discovery.token);
+    r.size_key = arena_printf(&c->arena, "%s/_config/size", r.prefix);
+    r.own_key = arena_printf(&c->arena, "%s/members/%" PRIx64, r.prefix, member_id);
+    log_info("Bootstrapping cluster using v3 discovery.");
+    const char *error = connect_to(&r);
+    error = error != NULL ? error : gather(&r);
+    error = error != NULL ? error : settle(&r);
+    if (r.client != NULL) {
+        client_free(r.client);
+    }
+    arena_free(&r.arena);
+    return error == NULL ? NULL : arena_printf(&c->arena, "failed to join discovery cluster (%s)", error);
+}

@@ -1,0 +1,17 @@
+/* Which member of the cluster do this start's flags mean? Data say who a member is, flags only where it runs. A copy of
+ * another member's data has that one's id: what is done to the id would be done to a member that is well, and started
+ * it would be a second process with one vote. */
+#ifndef SERVER_STARTUP_IDENTITY_CHECK_H
+#define SERVER_STARTUP_IDENTITY_CHECK_H
+
+#include "server/member.h"
+
+/* The id under which the store's list of members has the name and the peer URLs of the flags. id: the one that the data
+ * have, which is the answer if nobody fits better. */
+uint64_t identity_from_flags(struct member *member, uint64_t id);
+
+/* Refuses a data directory if both name and peer URLs of the flags are another member's, and neither is its own. With
+ * --force-new-cluster, which leaves no others, all data will do. */
+void identity_check(struct member *member);
+
+#endif

@@ -1,0 +1,36 @@
+#include "server/storage/background_verify.h"
+
+#include "base/error.h"
+#include "base/log.h"
+#include "base/os/clock.h"
+#include "server/member.h"
+#include "server/startup/refuse.h"
+#include "server/storage/index_cache_file.h"
+
+/* The next start must not begin with what has led here. */
+static __attribute__((noreturn)) void refuse(const struct background_verify *check, const char *reason)
+{
+    index_cache_file_remove(check->snap_dir);
+    refuse_start("failed to open the store", check->path, reason, check->advice);
+}
+
+bool background_verify_run(struct background_verify *check, struct backend *store, const atomic_bool *give_up)
+{
+    if (check->rows == NULL) {
+        return true;
+    }
+    char *reason = NULL;
+    uint64_t begun_ns = clock_monotonic_ns();
+    int error = backend_lmdb_check(store, kv_rows_reader(check->rows), give_up, &reason);
+    const char *wrong = error == 0 ? kv_rows_wrong(check->rows) : reason != NULL ? reason : error_text(error);
+    if (wrong != NULL && error != ERR_STOPPED) {
+        refuse(check, wrong);
+    }
+    kv_rows_free(check->rows);
+    check->rows = NULL;
+    if (error == 0) {
+        log_info("checked all of the store, which is served already", log_str("path", check->path),
+                 log_duration("took", clock_monotonic_ns() - begun_ns));
+    }
+    return error == 0;
+}

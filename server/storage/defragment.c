@@ -1,0 +1,86 @@
+#include "server/storage/defragment.h"
+
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "base/net/loop.h"
+#include "base/os/clock.h"
+#include <stdlib.h>
+
+#define FIRST_PIECE_BYTES ((size_t)1 << 20)
+
+void defragment_begin(struct defragment *d, const struct generation_config *config, struct backend *store)
+{
+    *d = (struct defragment){.config = config,
+                             .from = store,
+                             .piece_bytes = FIRST_PIECE_BYTES,
+                             .before = backend_stats(store),
+                             .begun_ns = clock_monotonic_ns()};
+    backend_lmdb_hold_size(store, true);
+    log_info("defragmenting", log_str("path", config->store.path),
+             log_uint("current-db-size-bytes", d->before.size_bytes),
+             log_uint("current-db-size-in-use-bytes", d->before.size_in_use_bytes));
+}
+
+void defragment_committed(struct defragment *d, const struct backend_batch *batch)
+{
+    if (d->from != NULL) {
+        backend_follow_note(&d->follow, batch);
+    }
+}
+
+void defragment_copy(struct defragment *d, const atomic_bool *give_up)
+{
+    char *reason = NULL;
+    d->error = generation_copy(d->config, d->from, give_up, &d->copy, &reason);
+    if (d->error != 0) {
+        log_warn("failed to defragment", log_str("error", reason != NULL ? reason : error_text(d->error)));
+    }
+    free(reason);
+}
+
+/* The copy becomes the store. */
+static int take_over(struct defragment *d)
+{
+    FAILPOINT(defragBeforeRename);
+    int error = backend_lmdb_rename(d->copy, d->config->store.path);
+    FAILPOINT(defragAfterRename);
+    if (error == 0) {
+        struct backend_stats after = backend_stats(d->copy);
+        log_info("finished defragmenting directory", log_str("path", d->config->store.path),
+                 log_int("current-db-size-bytes-diff", (int64_t)after.size_bytes - (int64_t)d->before.size_bytes),
+                 log_uint("current-db-size-bytes", after.size_bytes),
+                 log_uint("current-db-size-in-use-bytes", after.size_in_use_bytes),
+                 log_duration("took", clock_monotonic_ns() - d->begun_ns));
+    }
+    return error;
+}
+
+static void end(struct defragment *d)
+{
+    backend_follow_free(&d->follow);
+    d->from = d->copy = NULL;
+}
+
+bool defragment_piece(struct defragment *d, struct core_defragment *out, int *error)
+{
+    bool same = false;
+    *error = 0;
+    if (d->error == 0) {
+        d->error = backend_follow_step(&d->follow, d->from, d->copy, d->piece_bytes, &same);
+        d->piece_bytes *= 2;
+    }
+    if (d->error == 0 && !same) {
+        return false;
+    }
+    *out = (struct core_defragment){.error = d->error};
+    if (d->error == 0) {
+        *error = take_over(d);
+        out->store = d->copy;
+    } else {
+        generation_drop_copy(d->config, d->copy);
+        backend_lmdb_hold_size(d->from, false);
+    }
+    end(d);
+    return true;
+}

@@ -1,0 +1,498 @@
+#include "server/storage/engine.h"
+
+#include "base/check.h"
+#include "base/error.h"
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/thread.h"
+#include "base/os/yield.h"
+#include "core/member/checkpoint.h"
+#include "core/member/store_jobs.h"
+#include <malloc.h>
+#include <stdlib.h>
+
+/* How often what a full disk held back is tried again, and the next segment is. */
+#define FULL_DISK_RETRY_MS 100
+#define PREPARE_RETRY_MS 1000
+
+static void finish(struct engine *engine, struct core_job *job)
+{
+    mailbox_post(&engine->finished, &job->node);
+}
+
+/* --- the log's thread --------------------------------------------------------------------------------------------- */
+
+static struct engine *of_log(struct log_jobs *log)
+{
+    return container_of(log, struct engine, log_jobs);
+}
+
+static void log_done(struct log_jobs *log, struct core_job *job)
+{
+    if (job->kind == CORE_CHECKPOINT && job->error == 0) {
+        log_info("saved snapshot to disk", log_uint("snapshot-index", job->checkpoint.at.index));
+    }
+    finish(of_log(log), job);
+}
+
+static void log_trouble(struct log_jobs *log, const char *what, const char *reason, bool fatal)
+{
+    (void)log;
+    if (fatal) {
+        log_fatal(what, log_str("error", reason));
+    }
+    log_warn(what, log_str("error", reason));
+}
+
+static void log_working(struct log_jobs *log, enum log_work work, bool begins)
+{
+    struct engine *engine = of_log(log);
+    if (work == LOG_SYNCING && begins) {
+        slow_sync_begin(&engine->slow_sync);
+    } else if (work == LOG_SYNCING) {
+        slow_sync_end(&engine->slow_sync);
+    } else if (begins) {
+        engine->log_began_ns = clock_monotonic_ns();
+    } else {
+        histogram_observe(&engine->log_works[work], clock_monotonic_ns() - engine->log_began_ns);
+    }
+}
+
+static int run_log(struct engine *engine, struct list *jobs)
+{
+    engine->log_jobs.giving_up = atomic_load(&engine->giving_up);
+    return log_jobs_run(&engine->log_jobs, jobs);
+}
+
+/* All that waits; until there is room for it, or the member stops. */
+static void carry_out(struct engine *engine, struct list *jobs)
+{
+    if (run_log(engine, jobs) == 0) {
+        return;
+    }
+    struct wal *wal = engine->log_jobs.wal;
+    log_warn("no space left for the write-ahead log; writes wait", log_str("error", wal_reason(wal)));
+    do {
+        mailbox_wait_ms(&engine->log.box, jobs, FULL_DISK_RETRY_MS);
+        wal_prepare(wal);
+    } while (run_log(engine, jobs) != 0);
+    if (!engine->log_jobs.refusing) {
+        log_info("the write-ahead log has space again");
+    }
+}
+
+/* Failing harms nothing: the open segment grows on (raft/wal/wal.h). */
+static bool prepare(struct wal *wal, bool failing)
+{
+    int error = wal_prepare(wal);
+    if (error != 0 && !failing) {
+        log_warn("failed to prepare the next segment", log_str("error", wal_reason(wal)));
+    }
+    return error != 0;
+}
+
+static void *log_thread(void *arg)
+{
+    struct engine *engine = arg;
+    struct wal *wal = engine->log_jobs.wal;
+    struct list jobs;
+    list_init(&jobs);
+    /* A member that begins on a full disk stands aside, and may have nothing to save: it looks for room by itself. */
+    bool failing = wal_space(wal).ordinary_bytes != UINT64_MAX;
+    while (failing ? mailbox_wait_ms(&engine->log.box, &jobs, PREPARE_RETRY_MS)
+                   : mailbox_wait(&engine->log.box, &jobs)) {
+        do {
+            carry_out(engine, &jobs);
+        } while (mailbox_take(&engine->log.box, &jobs));
+        failing = prepare(wal, failing);
+    }
+    return NULL;
+}
+
+/* --- the store's thread ------------------------------------------------------------------------------------------- */
+
+/* The store that an image was made into gets the name of the one in use. */
+static int name_store(struct engine *engine, const struct core_install *install)
+{
+    struct generation placed = {.backend = kv_backend(install->kv), .kv = install->kv};
+    int error = generation_place(engine->generation, &placed, install->at.index);
+    if (error == 0) {
+        log_info("applied snapshot", log_uint("snapshot-index", install->at.index));
+    }
+    return error;
+}
+
+/* One step of it, behind the jobs that wait. False: it is on its way to the next one. */
+static bool defragment(struct engine *engine, struct core_job *job)
+{
+    struct defragment *d = &engine->defragment;
+    if (d->from == NULL) {
+        defragment_begin(d, engine->generation, engine->backend);
+        mailbox_post(&engine->builder.box, &job->node);
+        return false;
+    }
+    if (!defragment_piece(d, &job->defragment, &job->error)) {
+        mailbox_post(&engine->store.box, &job->node);
+        return false;
+    }
+    if (job->defragment.store != NULL) {
+        engine->backend = job->defragment.store;
+    }
+    return true;
+}
+
+static int carry_out_store_job(struct engine *engine, struct core_job *job)
+{
+    int error = job->kind == CORE_PLACE ? name_store(engine, &job->install) : 0;
+    uint64_t begun_ns = clock_monotonic_ns();
+    error = error != 0 ? error : store_job(&engine->backend, job);
+    if (job->kind == CORE_COMMIT && error == 0) {
+        histogram_observe(&engine->commits, clock_monotonic_ns() - begun_ns);
+        defragment_committed(&engine->defragment, &job->commit);
+    }
+    return error;
+}
+
+/* A member that stops does not wait for the check of its store, nor write to it before: the log has it all. */
+static bool left_to_the_log(struct core_job *job)
+{
+    if (job->kind == CORE_DEFRAGMENT) {
+        job->defragment.error = ERR_STOPPED;
+    } else if (job->kind == CORE_COMMIT || job->kind == CORE_REPACK) {
+        job->error = ERR_DISK_FULL;
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static void *store_thread(void *arg)
+{
+    struct engine *engine = arg;
+    struct list jobs;
+    list_init(&jobs);
+    bool may_write = background_verify_run(&engine->background_verify, engine->backend, &engine->giving_up);
+    while (mailbox_wait(&engine->store.box, &jobs)) {
+        struct list *node;
+        while ((node = list_pop_front(&jobs)) != NULL) {
+            struct core_job *job = container_of(node, struct core_job, node);
+            if (!may_write && left_to_the_log(job)) {
+                finish(engine, job);
+                continue;
+            }
+            if (job->kind != CORE_DEFRAGMENT) {
+                job->error = carry_out_store_job(engine, job);
+            } else if (!defragment(engine, job)) {
+                continue;
+            }
+            if (job->error != 0 && job->error != ERR_DISK_FULL) {
+                log_fatal("the store failed", log_str("error", error_text(job->error)));
+            }
+            finish(engine, job);
+        }
+    }
+    return NULL;
+}
+
+/* --- a worker ----------------------------------------------------------------------------------------------------- */
+
+static void *worker_thread(void *arg)
+{
+    struct engine *engine = arg;
+    struct list jobs;
+    list_init(&jobs);
+    yield_begin();
+    while (mailbox_wait(&engine->worker.box, &jobs)) {
+        struct list *node;
+        while ((node = list_pop_front(&jobs)) != NULL) {
+            struct core_job *job = container_of(node, struct core_job, node);
+            job->error = job->work.run(job->work.arg);
+            finish(engine, job);
+        }
+    }
+    return NULL;
+}
+
+static int write_index_cache(struct core_env *env, const struct kv_cache_chunk *piece)
+{
+    return index_cache_file_append(&container_of(env, struct engine, env)->index_cache_reading, piece);
+}
+
+/* --- generations -------------------------------------------------------------------------------------------------- */
+
+static int build(struct engine *engine, struct core_install *install)
+{
+    struct generation built;
+    char *reason = NULL;
+    log_info("applying snapshot", log_uint("incoming-snapshot-index", install->at.index),
+             log_uint("incoming-snapshot-term", install->at.term));
+    int error = generation_build(engine->generation, install->at, &engine->giving_up, &built, &reason);
+    if (error == 0) {
+        install->kv = built.kv;
+    } else {
+        log_warn("failed to install a snapshot", log_uint("incoming-snapshot-index", install->at.index),
+                 log_str("error", reason != NULL ? reason : error_text(error)));
+    }
+    free(reason);
+    return error;
+}
+
+static int close_generation(void *kv)
+{
+    struct generation unused = {.backend = kv_backend(kv), .kv = kv};
+    generation_close(&unused);
+    return 0;
+}
+
+/* Builds generations, and closes those that nobody uses any more: both may take seconds. */
+static void *builder_thread(void *arg)
+{
+    struct engine *engine = arg;
+    struct list jobs;
+    list_init(&jobs);
+    yield_begin();
+    while (mailbox_wait(&engine->builder.box, &jobs)) {
+        struct list *node;
+        while ((node = list_pop_front(&jobs)) != NULL) {
+            struct core_job *job = container_of(node, struct core_job, node);
+            if (job->kind == CORE_INSTALL) {
+                job->error = build(engine, &job->install);
+                finish(engine, job);
+            } else if (job->kind == CORE_DEFRAGMENT) {
+                defragment_copy(&engine->defragment, &engine->giving_up);
+                mailbox_post(&engine->store.box, &job->node);
+            } else {
+                job->work.run(job->work.arg);
+                free(job); /* of post_work */
+            }
+        }
+    }
+    return NULL;
+}
+
+/* For the builder, which nobody waits for. */
+static void post_work(struct engine *engine, int (*run)(void *arg), void *arg)
+{
+    struct core_job *job = mem_zalloc(sizeof *job);
+    list_init(&job->node);
+    job->kind = CORE_WORK;
+    job->work = (struct core_work){.run = run, .arg = arg};
+    mailbox_post(&engine->builder.box, &job->node);
+}
+
+static void retire(struct core_env *env, struct kv *kv)
+{
+    post_work(container_of(env, struct engine, env), close_generation, kv);
+}
+
+/* The heaps keep what is freed (settle_memory in serve.c), and this may have been much. */
+static int close_backend(void *store)
+{
+    backend_close(store);
+    malloc_trim(0);
+    return 0;
+}
+
+static void close_store(struct core_env *env, struct backend *store)
+{
+    post_work(container_of(env, struct engine, env), close_backend, store);
+}
+
+static int trim_heap(void *arg)
+{
+    (void)arg;
+    malloc_trim(0);
+    return 0;
+}
+
+static void heap_freed(struct core_env *env)
+{
+    post_work(container_of(env, struct engine, env), trim_heap, NULL);
+}
+
+struct dropped {
+    const struct generation_config *config;
+    uint64_t index;
+};
+
+static int remove_image(void *arg)
+{
+    struct dropped *dropped = arg;
+    generation_drop_snapshot(dropped->config, dropped->index);
+    free(dropped);
+    return 0;
+}
+
+static void drop_snapshot(struct core_env *env, struct raft_position at)
+{
+    struct engine *engine = container_of(env, struct engine, env);
+    if (engine->generation->keeps_snapshots && at.index == core_checkpoint_index(engine->core)) {
+        return; /* it was sent twice, and etcd needs the one that was taken over */
+    }
+    struct dropped *dropped = mem_zalloc(sizeof *dropped);
+    *dropped = (struct dropped){.config = engine->generation, .index = at.index};
+    post_work(engine, remove_image, dropped);
+}
+
+void engine_installs(struct engine *engine, const struct generation_config *config)
+{
+    engine->generation = config;
+}
+
+/* --- between the core and the threads ----------------------------------------------------------------------------- */
+
+/* A leader's entries go to its followers before they go to its own disk (Raft thesis 10.2.1): their way is the longer
+ * one. So the log's thread is woken at the end of the turn, behind the peers' connections and before the clients'. */
+static void post_log(struct engine *engine, struct core_job *job)
+{
+    list_push_back(&engine->for_log, &job->node);
+    loop_flush_ask_first(engine->loop, &engine->log_flush);
+}
+
+static void flush_log(struct loop_flush *flush)
+{
+    struct engine *engine = container_of(flush, struct engine, log_flush);
+    struct list *node;
+    slow_sync_expected(&engine->slow_sync);
+    while ((node = list_pop_front(&engine->for_log)) != NULL) {
+        mailbox_post(&engine->log.box, node);
+    }
+}
+
+static void start(struct core_env *env, struct core_job *job)
+{
+    struct engine *engine = container_of(env, struct engine, env);
+    if (job->kind == CORE_CHECKPOINT) {
+        checkpoint_fill(&job->checkpoint, core_kv(engine->core));
+    }
+    switch (job_queue(job->kind)) {
+    case JOB_QUEUE_LOG:
+        post_log(engine, job);
+        break;
+    case JOB_QUEUE_STORE:
+        mailbox_post(&engine->store.box, &job->node);
+        break;
+    case JOB_QUEUE_WORKER:
+        mailbox_post(&engine->worker.box, &job->node);
+        break;
+    case JOB_QUEUE_BUILDER:
+        mailbox_post(&engine->builder.box, &job->node);
+        break;
+    }
+}
+
+static struct core_space space(struct core_env *env)
+{
+    struct wal_space space = wal_space(container_of(env, struct engine, env)->log_jobs.wal);
+    return (struct core_space){.ordinary_bytes = space.ordinary_bytes, .total_bytes = space.total_bytes};
+}
+
+static bool late(struct core_env *env)
+{
+    return loop_late(container_of(env, struct engine, env)->loop, LOOP_WORK_NS);
+}
+
+static uint64_t clock_ns(struct core_env *env)
+{
+    (void)env;
+    return clock_monotonic_ns();
+}
+
+static bool deliver(struct loop_hook *hook)
+{
+    struct engine *engine = container_of(hook, struct engine, hook);
+    struct list jobs;
+    list_init(&jobs);
+    mailbox_take(&engine->finished, &jobs);
+    struct list *node;
+    while ((node = list_pop_front(&jobs)) != NULL) {
+        core_job_done(engine->core, container_of(node, struct core_job, node));
+    }
+    return false;
+}
+
+static void wake_loop(void *loop)
+{
+    loop_wake(loop);
+}
+
+static void start_thread(struct engine_thread *thread, const char *name, void *(*run)(void *), struct engine *engine)
+{
+    mailbox_init(&thread->box, NULL, NULL);
+    thread_start(&thread->thread, name, run, engine);
+}
+
+static void thread_stop(struct engine_thread *thread)
+{
+    mailbox_close(&thread->box);
+    pthread_join(thread->thread, NULL);
+    mailbox_destroy(&thread->box);
+}
+
+void engine_start(struct engine *engine, struct loop *loop, const struct log_jobs *log, struct backend *backend,
+                  const struct background_verify *background_verify)
+{
+    *engine = (struct engine){
+        .env = {.start = start,
+                .space = space,
+                .clock_ns = clock_ns,
+                .late = late,
+                .retire = retire,
+                .close_store = close_store,
+                .heap_freed = heap_freed,
+                .drop_snapshot = drop_snapshot,
+                .write_index_cache = write_index_cache},
+        .loop = loop,
+        .log_jobs = *log,
+        .backend = backend,
+        .background_verify = *background_verify,
+        .index_cache_reading = {.snap_dir = log->snap_dir},
+    };
+    engine->log_jobs.done = log_done;
+    engine->log_jobs.trouble = log_trouble;
+    engine->log_jobs.working = log_working;
+    mailbox_init(&engine->finished, wake_loop, loop);
+    engine->hook.run = deliver;
+    loop_hook_add(loop, &engine->hook);
+    list_init(&engine->for_log);
+    loop_flush_init(&engine->log_flush, flush_log);
+    slow_sync_init(&engine->slow_sync, loop);
+    engine->commits.scale = &HISTOGRAM_DISK;
+    for (size_t i = 0; i < LOG_WORKS; i++) {
+        engine->log_works[i].scale = &HISTOGRAM_DISK;
+    }
+    start_thread(&engine->log, "log", log_thread, engine);
+    start_thread(&engine->store, "store", store_thread, engine);
+    start_thread(&engine->worker, "worker", worker_thread, engine);
+    start_thread(&engine->builder, "builder", builder_thread, engine);
+}
+
+void engine_attach(struct engine *engine, struct core *core)
+{
+    engine->core = core;
+}
+
+void engine_give_up(struct engine *engine)
+{
+    atomic_store(&engine->giving_up, true);
+}
+
+void engine_stop_threads(struct engine *engine)
+{
+    CHECK(list_empty(&engine->for_log));
+    thread_stop(&engine->log);
+    thread_stop(&engine->store);
+    thread_stop(&engine->worker);
+    index_cache_file_close(&engine->index_cache_reading);
+    slow_sync_close(&engine->slow_sync);
+    loop_hook_remove(engine->loop, &engine->hook);
+    mailbox_destroy(&engine->finished);
+}
+
+void engine_close(struct engine *engine)
+{
+    thread_stop(&engine->builder); /* after the core, which may have given it generations to close */
+    wal_close(engine->log_jobs.wal);
+    backend_close(engine->backend);
+}

@@ -1,0 +1,64 @@
+/* The threads around the core: the log's, the store's, a worker and one that builds generations, each with a queue of
+ * the core's jobs (core/job.h). How a job is carried out is in core/member/, which the simulator runs too. What they finish comes back to the
+ * core's loop through a mailbox.
+ *
+ * A job that fails for good ends the process here, with a log line that names file and offset (architecture.md, law
+ * 6). */
+#ifndef SERVER_STORAGE_ENGINE_H
+#define SERVER_STORAGE_ENGINE_H
+
+#include "base/mailbox.h"
+#include "base/net/loop.h"
+#include "core/core.h"
+#include "core/member/log_jobs.h"
+#include "server/storage/background_verify.h"
+#include "server/storage/defragment.h"
+#include "server/storage/generation.h"
+#include "server/storage/index_cache_file.h"
+#include "server/storage/slow_sync.h"
+#include <stdatomic.h>
+
+struct engine_thread {
+    pthread_t thread;
+    struct mailbox box;
+};
+
+struct peers;
+
+struct engine {
+    struct core_env env; /* first: the core's world */
+    struct peers *peers; /* server/cluster/peers.h: the env's half that speaks to others; NULL until it starts */
+    struct core *core;   /* set by engine_attach */
+    struct loop *loop;
+    struct log_jobs log_jobs; /* the log's thread has it */
+    struct backend *backend;  /* the store's thread has it */
+    struct engine_thread log, store, worker, builder;
+    struct list for_log; /* jobs for the log's thread, until the turn ends */
+    struct loop_flush log_flush;
+    struct slow_sync slow_sync;
+    struct histogram commits;                   /* how long each took */
+    struct histogram log_works[LOG_WORKS];      /* the same; syncs have slow_sync.took */
+    uint64_t log_began_ns;                      /* the log's thread has it */
+    const struct generation_config *generation; /* NULL: no image can be installed */
+    struct defragment defragment;
+    struct background_verify background_verify;  /* the store's thread has it */
+    struct index_cache_file index_cache_reading; /* the worker's */
+    atomic_bool giving_up; /* the log's thread stops waiting for space, and what takes long is not finished */
+    struct mailbox finished;
+    struct loop_hook hook;
+};
+
+/* log: the open log, where its checkpoints go and how much of both is kept. It and backend become the engine's (closed
+ * by engine_close); the texts must outlive it. background_verify: what is left to check of the backend. */
+void engine_start(struct engine *engine, struct loop *loop, const struct log_jobs *log, struct backend *backend,
+                  const struct background_verify *background_verify);
+/* Images can be installed from now on. config is the caller's and outlives the engine. */
+void engine_installs(struct engine *engine, const struct generation_config *config);
+void engine_attach(struct engine *engine, struct core *core);
+/* Before core_stop: what waits for space in the log comes back with ERR_STOPPED (core/job.h) instead of waiting on. */
+void engine_give_up(struct engine *engine);
+/* After core_stopped: ends the threads. Then the core may be freed, and log and store be closed. */
+void engine_stop_threads(struct engine *engine);
+void engine_close(struct engine *engine);
+
+#endif

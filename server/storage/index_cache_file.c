@@ -1,0 +1,219 @@
+#include "server/storage/index_cache_file.h"
+
+#include "base/check.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "base/os/deferred_unlink.h"
+#include "base/os/thread.h"
+#include "base/os/write_all.h"
+#include "base/os/writeback.h"
+#include "kv/index/index_cache_format.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+struct index_cache_reading {
+    pthread_t thread;
+    int fd;
+    struct index_cache *image;
+};
+
+static char *path_of(const char *snap_dir, const char *ending)
+{
+    return mem_printf("%s/" INDEX_CACHE_FILE_NAME "%s", snap_dir, ending);
+}
+
+/* --- reading ------------------------------------------------------------------------------------------------------ */
+
+static bool read_piece(void *arg, uint8_t *to, size_t len)
+{
+    const struct index_cache_reading *saved = arg;
+    while (len > 0) {
+        ssize_t n = read(saved->fd, to, len);
+        if (n == 0 || (n < 0 && errno != EINTR)) {
+            return false;
+        }
+        to += n < 0 ? 0 : n;
+        len -= n < 0 ? 0 : (size_t)n;
+    }
+    return true;
+}
+
+static void *run(void *arg)
+{
+    struct index_cache_reading *saved = arg;
+    saved->image = index_cache_read(read_piece, saved);
+    return NULL;
+}
+
+struct index_cache_reading *index_cache_file_begin(const char *snap_dir)
+{
+    char *path = path_of(snap_dir, "");
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    free(path);
+    if (fd < 0) {
+        return NULL;
+    }
+    struct index_cache_reading *saved = mem_zalloc(sizeof *saved);
+    saved->fd = fd;
+    thread_start(&saved->thread, "index-cache", run, saved);
+    return saved;
+}
+
+struct kv_rows *index_cache_file_rows(const struct index_cache_reading *saved)
+{
+    return saved == NULL ? kv_rows_new() : kv_rows_count();
+}
+
+/* What a crash left of the last piece would hide those that come behind it. */
+static void cut_end(struct index_cache_reading *saved)
+{
+    if (saved->image != NULL && ftruncate(saved->fd, (off_t)saved->image->bytes) != 0) {
+        index_cache_free(saved->image);
+        saved->image = NULL;
+    }
+}
+
+void index_cache_file_end(struct index_cache_reading *saved, struct kv_rows *rows)
+{
+    if (saved != NULL) {
+        pthread_join(saved->thread, NULL);
+        cut_end(saved);
+        close(saved->fd);
+        kv_rows_from_cache(rows, saved->image);
+        free(saved);
+    }
+}
+
+void index_cache_file_trim(const char *snap_dir, const struct kv *kv)
+{
+    char *path = path_of(snap_dir, "");
+    if (!kv_index_cache_exists(kv) && deferred_unlink(path) == 0) {
+        log_info("the index that was left is not this store's; it is built anew");
+    }
+    free(path);
+}
+
+/* --- writing ------------------------------------------------------------------------------------------------------ */
+
+/* The next start needs some itself: an index takes about a tenth of what small keys take in the store, and much less than
+ * that of larger values. */
+static int open_new(struct index_cache_file *file)
+{
+    struct statvfs disk;
+    char *path = path_of(file->snap_dir, ".new"), *store = mem_printf("%s/db", file->snap_dir);
+    struct stat info = {0};
+    bool room = stat(store, &info) == 0 && statvfs(file->snap_dir, &disk) == 0 &&
+                (uint64_t)disk.f_bavail * disk.f_frsize > (uint64_t)info.st_size;
+    file->fd = room ? open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600) : -1;
+    file->open = file->fd >= 0;
+    file->written = file->settled = 0;
+    free(store);
+    free(path);
+    return file->open ? 0 : room ? errno : ENOSPC;
+}
+
+/* Little by little: the log is on the same disk. */
+static int write_new(struct index_cache_file *file, struct bytes piece)
+{
+    int error = write_all(file->fd, piece);
+    file->written += (int64_t)piece.len;
+    if (error == 0 && !file->ending && file->written - file->settled >= WRITEBACK_BYTES) {
+        error = writeback_file(file->fd, file->settled, file->written);
+        file->settled = file->written;
+    }
+    return error;
+}
+
+static int place_new(struct index_cache_file *file)
+{
+    char *from = path_of(file->snap_dir, ".new"), *to = path_of(file->snap_dir, "");
+    int error = deferred_unlink_rename(from, to) == 0 ? 0 : errno;
+    if (error == 0) {
+        close(file->fd);
+        file->open = false;
+    }
+    free(from);
+    free(to);
+    return error;
+}
+
+static int write_behind(const struct index_cache_file *file, struct bytes piece)
+{
+    char *path = path_of(file->snap_dir, "");
+    int fd = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
+    int error = fd < 0 ? errno : write_all(fd, piece);
+    if (fd >= 0) {
+        close(fd);
+    }
+    if (error != 0) {
+        deferred_unlink(path);
+    }
+    free(path);
+    return error;
+}
+
+static int keep(struct index_cache_file *file, const struct kv_cache_chunk *piece)
+{
+    struct bytes bytes = buffer_bytes(&piece->bytes);
+    if (piece->kind == KV_CACHE_CHUNK_APPENDED) {
+        return write_behind(file, bytes);
+    }
+    if (piece->kind == KV_CACHE_CHUNK_FIRST) {
+        index_cache_file_close(file);
+    }
+    int error = file->open ? 0 : open_new(file);
+    error = error != 0 ? error : write_new(file, bytes);
+    return error != 0 || !piece->last ? error : place_new(file);
+}
+
+int index_cache_file_append(struct index_cache_file *file, const struct kv_cache_chunk *piece)
+{
+    int error = keep(file, piece);
+    if (error != 0) {
+        log_info("the index could not be saved for the next start, which takes longer", log_str("path", file->snap_dir),
+                 log_str("error", strerror(error)));
+        index_cache_file_close(file);
+    }
+    return error == 0 ? 0 : ERR_IO;
+}
+
+void index_cache_file_close(struct index_cache_file *file)
+{
+    if (file->open) {
+        char *path = path_of(file->snap_dir, ".new");
+        close(file->fd);
+        deferred_unlink(path);
+        file->open = false;
+        free(path);
+    }
+}
+
+void index_cache_file_write(const char *snap_dir, struct kv *kv)
+{
+    struct index_cache_file file = {.snap_dir = snap_dir, .ending = true};
+    struct kv_cache_chunk piece = {0};
+    bool kept = true;
+    kv_index_cache_stop(kv); /* its beginning went to another file */
+    if (kv_all_stored(kv) && kv_index_cache_due(kv, true)) {
+        kv_index_cache_begin(kv);
+    }
+    while (kept && kv_index_cache_step(kv, SIZE_MAX, &piece)) {
+        kept = index_cache_file_append(&file, &piece) == 0;
+        kv_index_cache_state(kv, &piece, kept);
+        buffer_free(&piece.bytes);
+        piece = (struct kv_cache_chunk){0};
+    }
+}
+
+void index_cache_file_remove(const char *snap_dir)
+{
+    char *path = path_of(snap_dir, "");
+    deferred_unlink(path);
+    free(path);
+}

@@ -1,0 +1,24 @@
+/* Syncs of the write-ahead log that take long, told in etcd's words; and one that does not end, while it lasts. */
+#ifndef SERVER_STORAGE_SLOW_SYNC_H
+#define SERVER_STORAGE_SLOW_SYNC_H
+
+#include "base/containers/histogram.h"
+#include "base/net/loop.h"
+
+struct slow_sync {
+    _Atomic uint64_t begun_ns; /* 0 = none is under way */
+    struct loop *loop;
+    struct loop_timer patience;
+    struct histogram took;
+};
+
+/* On the log's thread, around each sync. */
+void slow_sync_begin(struct slow_sync *sync);
+void slow_sync_end(struct slow_sync *sync);
+
+/* On the loop. */
+void slow_sync_init(struct slow_sync *sync, struct loop *loop);
+void slow_sync_expected(struct slow_sync *sync); /* something was given to the log's thread */
+void slow_sync_close(struct slow_sync *sync);
+
+#endif

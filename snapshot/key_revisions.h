@@ -1,0 +1,40 @@
+/* The newest revision of each key, for whoever goes through the rows of bucket `key` in their order: keys as 128-bit
+ * hashes, so that a million of them take 32 MB. */
+#ifndef SNAPSHOT_KEY_REVISIONS_H
+#define SNAPSHOT_KEY_REVISIONS_H
+
+#include "base/bytes.h"
+
+struct key_revision {
+    uint64_t hash[2]; /* the second is never 0 in one that is used */
+    uint64_t main;
+    uint32_t sub;
+    bool live;
+};
+
+enum { KEY_REVISIONS_QUEUE = 16 };
+
+/* Zero-initialised is empty. */
+struct key_revisions {
+    struct key_revision *slots;
+    size_t mask, used;
+    size_t live; /* keys whose newest change is no tombstone: after key_revisions_settle */
+    /* Rows whose slot is on its way from memory. */
+    struct key_revision queue[KEY_REVISIONS_QUEUE];
+    unsigned first, queued;
+};
+
+/* Of a row: its key is a revision of 17 or 18 bytes (kv/mvcc/row.h); a value that is no KeyValue counts as one without a
+ * key. */
+void key_revisions_take(struct key_revisions *notes, struct bytes revision, struct bytes value);
+/* After the last row. */
+void key_revisions_settle(struct key_revisions *notes);
+/* Is this row's change its key's newest, and no tombstone? */
+bool key_revisions_is_newest(const struct key_revisions *notes, struct bytes revision, struct bytes value);
+bool key_revisions_is_tombstone(struct bytes revision);
+void key_revisions_free(struct key_revisions *notes);
+
+/* Field 1 of a KeyValue; false: it is none. */
+bool key_revisions_key(struct bytes value, struct bytes *key);
+
+#endif

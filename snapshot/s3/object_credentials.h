@@ -1,0 +1,48 @@
+/* AWS credentials for signing requests. They are renewed five minutes before they expire, and when the server rejects
+ * them. If a renewal fails, the current keys stay in use until they expire.
+ *
+ *   env            AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN
+ *   web-identity   the token in AWS_WEB_IDENTITY_TOKEN_FILE, exchanged at STS for keys of AWS_ROLE_ARN
+ *   container      AWS_CONTAINER_CREDENTIALS_RELATIVE_URI or _FULL_URI, with AWS_CONTAINER_AUTHORIZATION_TOKEN[_FILE]
+ *   file:PATH      a shared credentials file: the profile AWS_PROFILE, or "default"
+ *   imds           the instance metadata service (version 2), or AWS_EC2_METADATA_SERVICE_ENDPOINT. Only on request,
+ *                  because in a container it hangs or grants the node's permissions.
+ *
+ * "": the first of env, web-identity and container whose variables are set, then the user's shared credentials file.
+ * Thread: the owner's. */
+#ifndef SNAPSHOT_S3_OBJECT_CREDENTIALS_H
+#define SNAPSHOT_S3_OBJECT_CREDENTIALS_H
+
+#include "snapshot/s3/object_http.h"
+#include "snapshot/s3/object_sign.h"
+
+enum { OBJECT_KEY_BYTES = 256, OBJECT_TOKEN_BYTES = 16384 };
+
+struct credentials_keys {
+    char id[OBJECT_KEY_BYTES], secret[OBJECT_KEY_BYTES], token[OBJECT_TOKEN_BYTES];
+    int64_t expires_s; /* INT64_MAX = never; 0 = there are no keys */
+};
+
+struct object_credentials {
+    struct object_http *http; /* the owner's; set with the source */
+    const char *source;       /* "" or one of those above */
+
+    /* private */
+    struct credentials_keys keys;
+    int64_t renew_s;
+    char reason[700];
+};
+
+/* NULL, or what is wrong with a name of a source. */
+const char *object_credentials_check(struct arena *arena, const char *source);
+/* For tools: the source that KEDGE_BACKUP_CREDENTIALS names; "" without it. As above. */
+const char *object_credentials_chosen(struct arena *arena, const char **source);
+
+/* 0: *key is valid until the next call. ERR_AGAIN: a service did not respond, and a retry may help. ERR_INVALID: the
+ * credentials are missing or were refused. After an error `reason` says why. */
+int object_credentials_get(struct object_credentials *c, const char *region, struct object_key *key);
+
+/* The server rejected the keys: the next call reads them again. */
+void object_credentials_forget(struct object_credentials *c);
+
+#endif

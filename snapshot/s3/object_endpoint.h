@@ -1,0 +1,36 @@
+/* Where a service is: "https://host:port", and by whom it is reached. Any thread. */
+#ifndef SNAPSHOT_S3_OBJECT_ENDPOINT_H
+#define SNAPSHOT_S3_OBJECT_ENDPOINT_H
+
+#include "base/arena.h"
+
+enum { OBJECT_HOST_BYTES = 254 };
+
+struct object_endpoint {
+    bool tls;
+    char host[OBJECT_HOST_BYTES]; /* without the brackets of an IPv6 address */
+    int port;                     /* 443 or 80 if none was given */
+};
+
+/* *rest: the path and what follows, "" = none; a view into the text. NULL, or what is wrong with it. */
+const char *object_endpoint_parse(struct arena *arena, const char *text, struct object_endpoint *out,
+                                  const char **rest);
+
+/* As the Host header has it: without a port that goes without saying. */
+void object_endpoint_print(const struct object_endpoint *place, struct buffer *out);
+
+/* This machine itself, by name or address. */
+bool object_endpoint_is_loopback(const struct object_endpoint *place);
+
+struct object_proxy {
+    struct object_endpoint place;
+    const char *login; /* "user:password" after percent-decoding, or NULL */
+};
+
+/* Who is asked for a way to an https:// place: HTTPS_PROXY (or https_proxy), unless NO_PROXY names the host, a domain of it
+ * ("example.com", ".example.com", "*.example.com"), its address's network ("10.0.0.0/8") or "*". Loopback is always reached directly. True
+ * if there is somebody; *error: a proxy that cannot be used. */
+bool object_proxy_find(struct arena *arena, const struct object_endpoint *to, struct object_proxy *out,
+                       const char **error);
+
+#endif

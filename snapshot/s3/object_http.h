@@ -1,0 +1,48 @@
+/* HTTP/1.1 for threads that wait: one question after another, over a connection that is kept, by TLS and through proxies
+ * (object_proxy_find). Who waits is never held up for ever: a side that is silent ends a question, and all of it has a time
+ * that grows with what is to be carried.
+ *
+ * Thread: one at a time; `stop` and `moved` are for others. */
+#ifndef SNAPSHOT_S3_OBJECT_HTTP_H
+#define SNAPSHOT_S3_OBJECT_HTTP_H
+
+#include "snapshot/s3/object_endpoint.h"
+#include <stdatomic.h>
+
+struct object_http_question {
+    const struct object_endpoint *place;
+    const char *method, *target; /* target: "/path?query", escaped */
+    struct bytes headers;        /* lines, without Host and the length */
+    struct bytes body;
+    size_t most;        /* bytes of the answer's body; a longer one is a failure */
+    bool direct;        /* through no proxy */
+    unsigned patient_s; /* how long the other may think; 0 = a minute */
+    bool brief;         /* it is no matter if it fails: a few seconds for all of it */
+    /* May be NULL: who takes the body of an answer with a status of 2xx, piece by piece, however long it is. offset: in the
+     * body. What it returns is NULL, or why it ends here. */
+    const char *(*take)(void *owner, uint64_t offset, struct bytes piece);
+    void *owner;
+};
+
+struct object_http;
+
+/* stop: when it becomes true, a question ends soon. moved: grows when bytes have moved. Both may be NULL. */
+struct object_http *object_http_new(const atomic_bool *stop, atomic_uint *moved);
+void object_http_free(struct object_http *http); /* NULL is allowed */
+
+/* NULL: an answer has come, whole. Otherwise why none has; valid until the next question. */
+const char *object_http_ask(struct object_http *http, const struct object_http_question *question);
+
+/* The failure is permanent (a wrong setting, an untrusted certificate, an oversized response): a retry cannot help. */
+bool object_http_refused(const struct object_http *http);
+
+/* Of the last answer. */
+int object_http_status(const struct object_http *http); /* 0 = none has begun */
+struct bytes object_http_body(const struct object_http *http);
+struct bytes object_http_header(const struct object_http *http, const char *name); /* data NULL = none */
+
+/* Waits, for less if it is stopped. */
+void object_http_pause(struct object_http *http, uint64_t ms);
+bool object_http_stopped(const struct object_http *http);
+
+#endif

@@ -1,0 +1,17 @@
+/* What helps against an error of a store of objects, by its name or, where an answer has none (a HEAD's, a proxy's), by its
+ * status. Pure. */
+#ifndef SNAPSHOT_S3_OBJECT_RETRY_H
+#define SNAPSHOT_S3_OBJECT_RETRY_H
+
+enum object_retry {
+    OBJECT_FINAL, /* nothing: it is told word for word */
+    OBJECT_WAIT,  /* the same again, later */
+    OBJECT_CARRY, /* bytes changed on the way: again, but not for ever, for then this machine's memory changes them */
+    OBJECT_CLOCK, /* the store's time in place of this machine's */
+    OBJECT_KEYS,  /* new credentials */
+    OBJECT_ELSEWHERE /* another region, or another address */
+};
+
+enum object_retry object_retry(int status, const char *code);
+
+#endif

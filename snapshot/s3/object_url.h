@@ -1,0 +1,38 @@
+/* URLs of objects, and of folders of them:
+ *
+ *   s3://BUCKET/PATH?endpoint=https://HOST:PORT&region=R&path-style=1&sse=aws:kms&kms-key=K&lock=30d
+ *   https://HOST/PATH      something to read, as it stands
+ *
+ * What is not given comes from AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL, AWS_REGION or AWS_DEFAULT_REGION; then it is AWS in
+ * us-east-1. The bucket stands in the path at other endpoints than AWS', unless path-style=0. Any thread. */
+#ifndef SNAPSHOT_S3_OBJECT_URL_H
+#define SNAPSHOT_S3_OBJECT_URL_H
+
+#include "snapshot/s3/object_endpoint.h"
+
+struct object_url {
+    const char *bucket;   /* NULL: https:// */
+    const char *path;     /* without slashes at its ends; https://: with all that follows the host */
+    const char *endpoint; /* "" = AWS */
+    const char *region;
+    bool path_style;
+    const char *sse, *kms_key; /* "" = the bucket's own way */
+    int64_t lock_s;            /* each object can't be removed for so long; 0 = it can */
+};
+
+/* Is this a URL, and not the name of a file? */
+bool object_url_is_one(const char *text);
+/* NULL, or what is wrong and what would be right. All texts are the arena's. */
+const char *object_url_parse(struct arena *arena, const char *text, struct object_url *out);
+/* The URL of the folder that an object is in, with the same parameters, and the object's name in it. */
+const char *object_url_parent(struct arena *arena, const char *url, const char **name);
+/* The URL of an object in a folder. */
+const char *object_url_inside(struct arena *arena, const char *folder, const char *name);
+/* AWS's endpoint for a service ("s3", "sts") in a region. The domain depends on the region's partition. */
+const char *object_url_of_service(struct arena *arena, const char *service, const char *region);
+/* Where requests for the bucket go in this region, and what comes before an object's name in their path: "/" or "/BUCKET/".
+ */
+const char *object_url_place(struct arena *arena, const struct object_url *url, const char *region,
+                             struct object_endpoint *out, const char **before);
+
+#endif

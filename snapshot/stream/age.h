@@ -1,0 +1,72 @@
+/* Backups for a public key, in the format of age (c2sp.org/age, version 1), so that `age -d` opens them: a header that
+ * has the file's own random key sealed for each recipient, then chunks of 64 KiB, each with a seal of its own. They can
+ * be opened one by one, and none can be changed, left out, moved or cut off unnoticed.
+ *
+ * Who writes one keeps the file's own key for as long as it reads back what it wrote. Nobody else opens it without an
+ * identity of a recipient.
+ *
+ * Recipients are X25519 keys (age1…), identities their secret halves (AGE-SECRET-KEY-1…), as age-keygen makes them. */
+#ifndef SNAPSHOT_STREAM_AGE_H
+#define SNAPSHOT_STREAM_AGE_H
+
+#include "base/arena.h"
+#include "snapshot/stream/source.h"
+
+enum {
+    AGE_KEY_BYTES = 32,
+    AGE_FILE_KEY_BYTES = 16,
+    AGE_RECIPIENTS = 14,  /* of one file */
+    AGE_IDENTITIES = 64,  /* that are tried */
+    AGE_SHORT_BYTES = 16, /* of a recipient, where it is only named */
+    AGE_NAMES_BYTES = 256,
+    AGE_REASON_BYTES = 160,
+};
+
+/* --- keys --------------------------------------------------------------------------------------------------------- */
+
+struct age_recipients {
+    uint8_t keys[AGE_RECIPIENTS][AGE_KEY_BYTES];
+    size_t count;
+    char names[AGE_NAMES_BYTES]; /* how they begin: "age1ql3z7hjy54pw,age1…" */
+};
+
+/* What may open a file: identities, or the file's own key. Zeroed: nothing. */
+struct age_keys {
+    uint8_t secrets[AGE_IDENTITIES][AGE_KEY_BYTES];
+    size_t count;
+    bool has_file_key;
+    uint8_t file_key[AGE_FILE_KEY_BYTES];
+};
+
+/* "age1…,age1…". NULL, or what is wrong (in the arena). */
+const char *age_recipients_parse(struct arena *arena, const char *text, struct age_recipients *out);
+/* An identity file: one a line, empty lines and those with # in front are passed over. No text of it is in the
+ * reason. */
+const char *age_identities_parse(struct arena *arena, struct bytes text, struct age_keys *out);
+
+/* --- sealing ------------------------------------------------------------------------------------------------------ */
+
+struct age_sealer;
+/* What comes out is appended. */
+struct age_sealer *age_sealer_new(const struct age_recipients *recipients, struct buffer *out);
+void age_sealer_add(struct age_sealer *sealer, struct bytes part, struct buffer *out);
+void age_sealer_end(struct age_sealer *sealer, struct buffer *out);
+void age_sealer_keys(const struct age_sealer *sealer, struct age_keys *out); /* the file's own */
+void age_sealer_free(struct age_sealer *sealer);                             /* NULL is allowed */
+
+/* --- opening: a source over a source, which outlives it ----------------------------------------------------------- */
+
+/* By how it begins; as snapshot_source_begins. */
+int age_is_sealed(struct snapshot_source *source, int *error_number);
+
+struct age_opener;
+/* 0; ERR_CORRUPT_DATA: nothing of `keys` opens it, or it is damaged; or the source's error. Then the reason says why. The last
+ * chunk is opened at once, so that a file that was cut off is known as that. */
+int age_opener_open(struct snapshot_source *sealed, const struct age_keys *keys, struct age_opener **out,
+                    char reason[AGE_REASON_BYTES]);
+struct snapshot_source *age_opener_source(struct age_opener *opener);
+/* After a read that failed: "offset N: …", which chunk is damaged; "" = the disk failed. */
+const char *age_opener_damage(const struct age_opener *opener);
+void age_opener_free(struct age_opener *opener); /* NULL is allowed */
+
+#endif

@@ -1,0 +1,25 @@
+/* What a snapshot may be wrapped in where it is stored: zstd (snapshot/stream/zstd.h), and age around that or alone
+ * (snapshot/stream/age.h). How it begins tells. What is in neither stays as it is. */
+#ifndef SNAPSHOT_STREAM_WRAPPING_H
+#define SNAPSHOT_STREAM_WRAPPING_H
+
+#include "snapshot/stream/age.h"
+#include "snapshot/stream/zstd.h"
+
+struct snapshot_wrapping {
+    struct snapshot_source *inside; /* the snapshot itself */
+    char reason[AGE_REASON_BYTES];
+
+    /* private */
+    struct age_opener *age;
+    struct zstd_unpacker *zstd;
+};
+
+/* The stored one outlives it. keys: NULL = none. 0, ERR_CORRUPT_DATA, or the error of a read that
+ * failed, with the reason. */
+int snapshot_wrapping_open(struct snapshot_wrapping *w, struct snapshot_source *stored, const struct age_keys *keys);
+/* After a read of the inside that failed: what is damaged; NULL = the disk failed. */
+const char *snapshot_wrapping_damage(const struct snapshot_wrapping *w);
+void snapshot_wrapping_close(struct snapshot_wrapping *w); /* also after an error; zeroed is allowed */
+
+#endif

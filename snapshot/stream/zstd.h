@@ -1,0 +1,35 @@
+/* A snapshot in zstd, in pieces that can be unpacked one by one: each MiB is a frame of its own, and a table of them
+ * stands at the end, in a frame that zstd passes over ("seekable format" of zstd's contrib folder). `zstd -d` unpacks
+ * it; a reader that goes here and there in it, as snapshot/bbolt/reader.h does, needs no room for the whole.
+ *
+ * The table:  5e 2a 4d 18, u32 length of the rest, {u32 packed, u32 unpacked} for each frame, u32 frames, u8 0,
+ * b1 ea 92 8f; all little-endian. */
+#ifndef SNAPSHOT_STREAM_ZSTD_H
+#define SNAPSHOT_STREAM_ZSTD_H
+
+#include "snapshot/stream/source.h"
+
+enum { ZSTD_PIECE = 1 << 20, ZSTD_TABLE_MAX = 1 << 26 };
+
+/* To how many percent of its size it would shrink, judged by a sample. */
+unsigned zstd_percent(struct bytes content);
+
+/* --- packing ------------------------------------------------------------------------------------------------------ */
+struct zstd_packer;
+struct zstd_packer *zstd_packer_new(void);
+void zstd_packer_free(struct zstd_packer *packer); /* NULL is allowed */
+/* What comes out is appended. */
+void zstd_packer_add(struct zstd_packer *packer, struct bytes part, struct buffer *out);
+void zstd_packer_end(struct zstd_packer *packer, struct buffer *out);
+
+/* --- unpacking: a source over a source, which outlives it --------------------------------------------------------- */
+struct zstd_unpacker;
+/* 0; ERR_CORRUPT_DATA: it has no such table, or the table makes no sense; or the source's error. Then *reason (constant
+ * text) says why. */
+int zstd_unpacker_open(struct snapshot_source *packed, struct zstd_unpacker **out, const char **reason);
+struct snapshot_source *zstd_unpacker_source(struct zstd_unpacker *unpacker);
+void zstd_unpacker_free(struct zstd_unpacker *unpacker); /* NULL is allowed */
+/* After a read of the source that failed: a frame is damaged (constant text). NULL = the disk failed. */
+const char *zstd_unpacker_damage(const struct zstd_unpacker *unpacker);
+
+#endif

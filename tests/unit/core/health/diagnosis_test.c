@@ -1,0 +1,165 @@
+/* Rules that chaos/sim/diagnose.c cannot break a cluster for: what members say is made up here. */
+#include "core/health/diagnosis.h"
+
+#include "kv/rpc.pb-c.h"
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+enum { COUNT = 3 };
+
+/* Three members that are well: b leads. */
+struct cluster {
+    struct arena arena;
+    struct diagnosis_member members[COUNT];
+    Kedgepb__Vitals said[COUNT];
+    Kedgepb__Pace writes, syncs;
+    Kedgepb__Flood flood;
+};
+
+static void begin(struct cluster *c)
+{
+    static const char *const names[COUNT] = {"a", "b", "c"};
+    *c = (struct cluster){0};
+    kedgepb__pace__init(&c->writes);
+    kedgepb__pace__init(&c->syncs);
+    kedgepb__flood__init(&c->flood);
+    for (size_t i = 0; i < COUNT; i++) {
+        Kedgepb__Vitals *said = &c->said[i];
+        kedgepb__vitals__init(said);
+        said->id = 10 + i;
+        said->version = "3.7.1";
+        said->leader = 11;
+        said->leader_ms = 100000;
+        said->applied = 70000;
+        said->quota = 2000000000;
+        said->size = 1000000;
+        said->wall_ms = 1798127012345;
+        said->writes = &c->writes;
+        said->syncs = &c->syncs;
+        said->flood = &c->flood;
+        c->members[i] = (struct diagnosis_member){.id = said->id, .name = names[i], .said = said};
+    }
+}
+
+/* The sentence, and that it is this; then all is well again. */
+static void check(struct cluster *c, bool healthy, const char *sentence)
+{
+    const struct diagnosis diagnosis = diagnose(&c->arena, c->members, COUNT);
+    assert_string_equal(diagnosis.sentence, sentence);
+    assert_int_equal(diagnosis.healthy, healthy);
+    assert_int_equal(*diagnosis.next == '\0', healthy);
+    arena_free(&c->arena);
+    begin(c);
+}
+
+static void test_what_is_wrong_has_a_sentence(void **state)
+{
+    (void)state;
+    struct cluster c;
+    Kedgepb__Alarm alarm = KEDGEPB__ALARM__INIT, *alarms[] = {&alarm};
+    begin(&c);
+    check(&c, true, "Healthy.");
+
+    alarm.member = 12;
+    alarm.type = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
+    c.said[0].alarms = alarms;
+    c.said[0].n_alarms = 1;
+    check(&c, false, "Writes are refused: c holds other data than the rest.");
+
+    alarm.type = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
+    c.said[0].alarms = alarms;
+    c.said[0].n_alarms = 1;
+    c.said[2].size = 1999000000;
+    check(&c, false, "Writes are refused: the store of c has reached its quota.");
+
+    c.said[1].size = 1700000000;
+    check(&c, false, "The store of b is nearly at its quota: 85 % of it.");
+
+    c.flood.group = (ProtobufCBinaryData){.data = (uint8_t *)"/registry/x/", .len = 12};
+    c.flood.writes_per_s = c.flood.new_keys_per_s = 950;
+    c.flood.full_in_s = 600;
+    check(&c, false, "/registry/x/ fills the store: 950 new keys a second, and the quota is reached in 11 minutes.");
+
+    c.flood.group = (ProtobufCBinaryData){.data = (uint8_t *)"/registry/x/", .len = 12};
+    c.flood.writes_per_s = 9000;
+    c.writes.ms = 420;
+    check(&c, false, "Writes take 420 ms: there are 9000 a second to /registry/x/.");
+
+    Kedgepb__Pace slow = KEDGEPB__PACE__INIT;
+    slow.ms = 500;
+    c.said[2].syncs = &slow;
+    c.writes.ms = 501;
+    check(&c, false, "Writes take 501 ms: the disk of c needs 500 ms to sync.");
+
+    c.said[2].applied = 1000;
+    check(&c, false, "c: thousands of changes behind the others.");
+
+    c.said[0].leader_changes = 7;
+    check(&c, false, "The leader changed 7 times in ten minutes.");
+
+    c.said[2].version = "3.6.0";
+    check(&c, false, "c has version 3.6.0, and others have 3.7.1.");
+}
+
+/* Nobody has to look for what an election has held up. */
+static void test_an_election_is_no_slow_network(void **state)
+{
+    (void)state;
+    struct cluster c;
+    begin(&c);
+    c.writes.ms = 1900;
+    check(&c, false, "Writes take 1900 ms, and no disk is slow: look at the network.");
+    c.writes.ms = 1900;
+    c.said[0].leader_ms = c.said[2].leader_ms = 3000;
+    check(&c, true, "Healthy.");
+    c.writes.waiting_ms = 1900;
+    c.members[1].said = NULL; /* it led */
+    check(&c, false, "The cluster works without b, which does not answer.");
+}
+
+static void test_health_may_lack_something(void **state)
+{
+    (void)state;
+    struct cluster c;
+    begin(&c);
+    c.said[0].last_backup = c.said[0].wall_ms / 1000 - 30 * 3600;
+    check(&c, true, "Healthy; the last backup is 30 hours old.");
+    c.said[0].last_backup = c.said[0].wall_ms / 1000 - 20 * 3600;
+    check(&c, true, "Healthy.");
+}
+
+static void test_a_member_that_joins_waits_for_the_others(void **state)
+{
+    (void)state;
+    struct arena arena = {0};
+    const struct diagnosis diagnosis = diagnose(&arena, NULL, 0);
+    assert_false(diagnosis.healthy);
+    assert_non_null(strstr(diagnosis.sentence, "it waits for the cluster that it joins"));
+    arena_free(&arena);
+}
+
+/* An etcd among them says that it is there, and no more. */
+static void test_who_says_little_is_not_ill(void **state)
+{
+    (void)state;
+    struct cluster c;
+    begin(&c);
+    kedgepb__vitals__init(&c.said[0]);
+    check(&c, true, "Healthy.");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_what_is_wrong_has_a_sentence),
+        cmocka_unit_test(test_an_election_is_no_slow_network),
+        cmocka_unit_test(test_health_may_lack_something),
+        cmocka_unit_test(test_a_member_that_joins_waits_for_the_others),
+        cmocka_unit_test(test_who_says_little_is_not_ill),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

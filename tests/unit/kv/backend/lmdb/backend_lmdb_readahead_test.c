@@ -1,0 +1,97 @@
+/* What a view of a store that is not in memory fetches ahead, and what it leaves there. */
+#include "base/log.h"
+#include "tests/support/lmdb_fixture.h"
+#include "tests/support/test_file.h"
+#include <fcntl.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+static bool visit_few(void *arg, struct bytes key, struct bytes value)
+{
+    (void)key;
+    (void)value;
+    return ++*(unsigned *)arg < 100;
+}
+
+enum { MIB = 1 << 20 };
+
+/* 20 MB, and none of them in memory. */
+static struct backend *open_cold(struct lmdb_fixture *f)
+{
+    struct backend_lmdb_config config = {.path = f->path, .map_bytes = 64 << 20, .unchecked = true};
+    struct backend *b = lmdb_fixture_open(f, 64 << 20);
+    for (uint64_t first = 0; first < 5000; first += 1000) {
+        assert_int_equal(lmdb_fixture_put(b, first, 1000, 4000), 0);
+    }
+    backend_close(b);
+    if (!test_file_cool(f->path)) {
+        skip();
+    }
+    assert_int_equal(backend_open_lmdb(&config, &b, NULL), 0);
+    return b;
+}
+
+static void test_a_view_reads_ahead(void **state)
+{
+    struct lmdb_fixture *f = *state;
+    enum { AHEAD = MIB / 2 };
+    struct backend *b = open_cold(f);
+    struct backend_read *view;
+    unsigned seen = 0;
+    assert_int_equal(backend_view_open(b, &view), 0);
+    assert_int_equal(backend_scan(view, BACKEND_KEY, bytes_str("\0"), visit_few, &seen), 0); /* less than AHEAD */
+    size_t in = 0;
+    for (int i = 0; i < 1000 && (in = test_file_in_memory(f->path, AHEAD, MIB)) < AHEAD; i++) {
+        usleep(10000);
+    }
+    assert_int_equal(in, AHEAD);
+    /* So much would stand before the log's syncs. */
+    assert_true(test_file_in_memory(f->path, 3 * MIB, 8 * MIB) < 400000);
+    backend_view_close(view);
+    backend_close(b);
+}
+
+static bool visit_all(void *arg, struct bytes key, struct bytes value)
+{
+    visit_few(arg, key, value);
+    return true;
+}
+
+static void test_a_view_leaves_in_memory_what_was_there_and_little_else(void **state)
+{
+    struct lmdb_fixture *f = *state;
+    struct backend *b = open_cold(f);
+    struct backend_read *view;
+    unsigned seen = 0;
+    uint8_t page[4096];
+    int fd = open(f->path, O_RDONLY | O_CLOEXEC);
+    posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
+    const size_t from = 2 * MIB + 5 * sizeof page, to = 3 * MIB - 5 * sizeof page; /* in the midst of windows */
+    for (size_t at = from; at < to; at += sizeof page) {
+        assert_int_equal(pread(fd, page, sizeof page, (off_t)at), sizeof page);
+    }
+    close(fd);
+    assert_int_equal(backend_view_open(b, &view), 0);
+    assert_int_equal(backend_scan(view, BACKEND_KEY, (struct bytes){0}, visit_all, &seen), 0);
+    assert_int_equal(seen, 5000);
+    assert_int_equal(test_file_in_memory(f->path, from, to), to - from);
+    assert_true(test_file_in_memory(f->path, 4 * MIB, 12 * MIB) < 8 * MIB / 4);
+    backend_view_close(view);
+    backend_close(b);
+}
+
+int main(void)
+{
+    log_configure(LOG_FATAL, LOG_JSON);
+    const struct CMUnitTest tests[] = {
+#define TEST(name) cmocka_unit_test_setup_teardown(name, lmdb_fixture_setup, lmdb_fixture_teardown)
+        TEST(test_a_view_reads_ahead),
+        TEST(test_a_view_leaves_in_memory_what_was_there_and_little_else),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,149 @@
+#include "base/random.h"
+#include "tests/support/kv_fixture.h"
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+static const char *group_text(const char *key, size_t skip, unsigned parts)
+{
+    static char text[64];
+    bool direct;
+    struct bytes group = traffic_group(bytes_str(key), skip, parts, &direct);
+    snprintf(text, sizeof text, "%.*s%s", (int)group.len, (const char *)group.data, direct ? "!" : "");
+    return text;
+}
+
+static void test_a_group_is_a_kind_of_objects(void **state)
+{
+    (void)state;
+    assert_string_equal(group_text("/registry/pods/ns/a", 0, 0), "/registry/pods/");
+    assert_string_equal(group_text("/registry/kyverno.io/reports/ns/a", 0, 0), "/registry/kyverno.io/reports/");
+    assert_string_equal(group_text("/registry/kyverno.io/a", 0, 0), "/registry/kyverno.io/!");
+    assert_string_equal(group_text("registry/pods/a", 0, 0), "registry/pods/");
+    assert_string_equal(group_text("//a//b/c", 0, 0), "//a//b/");
+    assert_string_equal(group_text("/a.b/c/d", 0, 0), "/a.b/c/");
+    assert_string_equal(group_text("plain", 0, 0), "!");
+    assert_string_equal(group_text("/registry/pods/ns/a", 15, 1), "/registry/pods/ns/");
+    assert_string_equal(group_text("/registry/pods/a", 15, 1), "/registry/pods/!");
+}
+
+struct sums {
+    uint64_t keys, bytes;
+    unsigned groups;
+    char text[512];
+};
+
+static struct sums usage_of(struct kv *kv, const char *prefix, unsigned parts)
+{
+    struct sums sums = {0};
+    struct kv_usage usage;
+    struct kv_group group;
+    kv_usage_begin(&usage, bytes_str(prefix), parts);
+    while (kv_usage_next(kv, &usage, &group)) {
+        size_t len = strlen(sums.text);
+        sums.keys += group.keys;
+        sums.bytes += group.bytes;
+        sums.groups++;
+        snprintf(sums.text + len, sizeof sums.text - len, "%.*s%s=%d ", (int)group.name.len,
+                 (const char *)group.name.data, group.direct ? "!" : "", (int)group.keys);
+    }
+    kv_usage_end(&usage);
+    return sums;
+}
+
+static void test_groups_have_their_live_keys(void **state)
+{
+    (void)state;
+    struct kv_fixture bed;
+    kv_fixture_open(&bed, &(struct kv_config){0});
+    static const char *const keys[] = {"/r/pods/a/1", "/r/pods/a/2", "/r/pods/b/1", "/r/pods/z", "/r/x.io/kind/1",
+                                       "/r/aaa",      "/r/zzz",      "/top",        "plain",     "plain2"};
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        kv_fixture_put(&bed, keys[i], "v", 0);
+    }
+    assert_string_equal(usage_of(bed.kv, "", 0).text, "/r/!=1 /r/pods/=4 /r/x.io/kind/=1 /r/!=1 /!=1 !=2 ");
+    assert_string_equal(usage_of(bed.kv, "/r/pods/", 1).text, "/r/pods/a/=2 /r/pods/b/=1 /r/pods/!=1 ");
+    assert_string_equal(usage_of(bed.kv, "/nothing", 0).text, "");
+    kv_fixture_delete(&bed, "/r/pods/", kv_fixture_bytes("/r/pods0"));
+    assert_string_equal(usage_of(bed.kv, "", 0).text, "/r/!=1 /r/pods/=0 /r/x.io/kind/=1 /r/!=1 /!=1 !=2 ");
+    kv_fixture_close(&bed);
+}
+
+/* Whatever the names are: each live key is in exactly one piece. */
+static void test_pieces_add_up(void **state)
+{
+    (void)state;
+    struct kv_fixture bed;
+    struct random random;
+    random_seed(&random, 5);
+    kv_fixture_open(&bed, &(struct kv_config){0});
+    for (int i = 0; i < 600; i++) {
+        char key[16];
+        size_t len = 1 + random_below(&random, 10);
+        for (size_t j = 0; j < len; j++) {
+            key[j] = "/ab.\xff"[random_below(&random, 5)];
+        }
+        key[len] = '\0';
+        kv_fixture_put(&bed, key, "v", 0);
+    }
+    uint64_t keys = kv_stats(bed.kv).keys;
+    for (unsigned parts = 0; parts < 5; parts++) {
+        assert_int_equal(usage_of(bed.kv, "", parts).keys, keys);
+    }
+    kv_fixture_close(&bed);
+}
+
+static void test_traffic_is_counted_by_group(void **state)
+{
+    (void)state;
+    struct traffic *traffic = traffic_new(3);
+    struct traffic_counts counts;
+    traffic_wrote(traffic, bytes_str("/r/pods/a/1"), 10);
+    traffic_wrote(traffic, bytes_str("/r/pods/b/1"), 20);
+    traffic_wrote(traffic, bytes_str("/r/x"), 1);
+    traffic_read(traffic, bytes_str("/r/pods/"), 100);
+    assert_true(traffic_of(traffic, bytes_str("/r/pods/"), false, &counts));
+    assert_int_equal(counts.writes, 2);
+    assert_int_equal(counts.written_bytes, 30);
+    assert_int_equal(counts.read_bytes, 100);
+    assert_true(traffic_of(traffic, bytes_str("/r/"), false, &counts));
+    assert_int_equal(counts.writes, 3);
+    assert_true(traffic_of(traffic, bytes_str("/r/"), true, &counts));
+    assert_int_equal(counts.writes, 1);
+    assert_false(traffic_of(traffic, bytes_str("/r/pods/a/"), false, &counts));
+    assert_true(traffic_of(traffic, (struct bytes){0}, false, &counts)); /* as a request without a prefix has it */
+    assert_int_equal(counts.writes, 3);
+    traffic_free(traffic);
+}
+
+/* Paths without end don't take memory without end, and leave the busy groups alone. */
+static void test_busy_groups_stay(void **state)
+{
+    (void)state;
+    struct traffic *traffic = traffic_new(3);
+    struct traffic_counts counts;
+    for (int i = 0; i < 20000; i++) {
+        char key[32];
+        snprintf(key, sizeof key, "/r/%d/x", i);
+        traffic_wrote(traffic, bytes_str(key), 1);
+        traffic_wrote(traffic, bytes_str("/r/pods/x"), 1);
+    }
+    traffic_of(traffic, bytes_str("/r/pods/"), false, &counts);
+    assert_int_equal(counts.writes, 20000);
+    traffic_free(traffic);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_group_is_a_kind_of_objects),
+        cmocka_unit_test(test_groups_have_their_live_keys),
+        cmocka_unit_test(test_pieces_add_up),
+        cmocka_unit_test(test_traffic_is_counted_by_group),
+        cmocka_unit_test(test_busy_groups_stay),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

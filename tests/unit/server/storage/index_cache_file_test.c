@@ -1,0 +1,117 @@
+/* The file that a member leaves for its next start. That starts use it, and when they don't, is for
+ * tests/e2e/saved_index_test.py and tests/unit/kv/recovery/load_test.c. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "base/log.h"
+#include "server/storage/index_cache_file.h"
+#include "tests/support/kv_fixture.h"
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { KEYS = 800, KEY_BYTES = 1000 }; /* an image of four pieces */
+
+struct bed {
+    struct kv_fixture kv;
+    char folder[64], file[96], new_file[112], store[96];
+};
+
+static void put(struct bed *bed, int number)
+{
+    char key[KEY_BYTES + 1];
+    snprintf(key, sizeof key, "%04d-%0*d", number, KEY_BYTES - 5, 0);
+    kv_fixture_put(&bed->kv, key, "v", 0);
+}
+
+static int set_up(void **state)
+{
+    struct bed *bed = calloc(1, sizeof *bed);
+    snprintf(bed->folder, sizeof bed->folder, "/tmp/kedge-index.XXXXXX");
+    assert_non_null(mkdtemp(bed->folder));
+    snprintf(bed->file, sizeof bed->file, "%s/" INDEX_CACHE_FILE_NAME, bed->folder);
+    snprintf(bed->new_file, sizeof bed->new_file, "%s.new", bed->file);
+    snprintf(bed->store, sizeof bed->store, "%s/db", bed->folder);
+    close(open(bed->store, O_CREAT | O_WRONLY, 0600)); /* its size says how much room there must be */
+    kv_fixture_open(&bed->kv, NULL);
+    for (int i = 0; i < KEYS; i++) {
+        put(bed, i);
+    }
+    kv_fixture_commit(&bed->kv);
+    *state = bed;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct bed *bed = *state;
+    kv_fixture_close(&bed->kv);
+    unlink(bed->file);
+    unlink(bed->new_file);
+    unlink(bed->store);
+    rmdir(bed->folder);
+    free(bed);
+    return 0;
+}
+
+static struct buffer content(const char *path)
+{
+    struct buffer out = {0};
+    struct stat info;
+    int fd = open(path, O_RDONLY);
+    assert_int_equal(fstat(fd, &info), 0);
+    assert_int_equal(read(fd, buffer_reserve(&out, (size_t)info.st_size), (size_t)info.st_size), info.st_size);
+    out.len = (size_t)info.st_size;
+    close(fd);
+    return out;
+}
+
+static void test_a_stop_while_an_image_is_made_leaves_the_one_before(void **state)
+{
+    struct bed *bed = *state;
+    struct index_cache_file running = {.snap_dir = bed->folder};
+    struct kv_cache_chunk piece = {0};
+    index_cache_file_write(bed->folder, bed->kv.kv);
+    struct buffer before = content(bed->file);
+    put(bed, KEYS); /* too little for another one */
+    kv_fixture_commit(&bed->kv);
+    assert_true(kv_index_cache_begin(bed->kv.kv));
+    assert_true(kv_index_cache_step(bed->kv.kv, SIZE_MAX, &piece));
+    assert_false(piece.last);
+    assert_int_equal(index_cache_file_append(&running, &piece), 0);
+    kv_index_cache_state(bed->kv.kv, &piece, true);
+    buffer_free(&piece.bytes);
+
+    index_cache_file_write(bed->folder, bed->kv.kv);
+    index_cache_file_close(&running);
+    struct buffer after = content(bed->file);
+    assert_true(bytes_equal(buffer_bytes(&before), buffer_bytes(&after)));
+    assert_int_equal(access(bed->new_file, F_OK), -1);
+    buffer_free(&before);
+    buffer_free(&after);
+}
+
+static void test_one_that_cannot_have_its_name_goes(void **state)
+{
+    struct bed *bed = *state;
+    assert_int_equal(mkdir(bed->file, 0700), 0);
+    index_cache_file_write(bed->folder, bed->kv.kv);
+    assert_int_equal(access(bed->new_file, F_OK), -1);
+    assert_int_equal(rmdir(bed->file), 0);
+}
+
+int main(void)
+{
+    log_configure(LOG_ERROR, LOG_CONSOLE);
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_a_stop_while_an_image_is_made_leaves_the_one_before, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_one_that_cannot_have_its_name_goes, set_up, tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
