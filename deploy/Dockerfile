@@ -1,15 +1,15 @@
-# An image with kedge, kedgectl and kedgeutl, and etcd's names for them:
+# Build an image with kedge, kedgectl and kedgeutl, also available under etcd's names:
 #
 #   docker build -f deploy/Dockerfile -t kedge .
 #
-# or one like etcd's official image, for whoever expects /usr/local/bin/etcd in it and no more:
+# Or build one with the layout of etcd's official image, for installers that expect /usr/local/bin/etcd:
 #
 #   docker build -f deploy/Dockerfile --target etcd -t etcd .
 #
-# `make image` does the same steps, as they stand here, without Docker.
+# `make image` runs the same steps without Docker.
 FROM debian:12-slim AS build
 WORKDIR /src
-# Packages first: they stay the same while sources change.
+# Install the packages first, so that this layer stays cached when the sources change.
 COPY bootstrap ./
 RUN ./bootstrap packages && apt-get install -y --no-install-recommends ca-certificates
 COPY . .
@@ -27,8 +27,8 @@ WORKDIR /var/lib/etcd
 EXPOSE 2379 2380
 CMD ["/usr/local/bin/etcd"]
 
-# Debian, not an empty image: the backup's CronJob and the restore's Job are shell scripts, and who looks after a broken cluster
-# wants a shell too. To it comes what the programs are linked to, and nothing else.
+# The base is Debian because the backup CronJob and the restore Jobs are shell scripts, and a shell helps with debugging.
+# Only the libraries that the binaries link to are added.
 FROM debian:12-slim
 RUN apt-get update \
     && apt-get install -y --no-install-recommends \
@@ -37,7 +37,7 @@ RUN apt-get update \
     && mkdir -m 700 /var/lib/kedge \
     && chown 65532:65532 /var/lib/kedge
 COPY --from=build /out/ /
-# A number, so that Kubernetes can see that it is not root (runAsNonRoot).
+# Kubernetes needs a numeric user to verify runAsNonRoot.
 USER 65532:65532
 WORKDIR /var/lib/kedge
 EXPOSE 2379 2380 2381

@@ -1,14 +1,15 @@
-# Each hour: save, verify, name, prune. The schedule, and how many are kept, are the two lines to look at.
-# kedge takes backups by itself as well (--backup-schedule, docs/guides/backup.md); this is for those who want a Job that is seen to fail.
+# Saves and verifies a snapshot every hour, then deletes the oldest ones. Adjust `schedule` and BACKUP_KEEP.
+# kedge can also schedule its own backups (--backup-schedule, docs/guides/backup.md). Use this CronJob if you want a failed
+# backup to show up as a failed Job.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: kedge-backup
   labels: {app.kubernetes.io/name: kedge}
 spec:
-  # A file system that several nodes can mount, in all zones (NFS, CephFS, the clouds' file stores): the three Jobs of a restore
-  # run where the members' volumes are. ReadWriteOnce does within one zone: the Jobs then wait for each other. Take one that does
-  # not fail together with the members' disks.
+  # Use a file system that nodes in all zones can mount (NFS, CephFS, a cloud file store), because the three restore Jobs run
+  # where the members' volumes are. ReadWriteOnce works within one zone, but the Jobs then wait for each other. Choose storage
+  # that does not share a failure domain with the members' disks.
   accessModes: [ReadWriteMany]
   resources: {requests: {storage: 50Gi}}
 ---
@@ -20,9 +21,9 @@ metadata:
 spec:
   schedule: "17 * * * *"
   timeZone: Etc/UTC
-  # One at a time: a slow one is not overtaken by the next.
+  # Do not start a backup while the previous one is still running.
   concurrencyPolicy: Forbid
-  # After an outage of the controller a missed hour is made up for, if it is less than half over.
+  # After a controller outage, run a missed backup if it is less than 30 minutes late.
   startingDeadlineSeconds: 1800
   successfulJobsHistoryLimit: 3
   failedJobsHistoryLimit: 5
@@ -58,14 +59,14 @@ spec:
                 - |
                   case $BACKUP_KEEP in
                   '' | 0* | *[!0-9]*)
-                      echo "BACKUP_KEEP=$BACKUP_KEEP: how many backups are kept, at least 1" >&2
+                      echo "invalid BACKUP_KEEP=$BACKUP_KEEP: set how many backups are kept, at least 1" >&2
                       exit 2
                       ;;
                   esac
                   umask 077
                   cd "$BACKUP_DIR"
 
-                  # What a pod that was killed has left; two never run at once (concurrencyPolicy).
+                  # Remove what a killed pod left behind. This is safe because concurrencyPolicy forbids parallel runs.
                   new=.new.db
                   rm -f "$new"*
 
@@ -73,24 +74,24 @@ spec:
                   kedgectl endpoint health
                   kedgectl snapshot save "$new"
 
-                  # Reads all of it, as a restore would, and writes nothing.
+                  # A dry run reads the whole snapshot as a restore would, and writes nothing.
                   kedgeutl snapshot restore "$new" --dry-run
 
-                  # Only what was verified gets a name that counts: time and revision, so that names sort by age.
+                  # Only a verified snapshot gets its final name. Names start with the time, so they sort by age.
                   revision=$(kedgeutl snapshot status "$new" -w json | sed -n 's/.*"revision":\([0-9][0-9]*\).*/\1/p')
-                  name=kedge-$(date -u +%Y%m%dT%H%M%SZ)-r${revision:?status told no revision}.db
+                  name=kedge-$(date -u +%Y%m%dT%H%M%SZ)-r${revision:?snapshot status reported no revision}.db
                   mv "$new" "$name"
                   sync .
                   echo "saved and verified: $name"
 
-                  # The oldest go, when the new one is there: whatever fails above, no good backup is lost by it.
+                  # Delete old backups last, so that a failure above never costs a good backup.
                   ls | grep '^kedge-[0-9]*T[0-9]*Z-r[0-9]*\.db$' | sort | head -n "-$BACKUP_KEEP" |
                       while read -r old; do
                           # A higher revision means that the cluster lost its data or was replaced: that backup may be the last
                           # good one. The new backup sorts first only if a clock is wrong.
                           old_revision=${old##*-r}
                           if [ "$old" = "$name" ] || [ "${old_revision%.db}" -gt "$revision" ]; then
-                              echo "kept: $old is not older than revision $revision; remove it by hand when you no longer need it"
+                              echo "kept: $old is not older than revision $revision; remove it manually when you no longer need it"
                               continue
                           fi
                           rm -f "$old"
@@ -99,10 +100,10 @@ spec:
               env:
                 - {name: BACKUP_DIR, value: /backup}
                 - {name: BACKUP_KEEP, value: "48"}
-                # One member is asked for the whole: the Service chooses one that is ready.
+                # The snapshot comes from a single member. The Service picks one that is ready.
                 - {name: ETCDCTL_ENDPOINTS, value: "http://kedge:2379"}
               envFrom:
-                # Whatever else kedgectl is to be told, as ETCDCTL_ variables.
+                # Extra ETCDCTL_ variables for kedgectl, such as credentials.
                 - secretRef: {name: kedge-client, optional: true}
               resources:
                 requests: {cpu: 100m, memory: 64Mi}

@@ -1,20 +1,20 @@
-# What all members share. Each line is a flag of kedge (`kedge --help`) as a variable: ETCD_MAX_WALS is --max-wals.
-# A member reads this when it starts: `kubectl rollout restart statefulset/kedge` after a change.
+# Settings for all members. Each entry is a flag from `kedge --help` as an environment variable: ETCD_MAX_WALS is --max-wals.
+# Members read them at startup, so run `kubectl rollout restart statefulset/kedge` after a change.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: kedge
   labels: {app.kubernetes.io/name: kedge}
 data:
-  # new: whoever has no data begins a cluster with the others. Set it to existing once the cluster stands: a member that lost
-  # its volume then joins (after `member remove` and `member add`), and nothing can begin a second cluster by mistake.
+  # With "new", members without data bootstrap a cluster. Change it to "existing" once the cluster is up. A member that lost its
+  # volume then rejoins (after `member remove` and `member add`) and cannot bootstrap a second cluster by mistake.
   ETCD_INITIAL_CLUSTER_STATE: new
-  # Writes are refused when the store has this size. The volumes must hold twice that and the log: see statefulset.yaml.
+  # Writes fail once the database reaches this size. Each volume must hold twice this size plus the WAL (statefulset.yaml).
   ETCD_QUOTA_BACKEND_BYTES: "2147483648"
   ETCD_LOG_LEVEL: info
 ---
-# Goes into the ids of cluster and members, so that those of another cluster are refused. It matters when a cluster begins and
-# never again. Choose your own before the first apply; a restore chooses another one (restore/jobs.yaml).
+# The cluster id and the member ids are derived from this token, so members of different clusters reject each other. It is used only
+# at bootstrap. Choose your own before the first apply. A restore needs a new one (restore/jobs.yaml).
 apiVersion: v1
 kind: Secret
 metadata:

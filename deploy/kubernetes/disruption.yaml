@@ -1,4 +1,4 @@
-# A drain takes one member at a time, and waits until it is back.
+# A drain evicts one member at a time and waits until it is ready again.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -6,8 +6,8 @@ metadata:
   labels: {app.kubernetes.io/name: kedge}
 spec:
   maxUnavailable: 1
-  # A member that is not ready may be evicted while the other two are. When two are not, somebody should look before more is
-  # taken away: so not AlwaysAllow.
+  # An unready member may be evicted only while the other two are ready. AlwaysAllow would evict more members from a cluster
+  # that has already lost its quorum.
   unhealthyPodEvictionPolicy: IfHealthyBudget
   selector:
     matchLabels: {app.kubernetes.io/name: kedge, app.kubernetes.io/component: member}

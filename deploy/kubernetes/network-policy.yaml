@@ -1,4 +1,5 @@
-# These manifests use no certificates, and kedge has no users yet: this is what keeps others out, where the network plugin enforces policies.
+# These manifests enable neither TLS nor authentication, so this policy is the only access control. It has no effect unless the
+# network plugin enforces NetworkPolicies.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -9,19 +10,20 @@ spec:
     matchLabels: {app.kubernetes.io/name: kedge, app.kubernetes.io/component: member}
   policyTypes: [Ingress]
   ingress:
-    # Members talk to members.
+    # Traffic between members.
     - from:
         - podSelector:
             matchLabels: {app.kubernetes.io/name: kedge, app.kubernetes.io/component: member}
       ports:
         - {port: peer}
         - {port: client}
-    # Clients are pods of this namespace with this label, the backups' among them.
+    # Clients: pods in this namespace with this label, including the backup Jobs.
     - from:
         - podSelector:
             matchLabels: {kedge-client: "true"}
       ports:
         - {port: client}
-    # Health and metrics hold no data: anybody may read them.
+    # Open to all sources, for probes and Prometheus. This port shows no values, but /metrics and /status reveal key names and
+    # client addresses (SECURITY.md). Add a `from` clause to restrict it.
     - ports:
         - {port: metrics}

@@ -1,4 +1,4 @@
-# For clients: any member that is ready.
+# Routes clients to any ready member.
 apiVersion: v1
 kind: Service
 metadata:
@@ -9,7 +9,7 @@ spec:
   ports:
     - {name: client, port: 2379, targetPort: client}
 ---
-# For the members: a name for each pod, kedge-0.kedge-peers and so on.
+# Headless Service that gives each pod a DNS name, such as kedge-0.kedge-peers.
 apiVersion: v1
 kind: Service
 metadata:
@@ -17,7 +17,7 @@ metadata:
   labels: {app.kubernetes.io/name: kedge}
 spec:
   clusterIP: None
-  # Members must find each other before they are ready: without the others none of them ever is.
+  # Members need a quorum to become ready, so they must be able to resolve each other before that.
   publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: kedge, app.kubernetes.io/component: member}
   ports:

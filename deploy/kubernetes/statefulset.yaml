@@ -1,4 +1,4 @@
-# Three members, each with a volume of its own.
+# Three members, each with its own volume. All traffic is plain HTTP: see docs/guides/kubernetes.md, "Add TLS".
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -6,13 +6,13 @@ metadata:
   labels: {app.kubernetes.io/name: kedge}
 spec:
   serviceName: kedge-peers
-  # More members: add them with `kedgectl member add` first (docs/guides/clustering.md); a number here is not a membership change.
+  # Changing this number does not change the cluster's membership. Run `kedgectl member add` first (docs/guides/clustering.md).
   replicas: 3
-  # All at once: the first one would wait for the second to be ready, and the second is not started before the first is.
+  # OrderedReady would deadlock: the first member is not ready until the second has started.
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
   minReadySeconds: 5
-  # The volumes outlive the StatefulSet. Removing data is a decision of its own.
+  # Keep the volumes when the StatefulSet is deleted or scaled down.
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels: {app.kubernetes.io/name: kedge, app.kubernetes.io/component: member}
@@ -23,28 +23,28 @@ spec:
         prometheus.io/scrape: "true"
         prometheus.io/port: "2381"
     spec:
-      # The variables that Kubernetes makes of a Service named kedge (KEDGE_PORT=tcp://...) look like flags of kedge's.
+      # The variables that Kubernetes injects for a Service named kedge (KEDGE_PORT=tcp://...) would look like kedge's flags.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # A leader that is told to stop hands over first, which takes well below a second; the rest is for a slow disk.
+      # On SIGTERM a leader transfers leadership, which takes well under a second. The rest is a margin for slow disks.
       terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532
-        # The volume is made readable for the group; only when it is not yet, because a walk over it takes time at each start.
+        # Change the volume's ownership only when needed, because walking it would slow down every start.
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity:
-          # Two members on one node would make that node's loss the cluster's: better one member waits for a node.
+          # With two members on one node, losing that node would lose the quorum. It is better for a member to stay Pending.
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app.kubernetes.io/name: kedge, app.kubernetes.io/component: member}
       topologySpreadConstraints:
-        # The same for zones, where there are enough of them.
+        # Spread the members across zones too, if there are enough.
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
@@ -57,9 +57,9 @@ spec:
           command: [kedge]
           args:
             - --name=$(POD_NAME)
-            # A folder below the volume's root, because the root belongs to the file system (lost+found) and to fsGroup.
+            # Use a subdirectory, because the volume's root contains lost+found and its permissions are set by fsGroup.
             - --data-dir=/var/lib/kedge/data
-            # Where the cluster has only IPv6: [::] instead of 0.0.0.0.
+            # In an IPv6-only cluster, use [::] instead of 0.0.0.0.
             - --listen-peer-urls=http://0.0.0.0:2380
             - --listen-client-urls=http://0.0.0.0:2379
             - --listen-metrics-urls=http://0.0.0.0:2381
@@ -81,9 +81,9 @@ spec:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
             - {name: metrics, containerPort: 2381}
-          # Probes ask the port for metrics, which stays plain HTTP when clients' no longer is.
-          # Start: reading a big store takes a while. /livez, not /readyz: a member that waits for the others' return is as well
-          # as it can be, and killing it would not bring them back.
+          # The probes use the metrics port, which can stay on plain HTTP when the client port uses TLS.
+          # The startup probe allows time to load a large database. It uses /livez because a member that is waiting for its peers
+          # is not ready, and restarting it would not help.
           startupProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 5
@@ -93,7 +93,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # Ready: this member reaches a quorum. Clients go elsewhere as soon as it does not.
+          # A member is ready while it can reach a quorum. Otherwise the Service routes clients to other members.
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
@@ -101,15 +101,15 @@ spec:
             failureThreshold: 2
           resources:
             requests: {cpu: 250m, memory: 256Mi}
-            # No limit for the processor: a leader that is throttled sends its heartbeats late, and is deposed. The store is
-            # read through the page cache, which counts here and is given back under pressure: what kedge itself needs is
-            # about 150 MB for a million keys.
+            # No CPU limit: a throttled leader sends heartbeats late and loses its leadership. The memory limit includes the
+            # page cache for the database, which the kernel reclaims under pressure. kedge itself needs about 150 MB per
+            # million keys.
             limits: {memory: 2Gi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
-          # Why a member ended (a damaged store, a flag) stands in its last log lines; then in `kubectl describe pod` too.
+          # Show the last log lines in `kubectl describe pod`. They explain an exit, such as a corrupt database or a bad flag.
           terminationMessagePolicy: FallbackToLogsOnError
           volumeMounts:
             - {name: data, mountPath: /var/lib/kedge}
@@ -119,6 +119,6 @@ spec:
         labels: {app.kubernetes.io/name: kedge}
       spec:
         accessModes: [ReadWriteOnce]
-        # Twice the quota (the store, and one that comes as an image from the leader), the log, and room for a restore beside
-        # the old data. Each write waits for this disk: a local SSD or the fastest class there is.
+        # Allow for twice the quota (the database and a snapshot from the leader), the WAL, and a restore next to the old data.
+        # Every write waits for this disk, so use a local SSD or the fastest storage class.
         resources: {requests: {storage: 8Gi}}

@@ -3,7 +3,7 @@ rule_files: [alerts.yaml]
 evaluation_interval: 1m
 
 tests:
-  - name: one member of three goes, its leader with it
+  - name: the leader of a three-member cluster fails
     interval: 1m
     input_series:
       - {series: 'up{job="kedge", instance="a"}', values: '1x5 0x30'}
@@ -18,16 +18,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge, instance: a}
             exp_annotations:
-              summary: a does not answer
-              description: A cluster of three goes on without one member, and stops without two.
+              summary: a is down
+              description: A three-member cluster tolerates one failed member. It loses its quorum if a second one fails.
       - {eval_time: 9m, alertname: QuorumAtRisk, exp_alerts: []}
       - eval_time: 20m
         alertname: QuorumAtRisk
         exp_alerts:
           - exp_labels: {severity: critical, job: kedge}
-            exp_annotations: {summary: 'one more member down, and kedge takes no writes'}
+            exp_annotations: {summary: 'the cluster kedge loses its quorum if one more member fails'}
 
-  - name: all is well
+  - name: a healthy cluster
     interval: 1m
     input_series:
       - {series: 'up{job="kedge", instance="a"}', values: '1x30'}
@@ -41,7 +41,7 @@ tests:
       - {eval_time: 30m, alertname: RestlessLeadership, exp_alerts: []}
       - {eval_time: 30m, alertname: QuotaNear, exp_alerts: []}
 
-  - name: no majority, and a leader that changes all the time before
+  - name: frequent leader changes, then quorum loss
     interval: 1m
     input_series:
       - {series: 'etcd_server_has_leader{job="kedge", instance="a"}', values: '1x9 0x20'}
@@ -52,17 +52,17 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge}
             exp_annotations:
-              summary: leadership of kedge moved 9 times in 15 minutes
-              description: Slow disks, a slow network or members without processor time.
+              summary: the leader of kedge changed 9 times in 15 minutes
+              description: Check for slow disks, network latency and CPU starvation.
       - eval_time: 12m
         alertname: NoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: kedge, instance: a}
             exp_annotations:
-              summary: a knows no leader
-              description: It answers serializable reads alone. If all say so, no majority of the members reaches one another.
+              summary: a has no leader
+              description: The member can serve only serializable reads. If all members report this, the cluster has lost its quorum.
 
-  - name: the store is filled
+  - name: the database reaches its quota
     interval: 1m
     input_series:
       - {series: 'etcd_mvcc_db_total_size_in_bytes{job="kedge", instance="a"}', values: '800 900x30'}
@@ -75,14 +75,14 @@ tests:
         alertname: QuotaNear
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge, instance: a}
-            exp_annotations: {summary: the store of a has 90% of its quota, description: '`kedgectl top` shows who fills it.'}
+            exp_annotations: {summary: the database of a uses 90% of its quota, description: '`kedgectl top` shows which prefixes and clients use the space.'}
       - eval_time: 25m
         alertname: AlarmOn
         exp_alerts:
           - exp_labels: {severity: critical, job: kedge, instance: a, server_id: 1f, alarm_type: NOSPACE}
-            exp_annotations: {summary: 'NOSPACE, raised for member 1f: writes are refused'}
+            exp_annotations: {summary: 'NOSPACE alarm on member 1f: writes are rejected'}
 
-  - name: a slow disk, a slow network, writes that fail
+  - name: a slow disk, a slow network, failed writes
     interval: 1m
     input_series:
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="kedge", instance="a", le="0.128"}', values: '0+0x30'}
@@ -97,19 +97,19 @@ tests:
         alertname: SlowDisk
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge, instance: a}
-            exp_annotations: {summary: one of a hundred syncs of a takes 254.7ms}
+            exp_annotations: {summary: p99 WAL fsync latency on a is 254.7ms}
       - eval_time: 20m
         alertname: SlowNetwork
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge, instance: a, To: "2"}
-            exp_annotations: {summary: from a to member 2 and back takes 203.8ms}
+            exp_annotations: {summary: p99 round-trip time from a to member 2 is 203.8ms}
       - eval_time: 20m
         alertname: FailedWrites
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge, instance: a}
-            exp_annotations: {summary: changes that a was asked for found no majority in time}
+            exp_annotations: {summary: writes on a are failing because they do not reach a quorum in time}
 
-  - name: what ends by itself
+  - name: an expiring certificate and an overdue backup
     interval: 1h
     input_series:
       - {series: 'kedge_certificate_days_left{job="kedge", instance="a", for="clients"}', values: '20x9 13x9'}
@@ -121,8 +121,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge, instance: a, for: clients}
             exp_annotations:
-              summary: the certificate of a for clients ends in 13 days
-              description: Put a new file in its place; no restart is needed.
+              summary: the certificate of a for clients expires in 13 days
+              description: Replace the certificate file. No restart is needed.
       - {eval_time: 48h, alertname: BackupOverdue, exp_alerts: []}
       - eval_time: 50h
         alertname: BackupOverdue

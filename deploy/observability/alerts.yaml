@@ -1,5 +1,5 @@
-# Alerts for Prometheus (rule_files). A series `up` and its labels job and instance are Prometheus' own; give each cluster its
-# own job, or another label, and put that into the sums. Rules that were written for etcd go on working.
+# Prometheus alerting rules: add this file to rule_files. Prometheus itself provides `up` and the labels job and instance. Give each
+# cluster its own job, or add another label to the aggregations. Rules written for etcd work too.
 groups:
   - name: kedge
     rules:
@@ -8,63 +8,63 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: A cluster of three goes on without one member, and stops without two.
+          summary: "{{ $labels.instance }} is down"
+          description: A three-member cluster tolerates one failed member. It loses its quorum if a second one fails.
       - alert: QuorumAtRisk
         expr: sum by (job) (up{job="kedge"}) <= floor(count by (job) (up{job="kedge"}) / 2) + 1 < count by (job) (up{job="kedge"})
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: one more member down, and {{ $labels.job }} takes no writes
+          summary: the cluster {{ $labels.job }} loses its quorum if one more member fails
       - alert: NoLeader
         expr: etcd_server_has_leader == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} knows no leader"
-          description: It answers serializable reads alone. If all say so, no majority of the members reaches one another.
+          summary: "{{ $labels.instance }} has no leader"
+          description: The member can serve only serializable reads. If all members report this, the cluster has lost its quorum.
       - alert: RestlessLeadership
         expr: max by (job) (increase(etcd_server_leader_changes_seen_total[15m])) >= 4
         labels: {severity: warning}
         annotations:
-          summary: leadership of {{ $labels.job }} moved {{ $value | humanize }} times in 15 minutes
-          description: Slow disks, a slow network or members without processor time.
+          summary: the leader of {{ $labels.job }} changed {{ $value | humanize }} times in 15 minutes
+          description: Check for slow disks, network latency and CPU starvation.
       - alert: QuotaNear
         expr: etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.85
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: the store of {{ $labels.instance }} has {{ $value | humanizePercentage }} of its quota
-          description: "`kedgectl top` shows who fills it."
+          summary: the database of {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota
+          description: "`kedgectl top` shows which prefixes and clients use the space."
       - alert: AlarmOn
         expr: etcd_debugging_server_alarms == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.alarm_type }}, raised for member {{ $labels.server_id }}: writes are refused"
+          summary: "{{ $labels.alarm_type }} alarm on member {{ $labels.server_id }}: writes are rejected"
       - alert: SlowDisk
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m]))) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: one of a hundred syncs of {{ $labels.instance }} takes {{ $value | humanizeDuration }}
+          summary: p99 WAL fsync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}
       - alert: SlowNetwork
         expr: histogram_quantile(0.99, sum by (job, instance, To, le) (rate(etcd_network_peer_round_trip_time_seconds_bucket[10m]))) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: from {{ $labels.instance }} to member {{ $labels.To }} and back takes {{ $value | humanizeDuration }}
+          summary: p99 round-trip time from {{ $labels.instance }} to member {{ $labels.To }} is {{ $value | humanizeDuration }}
       - alert: FailedWrites
         expr: rate(etcd_server_proposals_failed_total[5m]) > 0.1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: changes that {{ $labels.instance }} was asked for found no majority in time
+          summary: writes on {{ $labels.instance }} are failing because they do not reach a quorum in time
       - alert: CertificateEnds
         expr: kedge_certificate_days_left < 14
         labels: {severity: warning}
         annotations:
-          summary: the certificate of {{ $labels.instance }} for {{ $labels.for }} ends in {{ $value | humanize }} days
-          description: Put a new file in its place; no restart is needed.
+          summary: the certificate of {{ $labels.instance }} for {{ $labels.for }} expires in {{ $value | humanize }} days
+          description: Replace the certificate file. No restart is needed.
       - alert: BackupOverdue
         expr: time() - max by (job) (kedge_backup_last_success_timestamp_seconds > 0) > 2 * 24 * 3600
         labels: {severity: critical}
@@ -100,8 +100,8 @@ groups:
         annotations:
           summary: the WAL archive of {{ $labels.job }} has a gap
           description: You cannot restore to a time inside the gap. `kedgectl backup list` shows it.
-      # The next two know the CronJobs of deploy/kubernetes from kube-state-metrics. Remove NoBackups if something else backs up
-      # the cluster.
+      # The next two rules get the CronJobs of deploy/kubernetes from kube-state-metrics. Remove NoBackups if you back up the
+      # cluster in another way.
       - alert: NoBackups
         expr: >-
           max by (job, namespace) (kedge_backup_configured) == 0

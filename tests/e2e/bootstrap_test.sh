@@ -39,7 +39,7 @@ start() {
     setsid ./bootstrap run --port="$port" --data-dir="$folder/data" "$@" >"$folder/run" 2>&1 &
     run=$!
     for _ in $(seq 300); do
-        grep -q 'Ctrl-C stops it' "$folder/run" && return 0
+        grep -q 'Press Ctrl-C to stop' "$folder/run" && return 0
         kill -0 "$run" 2>/dev/null || return 1
         sleep 0.1
     done
@@ -79,12 +79,12 @@ check "and stops" stop
 check "a wrong flag is named" sh -c "./bootstrap run --port $((port + 6)) --data-dir $folder/wrong --no-such-flag 2>&1 |
     grep 'not defined: -no-such-flag'"
 check "other ports and numbers are refused" sh -c "for other in --port=$((port + 1)) '--port=$port --members=5'; do
-    ./bootstrap run \$other --data-dir=$folder/data 2>&1 | grep 'give --members and --port as then' || exit 1
+    ./bootstrap run \$other --data-dir=$folder/data 2>&1 | grep 'use the same --members and --port' || exit 1
 done"
 check "a port that there is not is refused before anything is built" sh -c "./bootstrap run --members=9 2>&1 |
     { ! grep building; } && ./bootstrap run --members=9 2>&1 | grep 'choose another --port=PORT'"
 check "one member serves" start --members=1
-check "and says whose data it doesn't" grep "holds data of a cluster of several members too" "$folder/run"
+check "and says whose data it doesn't" grep "also contains the data of a multi-member cluster" "$folder/run"
 check "it takes a put" build/kedgectl --endpoints "http://127.0.0.1:$port" put greeting alone
 check "it stops" stop
 echo "$passed passed, $failed failed"

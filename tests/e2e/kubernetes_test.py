@@ -284,8 +284,8 @@ def test_a_bucket_that_pods_open_by_their_tokens(c):
     store.web_token = "sts.amazonaws.com/kedge-backup"
     try:
         c.edit("bucket/backup.yaml", "s3://my-bucket/kedge", store.url("kedge"))
-        c.edit("bucket/backup.yaml", "  # Another store than AWS",
-               f"  AWS_ENDPOINT_URL_S3: {store.endpoint}\n  AWS_ENDPOINT_URL_STS: {store.endpoint}/sts\n  # Another store than AWS")
+        c.edit("bucket/backup.yaml", "  # For other providers",
+               f"  AWS_ENDPOINT_URL_S3: {store.endpoint}\n  AWS_ENDPOINT_URL_STS: {store.endpoint}/sts\n  # For other providers")
         c.ctl(0, "put", "in-a-bucket", "yes")
         kube = c.kube()
         c.apply(kube, "bucket/backup.yaml")

@@ -1,8 +1,8 @@
-# Each hour a backup in a bucket, read back before it counts: docs/guides/backup.md, "Backups from Kubernetes". How long backups stay is a
-# lifecycle rule of the bucket. It works for an etcd too: it only needs an address.
+# Saves a snapshot to an S3 bucket every hour and verifies it by reading it back (docs/guides/backup.md, "Backups from Kubernetes").
+# Set the retention with a lifecycle rule on the bucket. The Job only needs an endpoint, so it can back up etcd too.
 #
-# The pod's token, which Kubernetes renews, is exchanged for the bucket's keys: no key lies anywhere. The store's side must know the
-# cluster's issuer, and let system:serviceaccount:NAMESPACE:kedge-backup take the role.
+# The pod exchanges its service account token, which Kubernetes rotates, for temporary credentials, so no access key is stored.
+# The provider must trust the cluster's OIDC issuer and let system:serviceaccount:NAMESPACE:kedge-backup assume the role.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -14,8 +14,8 @@ stringData:
   AWS_REGION: eu-central-1
   AWS_ROLE_ARN: arn:aws:iam::111122223333:role/kedge-backup
   AWS_WEB_IDENTITY_TOKEN_FILE: /backup/token
-  # Another store than AWS: AWS_ENDPOINT_URL_S3, and AWS_ENDPOINT_URL_STS if it takes tokens. One that doesn't has keys:
-  # AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in place of the role and the token.
+  # For other providers, set AWS_ENDPOINT_URL_S3, and AWS_ENDPOINT_URL_STS if they accept web identity tokens. If they do not, set
+  # AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead of the role and the token file.
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -57,7 +57,7 @@ spec:
             runAsNonRoot: true
             runAsUser: 65532
             runAsGroup: 65532
-            fsGroup: 65532 # who may read the token
+            fsGroup: 65532 # lets the process read the token
             seccompProfile: {type: RuntimeDefault}
           containers:
             - name: backup

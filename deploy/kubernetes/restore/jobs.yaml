@@ -1,23 +1,23 @@
-# A backup becomes the data of all three members: docs/guides/backup.md, "Restore in Kubernetes", has the commands around this.
+# Restores all three members from a snapshot. For the full procedure, see docs/guides/backup.md, "Restore in Kubernetes".
 #
 #   kubectl create configmap kedge-restore --from-literal=FILE=kedge-20260101T001700Z-r4711.db --from-literal=TOKEN=kedge-2
 #
-# names the file, and a token that no cluster had before: with the old one, ids would be the old ones too, and a member that
-# was forgotten somewhere could talk to the new cluster. A Job that runs again with the same token changes nothing.
+# This names the snapshot and a cluster token that was never used before. The old token would produce the old ids, and a leftover
+# member of the old cluster could then talk to the new one. Running a Job again with the same token changes nothing.
 #
-# Each Job reads FILE by itself. Name one snapshot that nobody overwrites, so that all three restore the same data.
+# Each Job reads FILE separately. Name a snapshot that nothing overwrites, so that all three restore the same data.
 #
-# FILE may be in a bucket: s3://my-bucket/kedge/snapshot-20260101T004700Z.db. Then the volume "backup" below is the token that opens
-# it, and the Secret kedge-bucket says the rest (bucket/backup.yaml).
+# FILE can be an S3 URL: s3://my-bucket/kedge/snapshot-20260101T004700Z.db. In that case, change the volume "backup" below to the
+# projected service account token. The other settings come from the Secret kedge-bucket (bucket/backup.yaml).
 #
-# A Job a member, because each runs where that member's volume is. They differ in names; the rest is written once.
+# There is one Job per member, because each must run where that member's volume is. YAML anchors share the common parts.
 apiVersion: v1
 kind: List
 items:
   - apiVersion: v1
     kind: ServiceAccount
     metadata:
-      name: kedge-backup # to whom a bucket may be open
+      name: kedge-backup # the service account that may access the bucket
       labels: {app.kubernetes.io/name: kedge}
     automountServiceAccountToken: false
   - apiVersion: batch/v1
@@ -42,7 +42,7 @@ items:
             fsGroup: 65532
             fsGroupChangePolicy: OnRootMismatch
             seccompProfile: {type: RuntimeDefault}
-          # Where volumes are made for whoever comes first, they must not all be made on one node.
+          # With WaitForFirstConsumer binding, these pods decide where the volumes are created, so spread them across nodes.
           affinity: &apart
             podAntiAffinity:
               requiredDuringSchedulingIgnoredDuringExecution:
@@ -74,17 +74,17 @@ items:
                           echo "$MEMBER was restored as $TOKEN from $(cat data/restored-from): choose a new TOKEN for $FILE" >&2
                           exit 1
                       fi
-                      echo "$MEMBER has been restored as $TOKEN already"
+                      echo "$MEMBER was already restored as $TOKEN"
                       exit 0
                   fi
-                  # A member locks its store as long as it lives.
+                  # A running member holds a lock on its database.
                   if [ -e data/member/snap/db ] && ! flock --nonblock data/member/snap/db true; then
-                      echo "$MEMBER runs on this volume: scale the StatefulSet to 0 first" >&2
+                      echo "$MEMBER still runs on this volume: scale the StatefulSet to 0 first" >&2
                       exit 1
                   fi
 
-                  # Beside the old data, and complete before that is touched. Clients' caches know revisions that came after
-                  # the backup: so revisions go on well above those, and all older ones count as compacted.
+                  # Restore into a separate directory before touching the old data. Clients may have cached revisions newer than
+                  # the backup, so bump the revision well above those and mark all older revisions as compacted.
                   rm -rf restoring
                   case $FILE in
                   s3://* | https://*) file=$FILE ;;
@@ -98,7 +98,7 @@ items:
                   echo "$FILE" >restoring/restored-from
                   sync restoring/restored-as restoring/restored-from restoring
 
-                  # The old data stays, for whoever wants a second look, until it is removed by hand.
+                  # Keep the old data for inspection. Remove it manually when you no longer need it.
                   [ ! -e data ] || mv -T data "data.before-$TOKEN"
                   mv -T restoring data
                   sync .
@@ -110,7 +110,7 @@ items:
               env:
                 - {name: VOLUME, value: /var/lib/kedge}
                 - {name: BACKUP_DIR, value: /backup}
-                - {name: TMPDIR, value: /var/lib/kedge} # for a file that is fetched first
+                - {name: TMPDIR, value: /var/lib/kedge} # for snapshots that are downloaded first
                 - name: MEMBER
                   valueFrom: {fieldRef: {fieldPath: "metadata.labels['kedge-member']"}}
                 - name: POD_NAMESPACE
@@ -121,7 +121,7 @@ items:
                   valueFrom: {configMapKeyRef: {name: kedge-restore, key: TOKEN}}
                 - name: CLUSTER_STATE
                   valueFrom: {configMapKeyRef: {name: kedge, key: ETCD_INITIAL_CLUSTER_STATE, optional: true}}
-                # As in statefulset.yaml. These names needn't resolve while no member runs.
+                # These must match statefulset.yaml. The names do not have to resolve during the restore.
                 - name: PEER_URL
                   value: http://$(MEMBER).kedge-peers.$(POD_NAMESPACE).svc:2380
                 - name: INITIAL_CLUSTER
