@@ -30,17 +30,18 @@ COSTS = {
     "archive": {"call": "put", "with": ["--backup-dir={folder}", "--backup-log=1s"], "begins_after_s": 4},  # with a full backup
 }
 ROWS = [
-    ("users-put", "put: with a token than without", "%", ("at most", 5), None),
-    ("users-range", "range of one key: the same", "%", ("at most", 5), None),
-    ("cluster-users-put", "three members: put with a token than without", "%", ("at most", 5), None),
-    ("cluster-users-range", "three members: range of one key: the same", "%", ("at most", 5), None),
-    ("notes", "put: with what the server notes for `status`, `top` and `history`, than without", "%", ("at most", 2), None),
-    ("audit", "put: with the audit log of all writes, into a file, than without", "%", ("at most", 5), None),
-    ("cluster-audit", "three members: the same, of each a file", "%", ("at most", 5), None),
-    ("archive", "put: with the log archived each second, into a folder, than without", "%", ("at most", 3), None),
+    ("users-put", "Auth token: put, one member", "%", ("at most", 5), None),
+    ("users-range", "Auth token: get, one member", "%", ("at most", 5), None),
+    ("cluster-users-put", "Auth token: put, three members", "%", ("at most", 5), None),
+    ("cluster-users-range", "Auth token: get, three members", "%", ("at most", 5), None),
+    ("notes", "Statistics for `status`, `top` and `history` (always on): put, one member", "%", ("at most", 2), None),
+    ("audit", "Audit log of all writes, to a file: put, one member", "%", ("at most", 5), None),
+    ("cluster-audit", "Audit log of all writes, to a file: put, three members", "%", ("at most", 5), None),
+    ("archive", "WAL archive every second, to a directory: put, one member", "%", ("at most", 3), None),
 ]
-TEXT = """More CPU of the server for a call with something than without it. Two servers on one core have 1,000 clients each on another, in
-turns of %g ms; %g s of that give one ratio. The median of these, and between which values it lies with a certainty of 95 %%.""" % (SLICE_S * 1000, PAIR_S)
+TEXT = """Additional server CPU per request with a feature turned on. Two servers, one with the feature and one without, share a core. Each has
+1,000 clients on another core. The load alternates between them every %g ms, and every %g s give one sample. In this table the range is
+the 95 %% confidence interval of the median.""" % (SLICE_S * 1000, PAIR_S)
 
 
 def percent(without, bearing):

@@ -9,25 +9,24 @@ from server import LOAD, Cluster, Server, certificates, end_with_parent, endpoin
 
 QUARTER, EIGHTH = ("ratio", 1 / 4), ("ratio", 1 / 8)
 ROWS = [
-    ("tls-put", "put, 1,000 clients: CPU a put", "us", QUARTER, EIGHTH),
-    ("tls-range", "range of one key, linearizable, 1,000 clients: CPU", "us", QUARTER, EIGHTH),
-    ("tls-watch", "10,000 watchers of one key on 100 streams: CPU an event", "us", QUARTER, EIGHTH),
-    ("tls-snapshot", "a snapshot of 100,000 keys: CPU", "s", QUARTER, EIGHTH),
-    ("tls-seal", "the SHA-256 and AES-GCM that are a part of it, with OpenSSL: CPU", "s", None, None),
-    ("tls-idle", "2,000 connections with a watch each: anonymous memory", "MB", QUARTER, None),
-    ("tls-connect", "2,000 clients that connect in the same moment and ask once: CPU each", "us", QUARTER, EIGHTH),
-    ("tls-sign", "the signature that is a part of it, with OpenSSL: CPU", "us", None, None),
-    ("tls-connect-last", "the same clients, beside 1,000 puts a second: until the last has its answer", "s", ("ratio", 1), None),
-    ("tls-connect-turn", "the same: longest turn of the core, CPU", "ms", ("at most", 2), None),
-    ("tls-connect-ec", "the same clients alone, all certificates of P-256: CPU each", "us", QUARTER, EIGHTH),
-    ("tls-sign-ec", "the signature that is a part of it, with OpenSSL: CPU", "us", None, None),
-    ("tls-cluster-put", "three members: put, 1,000 clients: CPU a put", "us", QUARTER, EIGHTH),
-    ("tls-cluster-range", "three members: range of one key, 1,000 clients: CPU", "us", QUARTER, EIGHTH),
+    ("tls-put", "Put, 1,000 clients: CPU per request", "us", QUARTER, EIGHTH),
+    ("tls-range", "Linearizable get, 1,000 clients: CPU per request", "us", QUARTER, EIGHTH),
+    ("tls-watch", "10,000 watchers of one key on 100 streams: CPU per event", "us", QUARTER, EIGHTH),
+    ("tls-snapshot", "Snapshot of 100,000 keys: CPU", "s", QUARTER, EIGHTH),
+    ("tls-seal", "SHA-256 and AES-GCM of a snapshot of 100,000 keys alone, with OpenSSL: CPU", "s", None, None),
+    ("tls-idle", "2,000 connections with one watch each: anonymous memory", "MB", QUARTER, None),
+    ("tls-connect", "2,000 clients connect at once and send one request: CPU per client", "us", QUARTER, EIGHTH),
+    ("tls-sign", "One RSA 2048 signature alone, with OpenSSL: CPU", "us", None, None),
+    ("tls-connect-last", "2,000 clients connect at once during 1,000 puts/s: time to the last response", "s", ("ratio", 1), None),
+    ("tls-connect-turn", "2,000 clients connect at once during 1,000 puts/s: CPU of the longest event loop iteration", "ms", ("at most", 2), None),
+    ("tls-connect-ec", "2,000 clients connect at once, P-256 certificates: CPU per client", "us", QUARTER, EIGHTH),
+    ("tls-sign-ec", "One P-256 signature alone, with OpenSSL: CPU", "us", None, None),
+    ("tls-cluster-put", "Put, 1,000 clients, three members: CPU per request", "us", QUARTER, EIGHTH),
+    ("tls-cluster-range", "Linearizable get, 1,000 clients, three members: CPU per request", "us", QUARTER, EIGHTH),
 ]
 ROUNDS = 3  # at most: one takes a minute and a half
-TEXT = """Certificates for servers, members and clients, all of them asked for and verified, of RSA 2048 if nothing else is said; the suites
-that each server chooses by itself. The load program is the same as above, so its own handshakes share the cores; those of its connections,
-100 for puts and ranges, count in each row. At most %d rounds. With --quick 200 clients stand for the 2,000.""" % ROUNDS
+TEXT = """Mutual TLS for clients and peers, with RSA 2048 certificates and one member unless a row says otherwise. Each server uses its default
+cipher suites. Puts and gets use 100 connections, whose handshakes are included. With `--quick`, 200 clients connect instead of 2,000."""
 KEYS = {"": ("rsa:2048",), "-ec": ("ec", "-pkeyopt", "ec_paramgen_curve:P-256")}
 
 

@@ -6,13 +6,13 @@ import subprocess
 from server import LOAD, Server, endpoints, load
 
 ROWS = [
-    ("logins-alone-p99", "1,000 puts a second, 99 % below", "ms", None, None),
-    ("logins-p99", "the same beside 200 clients that log in ten times a second each", "ms", None, None),
-    ("logins-slower", "the same: slower by", "%", ("at most", 20), None),
-    ("logins-turn", "the same: longest turn of the core, CPU", "ms", ("at most", 2), None),
-    ("logins-cpu", "the same: CPU a login, less what the puts took", "us", None, None),
+    ("logins-alone-p99", "1,000 puts/s without logins: p99 latency", "ms", None, None),
+    ("logins-p99", "1,000 puts/s while 200 clients each log in 10 times a second: p99 latency", "ms", None, None),
+    ("logins-slower", "1,000 puts/s during logins: increase in p99 latency", "%", ("at most", 20), None),
+    ("logins-turn", "1,000 puts/s during logins: CPU of the longest event loop iteration", "ms", ("at most", 2), None),
+    ("logins-cpu", "CPU per login", "us", None, None),
 ]
-TEXT = """One user whose role may write all keys."""
+TEXT = """One member, with one user whose role may write all keys."""
 
 ROOT = {"name": "root", "password": "secret"}
 
