@@ -1,6 +1,6 @@
 /* An image from the leader takes the place of the store. A new generation (store, index, leases, alarms, members) is
  * built beside the one that serves, by another thread, and checked while it is built. Then, in this order, so that a
- * crash at any step starts again from the file that was received (architecture.md "Who was away"):
+ * crash at any step starts again from the file that was received (cluster.md "Follower catch-up"):
  *
  *     BUILDING   CORE_INSTALL: the new store under a name of its own; the member goes on as before
  *     WAITING    for what the old store has under way: an entry between two steps, a commit, a checkpoint

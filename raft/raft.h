@@ -50,7 +50,7 @@ struct raft_config {
 struct raft *raft_new(const struct raft_config *config);
 /* Gives the saved log back, ascending and without gaps from snapshot.index + 1; raft takes references of its own. Then
  * raft_start, once, before any other event. It CHECKs that applied and commit are inside the log (the caller has
- * refused such a directory before: architecture.md "What lies on the disk"). A member that is the only voter stands for
+ * refused such a directory before: storage.md "Startup"). A member that is the only voter stands for
  * election at once (limits.tsv "initial tick advance"). */
 void raft_restore_entry(struct raft *r, const struct raft_entry *entry);
 /* Instead, for entries at the log's beginning that were applied: whoever is to get their data gets them out of the

@@ -189,7 +189,7 @@ static void hash_kv(void *service, struct call *call, const ProtobufCMessage *me
 
 /* --- defragment --------------------------------------------------------------------------------------------------- */
 
-/* Freed pages are reused and sparse leaves repacked all the time (architecture.md "Giving space back"); what is left to
+/* Freed pages are reused and sparse leaves repacked all the time (storage.md "Defragmentation"); what is left to
  * do is to make the file smaller, which stops nobody. */
 struct defragment_call {
     struct core_request request;

@@ -23,7 +23,7 @@ const char *data_dir_advice_without_log(struct member *member, int error);
  * or it was imported. */
 void data_dir_check_ids(struct member *member);
 
-/* Refuses a store and a log that are not of one history (architecture.md "What lies on the disk"). With the store's
+/* Refuses a store and a log that are not of one history (storage.md "Startup"). With the store's
  * state open, and once more when the log is. */
 void data_dir_check_positions(struct member *member);
 
