@@ -42,8 +42,6 @@ SANFLAGS += $(if $(FUZZ),-fsanitize=fuzzer-no-link)
 WARNINGS += $(if $(WERROR),-Werror)
 # Nothing reads past what it may: the compiler's own checks in the plain build, the sanitizers' in the others.
 STD      += $(if $(SANITIZE),,-fstack-protector-strong -D_FORTIFY_SOURCE=2)
-# No exception is ever thrown, and debuggers and perf have frame pointers: tables for unwinding would be a tenth of the programs.
-STD      += $(if $(SANITIZE),,-fno-asynchronous-unwind-tables)
 LDFLAGS  += -Wl,--gc-sections -pthread
 # Packed relocations make the programs a fifteenth smaller.
 LDFLAGS  += $(if $(SANITIZE),,$(if $(filter x86_64%,$(shell $(CC) -dumpmachine)),-Wl$(comma)-z$(comma)pack-relative-relocs))

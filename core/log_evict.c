@@ -1,5 +1,5 @@
-/* What the log keeps in memory is for members that are a little behind, and after a great many writes it is much. What was
- * applied a while ago leaves memory: who comes back later gets it from the segments, as who was away for longer does. */
+/* Drops applied Raft entries from memory after 15 to 30 seconds, so that a member shrinks after a burst of writes. A follower that
+ * still needs them receives them from the WAL. */
 #include "core/core_impl.h"
 
 #define FORGET_MS 15000 /* after one to two of these */

@@ -1,5 +1,5 @@
-/* Cut from regions, since the system allows a process only so many mappings. Regions stay for the next connections: what
- * is free in them is address space alone. */
+/* Buffers come from large regions, because the kernel limits the number of mappings. A region is kept for later connections; its
+ * free buffers cost only address space. */
 #include "grpc/frame_buffers.h"
 #include "base/bytes.h"
 #include "base/check.h"

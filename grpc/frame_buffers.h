@@ -1,9 +1,8 @@
-/* Memory for things that are large and hardly used: nghttp2 keeps a buffer of 16 KiB for the frames of each session, and
- * writes a few hundred bytes into it, since payload goes elsewhere (pump.h). From malloc that would be memory which
- * something else has used before, a handshake for instance, so all of it would be resident. A room costs the pages that are
- * touched, and none once it is free.
+/* Saves memory on idle connections. nghttp2 keeps a 16 KiB frame buffer per session, but writes only a few hundred bytes into it,
+ * because payloads bypass it (pump.h). Memory from malloc would usually be resident already. These buffers are mapped, so each costs
+ * only the pages that are touched.
  *
- * One thread. */
+ * Not thread-safe. */
 #ifndef GRPC_FRAME_BUFFERS_H
 #define GRPC_FRAME_BUFFERS_H
 

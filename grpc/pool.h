@@ -1,9 +1,8 @@
-/* Memory for nghttp2. It allocates about seven small blocks for each call and gives them back a little later, hundreds
- * of calls at a time, which is more than malloc keeps at hand for a thread. Free blocks of each small size stand in a
- * list here; what is larger, or more than what is kept, is malloc's, but for each session itself and its buffer of
- * frames, which share a page.
+/* The allocator that nghttp2 uses. nghttp2 allocates about seven small blocks per call, for hundreds of calls at a time, which
+ * overflows malloc's per-thread cache. The pool keeps a free list for each small size and leaves larger blocks to malloc. A session
+ * and its frame buffer share one allocation from grpc/frame_buffers.h.
  *
- * One thread. A pool outlives its sessions. */
+ * Not thread-safe. A pool must outlive its sessions. */
 #ifndef GRPC_POOL_H
 #define GRPC_POOL_H
 

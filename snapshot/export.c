@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "base/os/digest.h"
 #include "snapshot/bbolt/page_tree.h"
 #include <openssl/evp.h>
 #include <stdlib.h>
@@ -245,7 +244,7 @@ int snapshot_export_read(struct snapshot_export *e, uint8_t *out, size_t cap, si
     int progress = fill(e);
     *len = e->len;
     if (e->digest != NULL && e->len > 0) {
-        digest_add(e->digest, bytes_of(out, e->len));
+        CHECK(EVP_DigestUpdate(e->digest, out, e->len) == 1);
     }
     return progress;
 }

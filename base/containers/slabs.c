@@ -1,12 +1,10 @@
-/* Blocks are aligned to their size, so that a thing's address says where its block's head is. They are cut from regions
- * that are mapped at once: a mapping for each would be more than the system allows. */
+/* Blocks are aligned to their size, so an object's address gives its block's header. Blocks come from large regions, because
+ * one mapping per block would exceed the kernel's limit on mappings. */
 #include "base/containers/slabs.h"
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/os/memory.h"
-#include "base/os/thread.h"
 
-#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -32,12 +30,6 @@ struct slabs_block {
     uint32_t fresh;                    /* offset of what was never given out */
 };
 
-/* A region that another thread is getting the pages of. */
-struct slabs_ahead {
-    pthread_t thread;
-    uint8_t *region;
-};
-
 /* --- regions ------------------------------------------------------------------------------------------------------ */
 
 static uint8_t *region_map(bool huge)
@@ -50,51 +42,10 @@ static uint8_t *region_map(bool huge)
     return at;
 }
 
-/* MADV_POPULATE_WRITE would keep all other threads from mapping anything meanwhile. */
-static void *touch(void *region)
-{
-    for (size_t at = 0; at < REGION_BYTES; at += 4096) {
-        ((volatile uint8_t *)region)[at] = 0;
-    }
-    return NULL;
-}
-
-static void ahead_begin(struct slabs *slabs)
-{
-    struct slabs_ahead *ahead = mem_alloc(sizeof *ahead);
-    ahead->region = region_map(true);
-    if (thread_try_start(&ahead->thread, "prefault", touch, ahead->region) == 0) {
-        slabs->ahead = ahead;
-        return;
-    }
-    munmap(ahead->region, REGION_BYTES);
-    free(ahead);
-}
-
-static uint8_t *ahead_take(struct slabs *slabs)
-{
-    uint8_t *region = slabs->ahead->region;
-    pthread_join(slabs->ahead->thread, NULL);
-    free(slabs->ahead);
-    slabs->ahead = NULL;
-    return region;
-}
-
-static void ahead_drop(struct slabs *slabs)
-{
-    if (slabs->ahead != NULL) {
-        munmap(ahead_take(slabs), REGION_BYTES);
-    }
-}
-
-/* Most indexes fit into the first one, and then nothing more is touched. */
+/* Most indexes fit into the first region, which therefore has no huge pages. */
 static void region_new(struct slabs *slabs)
 {
-    bool many = slabs->filling && slabs->region_count > 0;
-    uint8_t *at = slabs->ahead != NULL ? ahead_take(slabs) : region_map(many);
-    if (many) {
-        ahead_begin(slabs);
-    }
+    uint8_t *at = region_map(slabs->filling && slabs->region_count > 0);
     if (slabs->region_count == slabs->region_capacity) {
         slabs->region_capacity = slabs->region_capacity * 2 + 4;
         slabs->regions = mem_realloc(slabs->regions, slabs->region_capacity * sizeof slabs->regions[0]);
@@ -241,15 +192,13 @@ void slabs_filling(struct slabs *slabs, bool filling)
     for (size_t i = 1; !filling && i < slabs->region_count; i++) {
         madvise(slabs->regions[i], REGION_BYTES, MADV_NOHUGEPAGE);
     }
-    if (!filling && slabs->ahead != NULL) {
-        ahead_drop(slabs);
+    if (!filling && slabs->region_count > 1) {
         memory_give_back(first_unused(slabs), (REGION_BLOCKS - slabs->region_used) * SLABS_BLOCK);
     }
 }
 
 void slabs_end(struct slabs *slabs)
 {
-    ahead_drop(slabs);
     for (size_t i = 0; i < slabs->region_count; i++) {
         munmap(slabs->regions[i], REGION_BYTES);
     }

@@ -1,8 +1,7 @@
-/* Memory for very many small things of one owner, which gives back what is free. The heap keeps what lies between
- * things that are still in use, and it can only be cut as a whole, which stops everybody; here blocks of things of one
- * size leave one by one, each in some microseconds, with the last thing in them.
+/* A slab allocator for the key index. malloc keeps the free memory between live objects, so a member would not shrink after a
+ * compaction. Here each block holds objects of one size, and goes back to the kernel when its last object is freed.
  *
- * Not thread-safe: slabs are handed from thread to thread with its owner. */
+ * Not thread-safe: the slabs pass from thread to thread with their owner. */
 #ifndef BASE_CONTAINERS_SLABS_H
 #define BASE_CONTAINERS_SLABS_H
 
@@ -14,7 +13,6 @@
 #define SLABS_STEP 8       /* sizes are multiples of this */
 
 struct slabs_block;
-struct slabs_ahead;
 
 struct slabs {
     struct slabs_block *open[SLABS_LARGEST / SLABS_STEP + 1]; /* blocks with room, by size */
@@ -22,11 +20,10 @@ struct slabs {
     size_t spare_count, spare_capacity;
     uint8_t **regions;
     size_t region_count, region_capacity;
-    size_t region_used;        /* of the last one */
-    struct slabs_ahead *ahead; /* the next one, while filling; NULL = none */
-    bool ending;               /* set by the owner before it gives everything back: blocks wait for slabs_end */
-    bool filling;              /* slabs_filling */
-    size_t blocks;             /* in use: each has SLABS_BLOCK bytes */
+    size_t region_used; /* of the last one */
+    bool ending;        /* set by the owner before it gives everything back: blocks wait for slabs_end */
+    bool filling;       /* slabs_filling */
+    size_t blocks;      /* in use: each has SLABS_BLOCK bytes */
 };
 
 #define SLABS_BLOCK ((size_t)64 * 1024)
@@ -36,8 +33,8 @@ void *slabs_alloc(struct slabs *slabs, size_t size);
 void *slabs_resize(struct slabs *slabs, void *thing, size_t size, size_t wanted); /* to more; both as asked for */
 void slabs_free(struct slabs *slabs, void *thing, size_t size); /* size as it was asked for; NULL is allowed */
 void slabs_end(struct slabs *slabs);                            /* frees everything but what was too large for a slab */
-/* While very much is allocated and nobody waits for a turn, it comes in huge pages, which another thread touches
- * first: to get them from the kernel is a third of a start. Afterwards the kernel must not make such pages again of what was given back in part. */
+/* Uses huge pages while the index is loaded, which saves page faults. Afterwards the kernel must not merge partly freed memory into
+ * huge pages again. */
 void slabs_filling(struct slabs *slabs, bool filling);
 
 #endif

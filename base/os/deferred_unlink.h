@@ -1,10 +1,8 @@
-/* The end of large files on the disk that the log is on. A file system frees all blocks of a file when its last name and its
- * last descriptor are gone, and one that is mounted with `discard` tells the disk of them there and then. Who closed the file
- * waits for that, and so does every sync. So a thread that nobody waits for cuts such a file shorter piece by piece.
+/* Deletes large files without stalling the WAL. A file system frees all blocks of a file at once, and with the `discard` mount
+ * option every fsync on that disk waits meanwhile. So a background thread truncates such a file in small steps.
  *
- * A file that has another name, or that anybody else has open, is never cut. Where room is scarce it is freed at once.
- *
- * Any thread. */
+ * A file that has another link, or that another process has open, is never truncated. If the disk is nearly full, the file is freed
+ * at once. Thread-safe. */
 #ifndef BASE_OS_DEFERRED_UNLINK_H
 #define BASE_OS_DEFERRED_UNLINK_H
 

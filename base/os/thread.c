@@ -1,6 +1,7 @@
 #include "base/os/thread.h"
 
 #include "base/log.h"
+#include <sched.h>
 #include <string.h>
 
 int thread_try_start(pthread_t *thread, const char *name, void *(*run)(void *arg), void *arg)
@@ -19,5 +20,12 @@ void thread_start(pthread_t *thread, const char *name, void *(*run)(void *arg), 
     int error = thread_try_start(thread, name, run, arg);
     if (error != 0) {
         log_fatal("failed to start a thread", log_str("name", name), log_str("error", strerror(error)));
+    }
+}
+
+void thread_set_background(void)
+{
+    if (sched_getscheduler(0) == SCHED_OTHER) { /* keep a policy that the operator chose */
+        sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){0});
     }
 }

@@ -8,5 +8,7 @@
 int thread_try_start(pthread_t *thread, const char *name, void *(*run)(void *arg), void *arg);
 /* The same, but exits the process if the system refuses the thread. */
 void thread_start(pthread_t *thread, const char *name, void *(*run)(void *arg), void *arg);
+/* For a thread that does long work: when it wakes up, it does not preempt the threads that serve clients (SCHED_BATCH). */
+void thread_set_background(void);
 
 #endif

@@ -23,7 +23,7 @@ static void rest(uint64_t ns)
     clock_rest_ns(ns < LONGEST_REST_NS ? ns : LONGEST_REST_NS);
 }
 
-int writeback_wait(int fd, off_t from, off_t end)
+static int writeback_wait(int fd, off_t from, off_t end)
 {
     const unsigned wait = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
     if (sync_file_range(fd, from, end - from, wait) == 0) {

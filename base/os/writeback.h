@@ -9,9 +9,7 @@
 #define WRITEBACK_BYTES ((off_t)2 << 20)
 
 /* Waits until the file's bytes from `from` to `end` are on the disk. 0 or an errno: a write that failed is told here and by
- * no later sync. The file is not durable yet: fsync. */
-int writeback_wait(int fd, off_t from, off_t end);
-/* The same, then leaves the disk to others for as long as that took. */
+ * no later sync. Then leaves the disk to others for as long as that took. The file is not durable before fsync. */
 int writeback_file(int fd, off_t from, off_t end);
 /* For whoever is waited for: the disk begins with the bytes from `from` to `end`, and those from `before` to `from`, the piece
  * before, are waited for. So the disk is never idle, and a log's sync never has more than two pieces before it. */

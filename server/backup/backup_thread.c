@@ -1,4 +1,3 @@
-#include "base/os/yield.h"
 #include "server/backup/backup.h"
 
 #include "base/check.h"
@@ -12,7 +11,7 @@ static void *run(void *arg)
     struct backup_thread *thread = arg;
     struct list jobs;
     list_init(&jobs);
-    yield_begin();
+    thread_set_background();
     while (mailbox_wait(&thread->jobs, &jobs)) {
         struct list *node;
         while ((node = list_pop_front(&jobs)) != NULL) {

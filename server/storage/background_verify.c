@@ -7,7 +7,7 @@
 #include "server/startup/refuse.h"
 #include "server/storage/index_cache_file.h"
 
-/* The next start must not begin with what has led here. */
+/* Without the index cache, the next start verifies everything first. */
 static __attribute__((noreturn)) void refuse(const struct background_verify *check, const char *reason)
 {
     index_cache_file_remove(check->snap_dir);
@@ -29,7 +29,7 @@ bool background_verify_run(struct background_verify *check, struct backend *stor
     kv_rows_free(check->rows);
     check->rows = NULL;
     if (error == 0) {
-        log_info("checked all of the store, which is served already", log_str("path", check->path),
+        log_info("finished verifying the backend in the background", log_str("path", check->path),
                  log_duration("took", clock_monotonic_ns() - begun_ns));
     }
     return error == 0;

@@ -1,6 +1,5 @@
-/* A large store whose index was saved is served before all of it was checked (kv/backend/backend.h, check_later_above).
- * The rest is the first thing that the store's thread does, so that whatever is written, copied or viewed waits for it.
- * Damage ends the member as it would have ended the start. */
+/* Verifies a large backend after the member has started to serve (--backend-check-first-bytes). The storage thread does this before
+ * anything else, so commits, copies and snapshots wait for it. On corruption the member exits, as it would have at start-up. */
 #ifndef SERVER_STORAGE_BACKGROUND_VERIFY_H
 #define SERVER_STORAGE_BACKGROUND_VERIFY_H
 

@@ -6,7 +6,6 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/thread.h"
-#include "base/os/yield.h"
 #include "core/member/checkpoint.h"
 #include "core/member/store_jobs.h"
 #include <malloc.h>
@@ -202,7 +201,7 @@ static void *worker_thread(void *arg)
     struct engine *engine = arg;
     struct list jobs;
     list_init(&jobs);
-    yield_begin();
+    thread_set_background();
     while (mailbox_wait(&engine->worker.box, &jobs)) {
         struct list *node;
         while ((node = list_pop_front(&jobs)) != NULL) {
@@ -251,7 +250,7 @@ static void *builder_thread(void *arg)
     struct engine *engine = arg;
     struct list jobs;
     list_init(&jobs);
-    yield_begin();
+    thread_set_background();
     while (mailbox_wait(&engine->builder.box, &jobs)) {
         struct list *node;
         while ((node = list_pop_front(&jobs)) != NULL) {

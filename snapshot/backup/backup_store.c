@@ -1,6 +1,5 @@
 /* A new backup. What is written counts only after it was read back; its note is written after it has its name. */
 #include "snapshot/backup/backup_store.h"
-#include "base/os/digest.h"
 
 #include "base/check.h"
 #include "base/error.h"
@@ -8,6 +7,7 @@
 #include "snapshot/backup/backup_verify.h"
 #include "snapshot/stream/zstd.h"
 #include <openssl/crypto.h>
+#include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -94,7 +94,7 @@ static int write_sealed(struct backup_writer *writer, struct bytes part, bool la
         age_sealer_end(writer->sealer, &writer->sealed);
     }
     struct bytes sealed = buffer_bytes(&writer->sealed);
-    digest_add(writer->digest, sealed);
+    CHECK(EVP_DigestUpdate(writer->digest, sealed.data, sealed.len) == 1);
     int error = target->ops->write(target, sealed);
     writer->sealed.len = 0;
     return backup_store_result(writer->store, error);

@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "base/os/digest.h"
 #include "snapshot/restore.h"
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -74,7 +73,7 @@ static int digest(struct snapshot_source *source, const atomic_bool *cancel, EVP
         size_t len = source->size - at < PIECE ? (size_t)(source->size - at) : PIECE;
         error = is_cancelled(cancel) ? ERR_STOPPED : source->read(source, at, piece, len, number);
         if (error == 0) {
-            digest_add(context, bytes_of(piece, len));
+            CHECK(EVP_DigestUpdate(context, piece, len) == 1);
         }
         at += len;
     }

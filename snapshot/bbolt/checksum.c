@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "base/os/digest.h"
 #include "base/os/thread.h"
 #include <openssl/evp.h>
 #include <pthread.h>
@@ -29,7 +28,7 @@ static int digest_all(struct snapshot_checksum *c, EVP_MD_CTX *digest, uint8_t *
         const uint8_t *map = c->source->map;
         error = map != NULL ? 0 : c->source->read(c->source, at, piece, len, &c->error_number);
         if (error == 0) {
-            digest_add(digest, bytes_of(map != NULL ? map + at : piece, len));
+            CHECK(EVP_DigestUpdate(digest, map != NULL ? map + at : piece, len) == 1);
         }
         at += len;
     }

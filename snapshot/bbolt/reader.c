@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "base/os/yield.h"
 #include "snapshot/bbolt/reader_impl.h"
 #include <inttypes.h>
 #include <stdarg.h>
@@ -54,7 +53,6 @@ static size_t next_window(const struct snapshot_reader *r, uint64_t offset)
 int reader_fetch(struct snapshot_reader *r, uint64_t offset, size_t len, struct bytes *out)
 {
     CHECK(offset <= r->image_bytes && len <= r->image_bytes - offset);
-    yield_cpu();
     if (r->source->map != NULL) {
         *out = bytes_of(r->source->map + offset, len);
         r->progress = offset + len > r->progress ? offset + len : r->progress;

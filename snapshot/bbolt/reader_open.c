@@ -1,9 +1,9 @@
 /* What stands before the trees: meta pages, page size, checksum, freelist (bbolt.md "Pages"). */
 #include "base/error.h"
-#include "base/os/digest.h"
 #include "snapshot/bbolt/checksum.h"
 #include "snapshot/bbolt/reader_impl.h"
 #include <inttypes.h>
+#include <openssl/evp.h>
 
 #include "base/check.h"
 
@@ -151,7 +151,7 @@ int reader_checksum_step(struct snapshot_reader *r)
         if (error != 0) {
             return error;
         }
-        digest_add(r->digest, piece);
+        CHECK(EVP_DigestUpdate(r->digest, piece.data, piece.len) == 1);
         r->digested += len;
     }
     return r->digested < r->image_bytes ? SNAPSHOT_MORE : checksum_end(r);

@@ -4,7 +4,6 @@
 #include "base/net/http/http1_client.h"
 #include "base/net/tls/tls.h"
 #include "base/os/clock.h"
-#include "base/os/yield.h"
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -161,7 +160,6 @@ static void wait(struct object_http *http)
     uint64_t before = carried(http);
     while (!http->done) {
         loop_step(&http->loop, LOOK_MS);
-        yield_cpu();
         if (carried(http) != before && http->moved != NULL) {
             atomic_fetch_add(http->moved, 1);
         }

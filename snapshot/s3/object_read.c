@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "base/os/yield.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -39,11 +38,7 @@ static int fetch(struct snapshot_blocks *blocks, uint64_t number, struct buffer 
     *error_number = EIO;
     if (error == 0) {
         struct bytes body = object_store_body(r->store);
-        buffer_reserve(out, body.len);
-        for (size_t at = 0; at < body.len; at += YIELD_BYTES) {
-            buffer_append(out, body.data + at, body.len - at < YIELD_BYTES ? body.len - at : YIELD_BYTES);
-            yield_cpu();
-        }
+        buffer_append(out, body.data, body.len);
     }
     return error;
 }

@@ -1,7 +1,6 @@
 #include "snapshot/s3/object_sign.h"
 
 #include "base/check.h"
-#include "base/os/digest.h"
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <stdio.h>
@@ -57,7 +56,7 @@ static void hex(const uint8_t hash[HASH_BYTES], char out[OBJECT_HASH_HEX])
 void object_hash(struct bytes content, char out[OBJECT_HASH_HEX])
 {
     uint8_t hash[HASH_BYTES];
-    CHECK(digest_of(EVP_sha256(), content, hash) == sizeof hash);
+    CHECK(EVP_Digest(content.data, content.len, hash, NULL, EVP_sha256(), NULL) == 1);
     hex(hash, out);
 }
 

@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/log.h"
-#include "base/os/digest.h"
 #include "base/random.h"
 #include "snapshot/s3/object_credentials.h"
 #include "snapshot/s3/object_retry.h"
@@ -84,7 +83,10 @@ static const char *text_of(struct buffer *b)
 static size_t gather(const struct object_request *r, struct object_pair *out, char md5[MD5_TEXT])
 {
     uint8_t hash[EVP_MAX_MD_SIZE];
-    unsigned len = r->body.len > 0 ? digest_of(EVP_md5(), r->body, hash) : 0;
+    unsigned len = 0;
+    if (r->body.len > 0 && EVP_Digest(r->body.data, r->body.len, hash, &len, EVP_md5(), NULL) != 1) {
+        len = 0; /* OpenSSL in FIPS mode has no MD5 */
+    }
     size_t count = r->header_count;
     CHECK(count < OBJECT_HEADERS);
     for (size_t i = 0; i < count; i++) {

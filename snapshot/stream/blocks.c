@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "base/os/yield.h"
 #include <errno.h>
 
 /* The one that was not used for the longest gives its place. */
@@ -48,7 +47,6 @@ int snapshot_blocks_read(struct snapshot_source *source, uint64_t offset, uint8_
         to += n;
         offset += n;
         len -= n;
-        yield_cpu();
     }
     return 0;
 }

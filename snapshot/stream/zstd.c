@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "base/os/yield.h"
 #include "snapshot/stream/blocks.h"
 #include <errno.h>
 #include <stdlib.h>
@@ -82,17 +81,11 @@ static void pack(struct zstd_packer *packer, struct buffer *out)
 {
     choose_level(packer);
     size_t room = ZSTD_compressBound(packer->waiting.len);
-    ZSTD_outBuffer to = {.dst = buffer_reserve(out, room), .size = room};
-    ZSTD_inBuffer from = {.src = packer->waiting.data};
-    CHECK(!ZSTD_isError(ZSTD_CCtx_setPledgedSrcSize(packer->context, packer->waiting.len)));
-    for (bool last = false; !last; yield_cpu()) {
-        last = packer->waiting.len - from.size <= YIELD_BYTES;
-        from.size = last ? packer->waiting.len : from.size + YIELD_BYTES;
-        size_t left = ZSTD_compressStream2(packer->context, &to, &from, last ? ZSTD_e_end : ZSTD_e_flush);
-        CHECK(left == 0 && from.pos == from.size, "%s", ZSTD_getErrorName(left));
-    }
-    out->len += to.pos;
-    append_le32(&packer->table, (uint32_t)to.pos);
+    size_t len =
+        ZSTD_compress2(packer->context, buffer_reserve(out, room), room, packer->waiting.data, packer->waiting.len);
+    CHECK(!ZSTD_isError(len), "%s", ZSTD_getErrorName(len));
+    out->len += len;
+    append_le32(&packer->table, (uint32_t)len);
     append_le32(&packer->table, (uint32_t)packer->waiting.len);
     packer->frames++;
     packer->waiting.len = 0;
@@ -138,17 +131,7 @@ struct zstd_unpacker {
 /* Is this a frame of just so many bytes? */
 static bool unpack_frame(ZSTD_DCtx *context, struct bytes frame, uint8_t *out, size_t wanted)
 {
-    ZSTD_inBuffer from = {.src = frame.data, .size = frame.len};
-    ZSTD_outBuffer to = {.dst = out};
-    size_t left, before;
-    ZSTD_DCtx_reset(context, ZSTD_reset_session_only);
-    do {
-        before = from.pos + to.pos;
-        to.size = wanted - to.pos < YIELD_BYTES ? wanted : to.pos + YIELD_BYTES;
-        left = ZSTD_decompressStream(context, &to, &from);
-        yield_cpu();
-    } while (!ZSTD_isError(left) && (left > 0 || from.pos < from.size) && from.pos + to.pos > before);
-    return left == 0 && from.pos == from.size && to.pos == wanted;
+    return ZSTD_decompressDCtx(context, out, wanted, frame.data, frame.len) == wanted;
 }
 
 static int unpack(struct snapshot_blocks *blocks, uint64_t frame, struct buffer *out, int *error_number)

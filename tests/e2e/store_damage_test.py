@@ -97,7 +97,7 @@ def while_running():
     met_while_running("a cut file", cut_file, "kv/range", every)
 
 
-CHECKED = "checked all of the store"
+CHECKED = "finished verifying the backend"
 
 
 def start(member):

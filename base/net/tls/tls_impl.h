@@ -82,16 +82,6 @@ uint64_t tls_step_patience(const struct tls *tls); /* ms */
 
 /* Lets the context judge certificates as Go does. */
 void tls_verify_init(struct tls *tls, SSL_CTX *context);
-bool tls_in_time(const X509 *certificate);
-
-/* --- tls_chain_cache.c -------------------------------------------------------------------------------------------------- */
-
-void tls_chain_cache_init(SSL_CTX *context);
-/* Was a chain of what is being judged found good in this context? Then it is set, and the session will share what was
- * remembered. */
-bool tls_chain_cache_find(SSL_CTX *context, X509_STORE_CTX *store);
-/* The chain that was found is good, whoever shows it. */
-void tls_chain_cache_add(SSL_CTX *context, X509_STORE_CTX *store);
 
 /* --- tls_library.c ------------------------------------------------------------------------------------------------ */
 

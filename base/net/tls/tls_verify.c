@@ -29,7 +29,7 @@ static void format_time(const ASN1_TIME *time, char out[32])
     strftime(out, 32, "%Y-%m-%dT%H:%M:%SZ", &tm);
 }
 
-bool tls_in_time(const X509 *certificate)
+static bool is_within_validity(const X509 *certificate)
 {
     return X509_cmp_current_time(X509_get0_notBefore(certificate)) < 0 &&
            X509_cmp_current_time(X509_get0_notAfter(certificate)) > 0;
@@ -204,7 +204,7 @@ static int find_chain(X509_STORE_CTX *store, bool server)
         return refuse(store, BAD, "tls: failed to parse %s: x509: %s",
                       server ? "client certificate" : "certificate from server", wrong);
     }
-    if (!tls_in_time(leaf)) {
+    if (!is_within_validity(leaf)) {
         return refuse_time(store, leaf);
     }
     if (X509_verify_cert(store) != 1) {
@@ -228,11 +228,8 @@ static int verify(X509_STORE_CTX *store, void *arg)
     const struct tls *tls = arg;
     const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct tls_verdict *diagnosis = SSL_get_app_data(ssl);
-    if (!tls_chain_cache_find(SSL_get_SSL_CTX(ssl), store)) {
-        if (find_chain(store, tls->options.server) != 1) {
-            return 0;
-        }
-        tls_chain_cache_add(SSL_get_SSL_CTX(ssl), store);
+    if (find_chain(store, tls->options.server) != 1) {
+        return 0;
     }
     X509 *leaf = X509_STORE_CTX_get0_cert(store);
     if (diagnosis->host != NULL && !tls_names_have(leaf, diagnosis->host)) {
@@ -249,7 +246,6 @@ void tls_verify_init(struct tls *tls, SSL_CTX *context)
 {
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     SSL_CTX_set_cert_verify_callback(context, verify, tls);
-    tls_chain_cache_init(context);
     SSL_CTX_set_purpose(context, X509_PURPOSE_ANY);
     X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
     X509_VERIFY_PARAM_set_hostflags(SSL_CTX_get0_param(context), X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);

@@ -16,7 +16,6 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 
-#define LARGE_BYTES ((size_t)4 << 20)
 #define MOST_CUT_SHORT 3 /* commits in a row, with room each time that it was looked for */
 
 /* Would a file of this size be refused? Asks for room behind the end of the file without making it longer. A file
@@ -210,9 +209,7 @@ int lmdb_commit(struct backend *b, const struct backend_batch *batch)
         mdb_txn_abort(w.txn);
         error = lmdb_commit_failed(l, rc, "commit");
     } else {
-        lmdb_sync_is_large(batch->bytes >= LARGE_BYTES);
         error = lmdb_txn_finish(l, w.txn);
-        lmdb_sync_is_large(false);
     }
     lmdb_guard_leave(before);
     return error;

@@ -139,11 +139,6 @@ int lmdb_txn_begin(struct lmdb *l, MDB_txn **txn, const char *what);
 /* Commits an LMDB transaction whatever it holds: the one way to disk. On failure it is aborted. */
 int lmdb_txn_finish(struct lmdb *l, MDB_txn *txn);
 
-/* --- backend_lmdb_sync.c ------------------------------------------------------------------------------------------ */
-
-/* Until it is told otherwise: this thread's commits have many pages to write. */
-void lmdb_sync_is_large(bool large);
-
 /* --- backend_lmdb_check.c ----------------------------------------------------------------------------------------- */
 
 /* The tables and rows of a store, for lmdb_check_image. */

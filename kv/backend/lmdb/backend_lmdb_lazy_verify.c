@@ -1,6 +1,5 @@
-/* A large store is open before all of it was checked. Until then nothing is written to the file, so what was found to lead
- * to its rows goes on doing that; and no row is read through a page that was not looked at, for LMDB follows what a page
- * says. What such a read finds wrong is reported as everywhere. */
+/* Reads from a large backend that is open but not yet verified. Nothing is written to the file until verification ends, so the
+ * branch pages that were checked at start-up stay valid. LMDB trusts every page, so records are read through a checked cursor. */
 #include "base/error.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include "kv/backend/lmdb/lmdb_checked_cursor.h"

@@ -2,7 +2,6 @@
  * (it keeps its slot in the lock file), so a get costs what the tree costs. */
 #include "base/check.h"
 #include "base/error.h"
-#include "base/os/yield.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -198,9 +197,6 @@ static int scan_rows(struct scan *s, struct bytes from, bool (*visit)(void *, st
         int error = scan_row(s, k, v, &value);
         if (error != 0) {
             return error;
-        }
-        if (s->rows % 16 == 0) {
-            yield_cpu();
         }
         if (!visit(arg, lmdb_bytes(k), value)) {
             s->whole = false;

@@ -6,7 +6,6 @@
  * A reader that only passes by gives back, some windows later, the pages that were not in memory before it came. Else the backup
  * of a large store would push out what clients read. A window that is needed again after that stays: where rows lie in no order,
  * the whole file is asked for twice at the most. */
-#include "base/os/yield.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include <fcntl.h>
 #include <stdlib.h>
@@ -41,7 +40,6 @@ static void give_back(const struct lmdb *l, struct lmdb_ahead *a, size_t count)
         }
         madvise(place(l, at), end - at, MADV_DONTNEED);
         posix_fadvise(l->lock_fd, (off_t)at, (off_t)(end - at), POSIX_FADV_DONTNEED);
-        yield_cpu();
     }
     a->loan_count -= count;
     memmove(a->loans, a->loans + count, a->loan_count * sizeof a->loans[0]);
@@ -98,7 +96,6 @@ static void ask(const struct lmdb *l, struct lmdb_ahead *a, size_t window)
     }
     a->windows[window] |= ASKED;
     madvise(place(l, window * WINDOW), WINDOW, MADV_WILLNEED);
-    yield_cpu();
 }
 
 void lmdb_ahead_touch(const struct lmdb *l, struct lmdb_ahead *a, size_t offset)
@@ -114,7 +111,6 @@ void lmdb_ahead_touch(const struct lmdb *l, struct lmdb_ahead *a, size_t offset)
     }
     a->windows[window] |= MAPPED;
     madvise(place(l, window * WINDOW), WINDOW, MADV_POPULATE_READ);
-    yield_cpu();
 }
 
 /* The last few stay: it may be the core that ends a view. */

@@ -1,5 +1,5 @@
-/* Reads rows of a table whose leaves nobody has checked yet (lmdb_check_without), without LMDB, which might crash on them:
- * each page that a row is read from is checked first. The file must not change meanwhile. Any number of threads. */
+/* A cursor over a table whose leaf pages are not verified yet (lmdb_check_without). LMDB could crash on a corrupt page, so this
+ * cursor parses and checks each page itself. The file must not change meanwhile. Thread-safe. */
 #ifndef KV_BACKEND_LMDB_LMDB_CHECKED_CURSOR_H
 #define KV_BACKEND_LMDB_LMDB_CHECKED_CURSOR_H
 

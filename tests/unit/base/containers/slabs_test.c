@@ -90,7 +90,7 @@ static void test_what_is_free_is_given_back(void **state)
     slabs_end(&slabs);
 }
 
-static void test_what_was_got_ahead_while_filling_does_not_stay(void **state)
+static void test_unused_huge_pages_are_freed_after_filling(void **state)
 {
     (void)state;
     enum { SIZE = 2000, THINGS = 70 << 20 >> 11, LOOKED_AT = 4 << 20 }; /* a little more than two regions */
@@ -119,7 +119,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_things_keep_what_is_in_them),
         cmocka_unit_test(test_what_is_free_is_given_back),
-        cmocka_unit_test(test_what_was_got_ahead_while_filling_does_not_stay),
+        cmocka_unit_test(test_unused_huge_pages_are_freed_after_filling),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

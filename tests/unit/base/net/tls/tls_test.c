@@ -387,7 +387,6 @@ static void test_refused_clients_and_the_words_for_it(void **state)
     certificate_free(&stranger);
 }
 
-/* Its chain is remembered, and what can change is not. */
 static void test_a_client_that_was_good_is_refused_when_it_no_longer_is(void **state)
 {
     struct fixture *f = *state;
