@@ -263,11 +263,13 @@ circles: all ## files of a folder that use each other in a circle
 manifests: ## deploy/kubernetes, looked at with Kubernetes' own code (needs Go 1.26; skipped without)
 	@tests/lint/manifests
 
-structure: ## directions of includes, folders, references, no forgotten fault of etcd's, and that these checkers can fail
+structure: ## check includes, directories, references, links and the list of etcd's known bugs
 	@tests/lint/structure_test
 	@tests/lint/structure .
 	@tests/lint/references_test
 	@tests/lint/references .
+	@tests/lint/links_test
+	@tests/lint/links .
 	@tests/lint/regressions_test
 	@tests/lint/regressions .
 
