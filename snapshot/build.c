@@ -1,3 +1,4 @@
+/* Builds a new backend database from the records of a snapshot. */
 #include "snapshot/build.h"
 
 #include "base/canary.h"
@@ -96,7 +97,7 @@ int snapshot_build_bucket(struct snapshot_build *b, struct bytes name)
 static int take_position(struct snapshot_build *b, struct bytes value, uint64_t *number)
 {
     if (value.len != 8) {
-        return fail_image(b, "consistent_index or term is no number");
+        return fail_image(b, "consistent_index or term is not a valid number");
     }
     *number = get_be64(value.data);
     return 0;
@@ -121,7 +122,7 @@ int snapshot_build_row(struct snapshot_build *b, struct bytes key, struct bytes 
         return 0;
     }
     if (key.len > (size_t)(names ? BACKEND_NAME_MAX : BACKEND_KEY_MAX)) {
-        return fail_image(b, "a key is longer than this store can have");
+        return fail_image(b, "a key exceeds the backend's maximum key length");
     }
     if (b->table == BACKEND_META) {
         return take_meta(b, key, value);
@@ -184,7 +185,7 @@ static int check_counts(struct snapshot_build *b)
         enum backend_table table = snapshot_tables[k];
         uint64_t extra = table == BACKEND_META ? 1 + (b->term != 0) : 0; /* the position */
         if (backend_count(read, table) != b->rows[table] + extra) {
-            error = fail_store(b, ERR_CORRUPT_DATA, "not all rows of the image came into the store");
+            error = fail_store(b, ERR_CORRUPT_DATA, "the new database is missing records of the snapshot");
         }
     }
     backend_read_end(read);
@@ -206,11 +207,13 @@ static int sync_store(struct snapshot_build *b)
 static int set_position(struct snapshot_build *b, uint64_t index, uint64_t term)
 {
     if (index == 0) {
-        return b->index > 0 ? 0 : fail(b, ERR_CORRUPT_DATA, "%s: it has no position in the log", b->config.image);
+        return b->index > 0 ? 0
+                            : fail(b, ERR_CORRUPT_DATA, "%s: the snapshot has no consistent index", b->config.image);
     }
     if (b->index > index && !b->config.new_cluster) {
-        return fail(b, ERR_CORRUPT_DATA, "%s: it has entry %" PRIu64 ", which is beyond %" PRIu64, b->config.image,
-                    b->index, index);
+        return fail(b, ERR_CORRUPT_DATA,
+                    "%s: the snapshot's consistent index %" PRIu64 " is higher than the expected %" PRIu64,
+                    b->config.image, b->index, index);
     }
     b->index = index;
     b->term = term;
@@ -226,7 +229,7 @@ static int bump(struct snapshot_build *b)
         return 0;
     }
     if (by > (uint64_t)INT64_MAX - main) {
-        return fail(b, ERR_INVALID, "%s: revision %" PRIu64 " and %" PRIu64 " more is beyond what a revision can be",
+        return fail(b, ERR_INVALID, "%s: bumping revision %" PRIu64 " by %" PRIu64 " would exceed the maximum revision",
                     b->config.image, main, by);
     }
     uint8_t revision[REVISION] = {[8] = '_'};

@@ -1,5 +1,5 @@
-/* A new store, row by row: an LMDB file that is whole and synced in the end, or not there. While it is built it has no
- * position, so that half of one is never taken for a store.
+/* Builds a new backend database record by record. The result is a complete, synced LMDB file or no file at all. The
+ * database has no consistent index until it is finished, so a partial file is never mistaken for a valid one.
  *
  * Any thread, one at a time. */
 #ifndef SNAPSHOT_BUILD_H

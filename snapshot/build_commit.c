@@ -1,3 +1,4 @@
+/* Commits batches of records to a new database while the next batch is filled. */
 #include "snapshot/build_commit.h"
 
 #include "base/check.h"

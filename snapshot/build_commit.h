@@ -1,4 +1,4 @@
-/* Batches of rows on their way to a new store: while one is committed the next is filled. Private to
+/* Double-buffered batches of records for a new database: one is committed while the next is filled. Private to
  * snapshot/build*.c. */
 #ifndef SNAPSHOT_BUILD_COMMIT_H
 #define SNAPSHOT_BUILD_COMMIT_H

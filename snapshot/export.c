@@ -1,3 +1,4 @@
+/* Streams a read view of the backend as a bbolt file. */
 #include "snapshot/export.h"
 
 #include "base/check.h"

@@ -1,12 +1,12 @@
-/* A view of the store as a bbolt file, as etcd streams it (bbolt.md "Snapshot stream and file"): all buckets of etcd,
- * with exactly the keys and values of the tables.
+/* Streams a read view of the backend as a bbolt file, as etcd's Snapshot RPC does (bbolt.md "Snapshot stream and
+ * file"). The file has all of etcd's buckets, with exactly the keys and values of the tables.
  *
- * Two passes over the view. The first lays out the trees without writing them, so that size and root pages are known;
- * the second gives out the same pages from the file's beginning to its end. Both go by slices, hold some pages and at
- * most one row in memory, and make no temporary file. A branch page is given out as soon as it is full, behind its
- * children, so a tree's pages stand in the order in which they become complete and its root is the last.
+ * There are two passes. The first lays out the trees without writing them, to find the size and the root pages. The
+ * second emits the same pages from the start of the file to its end. Both run incrementally, hold a few pages and at
+ * most one record in memory, and need no temporary file. A page is emitted as soon as it is full, so a branch page
+ * follows its children and a tree's root comes last.
  *
- * Any thread, one at a time. The view is the caller's and outlives the export. */
+ * Any thread, one at a time. The caller owns the view, which must outlive the export. */
 #ifndef SNAPSHOT_EXPORT_H
 #define SNAPSHOT_EXPORT_H
 

@@ -1,3 +1,4 @@
+/* Downloads a remote snapshot into an unnamed temporary file. */
 #include "snapshot/fetch.h"
 
 #include "base/error.h"
@@ -41,8 +42,9 @@ int snapshot_fetch(struct snapshot_file *file, const char *url, char **reason)
         struct object_store *store = object_store_new(&config);
         error = object_read_to_file(store, "", fd, &why);
         if (error != 0) {
-            wrong = arena_printf(&arena, error == ERR_DISK_FULL ? "%s: %s (TMPDIR names another folder)" : "%.0s%s",
-                                 folder, why);
+            wrong =
+                arena_printf(&arena, error == ERR_DISK_FULL ? "%s: %s (set TMPDIR to use another directory)" : "%.0s%s",
+                             folder, why);
         }
         object_store_free(store);
     }

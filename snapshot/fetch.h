@@ -1,6 +1,7 @@
-/* A file that lies elsewhere: s3://BUCKET/FOLDER/NAME, or https:// (snapshot/s3/object_url.h). All of it is fetched into a
- * file without a name, in TMPDIR or /tmp, and can then be read here and there. For tools: it blocks until all of it is there.
- * Credentials for s3:// are where KEDGE_BACKUP_CREDENTIALS says (snapshot/s3/object_credentials.h). */
+/* Downloads a remote file: s3://BUCKET/PREFIX/NAME or https:// (snapshot/s3/object_url.h). The whole file goes into
+ * an unnamed temporary file in TMPDIR or /tmp, which allows random access. The call blocks until the download is
+ * complete, so it is for the command-line tools. KEDGE_BACKUP_CREDENTIALS selects the credentials for s3://
+ * (snapshot/s3/object_credentials.h). */
 #ifndef SNAPSHOT_FETCH_H
 #define SNAPSHOT_FETCH_H
 

@@ -1,3 +1,4 @@
+/* Computes HashKV over a snapshot or database file. */
 #include "snapshot/hashkv.h"
 
 #include "base/crc32c.h"

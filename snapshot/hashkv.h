@@ -1,6 +1,6 @@
-/* HashKV of a file (bbolt.md "HashKV at revision R"), as `etcdutl hashkv` says it. Two passes over the file: the first
- * notes the newest revision of each key and how far the store was compacted, the second hashes what a member would
- * hash. Memory: 32 to 64 bytes a key. Any thread. */
+/* Computes HashKV over a file (bbolt.md "HashKV at revision R"), as `etcdutl hashkv` does. The first pass finds each
+ * key's newest revision and the compaction revision. The second hashes the same records as a member would. Memory:
+ * 32 to 64 bytes per key. Any thread. */
 #ifndef SNAPSHOT_HASHKV_H
 #define SNAPSHOT_HASHKV_H
 

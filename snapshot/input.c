@@ -1,3 +1,4 @@
+/* Detects the format of a snapshot or database file and reads its records. */
 #include "snapshot/input.h"
 
 #include "base/check.h"
@@ -35,6 +36,7 @@ struct snapshot_input {
 
     int error_number;
     char reason[1024];
+    char checksum_mismatch[SNAPSHOT_CHECKSUM_TEXT]; /* "" unless the checksum thread found the SHA-256 wrong */
 };
 
 /* A scan under way. */
@@ -95,7 +97,7 @@ static int fetch(struct snapshot_input *input)
     free(reason);
     input->source = &input->file.source;
     if (error == 0 && snapshot_input_is_lmdb(input->source)) {
-        return fail(input, ERR_INVALID, "it is the database of a kedge, which is opened where it lies: fetch it first");
+        return fail(input, ERR_INVALID, "a kedge database can only be opened as a local file: download it first");
     }
     return error;
 }
@@ -137,7 +139,7 @@ int snapshot_input_open(const char *path, struct snapshot_source *source, const 
         return open_store(input);
     }
     if (source == NULL && snapshot_source_begins(input->source, "\x1f\x8b", &ignored) > 0) {
-        return fail(input, ERR_CORRUPT_DATA, "it is packed with gzip: unpack it first (gzip -d)");
+        return fail(input, ERR_CORRUPT_DATA, "the file is compressed with gzip: decompress it first (gzip -d)");
     }
     error = unwrap(input, keys);
     if (error != 0) {
@@ -230,6 +232,9 @@ static int end_checksum(struct snapshot_input *input, int result)
     struct snapshot_checksum *checksum = input->checksum;
     input->checksum = NULL;
     int error = checksum == NULL ? 0 : snapshot_checksum_end(checksum, reason);
+    if (error == ERR_CORRUPT_DATA) {
+        snprintf(input->checksum_mismatch, sizeof input->checksum_mismatch, "%s", reason);
+    }
     return error == 0 ? result : fail(input, error, reason);
 }
 
@@ -242,7 +247,7 @@ int snapshot_input_step(struct snapshot_input *input, struct snapshot_visitor *v
         input->beside = false;
         input->checksum = snapshot_checksum_begin(input->source);
         if (input->checksum == NULL) {
-            return fail(input, ERR_AGAIN, "there can be no thread for its checksum now");
+            return fail(input, ERR_AGAIN, "cannot start a thread to verify the checksum");
         }
     }
     int result = snapshot_reader_step(input->reader, visitor, rows);
@@ -274,6 +279,14 @@ int snapshot_input_errno(const struct snapshot_input *input)
     return input->error_number;
 }
 
+const char *snapshot_input_checksum_mismatch(const struct snapshot_input *input)
+{
+    if (input->checksum_mismatch[0] != '\0') {
+        return input->checksum_mismatch;
+    }
+    return input->reader == NULL ? NULL : snapshot_reader_checksum_mismatch(input->reader);
+}
+
 bool snapshot_input_is_no_database(const struct snapshot_input *input)
 {
     return input->reader != NULL && snapshot_reader_is_no_database(input->reader);
@@ -302,6 +315,6 @@ void snapshot_input_progress(const struct snapshot_input *input, uint64_t *done,
 
 const char *snapshot_input_kind_text(enum snapshot_input_kind kind)
 {
-    static const char *const texts[] = {"a snapshot file", "a bbolt database", "a database of kedge"};
+    static const char *const texts[] = {"a snapshot file", "a bbolt database", "a kedge database"};
     return texts[kind];
 }

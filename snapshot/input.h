@@ -1,16 +1,15 @@
-/* A file that holds a store, of whatever kind: what it is is seen from its first page.
+/* Reads a snapshot or database file in any supported format, which is detected from its first page:
  *
- *   SNAPSHOT_INPUT_BACKUP  a snapshot file as snapshot save and etcd write it: bbolt with a SHA-256 at its end
- *   SNAPSHOT_INPUT_BBOLT   bbolt without: the `db` of an etcd, an image between members
- *   SNAPSHOT_INPUT_LMDB    the `db` of a kedge, of a member that is stopped, or a copy; each of its rows has a checksum
+ *   SNAPSHOT_INPUT_BACKUP  a snapshot as written by snapshot save and etcd: bbolt with a trailing SHA-256
+ *   SNAPSHOT_INPUT_BBOLT   bbolt without a checksum: etcd's `db`, or a Raft snapshot sent between members
+ *   SNAPSHOT_INPUT_LMDB    the `db` of a stopped kedge member, or a copy; each record has a checksum
  *
- * The first two may be packed and encrypted as the server stores its backups (snapshot/stream/wrapping.h).
+ * The first two may be compressed and encrypted, as the server's backups are (snapshot/stream/wrapping.h).
  *
- * All give out the same: etcd's buckets by name, each with its rows by key. Nothing in the file is believed before it
- * was checked (snapshot/bbolt/reader.h, kv/backend/lmdb/lmdb_check.h). A db of kedge is locked while it is read, shared; one that
- * a member has open is refused. What is read is not changed.
- *
- * The file may lie elsewhere: then it is fetched first (snapshot/fetch.h).
+ * Every format yields etcd's buckets in name order, each with its records in key order. Everything is validated
+ * before use (snapshot/bbolt/reader.h, kv/backend/lmdb/lmdb_check.h), and the file is never modified. A kedge
+ * database is read under a shared lock, and is refused if a member has it open. A remote file is downloaded first
+ * (snapshot/fetch.h).
  *
  * Any thread, one at a time. */
 #ifndef SNAPSHOT_INPUT_H
@@ -40,6 +39,8 @@ int snapshot_input_step(struct snapshot_input *input, struct snapshot_visitor *v
 /* "FILE: offset N: what is wrong", after an error of its own; "" if there was none. */
 const char *snapshot_input_reason(const struct snapshot_input *input);
 int snapshot_input_errno(const struct snapshot_input *input); /* of a failed open; 0 = none */
+/* etcd's message, without file name and offset, if the trailing SHA-256 is wrong. Otherwise NULL. */
+const char *snapshot_input_checksum_mismatch(const struct snapshot_input *input);
 /* The file is no database of any kind (etcd's "invalid database"). */
 bool snapshot_input_is_no_database(const struct snapshot_input *input);
 

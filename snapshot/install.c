@@ -1,3 +1,4 @@
+/* Converts a bbolt snapshot into a new backend database. */
 #include "snapshot/install.h"
 
 #include "base/error.h"

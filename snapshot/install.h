@@ -1,10 +1,10 @@
-/* An image as a store: reads a bbolt file (snapshot/bbolt/reader.h) and writes a new LMDB file beside the one in use. The new
- * file is whole and synced, or not there: whatever fails leaves nothing behind. While it is built it has no position,
- * so that half of one is never taken for a store.
+/* Converts a snapshot into a backend database: reads a bbolt file (snapshot/bbolt/reader.h) and writes a new LMDB
+ * file next to the one in use. A failure leaves no file behind. The new database has no consistent index until it is
+ * finished, so a partial file is never mistaken for a valid one.
  *
- * Buckets that etcd does not have are left out, and the table `kedge` of whatever wrote the image too.
+ * Buckets that etcd does not have are skipped, and so is the `kedge` table of the member that wrote the snapshot.
  *
- * Any thread, one at a time; by slices. */
+ * Any thread, one at a time. The work is incremental. */
 #ifndef SNAPSHOT_INSTALL_H
 #define SNAPSHOT_INSTALL_H
 

@@ -1,3 +1,4 @@
+/* A hash table from each key to its newest revision. */
 #include "snapshot/key_revisions.h"
 
 #include "base/hash128.h"

@@ -1,5 +1,5 @@
-/* The newest revision of each key, for whoever goes through the rows of bucket `key` in their order: keys as 128-bit
- * hashes, so that a million of them take 32 MB. */
+/* Tracks the newest revision of each key during a scan of the `key` bucket. Keys are stored as 128-bit hashes, so a
+ * million keys take 32 MB. */
 #ifndef SNAPSHOT_KEY_REVISIONS_H
 #define SNAPSHOT_KEY_REVISIONS_H
 

@@ -1,3 +1,4 @@
+/* Restores a snapshot into a new data directory, or verifies it in a dry run. */
 #include "snapshot/restore.h"
 
 #include "base/canary.h"
@@ -73,6 +74,7 @@ static int open_input(struct snapshot_restore *r)
     r->result.kind = snapshot_input_kind(r->input);
     r->result.hash_checked = r->result.kind == SNAPSHOT_INPUT_BACKUP && !c->skip_hash_check;
     if (r->result.kind == SNAPSHOT_INPUT_BBOLT && !c->skip_hash_check) {
+        r->result.hash_missing = true;
         return fail(r, ERR_CORRUPT_DATA, "snapshot missing hash but --skip-hash-check=false");
     }
     return 0;
@@ -99,7 +101,7 @@ static int begin(struct snapshot_restore *r)
 static int begin_build(struct snapshot_restore *r)
 {
     const struct snapshot_build_config config = {.image = r->config.file,
-                                                 .store = r->config.into != NULL ? "the store" : r->place.store,
+                                                 .store = r->config.into != NULL ? "the database" : r->place.store,
                                                  .into = r->config.into,
                                                  .new_cluster = true,
                                                  .disable_auth = r->config.disable_auth,
@@ -166,17 +168,17 @@ static int judge(struct snapshot_restore *r, const struct kv_validation_facts *f
                     r->seen[BACKEND_KEY] ? "meta" : "key");
     }
     if (facts->cluster_too_new) {
-        return fail(r, ERR_INVALID, "%s: it is of a cluster of version %s, which is later than this program's",
+        return fail(r, ERR_INVALID, "%s: the snapshot has cluster version %s, which is newer than this binary supports",
                     r->config.file, facts->cluster_version);
     }
     int64_t at = r->config.at_revision;
     if (r->cut != NULL && (at > kv_as_of_last(r->cut) || at < facts->compact_revision)) {
-        return fail(r, ERR_INVALID, "%s: it has no revision %lld: it reaches from %lld to %lld", r->config.file,
+        return fail(r, ERR_INVALID, "%s: it has no revision %lld: it covers revisions %lld to %lld", r->config.file,
                     (long long)at, (long long)(facts->compact_revision > 0 ? facts->compact_revision : 1),
                     (long long)kv_as_of_last(r->cut));
     }
     if (by > (uint64_t)(INT64_MAX - facts->revision)) {
-        return fail(r, ERR_INVALID, "revision %lld and %llu more is beyond what a revision can be",
+        return fail(r, ERR_INVALID, "bumping revision %lld by %llu would exceed the maximum revision",
                     (long long)facts->revision, (unsigned long long)by);
     }
     return 0;
@@ -297,11 +299,11 @@ static int advance(struct snapshot_restore *r, size_t rows)
     return SNAPSHOT_DONE;
 }
 
-/* Whoever failed has said why; these are in the order in which a step goes through them. */
+/* Takes the reason from the stage that failed. The stages are checked in the order in which a step runs them. */
 static void find_reason(struct snapshot_restore *r)
 {
     const char *input = r->input == NULL ? "" : snapshot_input_reason(r->input);
-    const char *wrong_hash = strstr(input, "expected sha256 ");
+    const char *wrong_hash = r->input == NULL ? NULL : snapshot_input_checksum_mismatch(r->input);
     const char *text = wrong_hash != NULL           ? wrong_hash
                        : *input != '\0'             ? input
                        : r->place.reason[0] != '\0' ? r->place.reason

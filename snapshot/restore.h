@@ -1,15 +1,16 @@
-/* A data directory for one member of a new cluster, from a file that holds a store: what `etcdutl snapshot restore`
- * makes of it (wal.md "etcdutl snapshot restore"), in kedge's own format. And the same without the directory: a dry
- * restore reads every page and every row as a restore does, says whether it would succeed, and leaves nothing behind.
+/* Restores a snapshot into the data directory of one member of a new cluster, as `etcdutl snapshot restore` does
+ * (wal.md "etcdutl snapshot restore"), but in kedge's format. A dry run reads every page and record in the same way,
+ * reports whether the restore would succeed, and writes nothing.
  *
- * The file is of one of the kinds of snapshot/input.h. Keys, leases, users, alarms and versions are kept; the members
- * are the new ones; the log begins anew with them, and the store's position is behind them.
+ * The input can have any format of snapshot/input.h. Keys, leases, users, alarms and versions are kept. The
+ * membership is replaced. The WAL starts with one entry per new member, and the consistent index is that of the last
+ * entry.
  *
- * The directory is made under another name, synced, and gets its own in one step at the very end: DIR.part becomes DIR;
- * where DIR is there already and empty (it may be a mount point) DIR/restore.part/member becomes DIR/member. What an
- * earlier restore left half made is removed by the next one. With a wal_dir of its own that one is placed before.
+ * The directory is built under a temporary name, synced, and renamed at the very end: DIR.part becomes DIR. If DIR
+ * already exists and is empty (it may be a mount point), DIR/restore.part/member becomes DIR/member. A separate
+ * wal_dir is renamed first. The next restore removes the leftovers of an interrupted one.
  *
- * Any thread, one at a time; by slices: only the last one syncs. */
+ * Any thread, one at a time. The work is incremental, and only the last step syncs. */
 #ifndef SNAPSHOT_RESTORE_H
 #define SNAPSHOT_RESTORE_H
 
@@ -69,6 +70,7 @@ struct snapshot_restore_config {
 struct snapshot_restore_result {
     enum snapshot_input_kind kind;
     bool hash_checked; /* the SHA-256 at the end was there and is right */
+    bool hash_missing; /* the restore failed because the file has no trailing SHA-256 */
     /* As `snapshot status` says; but for the revision only of a dry restore: the others take longer than all the
      * rest. */
     struct snapshot_status status;

@@ -1,3 +1,4 @@
+/* Creates the membership and the initial WAL of a restored cluster. */
 #include "snapshot/restore_log.h"
 
 #include "base/check.h"
@@ -63,7 +64,7 @@ void restore_log_init(struct restore_log *log, const struct snapshot_restore_con
         log->ids[i] = ids_member(m->peer_urls, m->peer_url_count, config->token);
         log->member_id = strcmp(m->name, config->name) == 0 ? log->ids[i] : log->member_id;
     }
-    CHECK(log->member_id != 0, "%s is no member", config->name);
+    CHECK(log->member_id != 0, "%s is not a member", config->name);
     log->cluster_id = ids_cluster(log->ids, count);
     sort_members(log);
     for (size_t i = 0; i < count; i++) {

@@ -1,5 +1,6 @@
-/* Who is in the new cluster, and the log that says so: ids, rows of table members, and a log that begins with an entry
- * a member and a checkpoint behind them (wal.md "etcdutl snapshot restore"). Private to snapshot/restore*.c. */
+/* The membership of a restored cluster: member IDs, the records of the `members` bucket, and a new WAL with one
+ * entry per member followed by a snapshot record (wal.md "etcdutl snapshot restore"). Private to
+ * snapshot/restore*.c. */
 #ifndef SNAPSHOT_RESTORE_LOG_H
 #define SNAPSHOT_RESTORE_LOG_H
 

@@ -1,3 +1,4 @@
+/* Creates a restore's temporary directories, renames them into place, and cleans up after interrupted restores. */
 #include "snapshot/restore_place.h"
 
 #include "base/error.h"
@@ -107,7 +108,8 @@ static int remove_stage(struct restore_place *p, const char *path, const char *c
         return 0;
     }
     if (!is_dir(path) || !holds_only(path, names)) {
-        return refuse(p, ERR_INVALID, "directory", path, "is in the way and not of an earlier restore: move it away");
+        return refuse(p, ERR_INVALID, "directory", path,
+                      "already exists and was not left by an earlier restore: move it elsewhere");
     }
     return remove_entry(AT_FDCWD, path) == 0 ? 0 : failed(p, path);
 }

@@ -1,10 +1,11 @@
-/* Where a restored data directory is made, and how it gets its name. Private to snapshot/restore*.c.
+/* Where a restored data directory is built, and how it is renamed into place. Private to snapshot/restore*.c.
  *
- *     DIR.part/member/{snap,wal}          becomes DIR, which is not there yet; or
- *     DIR/restore.part/member/{snap,wal}  becomes DIR/member, where DIR is there and empty
+ *     DIR.part/member/{snap,wal}          becomes DIR, if DIR does not exist
+ *     DIR/restore.part/member/{snap,wal}  becomes DIR/member, if DIR exists and is empty
  *
- * A log directory of its own is made as WAL_DIR.part. It is placed before the store, and DIR.part/wal-dir names it
- * until both are in place: by it the next restore knows a log that an interrupted one has placed already. */
+ * A separate WAL directory is built as WAL_DIR.part and is renamed before the data directory. Until both are in
+ * place, the file DIR.part/wal-dir names it, so the next restore can recognize a WAL that an interrupted restore
+ * left. */
 #ifndef SNAPSHOT_RESTORE_PLACE_H
 #define SNAPSHOT_RESTORE_PLACE_H
 

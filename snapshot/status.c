@@ -1,3 +1,4 @@
+/* Computes the hash, revision and key count that `snapshot status` prints. */
 #include "snapshot/status.h"
 
 #include "base/crc32c.h"
@@ -19,10 +20,10 @@ static int note_revision(struct snapshot_status_visitor *v, struct bytes key, st
     enum { PUT = 17, TOMBSTONE = 18 };
     struct bytes name;
     if (key.len != PUT && (key.len != TOMBSTONE || key.data[PUT] != 't')) {
-        return refuse(v, "a key of bucket key is no revision");
+        return refuse(v, "a key in the \"key\" bucket is not a revision");
     }
     if (!key_revisions_key(value, &name)) {
-        return refuse(v, "a value of bucket key is no KeyValue");
+        return refuse(v, "a value in the \"key\" bucket is not a KeyValue");
     }
     v->status.revision = (int64_t)get_be64(key.data);
     if (!v->no_keys) {

@@ -1,5 +1,5 @@
-/* What `etcdutl snapshot status` says of an image (bbolt.md "snapshot status"), gathered while a reader gives it
- * out. */
+/* The figures that `etcdutl snapshot status` prints (bbolt.md "snapshot status"), collected while a snapshot is
+ * read. */
 #ifndef SNAPSHOT_STATUS_H
 #define SNAPSHOT_STATUS_H
 

@@ -1,5 +1,4 @@
-/* The buckets of an image, in the order in which bbolt has them (by name), and the tables of the store that they
- * are. */
+/* Maps etcd's buckets, in bbolt's order (by name), to the backend's tables. */
 #ifndef SNAPSHOT_TABLES_H
 #define SNAPSHOT_TABLES_H
 

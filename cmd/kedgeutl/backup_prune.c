@@ -62,7 +62,7 @@ static int check_request(struct cli_call *call, const struct backup_catalog *cat
 {
     const char *policy = cli_string(call, "keep");
     if (lineage == NULL) {
-        return cli_fail(CLI_BAD_ARGS, "say which lineage to prune:%s",
+        return cli_fail(CLI_BAD_ARGS, "choose the lineage to prune:%s",
                         catalog->count == 0 ? " the destination has none" : backup_choices_text(&call->arena, catalog));
     }
     if (catalog->unreadable_count > 0) {

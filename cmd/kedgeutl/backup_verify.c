@@ -86,7 +86,9 @@ static int verify(struct cli_call *call, struct destination *destination, const 
         return cli_fail(CLI_ERROR, "%s has no backup%s%s", call->args[0], name != NULL ? " " : "",
                         name != NULL ? name : "");
     }
-    return v.failed == 0 ? status : cli_fail(CLI_ERROR, "%zu of %zu backups failed verification", v.failed, v.count);
+    return v.failed == 0 ? status
+                         : cli_fail(CLI_ERROR, "%zu of %s failed verification", v.failed,
+                                    destination_count(&call->arena, v.count, "backup"));
 }
 
 int commands_backup_verify(struct cli_call *call)

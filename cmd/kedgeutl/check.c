@@ -1,3 +1,4 @@
+/* kedgeutl check: verifies every page and record of a stopped member's database. */
 #include "base/error.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/data.h"
@@ -43,7 +44,7 @@ int commands_check(struct cli_call *call)
 {
     struct lmdb_check found = {0};
     if (call->arg_count != 1) {
-        return cli_fail(CLI_BAD_ARGS, "check command needs the data folder as argument");
+        return cli_fail(CLI_BAD_ARGS, "check command requires the data directory as its argument");
     }
     const char *path = store_path(call);
     int status = lock_store(call, path);
@@ -51,10 +52,10 @@ int commands_check(struct cli_call *call)
         return status;
     }
     if (backend_check_file(path, &found) != 0) {
-        return cli_fail(CLI_ERROR, "%s: damaged %s at offset %llu: %s", path, lmdb_check_class_name(found.class),
+        return cli_fail(CLI_ERROR, "%s: corrupt %s at offset %llu: %s", path, lmdb_check_class_name(found.class),
                         (unsigned long long)found.offset, found.reason);
     }
-    printf("%s is whole: %llu rows, %llu pages of %u bytes (%llu free), commit %llu\n", path,
+    printf("%s is intact: %llu records, %llu pages of %u bytes (%llu free), commit %llu\n", path,
            (unsigned long long)found.rows, (unsigned long long)found.pages, found.page_bytes,
            (unsigned long long)found.free_pages, (unsigned long long)found.txn);
     return CLI_OK;

@@ -1,3 +1,4 @@
+/* The table of kedgeutl's commands and global flags, with their help texts. */
 #include "cmd/kedgeutl/commands.h"
 #include "base/cli/version_text.h"
 
@@ -6,27 +7,28 @@
 /* clang-format off */
 static const struct cli_flag globals[] = {
     {"write-out", 'w', CLI_STRING, "simple", "fields|json|protobuf|simple|table", false, "output format"},
-    {"timeout", 0, CLI_DURATION, "10s", NULL, false, "how long to wait for a data folder that is in use"},
+    {"timeout", 0, CLI_DURATION, "10s", NULL, false, "how long to wait for a data directory that is in use"},
     {0},
 };
 
 static const char check_about[] =
-    "Walks all pages of the store and trusts nothing in them: each page used once or free, keys in order, rows and pages\n"
-    "counted, each row's checksum. The member must not run. The place of the first damage is told as an offset in the\n"
-    "file.";
+    "Checks every page of a stopped member's database: each page is free or used exactly once, keys are in order, the\n"
+"record and page counts match, and every record's checksum is correct. The first corruption is reported with its\n"
+"offset in the file.";
 
 static const char export_about[] =
-    "Writes the data folder of a stopped member of kedge as one that etcd 3.7 starts from: the same member of the same\n"
-    "cluster, with all that it had. The folder to make must be absent or empty; it is there whole or not at all.";
+    "Converts the data directory of a stopped kedge member into one that etcd 3.7 can start from, for example to roll back.\n"
+"The result is the same member of the same cluster, with all its data. The output directory must be empty or must not\n"
+"exist. It is created atomically.";
 static const struct cli_flag export_flags[] = {
-    {"wal-dir", 0, CLI_STRING, "", NULL, false, "where the member has its write-ahead log; empty = in its data folder"},
+    {"wal-dir", 0, CLI_STRING, "", NULL, false, "the member's WAL directory (default: inside the data directory)"},
     {0},
 };
 
 static const char status_about[] =
-    "Reads all of a backup (a bbolt file, as snapshot save and etcd write it), checks its pages and its checksum, and\n"
-    "prints a hash of its content, the last revision, how many keys live, and its size. It may be in a bucket\n"
-    "(s3://BUCKET/FOLDER/FILE) or at an https:// address.";
+    "Reads a whole snapshot (a bbolt file, as written by snapshot save and by etcd) and verifies its pages and checksum.\n"
+"Prints a hash of the content, the latest revision, the number of live keys, and the size. The snapshot can also be in\n"
+"a bucket (s3://BUCKET/PREFIX/FILE) or at an https:// URL.";
 /* clang-format on */
 
 static int run_version(struct cli_call *call)
@@ -48,27 +50,27 @@ static const struct cli_command commands[] = {
      commands_backup_prune_flags, false, false, false, commands_backup_prune},
     {"backup verify", NULL, "<destination>", "Verify backups with their WAL segments", commands_backup_verify_about,
      commands_backup_verify_flags, false, false, false, commands_backup_verify},
-    VERB("check", "<data-dir>", "Look for damage in a member's store", check_about, commands_check),
-    {"defrag", UTILITY, "", "Give free space back to the file system", NULL, commands_defrag_flags, false, false, false,
-     commands_defrag},
-    {"diff", UTILITY, "<from> <to>", "Tell which keys changed between two moments", commands_diff_about,
+    VERB("check", "<data-dir>", "Check a member's database for corruption", check_about, commands_check),
+    {"defrag", UTILITY, "", "Return free database space to the file system", NULL, commands_defrag_flags, false, false,
+     false, commands_defrag},
+    {"diff", UTILITY, "<from> <to>", "Show the keys that changed between two points in time", commands_diff_about,
      commands_diff_flags, false, false, false, commands_diff},
-    {"export", UTILITY, "<data-dir> <output-dir>", "Write a member's data folder as etcd's", export_about, export_flags,
-     false, false, false, commands_export},
-    {"hashkv", UTILITY, "<filename>", "Print the hash of a backup's history", NULL, commands_hashkv_flags, false, false,
-     false, commands_hashkv},
-    {"migrate", UTILITY, "", "Change a data folder's storage version", NULL, commands_migrate_flags, false, false,
-     false, commands_migrate},
-    {"open", UTILITY, "<filename or folder>", "Serve a backup, as it ends or as it was before", commands_open_about,
-     commands_open_flags, false, false, false, commands_open},
+    {"export", UTILITY, "<data-dir> <output-dir>", "Convert a member's data directory to etcd's format", export_about,
+     export_flags, false, false, false, commands_export},
+    {"hashkv", UTILITY, "<filename>", "Print the hash of a database's key-value history", NULL, commands_hashkv_flags,
+     false, false, false, commands_hashkv},
+    {"migrate", UTILITY, "", "Change the storage version of a data directory", NULL, commands_migrate_flags, false,
+     false, false, commands_migrate},
+    {"open", UTILITY, "<filename or directory>", "Serve a backup locally, at its latest or an earlier revision",
+     commands_open_about, commands_open_flags, false, false, false, commands_open},
     {"snapshot", UTILITY, "", "Backups", NULL, NULL, false, false, false, NULL},
-    {"snapshot restore", NULL, "<filename> --data-dir {output dir} [options]", "Make a data directory of a backup",
-     commands_restore_about, commands_restore_flags, false, false, false, commands_snapshot_restore},
-    {"snapshot status", NULL, "<filename>", "Print what a backup holds", status_about, commands_status_flags, false,
-     false, false, commands_snapshot_status},
-    VERB("completion", "[bash|zsh|fish|powershell]", "Print a script that completes command lines", NULL,
-         cli_run_completion),
-    VERB("help", "[command]", "Say what a command does", NULL, cli_run_help),
+    {"snapshot restore", NULL, "<filename> --data-dir {output dir} [options]",
+     "Restore a snapshot or backup to a new data directory", commands_restore_about, commands_restore_flags, false,
+     false, false, commands_snapshot_restore},
+    {"snapshot status", NULL, "<filename>", "Print a snapshot's hash, revision, key count and size", status_about,
+     commands_status_flags, false, false, false, commands_snapshot_status},
+    VERB("completion", "[bash|zsh|fish|powershell]", "Generate a shell completion script", NULL, cli_run_completion),
+    VERB("help", "[command]", "Show help for a command", NULL, cli_run_help),
     VERB("version", "", "Print the version", NULL, run_version),
     HIDDEN("__complete", cli_run_complete),
     HIDDEN("__completeNoDesc", cli_run_complete),
@@ -78,7 +80,7 @@ static const struct cli_command commands[] = {
 const struct cli_program kedgeutl = {
     .name = "kedgeutl",
     .other_name = "etcdutl",
-    .brief = "Works on the files of kedge.",
+    .brief = "Offline tools for kedge data directories, snapshots and backups.",
     .globals = globals,
     .commands = commands,
     .command_count = sizeof commands / sizeof commands[0],

@@ -1,4 +1,4 @@
-/* The commands and flags of kedgeutl: those of etcdutl 3.7.1 (facts: etcdutl.tsv), and "check". */
+/* The commands and flags of kedgeutl: those of etcdutl 3.7.1 (listed in etcdutl.tsv), plus kedge's own. */
 #ifndef CMD_KEDGEUTL_COMMANDS_H
 #define CMD_KEDGEUTL_COMMANDS_H
 

@@ -1,3 +1,4 @@
+/* Opens the database in the data directory of a stopped member. */
 #include "cmd/kedgeutl/data.h"
 #include "base/error.h"
 #include "server/migrate/etcd_readable_file.h"
@@ -40,8 +41,7 @@ int data_open(struct cli_call *call, const char *path, struct backend **out)
     char *reason = NULL;
     int error, status;
     if (is_bbolt(path)) {
-        return cli_fail(CLI_ERROR, "%s is of an etcd: use etcdutl for it, or start kedge on it, which converts it",
-                        path);
+        return cli_fail(CLI_ERROR, "%s is an etcd database: use etcdutl, or start kedge on it to convert it", path);
     }
     while ((error = backend_open_lmdb(&config, out, &reason)) == ERR_LOCKED && (for_ever || wait_ns > 0)) {
         free(reason);

@@ -1,4 +1,4 @@
-/* The store of a data directory whose member is stopped. */
+/* Access to the database in the data directory of a stopped member. */
 #ifndef CMD_KEDGEUTL_DATA_H
 #define CMD_KEDGEUTL_DATA_H
 

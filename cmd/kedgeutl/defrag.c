@@ -1,5 +1,5 @@
-/* defrag: the store of a stopped member, written anew without free pages. The new file stands beside the old one until
- * it is whole and synced, and takes its name in one step; whatever ends this before leaves the old one as it was. */
+/* kedgeutl defrag: rewrites a stopped member's database without its free pages. The new file is written next to the
+ * old one, synced, and renamed over it, so an interruption leaves the old file intact. */
 #include "base/error.h"
 #include "base/log.h"
 #include "base/net/loop.h"

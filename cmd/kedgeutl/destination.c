@@ -1,3 +1,4 @@
+/* Opens a backup directory or bucket for a command and reads its catalog. */
 #include "cmd/kedgeutl/destination.h"
 
 #include "base/text/gotext.h"
@@ -46,7 +47,7 @@ int destination_lineage_flag(struct cli_call *call, uint64_t *id)
     if (!cli_given(call, "lineage") || (gotext_uint(&call->arena, text, 16, 64, id) == NULL && *id != 0)) {
         return CLI_OK;
     }
-    return cli_fail(CLI_BAD_ARGS, "--lineage takes the hexadecimal id that `kedgeutl backup list` shows, not %s",
+    return cli_fail(CLI_BAD_ARGS, "--lineage takes the hexadecimal ID that `kedgeutl backup list` shows, not %s",
                     gotext_quoted(&call->arena, text));
 }
 

@@ -1,4 +1,5 @@
-/* diff: which keys were created, deleted and changed between two moments, each of a backup or a server. */
+/* kedgeutl diff: shows which keys were created, deleted and changed between two points in time. Each point comes
+ * from a backup or from a running server. */
 #include "base/text/gojson.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/diff_side.h"
@@ -13,27 +14,27 @@
     }
 
 const struct cli_flag commands_diff_flags[] = {
-    TEXT("prefix", "only keys that begin with this"),
+    TEXT("prefix", "compare only keys with this prefix"),
     {"values", 0, CLI_BOOL, "false", NULL, false, "print values too"},
     IDENTITY_FLAG,
     RESTORE_POINT_CHOICE_FLAGS,
-    TEXT("cacert", "of a server: file with the authorities that sign it; else the system's"),
-    TEXT("cert", "of a server: file with the client's certificate"),
-    TEXT("key", "of a server: file with the client's key"),
-    {"insecure-skip-tls-verify", 0, CLI_BOOL, "false", NULL, false, "of a server: do not check its certificate"},
-    {"insecure-transport", 0, CLI_BOOL, "true", NULL, false, "of a server: http:// is called without TLS"},
-    TEXT("user", "of a server: user name, or name:password; a password that is missing is asked for"),
-    TEXT("password", "of a server: the user's password"),
-    TEXT("auth-jwt-token", "of a server: token (JWT) instead of user and password"),
+    TEXT("cacert", "CA bundle for verifying a server's certificate (default: the system's CAs)"),
+    TEXT("cert", "client certificate file for connecting to a server"),
+    TEXT("key", "client key file for connecting to a server"),
+    {"insecure-skip-tls-verify", 0, CLI_BOOL, "false", NULL, false, "skip verification of a server's certificate"},
+    {"insecure-transport", 0, CLI_BOOL, "true", NULL, false, "connect to http:// servers without TLS"},
+    TEXT("user", "username[:password] for a server (prompts if the password is not supplied)"),
+    TEXT("password", "password for a server"),
+    TEXT("auth-jwt-token", "JWT for a server, instead of a username and password"),
     {0},
 };
 
-const char commands_diff_about[] = "Tells what changed from one moment to another. Each is a backup, the folder or "
-                                   "bucket of --backup-dir, or a server of\n"
-                                   "kedge or etcd by its URL. @REVISION behind it names an earlier one than its last; "
-                                   "behind a backup or a folder @TIME does\n"
-                                   "too. A key has changed when its value has; values are shown only when asked for.\n"
-                                   "\n"
+const char commands_diff_about[] = "Shows which keys changed between two points in time. Each argument is a snapshot "
+                                   "file, the directory or bucket of\n"
+                                   "--backup-dir, or the URL of a kedge or etcd server. Append @REVISION to select an "
+                                   "earlier revision. Backups and backup\n"
+                                   "destinations also accept @TIME. A key counts as changed if its value differs. "
+                                   "Values are shown only on request.\n\n"
                                    "    kedgeutl diff backup.db http://127.0.0.1:2379 --prefix=/registry/configmaps/\n"
                                    "    kedgeutl diff backup.db@918200 backup.db\n"
                                    "    kedgeutl diff /backups@2026-11-23T03:14:05Z http://127.0.0.1:2379";
@@ -83,12 +84,12 @@ static void print_line(struct printing *p, enum change change, const struct pair
     if (change == CREATED) {
         buffer_printf(&p->out, "  at %lld", (long long)key->created);
         if (key->changed != key->created) {
-            buffer_printf(&p->out, ", now of %lld", (long long)key->changed);
+            buffer_printf(&p->out, ", last modified at %lld", (long long)key->changed);
         }
     } else if (change == CHANGED) {
         buffer_printf(&p->out, "  %lld -> %lld", (long long)pair->before->changed, (long long)key->changed);
     } else {
-        buffer_printf(&p->out, "  was of %lld", (long long)key->changed);
+        buffer_printf(&p->out, "  last modified at %lld", (long long)key->changed);
         if (pair->after != NULL) {
             buffer_printf(&p->out, ", deleted at %lld", (long long)pair->after->deleted);
         }
@@ -192,11 +193,13 @@ int commands_diff(struct cli_call *call)
     struct bytes prefix = bytes_str(cli_string(call, "prefix"));
     bool values = cli_bool(call, "values");
     if (call->arg_count != 2) {
-        return cli_fail(CLI_BAD_ARGS, "diff takes two moments: each a backup, a folder of them or a server's URL");
+        return cli_fail(
+            CLI_BAD_ARGS,
+            "diff requires two arguments: each is a snapshot file, a backup directory or bucket, or a server URL");
     }
     int status = formats_find(call, &format);
     if (status == CLI_OK && format != PRINT_JSON && format != PRINT_SIMPLE) {
-        status = cli_fail(CLI_BAD_FEATURE, "diff has the formats simple and json");
+        status = cli_fail(CLI_BAD_FEATURE, "diff supports only the output formats simple and json");
     }
     status = status != CLI_OK ? status : diff_side_read(call, call->args[0], prefix, values, &before);
     status = status != CLI_OK ? status : diff_side_read(call, call->args[1], prefix, values, &after);

@@ -1,4 +1,5 @@
-/* A server's side, etcd's or kedge's: pages of keys, all at the revision of the first one. */
+/* Reads one side of a diff from an etcd or kedge server, with paginated range requests that all use the revision of
+ * the first. */
 #include "base/hash128.h"
 #include "cmd/common/session.h"
 #include "cmd/kedgeutl/diff_side.h"

@@ -1,4 +1,4 @@
-/* A backup's side: its rows come in the order of their revisions, and the last one of each key counts. */
+/* Reads one side of a diff from a backup. Records arrive in revision order, so the last record of each key wins. */
 #include "cmd/kedgeutl/diff_side.h"
 
 #include "base/error.h"
@@ -108,8 +108,8 @@ static int check_reach(const char *path, int64_t revision, const struct kv_valid
     int64_t from = facts->compact_revision > 0 ? facts->compact_revision : 1;
     return revision == 0 || (revision >= from && revision <= facts->revision)
                ? CLI_OK
-               : cli_fail(CLI_ERROR, "%s has no revision %lld: it reaches from %lld to %lld", path, (long long)revision,
-                          (long long)from, (long long)facts->revision);
+               : cli_fail(CLI_ERROR, "%s has no revision %lld: it covers revisions %lld to %lld", path,
+                          (long long)revision, (long long)from, (long long)facts->revision);
 }
 
 int diff_side_scan(struct cli_call *call, const struct restore_point *past, diff_side_visitor *visit, void *arg,
@@ -202,12 +202,12 @@ int diff_side_read(struct cli_call *call, const char *what, struct bytes prefix,
     const char *name = split(call, what, &past.aim);
     *out = (struct diff_side){0};
     if (lacks_scheme(name)) {
-        return cli_fail(CLI_ERROR, "there is no file %s; a server is named by its URL: http://%s", name, name);
+        return cli_fail(CLI_ERROR, "there is no file %s; to compare with a server, use its URL: http://%s", name, name);
     }
     bool server =
         strncmp(name, "http://", 7) == 0 || strncmp(name, "https://", 8) == 0 || strncmp(name, "unix:", 5) == 0;
     if (server && past.aim.time_s != 0) {
-        return cli_fail(CLI_ERROR, "a server's earlier moments are named by @REVISION, which kedgectl history tells");
+        return cli_fail(CLI_ERROR, "a server does not accept @TIME: use @REVISION (kedgectl history shows revisions)");
     }
     int status = server ? diff_server_read(call, name, past.aim.revision, prefix, values, out)
                         : restore_point_reach(call, name, NULL, &past);

@@ -1,5 +1,5 @@
-/* One side of kedgeutl diff: the keys that lived at one revision, in a backup or on a server. Values are told apart by
- * a hash, and kept only if they are wanted. */
+/* One side of kedgeutl diff: the keys that existed at one revision, in a backup or on a server. Values are compared
+ * by hash, and are kept in memory only if they will be printed. */
 #ifndef CMD_KEDGEUTL_DIFF_SIDE_H
 #define CMD_KEDGEUTL_DIFF_SIDE_H
 

@@ -1,6 +1,6 @@
-/* A kedge member's data folder as etcd's: the store becomes a bbolt file; log and checkpoints are in etcd's format
- * already and are copied. The folder is the same member of the same cluster, at the same place of its log, so the etcd
- * that starts on it goes on where kedge stopped. */
+/* kedgeutl export: converts a kedge member's data directory to etcd's format. The database becomes a bbolt file. The
+ * WAL and the .snap files are already in etcd's format and are copied. The result is the same member of the same
+ * cluster at the same Raft index, so etcd continues where kedge stopped. */
 #include "snapshot/export.h"
 #include "base/error.h"
 #include "cmd/kedgeutl/commands.h"
@@ -55,7 +55,7 @@ static int open_store(struct export *e)
     char *reason = NULL;
     int error;
     if (is_etcds(e->db)) {
-        return cli_fail(CLI_ERROR, "%s: it is etcd's already", e->db);
+        return cli_fail(CLI_ERROR, "%s: the database is already in etcd's format", e->db);
     }
     while ((error = backend_open_lmdb(&config, &e->store, &reason)) == ERR_LOCKED && wait_ns > 0) {
         free(reason);
@@ -87,7 +87,7 @@ static int read_log(struct export *e)
     int error = wal_verify(&config, &e->log, &reason);
     if (error == ERR_ABSENT) {
         free(reason);
-        return cli_fail(CLI_ERROR, "%s: there is no write-ahead log; with --wal-dir it may stand elsewhere",
+        return cli_fail(CLI_ERROR, "%s: no write-ahead log found; if it is in another directory, pass --wal-dir",
                         e->wal_dir);
     }
     return error == 0 ? CLI_OK : fail(e, e->wal_dir, reason != NULL ? reason : mem_strdup(error_text(error)));
@@ -102,14 +102,15 @@ static int check_fit(struct export *e)
     e->term = number(e, BACKEND_META, "term");
     if (id != 0 &&
         (id != e->log.metadata.node_id || number(e, BACKEND_KEDGE, MARK_CLUSTER_ID) != e->log.metadata.cluster_id)) {
-        return cli_fail(CLI_ERROR, "%s is member %" PRIx64 "'s store, %s is the log of member %" PRIx64, e->db, id,
-                        e->wal_dir, e->log.metadata.node_id);
+        return cli_fail(CLI_ERROR, "%s is the database of member %" PRIx64 ", but %s is the WAL of member %" PRIx64,
+                        e->db, id, e->wal_dir, e->log.metadata.node_id);
     }
     const char *image = arena_printf(&e->call->arena, "%s/%016" PRIx64 ".snap.db", e->snap_dir, e->log.snapshot.index);
     bool has_image = e->log.snapshot.index > e->index && access(image, F_OK) == 0;
     if ((e->log.first_index > e->index + 1 && !has_image) || e->log.last_index < e->index) {
         return cli_fail(CLI_ERROR,
-                        "%s has entries up to %" PRIu64 ", %s has %" PRIu64 " to %" PRIu64 ": they do not fit together",
+                        "%s has entries up to %" PRIu64 ", but %s has %" PRIu64 " to %" PRIu64
+                        ": the database and the WAL do not match",
                         e->db, e->index, e->wal_dir, e->log.first_index, e->log.last_index);
     }
     return CLI_OK;
@@ -204,7 +205,7 @@ static int run(struct export *e)
     status = status != CLI_OK ? status : check_fit(e);
     status = status != CLI_OK ? status : make(e);
     if (status == CLI_OK) {
-        printf("Exported to %s: member %" PRIx64 " of cluster %" PRIx64 ", %" PRIu64 " rows, entries up to %" PRIu64
+        printf("Exported to %s: member %" PRIx64 " of cluster %" PRIx64 ", %" PRIu64 " records, entries up to %" PRIu64
                "\n",
                e->files.out, e->log.metadata.node_id, e->log.metadata.cluster_id, backend_count(e->read, BACKEND_KEY),
                e->log.last_index);
@@ -216,7 +217,8 @@ int commands_export(struct cli_call *call)
 {
     struct export e = {.call = call};
     if (call->arg_count != 2) {
-        return cli_fail(CLI_BAD_ARGS, "export command needs the data folder of kedge and the one to make as arguments");
+        return cli_fail(CLI_BAD_ARGS,
+                        "export command requires the kedge data directory and the output directory as arguments");
     }
     const char *wal_dir = cli_string(call, "wal-dir");
     e.snap_dir = arena_printf(&call->arena, "%s/member/snap", call->args[0]);

@@ -1,3 +1,4 @@
+/* File operations for kedgeutl export: creates, fills, syncs and renames the output directory. */
 #include "cmd/kedgeutl/export_files.h"
 
 #include "base/os/atomic_file.h"

@@ -1,6 +1,6 @@
-/* A folder that comes into being whole or not at all: it is filled under another name, synced, and gets its own in one
- * step. OUT.part becomes OUT; where OUT is there already and empty (it may be a mount point), OUT/export.part/member
- * becomes OUT/member. What an earlier try left half made is removed by the next one. */
+/* Creates the output directory of an export atomically: it is filled under a temporary name, synced, and renamed.
+ * OUT.part becomes OUT. If OUT already exists and is empty (it may be a mount point), OUT/export.part/member becomes
+ * OUT/member. The next attempt removes the leftovers of an interrupted one. */
 #ifndef CMD_KEDGEUTL_EXPORT_FILES_H
 #define CMD_KEDGEUTL_EXPORT_FILES_H
 

@@ -1,3 +1,4 @@
+/* Parses --write-out for kedgeutl's commands. */
 #include "cmd/kedgeutl/formats.h"
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-/* What the commands of kedgeutl share: formats, and a store that nobody may be using. */
+/* Helpers that kedgeutl's commands share, such as parsing the output format. */
 #ifndef CMD_KEDGEUTL_FORMATS_H
 #define CMD_KEDGEUTL_FORMATS_H
 

@@ -1,4 +1,5 @@
-/* hashkv: the hash of a file's history, as a member's HashKV says it, in the words of etcdutl (output.tsv). */
+/* kedgeutl hashkv: prints the hash of a file's key-value history, as the HashKV RPC computes it, in etcdutl's output
+ * format (output.tsv). */
 #include "snapshot/hashkv.h"
 #include "base/error.h"
 #include "cmd/kedgeutl/commands.h"

@@ -1,3 +1,4 @@
+/* Reads the age identity file that --identity names. */
 #include "cmd/kedgeutl/identity.h"
 
 #include <errno.h>
@@ -20,7 +21,7 @@ int identity_find(struct cli_call *call, const struct age_keys **out)
     fclose(file);
     struct age_keys *keys = arena_alloc(&call->arena, sizeof *keys);
     const char *error = len < sizeof text ? age_identities_parse(&call->arena, bytes_of(text, len), keys)
-                                          : "it is too large: no key of age-keygen has 64 KiB";
+                                          : "the file is too large for an age identity (limit: 64 KiB)";
     OPENSSL_cleanse(text, sizeof text);
     *out = keys;
     return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "--identity %s: %s", path, error);

@@ -1,4 +1,4 @@
-/* --identity: whose key opens an encrypted backup. */
+/* The --identity flag: the private keys that decrypt an encrypted backup. */
 #ifndef CMD_KEDGEUTL_IDENTITY_H
 #define CMD_KEDGEUTL_IDENTITY_H
 
@@ -8,7 +8,7 @@
 #define IDENTITY_FLAG                                                                                                  \
     {                                                                                                                  \
         "identity", 0, CLI_STRING, "", NULL, false,                                                                    \
-            "file with the key of an encrypted backup, as age-keygen writes it"                                        \
+            "age identity file (from age-keygen) for decrypting an encrypted backup"                                   \
     }
 
 /* *out: in the call's arena; NULL = the flag was not given. CLI_OK, or the exit status after a message. */

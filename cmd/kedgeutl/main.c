@@ -1,3 +1,4 @@
+/* The entry point of kedgeutl. */
 #include "base/cli/env_sanitize.h"
 #include "cmd/kedgeutl/commands.h"
 #include <unistd.h>

@@ -1,6 +1,6 @@
-/* migrate: the storage version that a stopped member's store says it is of (backend.md "Storage version"). From 3.5 on
- * nothing differs in the store but the version's own row, which 3.5 does not have; and the log holds nothing that 3.5
- * does not know, whatever kedge wrote to it. */
+/* kedgeutl migrate: changes the storage version recorded in a stopped member's database (backend.md "Storage
+ * version"). From 3.5 on, databases differ only in the version record itself, which 3.5 lacks. kedge writes nothing
+ * to the WAL that 3.5 cannot read. */
 #include "base/error.h"
 #include "base/log.h"
 #include "base/text/gotext.h"
@@ -18,8 +18,8 @@ enum { MAJOR = 3, OLDEST = 5, NEWEST = 7 };
 
 const struct cli_flag commands_migrate_flags[] = {
     {"data-dir", 0, CLI_STRING, "", NULL, false, "the member's data directory (required)"},
-    {"target-version", 0, CLI_STRING, "", NULL, false, "the storage version to change to, as 3.6 (required)"},
-    {"force", 0, CLI_BOOL, "false", NULL, false, "do it whatever the log holds"},
+    {"target-version", 0, CLI_STRING, "", NULL, false, "the target storage version, such as 3.6 (required)"},
+    {"force", 0, CLI_BOOL, "false", NULL, false, "change the version regardless of the WAL's contents"},
     {0},
 };
 

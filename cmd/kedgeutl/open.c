@@ -1,7 +1,8 @@
-/* open: a backup, as it ends or as it was at an earlier revision, as a server on loopback that is gone when the command ends.
+/* kedgeutl open: serves a backup, at its latest or an earlier revision, on a loopback address until the command
+ * exits.
  *
- * It is a restore into a folder of its own below the temporary one, and a kedge on it. Leases are left out, so that nothing
- * ends while somebody looks. A command that was killed leaves its folder; the next one removes it. */
+ * The backup is restored into a temporary directory, and a kedge server is started on it. Leases are left out, so no
+ * key expires during the inspection. If the command is killed, the next run removes its directory. */
 #include "base/text/gotext.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/identity.h"
@@ -28,24 +29,24 @@ enum { STEP_ROWS = 100000 };
 
 const struct cli_flag commands_open_flags[] = {
     RESTORE_POINT_FLAGS,
-    {"listen", 0, CLI_STRING, "127.0.0.1:12379", NULL, false, "address of loopback for clients"},
-    {"wait", 0, CLI_DURATION, "10m", NULL, false, "how long the server may take to begin: a large store is read whole"},
+    {"listen", 0, CLI_STRING, "127.0.0.1:12379", NULL, false, "loopback address to serve clients on"},
+    {"wait", 0, CLI_DURATION, "10m", NULL, false,
+     "how long to wait for the server to start; it reads the whole database first"},
     IDENTITY_FLAG,
-    {"skip-hash-check", 0, CLI_BOOL, "false", NULL, false, "take a file without a SHA-256 at its end, as a bare db is"},
+    {"skip-hash-check", 0, CLI_BOOL, "false", NULL, false,
+     "accept a file without a trailing SHA-256, such as a copy of a member's db file"},
     {0},
 };
 
 const char commands_open_about[] =
-    "Serves a backup to etcdctl, kedgectl or an API server of its own until it is interrupted, and leaves nothing "
-    "behind.\n"
-    "The store may be written to. No lease ends in it, and nobody needs a password.\n"
-    "\n"
+    "Serves a backup to etcdctl, kedgectl or a separate API server until you interrupt it, then removes its temporary "
+    "data.\n"
+    "The temporary copy accepts writes. Leases never expire in it, and authentication is disabled.\n\n"
     "    kedgeutl open /backups --at=2026-11-23T03:14:05Z &\n"
-    "    kedgectl --endpoints=127.0.0.1:12379 get --prefix /registry/secrets/default/\n"
-    "\n"
-    "Of the folder that servers write their backups to, any moment can be had that the log behind a backup has\n"
-    "(--backup-log). A backup by itself reaches back to its last compaction: five to ten minutes where Kubernetes "
-    "compacts.";
+    "    kedgectl --endpoints=127.0.0.1:12379 get --prefix /registry/secrets/default/\n\n"
+    "With a backup directory or bucket, you can open any point in time that the WAL archive (--backup-log) covers. A "
+    "single\n"
+    "backup has the history since its last compaction: five to ten minutes under Kubernetes.";
 
 /* --- addresses ---------------------------------------------------------------------------------------------------- */
 
@@ -60,7 +61,7 @@ static const char *take_address(struct arena *arena, const char *text, struct so
     bool good = port > 0 && port < 65536 && *rest == '\0' && inet_pton(AF_INET, host, &out->sin_addr) == 1 &&
                 ntohl(out->sin_addr.s_addr) >> 24 == 127;
     return good ? NULL
-                : arena_printf(arena, "--listen takes an address of loopback, such as 127.0.0.1:12379, not %s",
+                : arena_printf(arena, "--listen takes a loopback address, such as 127.0.0.1:12379, not %s",
                                gotext_quoted(arena, text));
 }
 
@@ -164,7 +165,7 @@ static const char *serve(struct scratch *p, const char *listen, const struct soc
     time_t begun = time(NULL);
     pid_t child = start(p, listen, arena_printf(p->arena, "http://127.0.0.1:%u", free_port()));
     if (child < 0) {
-        return "the server can't be started";
+        return "failed to start the server";
     }
     while (ending == 0 && (running = waitpid(child, NULL, WNOHANG) == 0) && (told || time(NULL) <= begun + wait_s)) {
         if (!told && answers(address)) {
@@ -178,9 +179,9 @@ static const char *serve(struct scratch *p, const char *listen, const struct soc
         stop(child);
     }
     return ending != 0 ? NULL
-           : told      ? "the server ended: see above"
-           : running   ? "the server did not answer in time: give it more with --wait"
-                       : "the server did not begin: see above";
+           : told      ? "the server exited: see its log above"
+           : running   ? "timed out waiting for the server to start: increase --wait"
+                       : "the server failed to start: see its log above";
 }
 
 /* --- the command -------------------------------------------------------------------------------------------------- */
@@ -237,7 +238,7 @@ int commands_open(struct cli_call *call)
     struct sockaddr_in ignored;
     struct restore_point past = {0};
     if (call->arg_count != 1) {
-        return cli_fail(CLI_BAD_ARGS, "open takes one backup, or the folder that a server writes its backups to");
+        return cli_fail(CLI_BAD_ARGS, "open requires one argument: a snapshot file, or a backup directory or bucket");
     }
     const char *error = take_address(&call->arena, cli_string(call, "listen"), &ignored);
     if (error != NULL) {

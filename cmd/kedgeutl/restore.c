@@ -1,4 +1,5 @@
-/* snapshot restore: flags, refusals and log lines of etcdutl (etcdutl.tsv, output.tsv) around snapshot/restore.h. */
+/* kedgeutl snapshot restore: the command line for snapshot/restore.h, with etcdutl's flags, errors and log messages
+ * (etcdutl.tsv, output.tsv). */
 #include "snapshot/restore.h"
 #include "base/error.h"
 #include "base/text/gojson.h"
@@ -17,25 +18,27 @@
 enum { STEP_ROWS = 100000 };
 
 const struct cli_flag commands_restore_flags[] = {
-    {"data-dir", 0, CLI_STRING, "", NULL, false, "the data directory to make ([name].etcd if not given)"},
-    {"wal-dir", 0, CLI_STRING, "", NULL, false,
-     "a directory of its own for the log (DATA-DIR/member/wal if not given)"},
+    {"data-dir", 0, CLI_STRING, "", NULL, false, "the data directory to create (default: [name].etcd)"},
+    {"wal-dir", 0, CLI_STRING, "", NULL, false, "a dedicated WAL directory (default: DATA-DIR/member/wal)"},
     {"name", 0, CLI_STRING, "default", NULL, false, "this member's name"},
     {"initial-cluster", 0, CLI_STRING, "default=http://localhost:2380", NULL, false,
-     "the members of the new cluster, NAME=URL each"},
-    {"initial-cluster-token", 0, CLI_STRING, "etcd-cluster", NULL, false, "what tells this cluster from others"},
+     "the members of the new cluster, as comma-separated NAME=URL pairs"},
+    {"initial-cluster-token", 0, CLI_STRING, "etcd-cluster", NULL, false,
+     "token that distinguishes the new cluster from other clusters"},
     {"initial-advertise-peer-urls", 0, CLI_STRING, "http://localhost:2380", NULL, false, "this member's peer URLs"},
-    {"skip-hash-check", 0, CLI_BOOL, "false", NULL, false, "take a file without a SHA-256 at its end, as a bare db is"},
+    {"skip-hash-check", 0, CLI_BOOL, "false", NULL, false,
+     "accept a file without a trailing SHA-256, such as a copy of a member's db file"},
     {"bump-revision", 0, CLI_STRING, "0", NULL, false,
      "add this to the latest revision; auto: add a multiple of 1000000000 and mark it compacted"},
-    {"mark-compacted", 0, CLI_BOOL, "false", NULL, false, "mark all revisions up to there as compacted"},
+    {"mark-compacted", 0, CLI_BOOL, "false", NULL, false, "mark all revisions up to the bumped revision as compacted"},
     RESTORE_POINT_FLAGS,
     {"raft-index", 0, CLI_INT64, "0", NULL, false,
      "use the data as of this Raft index, as an earlier restore printed it"},
     IDENTITY_FLAG,
-    {"dry-run", 0, CLI_BOOL, "false", NULL, false, "read and check everything, and make nothing"},
-    {"disable-auth", 0, CLI_BOOL, "false", NULL, false, "turn off authentication that is enabled in the file"},
-    {"initial-memory-map-size", 0, CLI_UINT64, "10737418240", NULL, false, "taken for etcdutl's sake: of no use here"},
+    {"dry-run", 0, CLI_BOOL, "false", NULL, false, "read and verify everything, but create nothing"},
+    {"disable-auth", 0, CLI_BOOL, "false", NULL, false, "disable authentication if the snapshot has it enabled"},
+    {"initial-memory-map-size", 0, CLI_UINT64, "10737418240", NULL, false,
+     "accepted for compatibility with etcdutl; ignored"},
     {0},
 };
 
@@ -71,7 +74,8 @@ static int find_bump(struct cli_call *call, uint64_t *bump)
         *bump = SNAPSHOT_RESTORE_BUMP_AUTO;
     } else if (mark != (*bump > 0)) {
         return cli_fail(CLI_BAD_ARGS, "--mark-compacted required if --revision-bump > 0%s",
-                        mark ? cli_advice(", and without --bump-revision it means nothing: --bump-revision=auto") : "");
+                        mark ? cli_advice(", and it has no effect without --bump-revision: add --bump-revision=auto")
+                             : "");
     }
     return CLI_OK;
 }
@@ -90,7 +94,8 @@ static const char *find_cluster(struct cli_call *call, struct config *c)
     error = error != NULL ? error : config_check_bootstrap(c);
     if (error != NULL && c->initial_member_count > 0 && config_self(c) == NULL) {
         const char *advice = arena_printf(
-            &c->arena, ": add %s=http://HOST:2380 to --initial-cluster, or give the --name that it has there", c->name);
+            &c->arena, ": add %s=http://HOST:2380 to --initial-cluster, or set --name to a member listed there",
+            c->name);
         error = arena_printf(&c->arena, "%s%s", error, cli_advice(advice));
     }
     bool prefixed = error != NULL && strncmp(error, not_here, sizeof not_here - 1) == 0;
@@ -136,8 +141,8 @@ static void log_result(const struct snapshot_restore_config *config, const struc
 }
 
 #define HINT                                                                                                           \
-    "clients that have seen revisions after this snapshot's will be given the same revisions again with something "    \
-    "else in them: restart them all, or restore with --bump-revision=auto"
+    "clients that have seen later revisions than this snapshot's will get the same revisions again with different "    \
+    "data: restart them all, or restore with --bump-revision=auto"
 
 static void log_hint(const struct snapshot_restore_config *config, const struct snapshot_restore_result *result)
 {
@@ -145,7 +150,7 @@ static void log_hint(const struct snapshot_restore_config *config, const struct 
         return;
     }
     if (result->kubernetes) {
-        log_warn("revisions were not bumped, and this is a snapshot of Kubernetes, whose caches need it",
+        log_warn("revisions were not bumped, but this is a Kubernetes snapshot and its watch caches require a bump",
                  log_int("revision", result->revision), log_str("hint", HINT));
     } else {
         log_info("revisions were not bumped", log_int("revision", result->revision), log_str("hint", HINT));
@@ -186,28 +191,28 @@ static void print_dry(struct cli_call *call, const struct snapshot_restore_confi
            (unsigned long long)s->keys, (long long)r->revision, (unsigned long long)r->leases,
            (unsigned long long)r->users, human_bytes(&call->arena, s->size));
     if (past->backup != NULL) {
-        printf("It is %s.\n", restore_point_describe(&call->arena, past, r->source_revision));
+        printf("Restore point: %s.\n", restore_point_describe(&call->arena, past, r->source_revision));
     }
     if (config->bump_revision == 0) {
-        printf("%s " HINT "\n", r->kubernetes ? "It is of Kubernetes:" : "Note:");
+        printf("%s " HINT "\n", r->kubernetes ? "This is a Kubernetes snapshot:" : "Note:");
     }
 }
 
 /* --- doing it ----------------------------------------------------------------------------------------------------- */
 
-/* A file without a checksum is a copy of a member's store, or the wrong file. */
-static const char *hint_of_kind(const struct snapshot_restore_config *config, const char *reason)
+/* A file without a checksum is either a copy of a member's db file or the wrong file. */
+static const char *missing_hash_hint(const struct snapshot_restore_config *config)
 {
     static const uint8_t magic[] = {0xed, 0xda, 0x0c, 0xed}; /* of bbolt, behind the page's head */
     uint8_t begin[16 + sizeof magic] = {0};
-    FILE *file = strstr(reason, "missing hash") == NULL ? NULL : fopen(config->file, "re");
+    FILE *file = fopen(config->file, "re");
     if (file == NULL) {
         return "";
     }
     bool store = fread(begin, 1, sizeof begin, file) == sizeof begin && memcmp(begin + 16, magic, sizeof magic) == 0;
     fclose(file);
-    return store ? " (a copy of member/snap/db has none, and takes --skip-hash-check)"
-                 : cli_advice(" (it does not begin as a snapshot does: is it the right file?)");
+    return store ? " (a copy of member/snap/db has no hash: pass --skip-hash-check)"
+                 : cli_advice(" (the file does not look like a snapshot: is it the right file?)");
 }
 
 static int run(struct cli_call *call, const struct snapshot_restore_config *config, const struct restore_point *past)
@@ -220,7 +225,7 @@ static int run(struct cli_call *call, const struct snapshot_restore_config *conf
     if (progress != SNAPSHOT_DONE) {
         const char *reason = snapshot_restore_reason(restore);
         status =
-            cli_fail(CLI_ERROR, "%s%s%s", reason, hint_of_kind(config, reason),
+            cli_fail(CLI_ERROR, "%s%s%s", reason, result->hash_missing ? missing_hash_hint(config) : "",
                      progress == ERR_CORRUPT_DATA || past->plan.lineage == NULL ? restore_point_hint(call, past) : "");
     } else if (config->dry_run) {
         print_dry(call, config, past, result);

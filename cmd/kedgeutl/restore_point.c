@@ -1,3 +1,4 @@
+/* Resolves --revision, --at and related flags to a restore point in a snapshot file or a backup destination. */
 #include "cmd/kedgeutl/restore_point.h"
 
 #include "base/error.h"
@@ -78,7 +79,7 @@ static const char *cut_at_time(struct arena *arena, struct restore_point *past)
     }
     past->at_revision = backup_manifest_revision_at(backup, past->aim.time_s, &past->reached.time_s);
     return past->at_revision != 0 ? NULL
-                                  : arena_printf(arena, "%s reaches from %s to %s", past->file,
+                                  : arena_printf(arena, "%s covers only %s to %s", past->file,
                                                  backup_time_text(arena, backup_manifest_since_s(backup)),
                                                  backup_time_text(arena, backup->state_s));
 }

@@ -1,3 +1,4 @@
+/* Prints the summary after a restore, and the restore commands for the other members. */
 #include "cmd/kedgeutl/restore_report.h"
 
 #include <inttypes.h>

@@ -1,3 +1,4 @@
+/* Creates and removes temporary directories, including those that killed commands left behind. */
 #include "cmd/kedgeutl/scratch.h"
 
 #include <dirent.h>
@@ -87,7 +88,7 @@ const char *scratch_make(struct scratch *s)
     sweep(s);
     char *path = arena_printf(s->arena, "%s/" FOLDER "XXXXXX", s->parent);
     if (mkdtemp(path) == NULL) {
-        return arena_printf(s->arena, "no folder can be made in %s: %s", s->parent, strerror(errno));
+        return arena_printf(s->arena, "cannot create a temporary directory in %s: %s", s->parent, strerror(errno));
     }
     in_use = s->path = path;
     hand_endings(SIG_DFL, on_ending);

@@ -1,6 +1,6 @@
-/* A folder for as long as a command runs. What is in it may have been encrypted before, so SIGINT, SIGTERM and SIGHUP remove it
- * too; a command that handles these itself, as one with two folders must, sees to that. One that was killed leaves its own; the
- * next one removes it. */
+/* A temporary directory that exists while a command runs. It may hold decrypted data, so SIGINT, SIGTERM and SIGHUP
+ * also remove it. A command that handles these signals itself (required if it has two such directories) must remove
+ * it itself. If a command is killed, the next one removes its directory. */
 #ifndef CMD_KEDGEUTL_SCRATCH_H
 #define CMD_KEDGEUTL_SCRATCH_H
 

@@ -1,5 +1,6 @@
-/* snapshot status: what a backup holds, in the words of etcdutl (output.tsv). Where etcdutl dies of a damaged file, the
- * place of the damage is told; a checksum at the end that is wrong is told too (etcdutl leaves that to restore). */
+/* kedgeutl snapshot status: prints what a snapshot holds, in etcdutl's output format (output.tsv). Where etcdutl
+ * crashes on a corrupt file, this reports the offset of the corruption. It also reports a wrong trailing checksum,
+ * which etcdutl checks only during a restore. */
 #include "base/error.h"
 #include "base/text/gojson.h"
 #include "base/text/human.h"

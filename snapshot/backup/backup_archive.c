@@ -1,3 +1,4 @@
+/* Archives WAL segments to the backup destination for point-in-time recovery. */
 #include "snapshot/backup/backup_archive.h"
 
 #include "base/error.h"

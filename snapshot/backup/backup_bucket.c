@@ -90,10 +90,9 @@ static void look_for_versions(struct bucket *b)
     struct bytes version = object_store_header(b->store, "x-amz-version-id");
     if (version.len > 0 && !bytes_equal(version, bytes_str("null")) && !b->told_versions) {
         b->told_versions = true;
-        log_info(
-            "the backups' bucket has versions: what is removed is only hidden, until a lifecycle rule for noncurrent "
-            "versions removes it",
-            log_str("bucket", object_store_url(b->store)->bucket));
+        log_info("the backup bucket has versioning enabled; deleted backups use space until a lifecycle rule expires "
+                 "noncurrent versions",
+                 log_str("bucket", object_store_url(b->store)->bucket));
     }
 }
 
@@ -486,7 +485,7 @@ static int sweep(struct backup_target *target)
     }
     if (error != 0 && error != ERR_STOPPED && !b->told_uploads) {
         b->told_uploads = true;
-        log_warn("uploads that were never finished stay in the bucket: a lifecycle rule can remove them",
+        log_warn("incomplete multipart uploads remain in the bucket; add a lifecycle rule to abort them",
                  log_str("error", object_store_reason(b->store)));
     }
     buffer_free(&xml);

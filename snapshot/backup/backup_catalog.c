@@ -1,3 +1,4 @@
+/* Builds the catalog of a backup destination from its listing and its manifests. */
 #include "snapshot/backup/backup_catalog.h"
 
 #include "base/error.h"

@@ -1,3 +1,4 @@
+/* Reads a backup's chain of archived WAL segments and checks it for gaps and corruption. */
 #include "snapshot/backup/backup_chain.h"
 
 #include "base/error.h"
@@ -52,8 +53,7 @@ static int walk_entry(void *arg, const struct raft_entry *entry)
 static int fail_other_history(struct backup_chain *chain, const struct backup_segment *segment)
 {
     snprintf(chain->store->reason, sizeof chain->store->reason,
-             "%s continues another history than the one up to Raft index %" PRIu64
-             ": two clusters have written to this lineage",
+             "%s does not continue the history up to Raft index %" PRIu64 ": two clusters have written to this lineage",
              segment->name, chain->at.index);
     return ERR_CORRUPT_DATA;
 }

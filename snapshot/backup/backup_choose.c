@@ -1,3 +1,4 @@
+/* Chooses the lineage that a restore uses, or lists the candidates if the choice is ambiguous. */
 #include "snapshot/backup/backup_choose.h"
 
 #include "base/canary.h"
@@ -132,12 +133,12 @@ const char *backup_choices_text(struct arena *arena, const struct backup_catalog
     for (size_t i = 0; i < catalog->count; i++) {
         const struct backup_lineage *lineage = &catalog->lineages[i];
         const char *urls = lineage->backup_count > 0 ? lineage->backups[0].peer_urls : "";
-        text = arena_printf(arena,
-                            "%s\n  --lineage %" PRIx64 "  cluster %" PRIx64
-                            "%s%s, %s, %zu backups, up to revision %" PRId64 " (%s)",
-                            text, lineage->about.id, lineage->cluster_id, *urls != '\0' ? " at " : "", urls,
-                            backup_origin_text(arena, lineage), lineage->backup_count, lineage->end.revision,
-                            backup_time_text(arena, lineage->end.time_s));
+        text = arena_printf(
+            arena,
+            "%s\n  --lineage %" PRIx64 "  cluster %" PRIx64 "%s%s, %s, %zu backup%s, up to revision %" PRId64 " (%s)",
+            text, lineage->about.id, lineage->cluster_id, *urls != '\0' ? " at " : "", urls,
+            backup_origin_text(arena, lineage), lineage->backup_count, lineage->backup_count == 1 ? "" : "s",
+            lineage->end.revision, backup_time_text(arena, lineage->end.time_s));
     }
     return text;
 }
@@ -193,11 +194,10 @@ static const char *follow_ancestry(const struct choosing *c, struct backup_plan 
         }
     }
     if (answer == NULL || (!agreed && !CANARY(NEWEST_LINEAGE_WINS))) {
-        return arena_printf(
-            c->arena,
-            "the destination holds backups of several clusters or histories, and more than one could be "
-            "meant. Choose one:%s",
-            backup_choices_text(c->arena, catalog));
+        return arena_printf(c->arena,
+                            "the destination holds backups of several clusters or histories, so the request is "
+                            "ambiguous. Choose one:%s",
+                            backup_choices_text(c->arena, catalog));
     }
     return plan_along(c, heads == 1 ? head : answer, out);
 }

@@ -1,6 +1,8 @@
+/* The state machine that assigns scheduled backups to members. backup_coordinator.h describes the protocol. */
 #include "snapshot/backup/backup_coordinator.h"
 
-_Static_assert(BACKUP_SILENT_MS > BACKUP_TRUST_MS + BACKUP_ANSWER_MS + BACKUP_PERMIT_MS, "a permit ends before");
+_Static_assert(BACKUP_SILENT_MS > BACKUP_TRUST_MS + BACKUP_ANSWER_MS + BACKUP_PERMIT_MS,
+               "a permit must expire before the leader assigns another member");
 
 #define FIRST_POLL_MS 100
 #define SURVEY_MS 5000 /* how long a survey waits for members that are reached and say nothing */

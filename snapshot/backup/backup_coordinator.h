@@ -1,25 +1,27 @@
-/* Who takes the cluster's backups: the leader decides, and no two members ever take one at the same time.
+/* Decides which member takes the cluster's backups. The leader decides, and two members never take a backup at the
+ * same time.
  *
- * The leader asks all members, over the peer port, what they do. When a slot of the schedule is due it orders one of
- * them: the reached voter of the smallest id that follows it, and itself when there is none; a member that cannot
- * (no target, the target hangs) says so, and the next one is asked, each at most once for a slot. While one is at work
- * the leader asks it every second (more often at first), and so goes on permitting it.
+ * The leader polls all members over the peer port. When a slot of the schedule is due, it assigns the backup to the
+ * reachable voting follower with the smallest ID, or to itself if there is none. A member that cannot take it (it
+ * has no destination, or the destination hangs) declines, and the leader tries the next. Each member is tried at
+ * most once per slot. While a backup runs, the leader polls its member every second (more often at first), which
+ * renews the member's permit.
  *
- * That there is never a second one follows from three rules:
- *   - a member begins only with a permit of the leader of its own term, gives up when that has not asked for
- *     BACKUP_PERMIT_MS, and gives what it wrote its final name only after it was asked once more;
- *   - a leader that has heard nothing of who is at work for BACKUP_TRUST_MS asks no more (it might still be heard), and
- *     takes it for dead after BACKUP_SILENT_MS; before that it orders nobody else;
- *   - a new leader knows nothing: it gives none until each member has said that it is idle, or could not have been
- *     asked by anybody for longer than a permit lasts (BACKUP_SILENT_MS). One that is at work is adopted.
+ * Three rules rule out a second concurrent backup:
+ * - A member starts only with a permit from the leader of its own term. It aborts if that leader has not polled for
+ *   BACKUP_PERMIT_MS. It gives the backup its final name only after one more poll.
+ * - A leader that has not heard from the working member for BACKUP_TRUST_MS stops polling it, because a poll might
+ *   still arrive and renew the permit. It considers the member dead after BACKUP_SILENT_MS, and assigns nobody else
+ *   until then.
+ * - A new leader grants no permit until each member has reported that it is idle, or until any earlier permit must
+ *   have expired (BACKUP_SILENT_MS). It adopts a backup that is still running.
  *
- * Which slot was last is known to all (each answer and each question has it, and the notes in the targets), so that a
- * new leader neither repeats a slot nor leaves it out: the newest slot that was missed while there was no leader is
- * made up for; older ones are not. A last slot that lies an hour or more ahead is of a clock that was wrong, and counts
- * for nothing.
+ * Every request and response carries the last completed slot, and so do the manifests. A new leader therefore
+ * neither repeats nor skips a slot. It makes up for the newest slot that was missed while there was no leader, but
+ * not for older ones. A last slot that is an hour or more in the future comes from a wrong clock and is ignored.
  *
- * A pure state machine: time, members and answers come in, orders go out. Members that do not know the question (etcd)
- * are never asked to take one; while such a member leads there are none. */
+ * This is a pure state machine: time, membership and responses go in, and orders come out. Members that do not
+ * support the protocol (etcd) are never assigned a backup. While such a member leads, no backups are taken. */
 #ifndef SNAPSHOT_BACKUP_BACKUP_COORDINATOR_H
 #define SNAPSHOT_BACKUP_BACKUP_COORDINATOR_H
 

@@ -1,8 +1,8 @@
-/* A directory as a target. What is being written is called .NAME.part, is locked (flock) by who writes it, and gets its
- * name when it is durable: link() refuses a name that is taken already.
+/* A local directory as a backup target. A file is written as .NAME.part under an flock, and gets its final name once
+ * it is durable. link() fails if that name is taken.
  *
- * A backup passes through the page cache and does not stay there: it would take the place of the store's pages, and
- * what is read back from memory says nothing about the disk. */
+ * Backups are dropped from the page cache. They would otherwise evict the database's pages, and reading them back
+ * from memory would not verify the disk. */
 #include "snapshot/backup/backup_target.h"
 
 #include "base/check.h"
@@ -312,7 +312,7 @@ static int commit(struct backup_target *target)
 {
     struct directory *d = of(target);
     char *from = inside(d, d->part), *to = inside(d, d->name);
-    int error = atomic_file_commit(-1, from, to, ATOMIC_FILE_NEW) == 0 ? 0 : failed(d, "give its name to", d->part);
+    int error = atomic_file_commit(-1, from, to, ATOMIC_FILE_NEW) == 0 ? 0 : failed(d, "rename", d->part);
     free(from);
     free(to);
     if (error != 0) {

@@ -1,3 +1,4 @@
+/* Assigns lineages to backups and WAL segments that releases without lineages wrote. */
 #include "snapshot/backup/backup_legacy.h"
 
 #include "base/hash128.h"

@@ -1,3 +1,4 @@
+/* Formats and parses backup file names and JSON manifests. */
 #include "snapshot/backup/backup_manifest.h"
 
 #include "base/crc32c.h"

@@ -1,3 +1,4 @@
+/* Plans a restore within one lineage: the backup to start from and the WAL segments to apply. */
 #include "snapshot/backup/backup_plan.h"
 
 #include <inttypes.h>

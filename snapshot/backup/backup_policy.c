@@ -1,3 +1,4 @@
+/* Parses the retention policy (--backup-keep) and decides which backups it keeps. */
 #include "snapshot/backup/backup_policy.h"
 
 #include "base/text/gotext.h"
@@ -14,7 +15,7 @@ static const char *parse_count(struct arena *arena, const char *text, uint32_t *
 {
     uint64_t count;
     if (gotext_uint(arena, text, 10, 32, &count) != NULL) {
-        return arena_printf(arena, "bad count %s", gotext_quoted(arena, text));
+        return arena_printf(arena, "invalid count %s", gotext_quoted(arena, text));
     }
     *out = (uint32_t)count;
     return NULL;
@@ -33,7 +34,7 @@ static const char *parse_class(struct arena *arena, const char *word, struct bac
             return parse_count(arena, equals + 1, &out->count[i]);
         }
     }
-    return arena_printf(arena, "unknown class %s: there are last, hourly, daily, weekly, monthly and yearly",
+    return arena_printf(arena, "unknown class %s: expected last, hourly, daily, weekly, monthly or yearly",
                         gotext_quoted(arena, arena_printf(arena, "%.*s", (int)(equals - word), word)));
 }
 
@@ -58,7 +59,7 @@ const char *backup_policy_parse(struct arena *arena, const char *text, struct ba
     for (int i = 0; i < BACKUP_CLASSES; i++) {
         sum += out->count[i];
     }
-    return sum > 0 ? NULL : "nothing would be kept";
+    return sum > 0 ? NULL : "this policy would keep no backups";
 }
 
 /* --- the choice --------------------------------------------------------------------------------------------------- */

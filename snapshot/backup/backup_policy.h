@@ -1,9 +1,10 @@
-/* Which backups are kept: "7", the last seven; or classes, "hourly=24,daily=7,weekly=4": of each of the last 24 hours
- * that have a backup the last one, of each of the last seven days the last one, and so on. What one class wants is
- * kept. Classes are last, hourly, daily, weekly (from Monday on), monthly and yearly, in UTC. "" or "all" = everything.
+/* The retention policy: which backups are kept. "7" keeps the last seven. "hourly=24,daily=7,weekly=4" keeps the
+ * last backup of each of the last 24 hours that have one, of each of the last seven such days, and so on. A backup
+ * is kept if any class selects it. The classes are last, hourly, daily, weekly (starting on Monday), monthly and
+ * yearly, in UTC. "" or "all" keeps everything.
  *
- * Only good backups count. Whatever the policy says, the last good one is kept, and one that is not good stays for as
- * long as an older good one does: somebody may want to look at it. */
+ * Only good backups count. The last good backup is always kept. A corrupt backup is kept for inspection as long as
+ * an older good one is kept. */
 #ifndef SNAPSHOT_BACKUP_BACKUP_POLICY_H
 #define SNAPSHOT_BACKUP_BACKUP_POLICY_H
 

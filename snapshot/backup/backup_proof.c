@@ -1,3 +1,4 @@
+/* Computes the checksums that show whether two WAL segments belong to the same history. */
 #include "snapshot/backup/backup_proof.h"
 
 #include "base/canary.h"

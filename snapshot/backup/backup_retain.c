@@ -1,3 +1,4 @@
+/* Applies retention: removes a lineage's expired backups and the WAL segments that are no longer needed. */
 #include "snapshot/backup/backup_retain.h"
 
 #include "base/error.h"

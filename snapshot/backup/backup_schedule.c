@@ -1,3 +1,4 @@
+/* Parses backup schedules (intervals and cron expressions) and computes when backups are due. */
 #include "snapshot/backup/backup_schedule.h"
 
 #include "base/text/gotext.h"
@@ -118,7 +119,7 @@ static const char *parse_cron(struct arena *arena, const char *text, struct back
         const char *word = arena_printf(arena, "%.*s", (int)len, p);
         star[i] = *word == '*';
         if (!parse_field(&fields[i], word, &bits[i])) {
-            return arena_printf(arena, "bad %s %s", fields[i].what, gotext_quoted(arena, word));
+            return arena_printf(arena, "invalid %s %s", fields[i].what, gotext_quoted(arena, word));
         }
         p += len;
     }
@@ -134,7 +135,7 @@ static const char *parse_cron(struct arena *arena, const char *text, struct back
         .weekdays = (uint8_t)((bits[WEEKDAY] & 0x7f) | bits[WEEKDAY] >> 7),
         .any_day = !star[DAY] && !star[WEEKDAY],
     };
-    return backup_schedule_next(out, 0) == 0 ? "no such day ever comes" : NULL;
+    return backup_schedule_next(out, 0) == 0 ? "the schedule matches no existing date" : NULL;
 }
 
 static const char *parse_interval(struct arena *arena, const char *text, struct backup_schedule *out)
@@ -145,7 +146,7 @@ static const char *parse_interval(struct arena *arena, const char *text, struct 
         return error;
     }
     if (ns < NANOSECONDS || ns % NANOSECONDS != 0) {
-        return "an interval is at least 1s, in whole seconds";
+        return "the interval must be a whole number of seconds, at least 1s";
     }
     *out = (struct backup_schedule){.kind = BACKUP_EVERY, .every_s = ns / NANOSECONDS};
     return NULL;
@@ -170,7 +171,7 @@ const char *backup_schedule_parse(struct arena *arena, const char *text, struct 
         return parse_interval(arena, text + 7, out);
     }
     if (*text == '@') {
-        return "unknown name; there are @hourly, @daily, @weekly, @monthly, @yearly and @every";
+        return "unknown name: expected @hourly, @daily, @weekly, @monthly, @yearly or @every";
     }
     return text[strcspn(text, " \t*")] == '\0' ? parse_interval(arena, text, out) : parse_cron(arena, text, out);
 }

@@ -1,13 +1,13 @@
-/* When backups are taken: an interval ("30m", "@every 6h"), or five fields of cron ("15 3 * * mon-fri"), or one of its
- * names (@hourly, @daily or @midnight, @weekly, @monthly, @yearly or @annually).
+/* The backup schedule: an interval ("30m", "@every 6h"), five cron fields ("15 3 * * mon-fri"), or a cron name
+ * (@hourly, @daily or @midnight, @weekly, @monthly, @yearly or @annually).
  *
- * A moment at which one is due is a slot, in seconds since 1970. Slots follow from the text and the clock alone, so
- * that all members have the same: those of an interval are its multiples since 1970, cron's fields are UTC (no hour of
- * it is missing or comes twice).
+ * A time at which a backup is due is called a slot, in Unix seconds. Slots depend only on the schedule and the
+ * clock, so all members agree on them. An interval's slots are its multiples since 1970. Cron fields are in UTC, so
+ * no hour is skipped or repeated.
  *
- * Cron's fields are minute, hour, day of the month, month (1-12 or jan-dec), day of the week (0-7 or sun-sat, 0 and 7
- * are Sunday); each a list of *, N, A-B, with /STEP behind it. If neither of the two days begins with *, one of them is
- * enough, as in every cron. */
+ * The cron fields are minute, hour, day of the month, month (1-12 or jan-dec) and day of the week (0-7 or sun-sat; 0
+ * and 7 are Sunday). Each is a list of *, N or A-B, with an optional /STEP. As in cron, if neither day field starts
+ * with *, a day matches when either field does. */
 #ifndef SNAPSHOT_BACKUP_BACKUP_SCHEDULE_H
 #define SNAPSHOT_BACKUP_BACKUP_SCHEDULE_H
 

@@ -1,3 +1,4 @@
+/* Encodes and decodes archived WAL segments and their file names. */
 #include "snapshot/backup/backup_segment.h"
 
 #include "base/check.h"
@@ -111,7 +112,7 @@ static struct bytes end_plain(const struct backup_content *content)
     append_le64(&all, 0);
     append_notes(content, &all);
     append_le64(&all, content->segment.len);
-    CHECK(all.data == content->segment.data, "there must be room behind it");
+    CHECK(all.data == content->segment.data, "the segment's buffer must have spare capacity for the trailer");
     return buffer_bytes(&all);
 }
 

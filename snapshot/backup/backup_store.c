@@ -1,4 +1,5 @@
-/* A new backup. What is written counts only after it was read back; its note is written after it has its name. */
+/* Writes a new backup. The backup counts only after it has been read back and verified. Its manifest is written
+ * after it has its final name. */
 #include "snapshot/backup/backup_store.h"
 
 #include "base/check.h"
@@ -124,12 +125,12 @@ static int compare(struct backup_writer *writer, const struct backup_found *foun
 {
     struct backup_store *store = writer->store;
     if (found->revision > writer->manifest.revision) { /* lower, after a compaction of the last rows */
-        snprintf(store->reason, sizeof store->reason, "what was written is of revision %lld, not of %lld",
+        snprintf(store->reason, sizeof store->reason, "the written backup has revision %lld, expected %lld",
                  (long long)found->revision, (long long)writer->manifest.revision);
         return ERR_CORRUPT_DATA;
     }
     if (found->size != writer->manifest.size) {
-        snprintf(store->reason, sizeof store->reason, "what was written has %llu bytes, not %llu",
+        snprintf(store->reason, sizeof store->reason, "the written backup has %llu bytes, expected %llu",
                  (unsigned long long)found->size, (unsigned long long)writer->manifest.size);
         return ERR_CORRUPT_DATA;
     }
@@ -158,7 +159,7 @@ int backup_writer_finish(struct backup_writer *writer, const atomic_bool *cancel
     error = backup_verify(target, NULL, &own, cancel, &found, why, sizeof why);
     OPENSSL_cleanse(&own, sizeof own);
     if (error != 0) {
-        snprintf(store->reason, sizeof store->reason, "what was written cannot be restored: %s", why);
+        snprintf(store->reason, sizeof store->reason, "the written backup cannot be restored: %s", why);
         return error;
     }
     return compare(writer, &found);

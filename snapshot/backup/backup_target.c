@@ -1,3 +1,4 @@
+/* Helpers that work on any backup target, whether a directory or a bucket. */
 #include "snapshot/backup/backup_target.h"
 
 #include <stdlib.h>

@@ -1,9 +1,9 @@
-/* Where backups go: a directory, or a bucket of an object store. Nothing is ever changed in place, and what is written
- * counts only after commit.
+/* The interface to the storage that holds backups: a directory or an object storage bucket. Files are never changed
+ * in place, and written data counts only after commit.
  *
- * A target does one thing at a time, on one thread; its calls may block for as long as the medium does. Functions give
- * 0 or ERR_DISK_FULL, ERR_ABSENT, ERR_PERMISSION_DENIED, ERR_STOPPED, ERR_IO, and then backup_target.reason says what could
- * not be done and why. */
+ * A target runs one operation at a time, on one thread, and may block as long as the storage does. Functions return
+ * 0, ERR_DISK_FULL, ERR_ABSENT, ERR_PERMISSION_DENIED, ERR_STOPPED or ERR_IO. After an error, backup_target.reason
+ * says what failed and why. */
 #ifndef SNAPSHOT_BACKUP_BACKUP_TARGET_H
 #define SNAPSHOT_BACKUP_BACKUP_TARGET_H
 

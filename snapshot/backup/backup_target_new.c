@@ -1,3 +1,4 @@
+/* Creates the directory or bucket target that a destination names. */
 #include "snapshot/backup/backup_target.h"
 
 #include "snapshot/s3/object_url.h"

@@ -1,3 +1,4 @@
+/* Verifies a backup with a trial restore. */
 #include "snapshot/backup/backup_verify.h"
 
 #include "base/check.h"
@@ -34,7 +35,7 @@ static int read_through(struct snapshot_source *source, const struct age_keys *k
         memcpy(out->version, status->version, sizeof out->version);
     } else {
         snprintf(reason, reason_size, "%s",
-                 progress == ERR_STOPPED ? "it was given up" : snapshot_restore_reason(restore));
+                 progress == ERR_STOPPED ? "the operation was canceled" : snapshot_restore_reason(restore));
     }
     snapshot_restore_free(restore);
     return progress;
@@ -103,7 +104,7 @@ int backup_verify_stored(struct backup_target *target, const char *name, const a
     CHECK(context != NULL && EVP_DigestInit_ex(context, EVP_sha256(), NULL) == 1);
     error = digest(source, cancel, context, &number);
     if (error != 0) {
-        snprintf(reason, reason_size, "%s", error == ERR_STOPPED ? "it was given up" : strerror(number));
+        snprintf(reason, reason_size, "%s", error == ERR_STOPPED ? "the operation was canceled" : strerror(number));
     }
     backup_sha256_text(context, sha256);
     EVP_MD_CTX_free(context);

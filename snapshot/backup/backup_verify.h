@@ -1,4 +1,5 @@
-/* A dry restore of a backup, however it is wrapped. Any thread, blocking; see snapshot/backup/backup_store.h. */
+/* Verifies a backup with a trial restore, whether or not it is compressed or encrypted. Any thread; blocks. See
+ * snapshot/backup/backup_store.h. */
 #ifndef SNAPSHOT_BACKUP_BACKUP_VERIFY_H
 #define SNAPSHOT_BACKUP_BACKUP_VERIFY_H
 

@@ -1,3 +1,4 @@
+/* Verifies a snapshot's trailing SHA-256 on a background thread. */
 #include "snapshot/bbolt/checksum.h"
 
 #include "base/check.h"

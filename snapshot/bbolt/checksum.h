@@ -1,5 +1,5 @@
-/* The SHA-256 at a file's end, reckoned by a thread of its own while somebody else reads the file: with a large file
- * that is what takes longest. What is read meanwhile is not to be believed before snapshot_checksum_end. */
+/* Verifies a snapshot's trailing SHA-256 on a separate thread while the caller reads the file, because hashing is
+ * the slowest part of reading a large snapshot. Do not trust the data until snapshot_checksum_end has succeeded. */
 #ifndef SNAPSHOT_BBOLT_CHECKSUM_H
 #define SNAPSHOT_BBOLT_CHECKSUM_H
 

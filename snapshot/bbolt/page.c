@@ -1,3 +1,4 @@
+/* Encodes and decodes bbolt page headers, elements and meta pages. */
 #include "snapshot/bbolt/page.h"
 
 #define MAGIC 0xed0cdaedu
@@ -129,7 +130,7 @@ const char *page_meta_get(const uint8_t *in, struct page_meta *meta)
         return "not a bbolt meta page";
     }
     if (get32(in + META_VERSION) != VERSION) {
-        return "unknown version of the format";
+        return "unknown bbolt format version";
     }
     if (get_le64(in + META_CHECKSUM) != meta_checksum(in)) {
         return "a meta page's checksum is wrong";

@@ -1,5 +1,5 @@
-/* bbolt's pages (bbolt.md "Pages"): bytes to values and back, with no file in it. Numbers in the file are little-endian
- * whatever machine this is. Nothing here believes an offset: that is the reader's work (snapshot/bbolt/reader.h). */
+/* The layout of bbolt's pages (bbolt.md "Pages"): encoding and decoding, without I/O. Numbers are little-endian on
+ * every architecture. Offsets are not validated here; the reader does that (snapshot/bbolt/reader.h). */
 #ifndef SNAPSHOT_BBOLT_PAGE_H
 #define SNAPSHOT_BBOLT_PAGE_H
 

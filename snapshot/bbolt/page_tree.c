@@ -1,3 +1,4 @@
+/* Builds a bbolt B+tree bottom-up from sorted records. */
 #include "snapshot/bbolt/page_tree.h"
 
 #include "base/check.h"

@@ -1,5 +1,5 @@
-/* Lays rows that come in order of their keys out as the pages of one bbolt tree, from the leaves up. Holds one open
- * page a level. Pages go to the sink in the order in which they become full; a branch page behind its children. */
+/* Builds the pages of one bbolt B+tree, bottom-up, from records in key order. It holds one open page per level.
+ * Pages go to the sink as they fill up, so a branch page follows its children. */
 #ifndef SNAPSHOT_BBOLT_PAGE_TREE_H
 #define SNAPSHOT_BBOLT_PAGE_TREE_H
 

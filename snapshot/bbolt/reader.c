@@ -1,3 +1,4 @@
+/* The bbolt reader's buffered I/O and its walk over the top-level buckets. */
 #include "snapshot/bbolt/reader.h"
 
 #include "base/check.h"
@@ -84,14 +85,15 @@ int reader_fetch(struct snapshot_reader *r, uint64_t offset, size_t len, struct 
 static int bucket_open(struct snapshot_reader *r, struct bytes value, uint64_t offset)
 {
     if (value.len < PAGE_BUCKET) {
-        return reader_refuse(r, offset, "a bucket of %zu bytes", value.len);
+        return reader_refuse(r, offset, "a bucket header has only %zu bytes", value.len);
     }
     uint64_t root = get_le64(value.data);
     if (root == 0) {
         return reader_tree_open_inline(r, &r->bucket, bytes_skip(value, PAGE_BUCKET), offset + PAGE_BUCKET);
     }
     if (root < 2 || root >= r->meta.high_water) {
-        return reader_refuse(r, offset, "a bucket's root is page %" PRIu64 " of %" PRIu64, root, r->meta.high_water);
+        return reader_refuse(r, offset, "a bucket's root is out of range: page %" PRIu64 " of %" PRIu64, root,
+                             r->meta.high_water);
     }
     return reader_tree_open(r, &r->bucket, root);
 }
@@ -107,7 +109,7 @@ static int next_bucket(struct snapshot_reader *r, struct snapshot_visitor *visit
         return more;
     }
     if (!is_bucket) {
-        return reader_refuse(r, offset, "a value beside the buckets");
+        return reader_refuse(r, offset, "unexpected value outside any bucket");
     }
     int error = bucket_open(r, value, offset);
     error = error != 0 ? error : visitor->bucket(visitor, name);
@@ -126,7 +128,7 @@ static int bucket_rows(struct snapshot_reader *r, struct snapshot_visitor *visit
             return more;
         }
         if (is_bucket) {
-            return reader_refuse(r, offset, "a bucket in a bucket");
+            return reader_refuse(r, offset, "unexpected nested bucket");
         }
         int error = visitor->row(visitor, key, value);
         if (error != 0) {
@@ -194,6 +196,11 @@ int snapshot_reader_step(struct snapshot_reader *r, struct snapshot_visitor *vis
 const char *snapshot_reader_reason(const struct snapshot_reader *r)
 {
     return r->reason;
+}
+
+const char *snapshot_reader_checksum_mismatch(const struct snapshot_reader *r)
+{
+    return r->checksum_mismatch[0] != '\0' ? r->checksum_mismatch : NULL;
 }
 
 bool snapshot_reader_is_no_database(const struct snapshot_reader *r)

@@ -1,11 +1,13 @@
-/* Reads a bbolt image: a snapshot file, an image from another member, etcd's own database. It trusts no number in it:
- * page numbers, counts, offsets, lengths and overflows are compared with what there is before they are used, each page
- * is met at most once (so there is no cycle), depth is bounded, keys must ascend and lie where the branches say. What
- * it accepts is what bbolt's own check accepts, less what no etcd writes: buckets in buckets, values beside buckets.
+/* Reads a bbolt file: a saved snapshot, a Raft snapshot from another member, or etcd's own database.
  *
- * Memory: one page a level of the tree (a page may be as long as its longest row), and two bits for each page.
+ * The input is untrusted. Page numbers, counts, offsets, lengths and overflows are bounds-checked before use. Each
+ * page is visited at most once, which rules out cycles. Depth is bounded, and keys must be sorted and consistent
+ * with the branch pages. The reader accepts what bbolt's own check accepts, except for what etcd never writes:
+ * nested buckets and values outside buckets.
  *
- * Any thread, one at a time. The source outlives the reader. */
+ * Memory: one page per tree level (a page can be as large as its largest record), and two bits per page of the file.
+ *
+ * Any thread, one at a time. The source must outlive the reader. */
 #ifndef SNAPSHOT_BBOLT_READER_H
 #define SNAPSHOT_BBOLT_READER_H
 
@@ -32,6 +34,8 @@ int snapshot_reader_step(struct snapshot_reader *r, struct snapshot_visitor *vis
 
 /* "offset N: what is wrong", after an error of its own. The caller knows the file's name. */
 const char *snapshot_reader_reason(const struct snapshot_reader *r);
+/* etcd's message if the trailing SHA-256 is wrong, otherwise NULL. */
+const char *snapshot_reader_checksum_mismatch(const struct snapshot_reader *r);
 /* No meta page was good: this is no database at all (etcd's "invalid database"). */
 bool snapshot_reader_is_no_database(const struct snapshot_reader *r);
 

@@ -1,7 +1,8 @@
-/* What the files of the reader share. */
+/* State and helpers shared by the files of the bbolt reader. */
 #ifndef SNAPSHOT_BBOLT_READER_IMPL_H
 #define SNAPSHOT_BBOLT_READER_IMPL_H
 
+#include "snapshot/bbolt/checksum.h"
 #include "snapshot/bbolt/reader.h"
 #include <openssl/evp.h>
 
@@ -63,6 +64,7 @@ struct snapshot_reader {
 
     struct reader_tree root, bucket;
     char reason[700];
+    char checksum_mismatch[SNAPSHOT_CHECKSUM_TEXT]; /* "" unless the trailing SHA-256 is wrong */
 };
 
 /* ERR_CORRUPT_DATA, with the reason. */

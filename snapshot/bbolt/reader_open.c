@@ -1,4 +1,5 @@
-/* What stands before the trees: meta pages, page size, checksum, freelist (bbolt.md "Pages"). */
+/* Validates the parts of a bbolt file outside the trees: meta pages, page size, checksum and freelist (bbolt.md
+ * "Pages"). */
 #include "base/error.h"
 #include "snapshot/bbolt/checksum.h"
 #include "snapshot/bbolt/reader_impl.h"
@@ -51,7 +52,7 @@ static int find_page_size(struct snapshot_reader *r, uint32_t *page_bytes)
         return reader_refuse(r, 0, "%s", wrong);
     }
     if (!page_size_is_one(meta.page_bytes)) {
-        return reader_refuse(r, 0, "a page size of %" PRIu32 " bytes", meta.page_bytes);
+        return reader_refuse(r, 0, "invalid page size of %" PRIu32 " bytes", meta.page_bytes);
     }
     *page_bytes = meta.page_bytes;
     return 0;
@@ -67,7 +68,7 @@ static int choose_meta(struct snapshot_reader *r, uint32_t page_bytes, uint64_t 
             return error;
         }
         if (wrong[i] == NULL && metas[i].page_bytes != page_bytes) {
-            wrong[i] = "the meta pages name two page sizes";
+            wrong[i] = "the meta pages have different page sizes";
         }
     }
     if (wrong[0] != NULL && wrong[1] != NULL) {
@@ -84,14 +85,16 @@ static int check_meta(struct snapshot_reader *r, uint64_t offset)
     const struct page_meta *m = &r->meta;
     uint64_t pages = r->image_bytes / m->page_bytes;
     if (m->high_water < 3 || m->high_water > pages) {
-        return reader_refuse(r, offset, "%" PRIu64 " pages are in use, the file has %" PRIu64 ": it was cut off",
+        return reader_refuse(r, offset, "%" PRIu64 " pages are in use, but the file has %" PRIu64 ": it is truncated",
                              m->high_water, pages);
     }
     if (m->root < 2 || m->root >= m->high_water) {
-        return reader_refuse(r, offset, "the root is page %" PRIu64 " of %" PRIu64, m->root, m->high_water);
+        return reader_refuse(r, offset, "the root is out of range: page %" PRIu64 " of %" PRIu64, m->root,
+                             m->high_water);
     }
     if (m->freelist != PAGE_NO_FREELIST && (m->freelist < 2 || m->freelist >= m->high_water)) {
-        return reader_refuse(r, offset, "the freelist is page %" PRIu64 " of %" PRIu64, m->freelist, m->high_water);
+        return reader_refuse(r, offset, "the freelist is out of range: page %" PRIu64 " of %" PRIu64, m->freelist,
+                             m->high_water);
     }
     return 0;
 }
@@ -125,9 +128,8 @@ static int checksum_end(struct snapshot_reader *r)
     if (error != 0) {
         snprintf(r->reason, sizeof r->reason, "offset %" PRIu64 ": %s", r->image_bytes, strerror(error_number));
     } else if (memcmp(is, said, 32) != 0) {
-        char text[SNAPSHOT_CHECKSUM_TEXT];
-        snapshot_checksum_text(said, is, text);
-        error = reader_refuse(r, r->image_bytes, "%s", text);
+        snapshot_checksum_text(said, is, r->checksum_mismatch);
+        error = reader_refuse(r, r->image_bytes, "%s", r->checksum_mismatch);
     }
     buffer_free(&trailer);
     return error;
@@ -180,11 +182,12 @@ int reader_page_head(struct snapshot_reader *r, uint64_t id, struct page_head *h
     }
     *head = page_head_get(bytes.data);
     if (head->id != id) {
-        return reader_refuse(r, id * page_bytes, "page %" PRIu64 " calls itself %" PRIu64, id, head->id);
+        return reader_refuse(r, id * page_bytes, "page %" PRIu64 " has the wrong page ID %" PRIu64, id, head->id);
     }
     if (head->overflow >= high_water - id) {
-        return reader_refuse(r, id * page_bytes, "page %" PRIu64 " goes on for %" PRIu32 " pages, beyond the last one",
-                             id, head->overflow);
+        return reader_refuse(r, id * page_bytes,
+                             "page %" PRIu64 " has %" PRIu32 " overflow pages, which extend past the last page", id,
+                             head->overflow);
     }
     for (uint64_t i = id; i <= id + head->overflow; i++) {
         if (bit(r->reached, i)) {
@@ -205,7 +208,7 @@ static int freelist_ids(struct snapshot_reader *r, uint64_t offset, struct bytes
     for (size_t at = 0; at < ids.len; at += 8) {
         uint64_t id = get_le64(ids.data + at);
         if (id < 2 || id >= r->meta.high_water || id <= before) {
-            return reader_refuse(r, offset + at, "page %" PRIu64 " cannot be free here", id);
+            return reader_refuse(r, offset + at, "freelist entry %" PRIu64 " is out of range or out of order", id);
         }
         bit_set(r->freed, id);
         before = id;
@@ -227,7 +230,7 @@ int reader_freelist(struct snapshot_reader *r)
         return error;
     }
     if (head.flags != PAGE_FREELIST) {
-        return reader_refuse(r, offset, "a page of kind %#x where the freelist should be", head.flags);
+        return reader_refuse(r, offset, "unexpected page type %#x where the freelist should be", head.flags);
     }
     error = reader_fetch(r, offset, len, &page);
     uint64_t count = head.count, at = PAGE_HEAD;
@@ -236,7 +239,7 @@ int reader_freelist(struct snapshot_reader *r)
         at += 8;
     }
     if (error == 0 && count > (len - at) / 8) {
-        error = reader_refuse(r, offset, "the freelist names %" PRIu64 " pages and has no room for them", count);
+        error = reader_refuse(r, offset, "the freelist is too short for its %" PRIu64 " entries", count);
     }
     error = error != 0 ? error : freelist_ids(r, offset + at, bytes_of(page.data + at, (size_t)count * 8));
     return error;

@@ -1,5 +1,5 @@
-/* The way through a tree, row by row. The leaf that is read lies in the reader's window (of the bucket of buckets, in a
- * copy); the branches above it are copies. */
+/* Iterates over a bbolt B+tree record by record. The current leaf is in the reader's buffer (the root bucket's leaf
+ * is copied). The branch pages above it are copies. */
 #include "base/check.h"
 #include "base/error.h"
 #include "snapshot/bbolt/reader_impl.h"
@@ -14,7 +14,9 @@ static int check_data(struct snapshot_reader *r, uint64_t offset, size_t element
 {
     uint64_t begin = (uint64_t)element + pos;
     if (begin != *data_end || begin > page_len || len > page_len - begin) {
-        return reader_refuse(r, offset + element, "an element's data lie at %" PRIu64 ", %" PRIu64 " bytes, of %zu",
+        return reader_refuse(r, offset + element,
+                             "an element's data is misplaced: offset %" PRIu64 ", %" PRIu64
+                             " bytes, in a page of %zu bytes",
                              begin, len, page_len);
     }
     *data_end = (size_t)(begin + len);
@@ -24,7 +26,7 @@ static int check_data(struct snapshot_reader *r, uint64_t offset, size_t element
 static int check_key(struct snapshot_reader *r, uint64_t offset, uint32_t key_len)
 {
     if (key_len == 0 || key_len > PAGE_KEY_MAX) {
-        return reader_refuse(r, offset, "a key of %" PRIu32 " bytes", key_len);
+        return reader_refuse(r, offset, "invalid key length of %" PRIu32 " bytes", key_len);
     }
     return 0;
 }
@@ -32,7 +34,7 @@ static int check_key(struct snapshot_reader *r, uint64_t offset, uint32_t key_le
 static int check_count(struct snapshot_reader *r, uint64_t offset, unsigned count, size_t page_len)
 {
     if (PAGE_HEAD + (uint64_t)count * PAGE_ELEMENT > page_len) {
-        return reader_refuse(r, offset, "%u elements in %zu bytes", count, page_len);
+        return reader_refuse(r, offset, "%u elements do not fit in %zu bytes", count, page_len);
     }
     return 0;
 }
@@ -59,11 +61,11 @@ static int check_branch(struct snapshot_reader *r, struct reader_branch *b)
             return error;
         }
         if (e.child < 2 || e.child >= r->meta.high_water) {
-            return reader_refuse(r, b->offset + at, "a child is page %" PRIu64 " of %" PRIu64, e.child,
+            return reader_refuse(r, b->offset + at, "a child is out of range: page %" PRIu64 " of %" PRIu64, e.child,
                                  r->meta.high_water);
         }
         if (i > 0 && bytes_compare(branch_key(b, i - 1), branch_key(b, i)) >= 0) {
-            return reader_refuse(r, b->offset + at, "a branch's keys do not ascend");
+            return reader_refuse(r, b->offset + at, "a branch page's keys are out of order");
         }
     }
     return 0;
@@ -74,10 +76,10 @@ static int enter_branch(struct snapshot_reader *r, struct reader_tree *tree, uin
 {
     struct bytes page;
     if (tree->depth == READER_DEPTH) {
-        return reader_refuse(r, offset, "a tree of more than %d levels", READER_DEPTH);
+        return reader_refuse(r, offset, "the tree has more than %d levels", READER_DEPTH);
     }
     if (count == 0) {
-        return reader_refuse(r, offset, "a branch without children");
+        return reader_refuse(r, offset, "a branch page has no children");
     }
     struct reader_branch *b = &tree->branches[tree->depth++];
     struct buffer own = b->page;
@@ -122,7 +124,7 @@ static int enter(struct snapshot_reader *r, struct reader_tree *tree, uint64_t i
     case PAGE_LEAF:
         return enter_leaf(r, tree, offset, head.count, len);
     default:
-        return reader_refuse(r, offset, "a page of kind %#x in a tree", head.flags);
+        return reader_refuse(r, offset, "unexpected page type %#x in a tree", head.flags);
     }
 }
 
@@ -145,11 +147,11 @@ int reader_tree_open_inline(struct snapshot_reader *r, struct reader_tree *tree,
 {
     tree_reset(tree);
     if (image.len < PAGE_HEAD) {
-        return reader_refuse(r, offset, "an inline bucket of %zu bytes", image.len);
+        return reader_refuse(r, offset, "an inline bucket has only %zu bytes", image.len);
     }
     struct page_head head = page_head_get(image.data);
     if (head.id != 0 || head.flags != PAGE_LEAF || head.overflow != 0) {
-        return reader_refuse(r, offset, "an inline bucket that is no leaf");
+        return reader_refuse(r, offset, "an inline bucket is not a leaf page");
     }
     tree->leaf = (struct reader_leaf){.offset = offset,
                                       .page = image,
@@ -196,12 +198,12 @@ static bool in_its_place(const struct reader_tree *tree, struct bytes key)
 static int check_order(struct snapshot_reader *r, struct reader_tree *tree, struct bytes key, uint64_t offset)
 {
     if (tree->has_last && bytes_compare(buffer_bytes(&tree->last), key) >= 0) {
-        return reader_refuse(r, offset, "keys do not ascend");
+        return reader_refuse(r, offset, "keys are out of order");
     }
     /* Only a leaf's first and last keys need to be compared with the branches: those between lie between. */
     bool edge = tree->leaf.next == 1 || tree->leaf.next == tree->leaf.count;
     if (edge && !in_its_place(tree, key)) {
-        return reader_refuse(r, offset, "a key is not where the branches above say");
+        return reader_refuse(r, offset, "a key is outside the range given by its branch pages");
     }
     tree->last.len = 0;
     buffer_append(&tree->last, key.data, key.len);
@@ -225,7 +227,7 @@ int reader_tree_next(struct snapshot_reader *r, struct reader_tree *tree, struct
     int error = check_key(r, leaf->offset + at, e.key_len);
     error = error != 0 ? error : check_data(r, leaf->offset, at, e.pos, len, leaf->page.len, &leaf->data_end);
     if (error == 0 && e.flags > PAGE_ELEMENT_BUCKET) {
-        error = reader_refuse(r, leaf->offset + at, "an element of kind %#" PRIx32, e.flags);
+        error = reader_refuse(r, leaf->offset + at, "unknown element type %#" PRIx32, e.flags);
     }
     if (error != 0) {
         return error;

@@ -1,3 +1,4 @@
+/* Selects the source of AWS credentials, reads static credentials, and renews temporary ones. */
 #include "base/error.h"
 #include "base/log.h"
 #include "base/text/gotext.h"
@@ -192,7 +193,7 @@ const char *object_credentials_check(struct arena *arena, const char *source)
         good = good || strcmp(source, known[i]) == 0;
     }
     return good ? NULL
-                : arena_printf(arena, "%s is none of env, file:PATH, web-identity, container, imds",
+                : arena_printf(arena, "%s is not one of env, file:PATH, web-identity, container, imds",
                                gotext_quoted(arena, source));
 }
 

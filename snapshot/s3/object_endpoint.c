@@ -1,3 +1,4 @@
+/* Parses endpoint URLs and selects a proxy from the environment. */
 #include "snapshot/s3/object_endpoint.h"
 
 #include "base/net/http/http1_parse.h"
@@ -18,13 +19,13 @@ static const char *parse_authority(struct arena *arena, const char *text, const 
         host++;
         end = strchr(host, ']');
         if (end == NULL) {
-            return arena_printf(arena, "%s has a [ without its ]", gotext_quoted(arena, text));
+            return arena_printf(arena, "%s has a [ without a closing ]", gotext_quoted(arena, text));
         }
     }
     const char *colon = *end == ']' ? end + 1 : end;
     size_t len = (size_t)(end - host);
     if (len == 0 || len >= sizeof out->host || strcspn(host, " \t\r\n@") < len) {
-        return arena_printf(arena, "%s names no host", gotext_quoted(arena, text));
+        return arena_printf(arena, "%s has no host", gotext_quoted(arena, text));
     }
     snprintf(out->host, sizeof out->host, "%.*s", (int)len, host);
     if (*colon == '\0') {
@@ -33,7 +34,7 @@ static const char *parse_authority(struct arena *arena, const char *text, const 
     char *rest;
     long port = strtol(colon + 1, &rest, 10);
     if (*colon != ':' || colon[1] < '0' || colon[1] > '9' || *rest != '\0' || port < 1 || port > MAX_PORT) {
-        return arena_printf(arena, "%s has no port behind the host, but %s", gotext_quoted(arena, text), colon);
+        return arena_printf(arena, "%s has an invalid port after the host: %s", gotext_quoted(arena, text), colon);
     }
     out->port = (int)port;
     return NULL;
@@ -44,7 +45,7 @@ const char *object_endpoint_parse(struct arena *arena, const char *text, struct 
     static const char http[] = "http://", https[] = "https://";
     *out = (struct object_endpoint){.tls = strncmp(text, https, sizeof https - 1) == 0};
     if (!out->tls && strncmp(text, http, sizeof http - 1) != 0) {
-        return arena_printf(arena, "%s begins with neither https:// nor http://", gotext_quoted(arena, text));
+        return arena_printf(arena, "%s must start with https:// or http://", gotext_quoted(arena, text));
     }
     const char *authority = text + (out->tls ? sizeof https : sizeof http) - 1;
     out->port = out->tls ? HTTPS_PORT : HTTP_PORT;

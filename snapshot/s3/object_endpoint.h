@@ -1,4 +1,4 @@
-/* Where a service is: "https://host:port", and by whom it is reached. Any thread. */
+/* The address of an HTTP service ("https://host:port"), and the proxy through which it is reached. Any thread. */
 #ifndef SNAPSHOT_S3_OBJECT_ENDPOINT_H
 #define SNAPSHOT_S3_OBJECT_ENDPOINT_H
 

@@ -1,3 +1,4 @@
+/* A blocking HTTP client for object storage, running on a private event loop. */
 #include "snapshot/s3/object_http.h"
 
 #include "base/check.h"
@@ -49,7 +50,7 @@ static void on_data(struct http1_client *client, struct bytes data)
         why = q->take(q->owner, http->taken, data);
         http->taken += data.len;
     } else if (data.len > q->most - http->answer.len) {
-        why = "the answer is longer than such an answer may be";
+        why = "the response is larger than expected";
     } else {
         buffer_append(&http->answer, data.data, data.len);
     }
@@ -67,6 +68,8 @@ static void on_done(struct http1_client *client, const char *failure)
     if (failure == NULL) {
         return;
     }
+    /* The HTTP client reports a failure only as text. These fragments are Go's TLS errors, which kedge reproduces exactly,
+     * and the status line that the proxy sent. */
     bool plain = strstr(failure, "does not look like a TLS handshake") != NULL;
     bool untrusted = strstr(failure, "unknown authority") != NULL;
     snprintf(http->failure, sizeof http->failure, "%s%s", failure,
@@ -166,7 +169,7 @@ static void wait(struct object_http *http)
         before = carried(http);
         if (!http->done && object_http_stopped(http)) {
             http1_client_close(&http->client);
-            fail(http, "it was given up");
+            fail(http, "the operation was canceled");
         }
     }
 }
@@ -180,7 +183,7 @@ const char *object_http_ask(struct object_http *http, const struct object_http_q
     http->done = http->refused = false;
     http->client.status = 0;
     loop_step(&http->loop, 0); /* a connection that was closed meanwhile is noticed, and what time it is */
-    const char *error = object_http_stopped(http) ? "it was given up" : begin(http, question);
+    const char *error = object_http_stopped(http) ? "the operation was canceled" : begin(http, question);
     if (error != NULL && error != http->failure) {
         fail(http, error);
     }
@@ -231,7 +234,7 @@ void object_http_pause(struct object_http *http, uint64_t ms)
 struct object_http *object_http_new(const atomic_bool *stop, atomic_uint *moved)
 {
     struct object_http *http = mem_zalloc(sizeof *http);
-    CHECK(loop_init(&http->loop) == 0, "no loop can be had");
+    CHECK(loop_init(&http->loop) == 0, "failed to create an event loop");
     http->stop = stop;
     http->moved = moved;
     http->client.loop = &http->loop;

@@ -1,8 +1,7 @@
-/* HTTP/1.1 for threads that wait: one question after another, over a connection that is kept, by TLS and through proxies
- * (object_proxy_find). Who waits is never held up for ever: a side that is silent ends a question, and all of it has a time
- * that grows with what is to be carried.
+/* A blocking HTTP/1.1 client: one request at a time over a persistent connection, with TLS and proxy support
+ * (object_proxy_find). A request fails if the peer goes silent, and has an overall timeout that grows with its size.
  *
- * Thread: one at a time; `stop` and `moved` are for others. */
+ * Thread: one at a time. Other threads may use `stop` and `moved`. */
 #ifndef SNAPSHOT_S3_OBJECT_HTTP_H
 #define SNAPSHOT_S3_OBJECT_HTTP_H
 

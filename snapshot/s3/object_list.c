@@ -1,3 +1,4 @@
+/* Parses S3 ListObjects responses. */
 #include "snapshot/s3/object_list.h"
 
 #include "snapshot/s3/object_xml.h"

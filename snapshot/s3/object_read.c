@@ -1,3 +1,4 @@
+/* Reads S3 objects with range requests, and downloads them to files. */
 #include "snapshot/s3/object_read.h"
 
 #include "base/check.h"
@@ -99,7 +100,7 @@ static const char *take(void *owner, uint64_t offset, struct bytes piece)
         }
         if (n <= 0) {
             d->error_number = n < 0 ? errno : EIO;
-            return "it cannot be written";
+            return "cannot write the downloaded data";
         }
         piece = bytes_skip(piece, (size_t)n);
         at += (uint64_t)n;
@@ -143,7 +144,7 @@ int object_read_to_file(struct object_store *store, const char *name, int fd, co
         d.from = d.size;
         int error = stretch(store, name, &d, etag, &whole);
         if (error == 0 && d.size <= d.from && d.size < whole) {
-            *reason = "it ended too early";
+            *reason = "the download ended prematurely";
             return ERR_IO;
         }
         if (error != 0) {

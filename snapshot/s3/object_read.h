@@ -1,5 +1,5 @@
-/* The bytes of an object: as a source that reads here and there, from a few blocks in memory, and into a file. Thread: the
- * store's. */
+/* Reads an object, either as a random-access source with a small block cache or by downloading it to a file. Thread:
+ * that of the object store. */
 #ifndef SNAPSHOT_S3_OBJECT_READ_H
 #define SNAPSHOT_S3_OBJECT_READ_H
 

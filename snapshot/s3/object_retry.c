@@ -1,3 +1,4 @@
+/* Classifies S3 errors by how a request can be retried. */
 #include "snapshot/s3/object_retry.h"
 
 #include <stddef.h>

@@ -1,5 +1,5 @@
-/* What helps against an error of a store of objects, by its name or, where an answer has none (a HEAD's, a proxy's), by its
- * status. Pure. */
+/* Decides how to recover from an object storage error. The decision uses the S3 error code, or the HTTP status if
+ * the response has no code (a HEAD response, a proxy's error). No side effects. */
 #ifndef SNAPSHOT_S3_OBJECT_RETRY_H
 #define SNAPSHOT_S3_OBJECT_RETRY_H
 

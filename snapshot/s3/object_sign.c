@@ -1,3 +1,4 @@
+/* Signs requests with AWS Signature Version 4. */
 #include "snapshot/s3/object_sign.h"
 
 #include "base/check.h"

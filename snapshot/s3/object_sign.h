@@ -1,6 +1,6 @@
-/* Signatures of version 4, as S3's protocol and those like it ask for them (AWS General Reference, "Signature Version 4
- * signing process"). What is signed is written here too, so that it cannot differ from what is sent: path and query are
- * escaped in one way, and every header that is given is signed.
+/* AWS Signature Version 4 (AWS General Reference, "Signature Version 4 signing process"). This module also formats
+ * what it signs, so the signature cannot differ from the request: path and query have one canonical escaping, and
+ * every given header is signed.
  *
  * Any thread. */
 #ifndef SNAPSHOT_S3_OBJECT_SIGN_H

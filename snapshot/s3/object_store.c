@@ -1,3 +1,4 @@
+/* Sends signed S3 requests, retries transient failures, and formats errors. */
 #include "snapshot/s3/object_store.h"
 
 #include "base/check.h"

@@ -1,6 +1,7 @@
-/* Requests to a store of objects, in the dialect of S3's protocol that all of them take: each is signed with the hash of
- * its body, has its length, and nothing is compressed or chunked. What passes is tried again: no answer, errors of the
- * store, a clock that is off, keys that have ended, another region. What does not is told in the store's words.
+/* Sends requests to object storage, in the subset of the S3 protocol that all implementations accept: each request
+ * has a signed body hash and a content length, and is neither compressed nor chunked. Transient failures are
+ * retried: no response, server errors, clock skew, expired credentials and a wrong region. Other failures are
+ * reported with the server's message.
  *
  * Thread: one at a time. */
 #ifndef SNAPSHOT_S3_OBJECT_STORE_H

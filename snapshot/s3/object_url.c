@@ -1,3 +1,4 @@
+/* Parses s3:// and https:// URLs and resolves their endpoint and region. */
 #include "snapshot/s3/object_url.h"
 
 #include "base/net/http/http1_parse.h"
@@ -44,12 +45,12 @@ static const char *take_parameter(struct arena *arena, const char *name, const c
     }
     if (strcmp(name, "path-style") == 0) {
         out->path_style = strcmp(value, "1") == 0;
-        return out->path_style || strcmp(value, "0") == 0 ? NULL : "path-style is 1 or 0";
+        return out->path_style || strcmp(value, "0") == 0 ? NULL : "path-style must be 1 or 0";
     }
     if (strcmp(name, "lock") == 0) {
-        return parse_time(value, &out->lock_s) ? NULL : "lock is a number of days or hours, such as 30d";
+        return parse_time(value, &out->lock_s) ? NULL : "lock must be a number of days or hours, such as 30d";
     }
-    return arena_printf(arena, "%s is none of endpoint, region, path-style, sse, kms-key, lock",
+    return arena_printf(arena, "%s is not one of endpoint, region, path-style, sse, kms-key, lock",
                         gotext_quoted(arena, name));
 }
 
@@ -65,7 +66,7 @@ static const char *take_parameters(struct arena *arena, const char *query, struc
         }
         *equals = '\0';
         if (!http1_unescape(bytes_str(equals + 1), false, arena, &value)) {
-            return arena_printf(arena, "the value of %s has a broken escape", name);
+            return arena_printf(arena, "the value of %s has an invalid percent escape", name);
         }
         *style_given = *style_given || strcmp(name, "path-style") == 0;
         error = take_parameter(arena, name, arena_printf(arena, "%.*s", (int)value.len, (const char *)value.data), out);
@@ -96,10 +97,10 @@ static const char *check(struct arena *arena, const struct object_url *url)
     const char *before;
     size_t len = strlen(url->bucket);
     if (len < 3 || len > 63 || strspn(url->bucket, "abcdefghijklmnopqrstuvwxyz0123456789-._") != len) {
-        return arena_printf(arena, "%s is no name of a bucket", gotext_quoted(arena, url->bucket));
+        return arena_printf(arena, "%s is not a valid bucket name", gotext_quoted(arena, url->bucket));
     }
     if (!is_plain(url->region) || !is_plain(url->sse) || !is_plain(url->kms_key)) {
-        return "region, sse and kms-key have letters, digits and -._:/ only";
+        return "region, sse and kms-key may contain only letters, digits and -._:/";
     }
     if (*url->kms_key != '\0' && strcmp(url->sse, "aws:kms") != 0) {
         return "kms-key needs sse=aws:kms";
@@ -114,11 +115,12 @@ const char *object_url_parse(struct arena *arena, const char *text, struct objec
         struct object_endpoint place;
         for (const char *p = text; *p != '\0'; p++) {
             if (*p <= ' ' || *p == 0x7f) {
-                return arena_printf(arena, "%s has a blank, which is %%20 in a URL", gotext_quoted(arena, text));
+                return arena_printf(arena, "%s contains a space: write it as %%20 in a URL",
+                                    gotext_quoted(arena, text));
             }
         }
         return begins(text, https) ? object_endpoint_parse(arena, text, &place, &out->path)
-                                   : arena_printf(arena, "%s: files are fetched by s3:// or https://", text);
+                                   : arena_printf(arena, "%s: the URL must start with s3:// or https://", text);
     }
     const char *bucket = text + sizeof s3 - 1, *end = bucket + strcspn(bucket, "/?");
     const char *path = end + (*end == '/'), *query = strchr(path, '?');
@@ -162,7 +164,7 @@ const char *object_url_place(struct arena *arena, const struct object_url *url, 
     const char *rest, *endpoint = *url->endpoint != '\0' ? url->endpoint : object_url_of_service(arena, "s3", region);
     const char *error = object_endpoint_parse(arena, endpoint, out, &rest);
     if (error == NULL && *rest != '\0' && strcmp(rest, "/") != 0) {
-        error = arena_printf(arena, "the endpoint %s has more than a host and a port", endpoint);
+        error = arena_printf(arena, "the endpoint %s must contain only a host and a port", endpoint);
     }
     if (error != NULL) {
         return error;
@@ -171,7 +173,7 @@ const char *object_url_place(struct arena *arena, const struct object_url *url, 
     if (!url->path_style) {
         const char *host = arena_printf(arena, "%s.%s", url->bucket, out->host);
         if (snprintf(out->host, sizeof out->host, "%s", host) >= (int)sizeof out->host) {
-            return "the bucket's host has too long a name";
+            return "the bucket's host name is too long";
         }
     }
     return NULL;

@@ -1,10 +1,10 @@
-/* URLs of objects, and of folders of them:
+/* URLs of objects and prefixes:
  *
  *   s3://BUCKET/PATH?endpoint=https://HOST:PORT&region=R&path-style=1&sse=aws:kms&kms-key=K&lock=30d
- *   https://HOST/PATH      something to read, as it stands
+ *   https://HOST/PATH      a file to download; the URL is used unchanged
  *
- * What is not given comes from AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL, AWS_REGION or AWS_DEFAULT_REGION; then it is AWS in
- * us-east-1. The bucket stands in the path at other endpoints than AWS', unless path-style=0. Any thread. */
+ * Missing settings come from AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL, and AWS_REGION or AWS_DEFAULT_REGION. The
+ * default is AWS in us-east-1. Endpoints other than AWS use path-style addressing unless path-style=0. Any thread. */
 #ifndef SNAPSHOT_S3_OBJECT_URL_H
 #define SNAPSHOT_S3_OBJECT_URL_H
 

@@ -1,3 +1,4 @@
+/* A minimal XML scanner for S3 responses. */
 #include "snapshot/s3/object_xml.h"
 
 #include <stdlib.h>

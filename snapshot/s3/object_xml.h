@@ -1,5 +1,5 @@
-/* As much of XML as the answers of object stores need: the elements of a name, one after another, and their text. What is
- * no XML has no elements. No recursion, nothing copied, each byte looked at a bounded number of times. Any thread. */
+/* A minimal XML scanner for S3 responses: it iterates over the elements with a given name and returns their text.
+ * Input that is not XML has no elements. It runs in linear time, without recursion or copying. Any thread. */
 #ifndef SNAPSHOT_S3_OBJECT_XML_H
 #define SNAPSHOT_S3_OBJECT_XML_H
 

@@ -1,11 +1,12 @@
-/* Backups for a public key, in the format of age (c2sp.org/age, version 1), so that `age -d` opens them: a header that
- * has the file's own random key sealed for each recipient, then chunks of 64 KiB, each with a seal of its own. They can
- * be opened one by one, and none can be changed, left out, moved or cut off unnoticed.
+/* Public-key encryption of backups in the age format (c2sp.org/age, version 1), so `age -d` can decrypt them. The
+ * header holds a random file key, encrypted for each recipient. The data follows in authenticated chunks of 64 KiB.
+ * Each chunk can be decrypted on its own, and any modification, omission, reordering or truncation is detected.
  *
- * Who writes one keeps the file's own key for as long as it reads back what it wrote. Nobody else opens it without an
- * identity of a recipient.
+ * The writer keeps the file key while it reads the file back for verification. Every other reader needs a
+ * recipient's identity.
  *
- * Recipients are X25519 keys (age1…), identities their secret halves (AGE-SECRET-KEY-1…), as age-keygen makes them. */
+ * Recipients are X25519 public keys (age1…), and identities are their private keys (AGE-SECRET-KEY-1…), as generated
+ * by age-keygen. */
 #ifndef SNAPSHOT_STREAM_AGE_H
 #define SNAPSHOT_STREAM_AGE_H
 

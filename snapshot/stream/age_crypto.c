@@ -1,3 +1,4 @@
+/* The cryptographic primitives of age, on top of OpenSSL. */
 #include "snapshot/stream/age_impl.h"
 
 #include "base/check.h"

@@ -1,5 +1,5 @@
-/* The header: text, a line for its version, a stanza for each recipient, and a seal over all of it. Stanzas of kinds
- * that are not known are passed over, as age does. */
+/* Writes and parses the age header: a version line, one stanza per recipient, and a MAC over both. Like age, the
+ * parser skips stanzas of unknown types. */
 #include "snapshot/stream/age_impl.h"
 
 #include "base/check.h"
@@ -182,13 +182,13 @@ static bool take_stanza(struct bytes first, struct bytes *rest, const struct age
 const char *age_header_read(struct bytes begin, const struct age_keys *keys, uint8_t file_key[AGE_FILE_KEY_BYTES],
                             size_t *len)
 {
-    static const char damaged[] = "its header of age is damaged";
+    static const char damaged[] = "its age header is corrupt";
     struct bytes rest = begin, line;
     bool found = keys->has_file_key, more;
     uint8_t said[MAC], is[MAC];
     memcpy(file_key, keys->file_key, AGE_FILE_KEY_BYTES);
     if (!bytes_begins(begin, bytes_str(AGE_VERSION_LINE))) {
-        return "it is of a version of age that is not known here";
+        return "it uses an unsupported version of the age format";
     }
     take_line(&rest, &line);
     while ((more = take_line(&rest, &line)) && !bytes_begins(line, bytes_str("---"))) {
@@ -200,8 +200,8 @@ const char *age_header_read(struct bytes begin, const struct age_keys *keys, uin
         return damaged;
     }
     if (!found) {
-        return keys->count == 0 ? "it is encrypted: name the file with its key (--identity=FILE)"
-                                : "it is encrypted for another key than those given";
+        return keys->count == 0 ? "it is encrypted: pass the age identity file with --identity=FILE"
+                                : "it is encrypted, and none of the given identities can decrypt it";
     }
     seal_header(file_key, bytes_of(begin.data, (size_t)(line.data - begin.data) + 3), is);
     *len = (size_t)(rest.data - begin.data);

@@ -1,4 +1,4 @@
-/* What the files of age share. */
+/* Constants and helpers shared by the files of the age implementation. */
 #ifndef SNAPSHOT_STREAM_AGE_IMPL_H
 #define SNAPSHOT_STREAM_AGE_IMPL_H
 

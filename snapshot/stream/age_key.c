@@ -1,4 +1,4 @@
-/* Keys as people have them: Bech32 (BIP 173) without its limit of 90 characters. */
+/* Parses age keys in their text form: Bech32 (BIP 173) without its limit of 90 characters. */
 #include "snapshot/stream/age_impl.h"
 
 #include <ctype.h>
@@ -80,7 +80,7 @@ const char *age_recipients_parse(struct arena *arena, const char *text, struct a
             return arena_printf(arena, "more than %d public keys", AGE_RECIPIENTS);
         }
         if (!take_key(bytes_of(p, len), "age", out->keys[out->count]) || !is_of_use(out->keys[out->count])) {
-            return arena_printf(arena, "\"%.*s\" is no public key of age-keygen (age1 and 58 more characters)",
+            return arena_printf(arena, "\"%.*s\" is not an age public key (age1 followed by 58 characters)",
                                 len > 80 ? 80 : (int)len, p);
         }
         size_t used = strlen(out->names);
@@ -107,7 +107,7 @@ const char *age_identities_parse(struct arena *arena, struct bytes text, struct 
                 return arena_printf(arena, "it has more than %d keys", AGE_IDENTITIES);
             }
             if (!take_key(bytes_of(text.data, len), "AGE-SECRET-KEY-", out->secrets[out->count])) {
-                return arena_printf(arena, "line %zu is no key of age-keygen (AGE-SECRET-KEY-1…)", line);
+                return arena_printf(arena, "line %zu is not an age identity (AGE-SECRET-KEY-1…)", line);
             }
             out->count++;
         }

@@ -1,3 +1,4 @@
+/* Decrypts an age file chunk by chunk, with random access. */
 #include "snapshot/stream/age_impl.h"
 
 #include "base/check.h"
@@ -34,7 +35,7 @@ static int open_chunk(struct snapshot_blocks *blocks, uint64_t chunk, struct buf
     age_chunk_nonce(chunk, chunk + 1 == o->chunks, nonce);
     if (error == 0 &&
         !age_unseal(o->context, o->key, nonce, bytes_of(o->in, len + AGE_TAG), buffer_reserve(out, AGE_CHUNK))) {
-        snprintf(o->damage, sizeof o->damage, "offset %" PRIu64 ": an encrypted chunk was changed or cut off", at);
+        snprintf(o->damage, sizeof o->damage, "offset %" PRIu64 ": an encrypted chunk was modified or truncated", at);
         *error_number = EBADMSG;
         error = ERR_IO;
     }
@@ -71,7 +72,7 @@ static int open_header(struct age_opener *o, const struct age_keys *keys, const 
     int number = 0, error = o->sealed->read(o->sealed, 0, begin, room, &number);
     *wrong = error != 0 ? NULL : age_header_read(bytes_of(begin, room), keys, file_key, &len);
     if (error == 0 && *wrong == NULL && len + AGE_SALT > o->sealed->size) {
-        *wrong = "it was cut off";
+        *wrong = "it is truncated";
     }
     if (error == 0 && *wrong == NULL) {
         error = o->sealed->read(o->sealed, len, salt, AGE_SALT, &number);
@@ -92,7 +93,7 @@ static int open_last(struct age_opener *o, const char **wrong)
     struct bytes ignored;
     int number = 0;
     if (!measure(o)) {
-        *wrong = "it was cut off";
+        *wrong = "it is truncated";
         return ERR_CORRUPT_DATA;
     }
     int error = snapshot_blocks_get(&o->blocks, o->chunks - 1, &ignored, &number);

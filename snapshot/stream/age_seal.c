@@ -1,3 +1,4 @@
+/* Encrypts a stream in the age format. */
 #include "snapshot/stream/age_impl.h"
 
 #include "base/check.h"

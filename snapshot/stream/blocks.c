@@ -1,3 +1,4 @@
+/* A small cache of decoded blocks behind the snapshot source interface. */
 #include "snapshot/stream/blocks.h"
 
 #include "base/check.h"

@@ -1,5 +1,5 @@
-/* A source whose bytes come in blocks: one is unpacked, decrypted or fetched as a whole, whatever is read of it. The last few
- * stay, for a reader goes from one end to the other and back to branch pages that stood a little before. */
+/* A source whose data comes in blocks, each of which is decompressed, decrypted or downloaded as a whole. The last
+ * few blocks are cached, because the bbolt reader mostly reads forward but returns to recent branch pages. */
 #ifndef SNAPSHOT_STREAM_BLOCKS_H
 #define SNAPSHOT_STREAM_BLOCKS_H
 

@@ -1,3 +1,4 @@
+/* Snapshot sources backed by a file or by memory. */
 #include "snapshot/stream/source.h"
 
 #include "base/check.h"

@@ -1,4 +1,5 @@
-/* Where the reader gets an image's bytes from: a file, or memory (tests, the simulator). */
+/* The random-access interface through which snapshots are read, backed by a file or by memory (tests, the
+ * simulator). */
 #ifndef SNAPSHOT_STREAM_SOURCE_H
 #define SNAPSHOT_STREAM_SOURCE_H
 

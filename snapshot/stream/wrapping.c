@@ -1,3 +1,4 @@
+/* Detects and removes the encryption and compression of a stored snapshot. */
 #include "snapshot/stream/wrapping.h"
 
 #include "base/error.h"

@@ -1,5 +1,6 @@
-/* What a snapshot may be wrapped in where it is stored: zstd (snapshot/stream/zstd.h), and age around that or alone
- * (snapshot/stream/age.h). How it begins tells. What is in neither stays as it is. */
+/* The layers around a stored snapshot: zstd compression (snapshot/stream/zstd.h), age encryption
+ * (snapshot/stream/age.h), or both, with age outermost. They are detected from the first bytes. Any other file is
+ * passed through unchanged. */
 #ifndef SNAPSHOT_STREAM_WRAPPING_H
 #define SNAPSHOT_STREAM_WRAPPING_H
 

@@ -1,3 +1,4 @@
+/* Writes and reads snapshots in zstd's seekable format. */
 #include "snapshot/stream/zstd.h"
 
 #include "base/check.h"
@@ -144,7 +145,7 @@ static int unpack(struct snapshot_blocks *blocks, uint64_t frame, struct buffer 
         return error;
     }
     if (!unpack_frame(u->context, bytes_of(u->in.data, len), buffer_reserve(out, wanted), wanted)) {
-        u->damage = "a compressed frame is damaged";
+        u->damage = "a compressed frame is corrupt";
         *error_number = EBADMSG;
         return ERR_IO;
     }
@@ -181,7 +182,7 @@ static const char *take_table(struct zstd_unpacker *u, const uint8_t *table, uin
         from += packed;
         at += unpacked;
         if (unpacked == 0 || unpacked > FRAME_MAX || packed > 2 * FRAME_MAX) {
-            return "the table of compressed frames has a frame of an impossible length";
+            return "the table of compressed frames has an invalid frame length";
         }
     }
     u->from[u->frames] = from;
@@ -205,7 +206,7 @@ static int refuse(const char *why, const char **reason)
 
 static int read_table(struct zstd_unpacker *u, const char **reason)
 {
-    static const char none[] = "it has no table of compressed frames: unpack it with zstd -d";
+    static const char none[] = "it has no table of compressed frames: decompress it with zstd -d";
     uint64_t size = u->packed->size;
     uint8_t footer[FOOTER], head[HEAD];
     int error = size < HEAD + FOOTER ? refuse(none, reason) : read_part(u, size - FOOTER, footer, FOOTER, reason);

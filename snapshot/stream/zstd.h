@@ -1,9 +1,9 @@
-/* A snapshot in zstd, in pieces that can be unpacked one by one: each MiB is a frame of its own, and a table of them
- * stands at the end, in a frame that zstd passes over ("seekable format" of zstd's contrib folder). `zstd -d` unpacks
- * it; a reader that goes here and there in it, as snapshot/bbolt/reader.h does, needs no room for the whole.
+/* Compresses snapshots in zstd's seekable format (specified in zstd's contrib directory). Each MiB is a separate
+ * frame, and a table of the frames follows in a skippable frame. `zstd -d` decompresses the file. A random-access
+ * reader such as snapshot/bbolt/reader.h needs no space for the decompressed whole.
  *
- * The table:  5e 2a 4d 18, u32 length of the rest, {u32 packed, u32 unpacked} for each frame, u32 frames, u8 0,
- * b1 ea 92 8f; all little-endian. */
+ * The table, little-endian: 5e 2a 4d 18, u32 length of the rest, {u32 compressed size, u32 decompressed size} for
+ * each frame, u32 number of frames, u8 0, b1 ea 92 8f. */
 #ifndef SNAPSHOT_STREAM_ZSTD_H
 #define SNAPSHOT_STREAM_ZSTD_H
 

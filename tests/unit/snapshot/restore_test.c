@@ -280,7 +280,7 @@ static void test_refusals_leave_nothing(void **state)
     config.skip_hash_check = true;
     config.bump_revision = INT64_MAX;
     assert_int_equal(run(&config, NULL), ERR_INVALID);
-    assert_non_null(strstr(reason, "beyond what a revision can be"));
+    assert_non_null(strstr(reason, "would exceed the maximum revision"));
     config.bump_revision = 0;
     write_file(bed->file, bytes_str("no database"));
     assert_int_equal(run(&config, NULL), ERR_CORRUPT_DATA);
@@ -295,7 +295,7 @@ static void test_refusals_leave_nothing(void **state)
     assert_int_equal(mkdir(in_the_way, 0700), 0);
     write_file(precious, bytes_str("precious"));
     assert_int_equal(run(&config, NULL), ERR_INVALID);
-    assert_non_null(strstr(reason, "move it away"));
+    assert_non_null(strstr(reason, "move it elsewhere"));
     assert_int_equal(access(precious, F_OK), 0);
     assert_int_equal(unlink(precious), 0);
 

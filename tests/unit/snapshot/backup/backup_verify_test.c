@@ -142,7 +142,7 @@ static void test_what_was_read_and_is_wrong_is_damaged(void **state)
     seal(buffer_bytes(&packed), &keys, &t.content);
     t.content.data[t.content.len - 1] ^= 1;
     assert_int_equal(verify(&t, &keys, reason), ERR_CORRUPT_DATA);
-    assert_non_null(strstr(reason, "an encrypted chunk was changed"));
+    assert_non_null(strstr(reason, "an encrypted chunk was modified"));
     buffer_free(&t.content);
     buffer_free(&image);
     buffer_free(&packed);

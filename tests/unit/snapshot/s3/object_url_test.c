@@ -68,19 +68,19 @@ static void test_what_is_wrong_is_said(void **state)
     static const struct {
         const char *url, *says;
     } cases[] = {
-        {"s3://", "is no name of a bucket"},
-        {"s3://Backups/x", "is no name of a bucket"},
-        {"s3://backups/x?regoin=a", "\"regoin\" is none of endpoint, region"},
+        {"s3://", "is not a valid bucket name"},
+        {"s3://Backups/x", "is not a valid bucket name"},
+        {"s3://backups/x?regoin=a", "\"regoin\" is not one of endpoint, region"},
         {"s3://backups/x?region", "has no value"},
         {"s3://backups/x?lock=30", "such as 30d"},
         {"s3://backups/x?lock=-1d", "such as 30d"},
         {"s3://backups/x?path-style=yes", "1 or 0"},
         {"s3://backups/x?kms-key=a", "needs sse=aws:kms"},
         {"s3://backups/x?region=a%0d%0aX:b", "letters, digits"},
-        {"s3://backups/x?region=%zz", "broken escape"},
-        {"s3://backups/x?endpoint=minio:9000", "neither https:// nor http://"},
-        {"s3://backups/x?endpoint=https://minio/path", "more than a host and a port"},
-        {"http://host/backup.db", "by s3:// or https://"},
+        {"s3://backups/x?region=%zz", "invalid percent escape"},
+        {"s3://backups/x?endpoint=minio:9000", "must start with https:// or http://"},
+        {"s3://backups/x?endpoint=https://minio/path", "only a host and a port"},
+        {"http://host/backup.db", "must start with s3:// or https://"},
         {"https://host/my backup.db", "%20"},
         {"https://host:0/x", "port"},
     };
