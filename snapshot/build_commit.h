@@ -8,7 +8,7 @@
 
 enum { BUILD_BATCH_BYTES = 4 << 20, BUILD_BATCH_OPS = 20000 };
 
-/* Keys and values lie in `data`, one behind the other. */
+/* Keys and values are stored consecutively in `data`. */
 struct build_batch {
     struct backend_op ops[BUILD_BATCH_OPS];
     size_t count;

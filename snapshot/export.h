@@ -16,7 +16,7 @@ enum { SNAPSHOT_CHECKSUM = 32 }; /* SHA-256 of all that goes before */
 
 struct snapshot_export;
 
-/* checksum: reckon the SHA-256 too (clients' snapshots end with it; images for members have none). */
+/* checksum: also compute the SHA-256. Snapshots for clients end with it; Raft snapshots have none. */
 struct snapshot_export *snapshot_export_new(struct backend_read *view, bool checksum);
 void snapshot_export_free(struct snapshot_export *e); /* NULL is allowed */
 
@@ -25,8 +25,8 @@ int snapshot_export_plan(struct snapshot_export *e, size_t rows);
 /* After it: bytes of the file, without the checksum. */
 uint64_t snapshot_export_bytes(const struct snapshot_export *e);
 
-/* The second pass: fills out, wholly unless the file ends before. SNAPSHOT_MORE; SNAPSHOT_DONE with the last bytes;
- * ERR_CORRUPT_DATA (rows that were there in the first pass are not now). */
+/* The second pass: fills `out` completely, except at the end of the file. SNAPSHOT_MORE; SNAPSHOT_DONE with the last
+ * bytes; ERR_CORRUPT_DATA if records of the first pass are missing. */
 int snapshot_export_read(struct snapshot_export *e, uint8_t *out, size_t cap, size_t *len);
 /* After SNAPSHOT_DONE. */
 void snapshot_export_checksum(const struct snapshot_export *e, uint8_t out[SNAPSHOT_CHECKSUM]);

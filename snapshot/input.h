@@ -22,10 +22,10 @@ enum snapshot_input_kind { SNAPSHOT_INPUT_BACKUP, SNAPSHOT_INPUT_BBOLT, SNAPSHOT
 
 struct snapshot_input;
 
-/* Opens it: 0; ERR_ABSENT, ERR_IO: snapshot_input_errno says more; ERR_LOCKED; ERR_CORRUPT_DATA, ERR_INVALID: a db of
- * kedge that is damaged. *out is made in any case, for the reason. source (may be NULL): a bbolt image in place of the
- * file, which is then only a name; it outlives the input. keys (may be NULL): for an encrypted one; looked at now.
- * verify: a SHA-256 that is there must be right. */
+/* Returns 0; ERR_ABSENT or ERR_IO (see snapshot_input_errno); ERR_LOCKED; ERR_CORRUPT_DATA or ERR_INVALID for a
+ * corrupt kedge database. *out is always set, so that the reason is available. source (may be NULL): bbolt data to
+ * read instead of the file, whose path is then only a name; it must outlive the input. keys (may be NULL): for an
+ * encrypted file; used only during this call. verify: check the SHA-256 if there is one. */
 int snapshot_input_open(const char *path, struct snapshot_source *source, const struct age_keys *keys, bool verify,
                         struct snapshot_input **out);
 void snapshot_input_close(struct snapshot_input *input); /* NULL is allowed */
@@ -41,10 +41,10 @@ const char *snapshot_input_reason(const struct snapshot_input *input);
 int snapshot_input_errno(const struct snapshot_input *input); /* of a failed open; 0 = none */
 /* etcd's message, without file name and offset, if the trailing SHA-256 is wrong. Otherwise NULL. */
 const char *snapshot_input_checksum_mismatch(const struct snapshot_input *input);
-/* The file is no database of any kind (etcd's "invalid database"). */
+/* The file is not a database in any known format (etcd's "invalid database"). */
 bool snapshot_input_is_no_database(const struct snapshot_input *input);
 
-/* Whether a file is LMDB's, by its first two pages: one of them may be damaged. */
+/* Detects an LMDB file by its first two pages, one of which may be corrupt. */
 bool snapshot_input_is_lmdb(struct snapshot_source *source);
 
 enum snapshot_input_kind snapshot_input_kind(const struct snapshot_input *input);

@@ -17,9 +17,9 @@ struct snapshot_install_config {
     /* In place of files, for tests and the simulator (NULL = files; image and store are then only names): */
     struct snapshot_source *source;
     struct backend *into; /* empty */
-    bool verify;          /* the SHA-256 at the image's end, if it has one */
-    /* The position of the log that the new store gets: index and term of the last entry in it. An image that says of
-     * itself that it is beyond it is refused. index 0 = as the image says. */
+    bool verify;          /* check the snapshot's trailing SHA-256, if it has one */
+    /* The consistent index and term of the new database. A snapshot with a higher index is refused. index 0 = use
+     * the snapshot's own. */
     uint64_t index, term;
     const struct backend_op *rows; /* written besides (table kedge: ids); live until the install is freed */
     size_t row_count;
@@ -29,12 +29,12 @@ struct snapshot_install;
 
 /* The texts must live until snapshot_install_free. */
 struct snapshot_install *snapshot_install_new(const struct snapshot_install_config *config);
-/* About `rows` rows. SNAPSHOT_MORE; SNAPSHOT_DONE: the file is complete, synced and closed; ERR_CORRUPT_DATA: the image
- * is refused; ERR_DISK_FULL, ERR_IO, ERR_ABSENT (no such image). */
+/* Converts about `rows` records. SNAPSHOT_MORE; SNAPSHOT_DONE: the file is complete, synced and closed;
+ * ERR_CORRUPT_DATA: the snapshot is refused; ERR_DISK_FULL, ERR_IO, ERR_ABSENT (no such snapshot). */
 int snapshot_install_step(struct snapshot_install *i, size_t rows);
 /* After an error: "FILE: offset N: what is wrong". */
 const char *snapshot_install_reason(const struct snapshot_install *i);
-/* Bytes of the image read so far, and in all. */
+/* Bytes of the snapshot read so far, and in total. */
 void snapshot_install_progress(const struct snapshot_install *i, uint64_t *done, uint64_t *all);
 /* Without SNAPSHOT_DONE before, removes what was written. NULL is allowed. */
 void snapshot_install_free(struct snapshot_install *i);

@@ -19,7 +19,8 @@
 
 struct wal_config;
 
-/* One of --initial-cluster. Names and URLs were checked by the caller (base/text/url.h); URLs are written as they stand. */
+/* A member from --initial-cluster. The caller has validated the name and URLs (base/text/url.h), which are used as
+ * is. */
 struct snapshot_restore_member {
     const char *name;
     const char *const *peer_urls;
@@ -28,20 +29,21 @@ struct snapshot_restore_member {
 
 struct snapshot_restore_config {
     const char *file;
-    struct snapshot_source *source; /* in place of the file, which is then only a name: a bbolt image; or NULL */
+    struct snapshot_source *source; /* bbolt data to read instead of the file; or NULL */
     const struct age_keys *keys;    /* for an encrypted one; NULL = none */
     bool map_file;                  /* for tools: see snapshot_input_map */
     bool skip_hash_check;           /* take a bbolt file that has no SHA-256 at its end, or a wrong one */
 
     /* Authentication that is enabled in the file is turned off. Users and roles are kept in any case. */
     bool disable_auth;
-    /* Adds this to the latest revision and marks all up to there as compacted, so that no client is given a revision
-     * again that it has seen with something else in it. 0 = revisions go on where the file ends. */
+    /* Adds this to the latest revision and marks all revisions up to the result as compacted, so that no client sees
+     * a revision twice with different data. 0 = revisions continue where the file ends. */
     uint64_t bump_revision;
-    /* The store as it was at this revision, which must lie between the file's last compaction and its end. Leases that
-     * ended since are granted again (kv/recovery/as_of_revision.h); users, roles and alarms are the file's. 0 = as it is. */
+    /* Restores the state at this revision, which must be between the file's last compaction and its end. Leases that
+     * have ended since are granted again (kv/recovery/as_of_revision.h). Users, roles and alarms are the file's. 0 =
+     * the latest. */
     int64_t at_revision;
-    bool no_leases; /* keys keep their values and no lease ever ends: for a look at the past */
+    bool no_leases; /* drop leases but keep their keys, for inspecting old data */
 
     uint64_t parent_lineage; /* of the backup (kv/cluster/lineage.h); 0 = unknown */
 
@@ -91,9 +93,9 @@ struct snapshot_restore;
 /* The texts and the members must live until snapshot_restore_free. */
 struct snapshot_restore *snapshot_restore_new(const struct snapshot_restore_config *config);
 
-/* About `rows` rows. SNAPSHOT_MORE; SNAPSHOT_DONE: the directory is there, whole and durable, under its own name.
- * ERR_ABSENT: no such file; ERR_CORRUPT_DATA: the file is refused; ERR_INVALID: the directory is, or a member;
- * ERR_DISK_FULL, ERR_IO, ERR_LOCKED (a store that is in use). After an error nothing was made. */
+/* Restores about `rows` records. SNAPSHOT_MORE; SNAPSHOT_DONE: the directory is complete, durable and has its final
+ * name. ERR_ABSENT: no such file; ERR_CORRUPT_DATA: the file is refused; ERR_INVALID: the directory or a member is
+ * refused; ERR_DISK_FULL, ERR_IO, ERR_LOCKED (the database is in use). An error leaves nothing behind. */
 int snapshot_restore_step(struct snapshot_restore *r, size_t rows);
 
 /* After an error: what is wrong, in which file and where, in etcd's words where it has some. */

@@ -7,7 +7,7 @@
 
 struct snapshot_status {
     uint32_t hash;    /* over all buckets */
-    int64_t revision; /* of the last row of bucket key; 0 = none */
+    int64_t revision; /* of the last record in the key bucket; 0 = none */
     uint64_t keys;    /* live */
     uint64_t size;    /* bytes of the pages in use: filled by snapshot_status_end */
     char version[32]; /* meta/storageVersion; "" = none */
@@ -16,8 +16,8 @@ struct snapshot_status {
 struct snapshot_status_visitor {
     struct snapshot_visitor visitor; /* first; pass it to snapshot_reader_step */
     struct snapshot_status status;
-    bool no_keys;       /* may be set after begin: keys stay 0, and a million of them cost no 32 MB */
-    const char *reason; /* after ERR_CORRUPT_DATA that the reader did not say: a row that is none of etcd's */
+    bool no_keys;       /* may be set after begin: skip counting keys (32 MB per million) */
+    const char *reason; /* set with ERR_CORRUPT_DATA for a record that etcd cannot have written */
 
     /* private */
     enum { STATUS_OTHER, STATUS_KEY, STATUS_META } bucket;

@@ -12,23 +12,23 @@ static const struct cli_flag globals[] = {
 };
 
 static const char check_about[] =
-    "Checks every page of a stopped member's database: each page is free or used exactly once, keys are in order, the\n"
-"record and page counts match, and every record's checksum is correct. The first corruption is reported with its\n"
-"offset in the file.";
+    "Checks every page of a stopped member's database: each page is free or used exactly once, keys are in order,\n"
+    "the record and page counts match, and every record's checksum is correct. The first corruption is reported with\n"
+    "its offset in the file.";
 
 static const char export_about[] =
-    "Converts the data directory of a stopped kedge member into one that etcd 3.7 can start from, for example to roll back.\n"
-"The result is the same member of the same cluster, with all its data. The output directory must be empty or must not\n"
-"exist. It is created atomically.";
+    "Converts the data directory of a stopped kedge member into one that etcd 3.7 can start from, for example to\n"
+    "roll back. The result is the same member of the same cluster, with all its data. The output directory must be\n"
+    "empty or must not exist. It is created atomically.";
 static const struct cli_flag export_flags[] = {
     {"wal-dir", 0, CLI_STRING, "", NULL, false, "the member's WAL directory (default: inside the data directory)"},
     {0},
 };
 
 static const char status_about[] =
-    "Reads a whole snapshot (a bbolt file, as written by snapshot save and by etcd) and verifies its pages and checksum.\n"
-"Prints a hash of the content, the latest revision, the number of live keys, and the size. The snapshot can also be in\n"
-"a bucket (s3://BUCKET/PREFIX/FILE) or at an https:// URL.";
+    "Reads a whole snapshot (a bbolt file, as written by snapshot save and by etcd) and verifies its pages and\n"
+    "checksum. Prints a hash of the content, the latest revision, the number of live keys, and the size. The\n"
+    "snapshot can also be in a bucket (s3://BUCKET/PREFIX/FILE) or at an https:// URL.";
 /* clang-format on */
 
 static int run_version(struct cli_call *call)

@@ -1,4 +1,4 @@
-/* Opens the database in the data directory of a stopped member. */
+/* Finds and opens the database in the data directory of a stopped member. */
 #include "cmd/kedgeutl/data.h"
 #include "base/error.h"
 #include "server/migrate/etcd_readable_file.h"

@@ -7,7 +7,7 @@
 
 /* DIR/member/snap/db. In the call's arena. */
 const char *data_store_path(struct cli_call *call, const char *data_dir);
-/* The same, or the store that the member uses beside it, if that one is for etcd (server/migrate/etcd_readable.h). */
+/* The same, or the member's own database next to it if that file is kept for etcd (server/migrate/etcd_readable.h). */
 const char *data_store_in_use(struct cli_call *call, const char *data_dir);
 /* Opens it for this process alone, and waits for it as long as --timeout says (0: for ever). CLI_OK, or the exit status
  * after a message. */

@@ -23,13 +23,13 @@ struct restore_point;
 struct diff_side {
     int64_t revision;
     const struct backup_manifest *note; /* of a backup: when was what; NULL = not known */
-    struct diff_key **keys; /* by name; those that live, and those that were deleted in its history, if it tells */
+    struct diff_key **keys;             /* sorted by name: live keys, and deleted ones if the history has them */
     size_t count;
 };
 
-/* what: a backup's file or a folder of them, alone, "@REVISION" or "@TIME"; "http://host:port", alone or "@REVISION". prefix: only
- * keys that begin so.
- * Everything is in the call's arena. CLI_OK, or the exit status after a message. */
+/* what: a snapshot file or backup destination, with an optional "@REVISION" or "@TIME"; or "http://host:port", with
+ * an optional "@REVISION". prefix: only keys with this prefix. Allocates from the call's arena. CLI_OK, or the exit
+ * status after a message. */
 int diff_side_read(struct cli_call *call, const char *what, struct bytes prefix, bool values, struct diff_side *out);
 
 /* When its last change was: seconds since 1970, 0 = not known. */

@@ -9,7 +9,7 @@
 
 struct export_files {
     struct arena *arena; /* of the paths and the reason */
-    const char *out;     /* the folder asked for, without a slash at the end */
+    const char *out;     /* the output directory, without a trailing slash */
     bool inside;         /* it is there already, and empty */
     const char *part;    /* in which `member` is made */
     const char *reason;  /* after a failure: what is wrong */
@@ -18,9 +18,9 @@ struct export_files {
 /* Checks that `out` is absent or empty, and makes PART/member/snap and PART/member/wal. False: refused, see reason;
  * nothing was made. */
 bool export_files_begin(struct export_files *files, struct arena *arena, const char *out);
-/* Copies all files of a folder whose names end so; holes for what is zero. Each is synced. */
+/* Copies and syncs all files of a directory that have this suffix. Runs of zeros become holes. */
 bool export_files_copy(struct export_files *files, const char *from, const char *ending, const char *to);
-/* All folders are synced, and the whole gets its name. */
+/* Syncs all directories and renames the result into place. */
 bool export_files_end(struct export_files *files);
 /* Removes what was made. */
 void export_files_give_up(struct export_files *files);

@@ -1,4 +1,4 @@
-/* Parses --write-out for kedgeutl's commands. */
+/* Parses --write-out, and formats tables and system errors for kedgeutl's commands. */
 #include "cmd/kedgeutl/formats.h"
 #include <stdio.h>
 

@@ -8,9 +8,9 @@
 
 struct scratch {
     struct arena *arena; /* set by the caller, with this: */
-    const char *parent;  /* NULL = the folder for temporary files */
+    const char *parent;  /* NULL = the default temporary directory */
     const char *path;    /* NULL = it is not there */
-    int lock;            /* held as long as the folder is in use; whoever inherits it uses the folder too */
+    int lock;            /* held while the directory is in use, also by child processes */
 };
 
 /* NULL, or what is wrong. */

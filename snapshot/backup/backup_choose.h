@@ -20,7 +20,7 @@ struct backup_request {
     bool allow_incomplete; /* go on despite unreadable manifests, and stop at a gap or a corrupt segment */
 };
 
-/* NULL, or why there is no single answer. The plan points into the catalog. */
+/* NULL, or why the choice failed. The plan points into the catalog. */
 const char *backup_choose(struct arena *arena, const struct backup_catalog *catalog,
                           const struct backup_request *request, struct backup_plan *out);
 

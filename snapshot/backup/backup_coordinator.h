@@ -31,7 +31,7 @@
 #define BACKUP_TRUST_MS 5000
 #define BACKUP_SILENT_MS 12000 /* > BACKUP_TRUST_MS + BACKUP_ANSWER_MS + BACKUP_PERMIT_MS */
 #define BACKUP_POLL_MS 1000
-#define BACKUP_ANSWER_MS 1500 /* how long a question may take */
+#define BACKUP_ANSWER_MS 1500 /* the timeout of a poll */
 #define BACKUP_AHEAD_S 3600
 enum { BACKUP_PEERS = 64 };
 
@@ -40,10 +40,10 @@ struct backup_peer {
     bool self, voter, reached;
 
     /* private */
-    bool asked;     /* a question is out */
+    bool asked;     /* a poll is in flight */
     bool heard;     /* it answered since the survey began */
     bool clear;     /* under this leader: it said that it is idle, and was not ordered since */
-    bool able;      /* of its last answer */
+    bool able;      /* from its last response */
     bool tried;     /* in this slot */
     bool tell;      /* it is to learn what came of a slot */
     uint64_t at_ms; /* last sign of it being at work, or ordered */
@@ -62,21 +62,21 @@ struct backup_order {
 
 /* What a member says of itself. */
 struct backup_report {
-    bool able;        /* it has a target that answers */
+    bool able;        /* its destination is responsive */
     uint64_t running; /* the run it is at; 0 = idle */
     int64_t running_slot_s;
     uint64_t finished; /* the run it was at last; 0 = none since it started */
     bool finished_well;
     int64_t last_s; /* the last slot that it knows to be taken */
-    bool known;     /* false: no answer, or one that is none */
+    bool known;     /* false: no valid response */
 };
 
 struct backup_coordinator {
     const struct backup_schedule *schedule; /* set by the caller, before the first turn */
-    int64_t missed_s;                       /* the last slot that this leader could give to nobody; 0 = none */
+    int64_t missed_s;                       /* the last slot that this leader could not assign; 0 = none */
 
     /* private */
-    bool leads, idle_only; /* idle_only: without schedule, surveyed only when somebody asks */
+    bool leads, idle_only; /* idle_only: no schedule, so members are polled only on request */
     uint64_t term, since_ms, survey_ms, orders;
     int64_t since_s, wall_s; /* wall_s: of the last turn */
     struct backup_peer peers[BACKUP_PEERS];
@@ -97,18 +97,19 @@ struct backup_coordinator_facts {
     size_t count;
 };
 
-/* Does what is due. orders: room for BACKUP_PEERS; gives how many. Each order is answered once by backup_coordinator_answer,
- * with the term that it had. */
+/* Does what is due, and returns the number of orders. `orders` has space for BACKUP_PEERS. Call
+ * backup_coordinator_answer once for each order, with the order's term. */
 size_t backup_coordinator_turn(struct backup_coordinator *lead, const struct backup_coordinator_facts *facts,
                                struct backup_order *orders);
 void backup_coordinator_answer(struct backup_coordinator *lead, uint64_t from, uint64_t term,
                                const struct backup_report *report, uint64_t now_ms);
 /* What this member itself knows of the last slot. */
 void backup_coordinator_learn(struct backup_coordinator *lead, int64_t last_s, int64_t wall_s);
-/* The later one of two last slots, without what lies ahead of the clock; 0 = none. */
+/* The later of two last slots, ignoring one that is in the future; 0 = none. */
 int64_t backup_coordinator_later_s(int64_t a_s, int64_t b_s, int64_t wall_s);
 
-/* A member wants to take one now. The run's number, or 0: *busy is who is at work, 0 = ask again in a moment. */
+/* Requests an immediate backup. Returns the run's number, or 0: then *busy is the member that is taking a backup, or
+ * 0 to retry shortly. */
 uint64_t backup_coordinator_request(struct backup_coordinator *lead, uint64_t from, uint64_t now_ms, uint64_t *busy);
 
 /* When to call backup_coordinator_turn again if nothing happens: in so many milliseconds, UINT64_MAX = never. */

@@ -21,7 +21,7 @@ struct backup_point {
 struct backup_manifest {
     char name[BACKUP_NAME_BYTES]; /* of the snapshot */
     int64_t time_s;               /* when it was begun, since 1970 */
-    int64_t slot_s;               /* of the schedule; 0 = somebody asked for it */
+    int64_t slot_s;               /* of the schedule; 0 = a manual backup */
     int64_t revision;
     uint64_t index;  /* of the log's last entry in it; 0 = an older release wrote this */
     int64_t state_s; /* all of it was there when this second began; the same */
@@ -34,7 +34,7 @@ struct backup_manifest {
     bool zstd;
     char recipients[256]; /* whose keys open it (age_recipients.names); "" = it is not encrypted */
     char sha256[65];      /* of an encrypted one, as it is stored */
-    bool names_member;    /* backup_manifest_set_name puts it into the name. Not in the note */
+    bool names_member;    /* for backup_manifest_set_name; not stored in the manifest */
     uint64_t member_id, cluster_id;
     char member[64]; /* its name, cut off if it is longer */
     uint64_t duration_ms;
@@ -45,24 +45,24 @@ struct backup_manifest {
     struct backup_point parent_end;
     char peer_urls[512]; /* of all members, comma-separated; as many as fit */
     uint32_t proof;      /* of the history up to `index` (backup_proof.h); 0 = unknown */
-    /* "" = it is good: written, read back, found whole. Otherwise what a later verification found. */
+    /* "" = good: written, read back and verified. Otherwise the corruption that a later verification found. */
     char damage[256];
 };
 
-/* Times in names: "20261123T030000Z", out: BACKUP_TIME_BYTES. parse: false if the text does not begin so. */
+/* Times in file names: "20261123T030000Z". out: BACKUP_TIME_BYTES. Parsing fails unless the text starts with one. */
 void backup_time_print(int64_t time_s, char *out);
 bool backup_time_parse(const char *text, int64_t *time_s);
 void backup_time_rfc3339(int64_t time_s, char *out);
 
 /* "kedge-20261123T030000Z-r123456.db" */
 void backup_manifest_set_name(struct backup_manifest *note);
-/* The name of the note of a snapshot of this name; false if it is no backup's name. out: BACKUP_NAME_BYTES. */
+/* The name of a snapshot's manifest; false if `name` is not a backup's name. out: BACKUP_NAME_BYTES. */
 bool backup_manifest_name_of(const char *name, char *out);
 /* Is this the name of a snapshot that kedge took? *time_s: when. */
 bool backup_name_parse(const char *name, int64_t *time_s);
 bool backup_name_is_manifest(const char *name);
 
-/* Another moment of its history, older than those it has. False: there is no room for more. */
+/* Adds a point of the backup's history, older than those it has. False if the list is full. */
 bool backup_manifest_add_moment(struct backup_manifest *note, int64_t time_s, int64_t revision);
 /* The revision that its store had when this second began, or a little before: *at_s (may be NULL) says when. 0 = the
  * backup's history does not reach that second. */
@@ -83,7 +83,7 @@ static inline int64_t backup_manifest_state_s(const struct backup_manifest *mani
 }
 
 void backup_manifest_print(const struct backup_manifest *note, struct buffer *out);
-/* False if it is no note; fields of other names are passed over. */
+/* False if the text is not a manifest. Unknown fields are ignored. */
 bool backup_manifest_parse(struct bytes text, struct backup_manifest *out);
 
 #endif

@@ -30,7 +30,7 @@ const char *backup_policy_parse(struct arena *arena, const char *text, struct ba
 
 struct backup_age {
     int64_t time_s; /* since 1970 */
-    bool good;      /* it was verified, and nobody found damage since */
+    bool good;      /* verified, and no corruption was found since */
     bool keep;      /* out */
 };
 

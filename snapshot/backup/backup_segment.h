@@ -31,7 +31,7 @@ struct backup_segment {
     bool legacy; /* an older release wrote it: it has no proofs and no CRC, and the catalog gives it a lineage */
     uint64_t lineage;
     uint32_t proof_before, proof_after, crc;
-    bool plain, sealed; /* not packed; encrypted */
+    bool plain, sealed; /* uncompressed; encrypted */
 };
 
 /* How far log and store had come at a time. */
@@ -41,20 +41,20 @@ struct backup_moment {
 };
 
 void backup_segment_name(struct backup_segment *segment);
-bool backup_segment_parse(const char *name, struct backup_segment *out); /* false: it is no piece's name */
+bool backup_segment_parse(const char *name, struct backup_segment *out); /* false: not a segment's name */
 
 /* What is in one. Zeroed is empty. */
 struct backup_content {
-    struct buffer segment; /* with room for the notes behind it, if it is plain */
-    bool plain;            /* not packed */
+    struct buffer segment; /* if uncompressed, with spare capacity for the trailer */
+    bool plain;            /* uncompressed */
     uint64_t before_term;  /* of the entry that it follows; 0 = it is not known */
     struct backup_moment *moments;
     size_t count;
 };
 void backup_content_free(struct backup_content *content);
 
-/* Writes one, for the store's recipients if it has some; the name is made. room: for the packed one, used again and again;
- * the caller frees it. */
+/* Names and writes a segment, encrypted if the store has recipients. room: a reusable buffer for the compressed
+ * data; the caller frees it. */
 int backup_segment_put(struct backup_store *store, struct backup_segment *segment, const struct backup_content *content,
                        struct buffer *room);
 /* keys (may be NULL): of an encrypted one. ERR_CORRUPT_DATA: it is corrupt. ERR_PERMISSION_DENIED: no key
@@ -65,7 +65,7 @@ int backup_segment_get(struct backup_store *store, const struct backup_segment *
 /* Compares the file with the CRC in its name; needs no key. ERR_CORRUPT_DATA, or the target's error. */
 int backup_segment_check(struct backup_store *store, const struct backup_segment *segment);
 
-/* The same for bytes, without a target. The result is in *out, or the content's own segment and what was put behind it. */
+/* The same in memory, without a target. The result is in *out, or is the content's own segment with a trailer. */
 struct bytes backup_content_pack(const struct backup_content *content, const struct age_recipients *recipients,
                                  struct buffer *out);
 const char *backup_content_unpack(struct bytes packed, bool plain,

@@ -42,7 +42,7 @@ int backup_writer_begin(struct backup_writer *writer);
 int backup_writer_write(struct backup_writer *writer, struct bytes part);
 /* All is durable, was read back by a dry restore, and is what was written. */
 int backup_writer_finish(struct backup_writer *writer, const atomic_bool *cancel);
-/* It has its name, and its note is there. */
+/* Gives the backup its final name and writes its manifest. */
 int backup_writer_commit(struct backup_writer *writer);
 void backup_writer_abort(struct backup_writer *writer); /* no effect after commit */
 

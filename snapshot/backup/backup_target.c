@@ -1,4 +1,4 @@
-/* Helpers that work on any backup target, whether a directory or a bucket. */
+/* The listing of a backup target: file names and sizes, sorted by name. */
 #include "snapshot/backup/backup_target.h"
 
 #include <stdlib.h>

@@ -30,14 +30,15 @@ struct backup_target;
 struct backup_target_ops {
     /* What is there under final names; the items are added. */
     int (*list)(struct backup_target *target, struct backup_listing *out);
-    /* A small thing, of at most max bytes (ERR_IO above), appended to *out. put: whole and durable, or not at all. */
+    /* Small files. get appends at most max bytes to *out (ERR_IO for a larger file). put is atomic and durable. */
     int (*get)(struct backup_target *target, const char *name, size_t max, struct buffer *out);
     int (*put)(struct backup_target *target, const char *name, struct bytes content);
     /* No error if it is not there. ERR_PERMISSION_DENIED: the target keeps it, for now or for good. */
     int (*remove)(struct backup_target *target, const char *name);
 
-    /* A large one: begin, write …, finish (all of it is durable, and can be read by open with NULL), commit (it has its
-     * name). abort takes it back at any time between begin and commit. Commit over an existing one fails. */
+    /* Large files: begin, write …, finish (the data is durable, and open with NULL reads it), commit (the file gets
+     * its final name). abort discards the file at any time between begin and commit. commit fails if the name
+     * exists. */
     int (*begin)(struct backup_target *target, const char *name);
     int (*write)(struct backup_target *target, struct bytes part);
     int (*finish)(struct backup_target *target);
@@ -57,12 +58,12 @@ struct backup_target {
     char reason[512];
     bool overwrites; /* of two that write one name at the same time one is lost */
     bool patient;    /* its calls end by themselves, however long they take: it has deadlines of its own */
-    /* For other threads: what is under way ends soon when `stop` is set, and `moved` grows while bytes go or come. */
+    /* For other threads: setting `stop` cancels the current operation, and `moved` grows while data is transferred. */
     atomic_bool stop;
     atomic_uint moved;
 };
 
-/* A directory, or the URL of a folder in a bucket, which object_url_parse has taken (snapshot/s3/object_url.h).
+/* where: a directory, or the URL of a bucket prefix that object_url_parse accepts (snapshot/s3/object_url.h).
  * credentials: for a bucket (snapshot/s3/object_credentials.h). */
 struct backup_target *backup_target_new(const char *where, const char *credentials);
 

@@ -22,7 +22,7 @@ struct backup_found {
 int backup_verify(struct backup_target *target, const char *name, const struct age_keys *keys,
                   const atomic_bool *cancel, struct backup_found *out, char *reason, size_t reason_size);
 
-/* For who has no key of an encrypted one: the SHA-256 of its bytes as they are stored, in hexadecimal digits. As above. */
+/* For an encrypted backup without its key: uses the SHA-256 of the stored bytes, in hexadecimal. Otherwise as above. */
 int backup_verify_stored(struct backup_target *target, const char *name, const atomic_bool *cancel,
                          char sha256[BACKUP_SHA256_TEXT], char *reason, size_t reason_size);
 /* Ends a digest. */

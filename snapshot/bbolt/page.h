@@ -25,7 +25,7 @@ enum page_flags { PAGE_BRANCH = 0x01, PAGE_LEAF = 0x02, PAGE_META = 0x04, PAGE_F
 struct page_head {
     uint64_t id;
     uint16_t flags, count;
-    uint32_t overflow; /* pages behind this one that belong to it */
+    uint32_t overflow; /* the number of following pages that belong to this one */
 };
 
 struct page_meta {

@@ -15,8 +15,8 @@
 #include "snapshot/stream/source.h"
 #include "snapshot/tables.h"
 
-/* What is in it, in the order of bbolt: buckets by name, each with its rows by key. Views are valid during the call. A
- * result other than 0 ends the reading with it. */
+/* Receives the content in bbolt's order: buckets by name, each with its records by key. The bytes are valid during
+ * the call. A nonzero result stops the reader, which returns it. */
 struct snapshot_visitor {
     int (*bucket)(struct snapshot_visitor *visitor, struct bytes name);
     int (*row)(struct snapshot_visitor *visitor, struct bytes key, struct bytes value);
@@ -28,15 +28,15 @@ struct snapshot_reader;
 struct snapshot_reader *snapshot_reader_new(struct snapshot_source *source, bool verify);
 void snapshot_reader_free(struct snapshot_reader *r); /* NULL is allowed */
 
-/* A slice: about `rows` rows, or some MiB of the checksum. SNAPSHOT_MORE; SNAPSHOT_DONE: all of it was given out and
- * nothing was wrong; ERR_CORRUPT_DATA, ERR_IO: see snapshot_reader_reason; or the visitor's result. */
+/* Reads about `rows` records, or hashes a few MiB. Returns SNAPSHOT_MORE; SNAPSHOT_DONE if the whole file was read
+ * and is valid; ERR_CORRUPT_DATA or ERR_IO (see snapshot_reader_reason); or the visitor's result. */
 int snapshot_reader_step(struct snapshot_reader *r, struct snapshot_visitor *visitor, size_t rows);
 
 /* "offset N: what is wrong", after an error of its own. The caller knows the file's name. */
 const char *snapshot_reader_reason(const struct snapshot_reader *r);
 /* etcd's message if the trailing SHA-256 is wrong, otherwise NULL. */
 const char *snapshot_reader_checksum_mismatch(const struct snapshot_reader *r);
-/* No meta page was good: this is no database at all (etcd's "invalid database"). */
+/* Neither meta page is valid, so the file is not a database (etcd's "invalid database"). */
 bool snapshot_reader_is_no_database(const struct snapshot_reader *r);
 
 /* Once the first step has succeeded: the bytes of the pages in use, and the bytes of the file read so far. */

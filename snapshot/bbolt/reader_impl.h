@@ -70,7 +70,7 @@ struct snapshot_reader {
 /* ERR_CORRUPT_DATA, with the reason. */
 int reader_refuse(struct snapshot_reader *r, uint64_t offset, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* len bytes at offset, which lie inside of the image: in the window, valid until the next call. 0 or ERR_IO. */
+/* Buffers len bytes at offset, which must be within the file. They are valid until the next call. 0 or ERR_IO. */
 int reader_fetch(struct snapshot_reader *r, uint64_t offset, size_t len, struct bytes *out);
 
 /* --- reader_open.c: before the trees ------------------------------------------------------------------------------ */
@@ -78,12 +78,13 @@ int reader_open(struct snapshot_reader *r);
 int reader_checksum_step(struct snapshot_reader *r); /* SNAPSHOT_MORE, SNAPSHOT_DONE or an error */
 int reader_freelist(struct snapshot_reader *r);
 int reader_pages_accounted(struct snapshot_reader *r); /* at the end: each page is reached or free, and once */
-/* Takes the pages of a page, and checks its head: it says who it is, lies below the high water mark, was not met. */
+/* Marks a page and its overflow as visited, and checks its header: right ID, below the high water mark, not seen
+ * before. */
 int reader_page_head(struct snapshot_reader *r, uint64_t id, struct page_head *head, size_t *len);
 
 /* --- reader_tree.c ------------------------------------------------------------------------------------------------ */
 int reader_tree_open(struct snapshot_reader *r, struct reader_tree *tree, uint64_t root);
-/* image: of the leaf, at this offset in the file */
+/* image: the leaf's bytes, which are at this offset in the file */
 int reader_tree_open_inline(struct snapshot_reader *r, struct reader_tree *tree, struct bytes image, uint64_t offset);
 /* The next row: 1; 0 at the end; or an error. *offset: of the value. */
 int reader_tree_next(struct snapshot_reader *r, struct reader_tree *tree, struct bytes *key, struct bytes *value,

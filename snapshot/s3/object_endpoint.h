@@ -27,9 +27,9 @@ struct object_proxy {
     const char *login; /* "user:password" after percent-decoding, or NULL */
 };
 
-/* Who is asked for a way to an https:// place: HTTPS_PROXY (or https_proxy), unless NO_PROXY names the host, a domain of it
- * ("example.com", ".example.com", "*.example.com"), its address's network ("10.0.0.0/8") or "*". Loopback is always reached directly. True
- * if there is somebody; *error: a proxy that cannot be used. */
+/* Finds the proxy for an https:// endpoint: HTTPS_PROXY (or https_proxy), unless NO_PROXY names the host, one of its
+ * domains ("example.com", ".example.com", "*.example.com"), its network ("10.0.0.0/8") or "*". Loopback is always
+ * reached directly. True if there is a proxy; *error is set if it cannot be used. */
 bool object_proxy_find(struct arena *arena, const struct object_endpoint *to, struct object_proxy *out,
                        const char **error);
 

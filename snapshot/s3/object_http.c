@@ -68,8 +68,8 @@ static void on_done(struct http1_client *client, const char *failure)
     if (failure == NULL) {
         return;
     }
-    /* The HTTP client reports a failure only as text. These fragments are Go's TLS errors, which kedge reproduces exactly,
-     * and the status line that the proxy sent. */
+    /* The HTTP client reports a failure only as text. These fragments are Go's TLS errors, which kedge reproduces
+     * exactly, and the status line that the proxy sent. */
     bool plain = strstr(failure, "does not look like a TLS handshake") != NULL;
     bool untrusted = strstr(failure, "unknown authority") != NULL;
     snprintf(http->failure, sizeof http->failure, "%s%s", failure,

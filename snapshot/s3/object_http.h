@@ -13,29 +13,29 @@ struct object_http_question {
     const char *method, *target; /* target: "/path?query", escaped */
     struct bytes headers;        /* lines, without Host and the length */
     struct bytes body;
-    size_t most;        /* bytes of the answer's body; a longer one is a failure */
+    size_t most;        /* the size limit of the response body */
     bool direct;        /* through no proxy */
     unsigned patient_s; /* how long the other may think; 0 = a minute */
-    bool brief;         /* it is no matter if it fails: a few seconds for all of it */
-    /* May be NULL: who takes the body of an answer with a status of 2xx, piece by piece, however long it is. offset: in the
-     * body. What it returns is NULL, or why it ends here. */
+    bool brief;         /* best effort: time out after a few seconds in total */
+    /* May be NULL. Receives the body of a 2xx response in chunks, without a size limit. offset: within the body.
+     * Returns NULL, or the reason to abort. */
     const char *(*take)(void *owner, uint64_t offset, struct bytes piece);
     void *owner;
 };
 
 struct object_http;
 
-/* stop: when it becomes true, a question ends soon. moved: grows when bytes have moved. Both may be NULL. */
+/* stop: cancels the current request when it becomes true. moved: grows while data is transferred. Both may be NULL. */
 struct object_http *object_http_new(const atomic_bool *stop, atomic_uint *moved);
 void object_http_free(struct object_http *http); /* NULL is allowed */
 
-/* NULL: an answer has come, whole. Otherwise why none has; valid until the next question. */
+/* NULL if a complete response arrived. Otherwise the error, which is valid until the next request. */
 const char *object_http_ask(struct object_http *http, const struct object_http_question *question);
 
 /* The failure is permanent (a wrong setting, an untrusted certificate, an oversized response): a retry cannot help. */
 bool object_http_refused(const struct object_http *http);
 
-/* Of the last answer. */
+/* These describe the last response. */
 int object_http_status(const struct object_http *http); /* 0 = none has begun */
 struct bytes object_http_body(const struct object_http *http);
 struct bytes object_http_header(const struct object_http *http, const char *name); /* data NULL = none */

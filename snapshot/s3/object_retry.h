@@ -4,7 +4,7 @@
 #define SNAPSHOT_S3_OBJECT_RETRY_H
 
 enum object_retry {
-    OBJECT_FINAL, /* nothing: it is told word for word */
+    OBJECT_FINAL, /* do not retry; report the error verbatim */
     OBJECT_WAIT,  /* the same again, later */
     OBJECT_CARRY, /* bytes changed on the way: again, but not for ever, for then this machine's memory changes them */
     OBJECT_CLOCK, /* the store's time in place of this machine's */

@@ -17,7 +17,7 @@ struct object_pair {
 
 struct object_key {
     const char *id, *secret;
-    const char *token; /* of a key that ends; "" = none */
+    const char *token; /* for temporary credentials; "" = none */
 };
 
 struct object_signed {

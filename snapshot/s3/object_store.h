@@ -18,7 +18,7 @@ struct object_store_config {
     const char *credentials; /* object_credentials_check too */
     const atomic_bool *stop; /* as object_http_new has them */
     atomic_uint *moved;
-    bool awaited; /* somebody waits for it: who has never answered is soon given up */
+    bool awaited; /* a user is waiting: fail fast if the server has never responded */
 };
 
 struct object_store *object_store_new(const struct object_store_config *config);
@@ -34,7 +34,7 @@ struct object_request {
     size_t header_count;
     struct bytes body;
     const char *result; /* the XML element that a successful response must contain; NULL = any body will do */
-    size_t most;        /* bytes of the answer */
+    size_t most;        /* the size limit of the response */
     unsigned patient_s; /* see object_http_question, as what follows */
     bool brief;         /* and there is one try */
     const char *(*take)(void *owner, uint64_t offset, struct bytes piece);
@@ -50,7 +50,7 @@ bool object_store_was_rejected(const struct object_store *store);
 const char *object_store_reason(const struct object_store *store);
 /* Of the last error: the store's name for it, "" = none. */
 const char *object_store_code(const struct object_store *store);
-/* Of the last answer, or of the one that `take` gets; valid until the next request. */
+/* These describe the last response, or the one that `take` is receiving. Valid until the next request. */
 int object_store_status(const struct object_store *store);
 struct bytes object_store_body(const struct object_store *store);
 struct bytes object_store_header(const struct object_store *store, const char *name);

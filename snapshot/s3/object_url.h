@@ -24,9 +24,9 @@ struct object_url {
 bool object_url_is_one(const char *text);
 /* NULL, or what is wrong and what would be right. All texts are the arena's. */
 const char *object_url_parse(struct arena *arena, const char *text, struct object_url *out);
-/* The URL of the folder that an object is in, with the same parameters, and the object's name in it. */
+/* Splits an object's URL into the URL of its prefix, with the same parameters, and its name. */
 const char *object_url_parent(struct arena *arena, const char *url, const char **name);
-/* The URL of an object in a folder. */
+/* The URL of an object under a prefix. */
 const char *object_url_inside(struct arena *arena, const char *folder, const char *name);
 /* AWS's endpoint for a service ("s3", "sts") in a region. The domain depends on the region's partition. */
 const char *object_url_of_service(struct arena *arena, const char *service, const char *region);

@@ -5,12 +5,12 @@
 
 #include "base/bytes.h"
 
-/* The next element of this name, at whatever depth: *inner is what stands in it, *rest goes on behind it. An element does
- * not hold another one of its own name. False: there is none, or it has no end. */
+/* Finds the next element with this name, at any depth. *inner is its content, and *rest continues after it. Elements
+ * of the same name must not nest. False if there is none, or it is not closed. */
 bool object_xml_next(struct bytes *rest, const char *name, struct bytes *inner);
 
-/* The text of the first element of this name, with its entities replaced; cut off where `out` ends, "" if there is none.
- * True if there was one and all of it had room. */
+/* The text of the first element with this name, with entities replaced and truncated to fit `out`; "" if there is
+ * none. True if the element exists and was not truncated. */
 bool object_xml_text(struct bytes xml, const char *name, char *out, size_t size);
 
 #endif

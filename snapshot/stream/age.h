@@ -28,7 +28,7 @@ enum {
 struct age_recipients {
     uint8_t keys[AGE_RECIPIENTS][AGE_KEY_BYTES];
     size_t count;
-    char names[AGE_NAMES_BYTES]; /* how they begin: "age1ql3z7hjy54pw,age1…" */
+    char names[AGE_NAMES_BYTES]; /* abbreviated: "age1ql3z7hjy54pw,age1…" */
 };
 
 /* What may open a file: identities, or the file's own key. Zeroed: nothing. */
@@ -57,16 +57,16 @@ void age_sealer_free(struct age_sealer *sealer);                             /* 
 
 /* --- opening: a source over a source, which outlives it ----------------------------------------------------------- */
 
-/* By how it begins; as snapshot_source_begins. */
+/* Detects an age file by its first bytes. Returns as snapshot_source_begins. */
 int age_is_sealed(struct snapshot_source *source, int *error_number);
 
 struct age_opener;
-/* 0; ERR_CORRUPT_DATA: nothing of `keys` opens it, or it is damaged; or the source's error. Then the reason says why. The last
- * chunk is opened at once, so that a file that was cut off is known as that. */
+/* 0; ERR_CORRUPT_DATA if none of `keys` decrypts the file or it is corrupt; or the source's error. An error sets the
+ * reason. The last chunk is decrypted immediately, to detect truncation. */
 int age_opener_open(struct snapshot_source *sealed, const struct age_keys *keys, struct age_opener **out,
                     char reason[AGE_REASON_BYTES]);
 struct snapshot_source *age_opener_source(struct age_opener *opener);
-/* After a read that failed: "offset N: …", which chunk is damaged; "" = the disk failed. */
+/* After a failed read: "offset N: …" for a corrupt chunk, or "" for an I/O error. */
 const char *age_opener_damage(const struct age_opener *opener);
 void age_opener_free(struct age_opener *opener); /* NULL is allowed */
 

@@ -26,8 +26,8 @@ void age_public_of(const uint8_t secret[AGE_KEY_BYTES], uint8_t out[AGE_KEY_BYTE
 /* X25519. False: the other's key is one that makes every secret the same. */
 bool age_agree(const uint8_t secret[AGE_KEY_BYTES], const uint8_t other[AGE_KEY_BYTES], uint8_t out[AGE_KEY_BYTES]);
 
-/* ChaCha20-Poly1305. seal: out has room for AGE_TAG more. open: sealed.len >= AGE_TAG; false: it is not what was
- * sealed. */
+/* ChaCha20-Poly1305. seal: out needs AGE_TAG extra bytes. unseal: sealed.len >= AGE_TAG; false if authentication
+ * fails. */
 void age_seal(EVP_CIPHER_CTX *context, const uint8_t key[AGE_KEY_BYTES], const uint8_t nonce[AGE_NONCE],
               struct bytes plain, uint8_t *out);
 bool age_unseal(EVP_CIPHER_CTX *context, const uint8_t key[AGE_KEY_BYTES], const uint8_t nonce[AGE_NONCE],
@@ -38,8 +38,8 @@ void age_chunk_nonce(uint64_t number, bool last, uint8_t out[AGE_NONCE]);
 
 void age_header_write(const uint8_t file_key[AGE_FILE_KEY_BYTES], const struct age_recipients *recipients,
                       struct buffer *out);
-/* NULL and the file's key, and how long the header is; or what is wrong. `begin`: of the file, AGE_HEADER_MAX bytes if
- * it has so many. */
+/* Returns NULL and sets the file key and the header's length, or returns the error. `begin`: the first
+ * AGE_HEADER_MAX bytes of the file, or all of a shorter file. */
 const char *age_header_read(struct bytes begin, const struct age_keys *keys, uint8_t file_key[AGE_FILE_KEY_BYTES],
                             size_t *len);
 

@@ -7,13 +7,13 @@
 
 struct snapshot_source {
     uint64_t size;
-    const uint8_t *map; /* all of it, if it lies in memory; or NULL */
-    /* Reads exactly len bytes at offset, which lie inside of the size. 0, or ERR_IO: the file became shorter, or the
-     * disk failed (*error_number). */
+    const uint8_t *map; /* the whole content, if it is in memory; or NULL */
+    /* Reads exactly len bytes at offset, which must be within the size. 0, or ERR_IO if the file was truncated or
+     * the read failed (*error_number). */
     int (*read)(struct snapshot_source *source, uint64_t offset, uint8_t *to, size_t len, int *error_number);
 };
 
-/* Does it begin with this text? 1, 0, or as a read that failed. */
+/* Does the source start with this text? 1, 0, or a read error. */
 int snapshot_source_begins(struct snapshot_source *source, const char *text, int *error_number);
 
 struct snapshot_memory {
@@ -30,8 +30,8 @@ struct snapshot_file {
 /* 0 or a negative errno. */
 int snapshot_file_open(struct snapshot_file *file, const char *path);
 int snapshot_file_take(struct snapshot_file *file, int fd); /* the same of one that is open, which becomes the file's */
-/* Reads it through memory from now on, where that is possible: no copies. A file that becomes shorter while it is read,
- * or that the disk cannot give, then ends the process with a line that names it: for tools, not for servers. */
+/* Memory-maps the file if possible, to avoid copies. If the file is then truncated or a read fails, the process
+ * exits with a message that names the file. For the command-line tools, not for the server. */
 void snapshot_file_map(struct snapshot_file *file, const char *path);
 void snapshot_file_close(struct snapshot_file *file);
 

@@ -19,7 +19,7 @@ struct snapshot_wrapping {
 /* The stored one outlives it. keys: NULL = none. 0, ERR_CORRUPT_DATA, or the error of a read that
  * failed, with the reason. */
 int snapshot_wrapping_open(struct snapshot_wrapping *w, struct snapshot_source *stored, const struct age_keys *keys);
-/* After a read of the inside that failed: what is damaged; NULL = the disk failed. */
+/* After a failed read of `inside`: what is corrupt, or NULL for an I/O error. */
 const char *snapshot_wrapping_damage(const struct snapshot_wrapping *w);
 void snapshot_wrapping_close(struct snapshot_wrapping *w); /* also after an error; zeroed is allowed */
 

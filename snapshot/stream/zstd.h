@@ -29,7 +29,7 @@ struct zstd_unpacker;
 int zstd_unpacker_open(struct snapshot_source *packed, struct zstd_unpacker **out, const char **reason);
 struct snapshot_source *zstd_unpacker_source(struct zstd_unpacker *unpacker);
 void zstd_unpacker_free(struct zstd_unpacker *unpacker); /* NULL is allowed */
-/* After a read of the source that failed: a frame is damaged (constant text). NULL = the disk failed. */
+/* After a failed read: a constant text if a frame is corrupt, or NULL for an I/O error. */
 const char *zstd_unpacker_damage(const struct zstd_unpacker *unpacker);
 
 #endif
