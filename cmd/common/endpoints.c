@@ -1,3 +1,4 @@
+/* Resolves --endpoints and --cluster, and sends one request to all endpoints in parallel, one thread each. */
 #include "cmd/common/endpoints.h"
 
 #include "base/check.h"
@@ -87,7 +88,8 @@ static void *run(void *argument)
     struct endpoint_answer *a = task->answer;
     struct client *client = client_of(task->session, a->endpoint, q->at_once);
     uint64_t begun = clock_monotonic_ns();
-    a->error = session_unary_on(task->session, client, &a->arena, &q->what, q->request, q->type, &a->response);
+    a->error =
+        session_unary_code(task->session, client, &a->arena, &q->what, q->request, q->type, &a->response, &a->code);
     a->took_ns = clock_monotonic_ns() - begun;
     if (q->then != NULL) {
         q->then(task->session, client, a);

@@ -1,37 +1,39 @@
-/* Commands that ask each server: which ones, a client for one, and a question to all of them. */
+/* Helpers for commands that query each endpoint separately: list the endpoints, create a client for one of them, and
+ * send a request to all of them. */
 #ifndef CMD_COMMON_ENDPOINTS_H
 #define CMD_COMMON_ENDPOINTS_H
 
 #include "cmd/common/session.h"
 
-/* Opens the session, and gives the endpoints of the command line, or with --cluster the client URLs of all members,
- * NULL-terminated. 0, and the caller ends the session; or the status to end with, after a message. */
+/* Opens the session and returns a NULL-terminated list: the endpoints on the command line or, with --cluster, the
+ * client URLs of all members. Returns 0, and the caller must end the session; or prints an error and returns an exit
+ * status. */
 int endpoints_open(struct session *s, struct cli_call *call, const char *const **out, size_t *count);
-/* The same for a session that is open. NULL, or the error. */
+/* Like endpoints_open, for a session that is already open. Returns NULL or an error message. */
 const char *endpoints_find(struct session *s, const char *const **out, size_t *count);
-/* A client with the session's settings for one of them; the caller frees it. */
+/* Creates a client for one endpoint with the session's settings. The caller frees it. */
 struct client *endpoints_client(const struct session *s, const char *endpoint);
 
-/* What one of them said. Each is asked on a thread of its own, so that those that are dead are waited for all
- * together. */
+/* The result from one endpoint. Each endpoint has its own thread, so the timeouts of dead endpoints overlap. */
 struct endpoint_answer {
     const char *endpoint;
-    const char *error;          /* NULL: there is a response */
+    const char *error;          /* NULL if there is a response */
+    enum grpc_code code;        /* the gRPC status of the first call */
     ProtobufCMessage *response; /* in the arena */
     uint64_t took_ns;
-    struct arena arena; /* the answer's own */
+    struct arena arena; /* owned by this result */
 };
 
 struct endpoint_question {
     struct session_call what;
     const ProtobufCMessage *request;
     const ProtobufCMessageDescriptor *type;
-    /* Called after the answer on its thread, with the client still connected. May be NULL. */
+    /* Called on the endpoint's thread after the call, while the client is still connected. May be NULL. */
     void (*then)(const struct session *s, struct client *client, struct endpoint_answer *answer);
-    bool at_once; /* who can't be reached is not waited for: it might be just starting */
+    bool at_once; /* fail immediately if an endpoint is unreachable, instead of waiting for it to start */
 };
 
-/* Asks all of them; the answers are in the endpoints' order. endpoints_free gives them back. */
+/* Sends the request to all endpoints. The results are in endpoint order; free them with endpoints_free. */
 struct endpoint_answer *endpoints_ask(struct session *s, const char *const *endpoints, size_t count,
                                       const struct endpoint_question *question);
 void endpoints_free(struct endpoint_answer *answers, size_t count);

@@ -1,3 +1,4 @@
+/* Reads standard input line by line, decodes UTF-16, and reports the position of invalid input (see lines.h). */
 #include "cmd/common/lines.h"
 
 #include "base/text/gotext.h"
@@ -70,7 +71,7 @@ char *lines_next(struct lines *lines)
     char *text = NULL;
     size_t len = lines->wrong == NULL ? get_line(lines, &text) : 0;
     if (lines->wrong == NULL && (len == 0 || memchr(text, '\0', len) != NULL)) {
-        lines->wrong = len == 0 ? "EOF" : "a line with a zero byte in it: write \"\\x00\"";
+        lines->wrong = len == 0 ? "EOF" : "the line contains a NUL byte: write it as \"\\x00\"";
     }
     if (lines->wrong != NULL) {
         free(text);
@@ -94,9 +95,9 @@ char *lines_next(struct lines *lines)
 void lines_tell_place(const struct lines *lines, const char *text)
 {
     if (lines->typed) {
-        fprintf(stderr, "That line once more, please:\n");
+        fprintf(stderr, "Please enter that line again:\n");
     } else {
-        fprintf(stderr, "It is line %ld of standard input: %s\n", lines->number, text);
+        fprintf(stderr, "At line %ld of standard input: %s\n", lines->number, text);
     }
 }
 
@@ -120,7 +121,7 @@ void lines_warn_of_rest(struct lines *lines)
         text = lines_next(lines);
     } while (text != NULL && *text == '\0');
     if (text != NULL) {
-        fprintf(stderr, "Warning: left out from line %ld of standard input on: %s\n", lines->number, text);
+        fprintf(stderr, "Warning: ignoring standard input from line %ld onward: %s\n", lines->number, text);
     }
     free(text);
 }

@@ -1,3 +1,4 @@
+/* Turns --user, --password and --auth-jwt-token into client credentials, and prompts for a missing password. */
 #include "cmd/common/login.h"
 
 #include "cmd/common/password.h"

@@ -1,3 +1,4 @@
+/* Builds Range, Put and DeleteRange requests from the arguments and flags of get, put and del. */
 #include "cmd/common/ops.h"
 #include "base/text/gotext.h"
 #include "cmd/common/session.h"
@@ -53,7 +54,8 @@ static int check_prefix_flags(const struct cli_call *call)
 void ops_warn_of_rest(const struct cli_call *call, int most)
 {
     if (call->arg_count > most) {
-        fprintf(stderr, "Warning: left out from %s on. Quote what has blanks in it.\n", call->args[most]);
+        fprintf(stderr, "Warning: ignoring extra arguments, starting with %s. Quote arguments that contain spaces.\n",
+                call->args[most]);
     }
 }
 
@@ -178,7 +180,7 @@ int ops_put(struct cli_call *call, FILE *input, Etcdserverpb__PutRequest *out)
         out->value = session_arg(call, 1);
     } else if (!out->ignore_value) {
         if (input != NULL && isatty(fileno(input))) {
-            fprintf(stderr, "The value, and ^D behind it:\n");
+            fprintf(stderr, "Enter the value, then press Ctrl-D:\n");
         }
         out->value = input == NULL ? (ProtobufCBinaryData){0} : read_all(&call->arena, input);
         if (out->value.len == 0) {

@@ -1,3 +1,4 @@
+/* Reads a password from the terminal without echo, or from standard input. */
 #include "cmd/common/password.h"
 #include "cmd/common/lines.h"
 #include "cmd/common/signals.h"

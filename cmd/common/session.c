@@ -1,3 +1,5 @@
+/* Creates the client from the global flags, sends unary requests with retries, and formats errors as etcd's Go
+ * client does. */
 #include "cmd/common/session.h"
 #include "base/net/loop.h"
 #include "base/net/srv.h"
@@ -78,10 +80,10 @@ int session_check_endpoints(const char *const *endpoints)
 {
     for (; *endpoints != NULL; endpoints++) {
         const char *wrong = is_socket(*endpoints)               ? NULL /* whose name may have anything */
-                            : strcmp(*endpoints, "=") == 0      ? "no blank may stand around the \"=\" of a flag"
-                            : strpbrk(*endpoints, " ;") != NULL ? "several endpoints have commas between them"
-                            : !good_scheme(*endpoints)          ? "it begins with http:// or https://"
-                            : !good_port(*endpoints)            ? "a port is a number from 1 to 65535"
+                            : strcmp(*endpoints, "=") == 0      ? "remove the spaces around the flag's \"=\""
+                            : strpbrk(*endpoints, " ;") != NULL ? "separate endpoints with commas"
+                            : !good_scheme(*endpoints)          ? "the URL must start with http:// or https://"
+                            : !good_port(*endpoints)            ? "the port must be a number from 1 to 65535"
                                                                 : NULL;
         if (wrong != NULL) {
             return cli_fail(CLI_ERROR, "endpoint %s: %s", *endpoints, wrong);
@@ -313,7 +315,7 @@ const char *session_error(struct arena *arena, enum grpc_code code, const char *
     if (is_etcd_error(text)) {
         bool nobody = strcmp(text, error_text(ERR_USER_EMPTY)) == 0;
         return arena_printf(arena, "%s%s", text,
-                            nobody ? cli_advice(" (authentication is on: --user NAME:PASSWORD)") : "");
+                            nobody ? cli_advice(" (authentication is enabled: pass --user NAME:PASSWORD)") : "");
     }
     if (timed && code == GRPC_DEADLINE_EXCEEDED) {
         return SESSION_TIMED_OUT;
@@ -334,10 +336,10 @@ static void explain_answer(const struct session *s, struct arena *arena, const c
     client_unary(client, MAINTENANCE_STATUS, ASK_MS, &request.base, &etcdserverpb__status_response__descriptor, arena,
                  (ProtobufCMessage **)&response, &status);
     if (status.code == GRPC_OK && response->leader == 0) {
-        fprintf(stderr, "No leader: %s does not reach enough members of its cluster\n", endpoint);
+        fprintf(stderr, "No leader: %s cannot reach a quorum of its cluster\n", endpoint);
     } else {
-        fprintf(stderr, "No answer: %s is connected, but %s\n", endpoint,
-                status.code == GRPC_OK ? "took too long" : "does not answer");
+        fprintf(stderr, "No response: %s is connected, but %s\n", endpoint,
+                status.code == GRPC_OK ? "took too long" : "does not respond");
     }
     client_free(client);
 }
@@ -365,29 +367,38 @@ const char *session_failure(const struct session *s, struct client *client, stru
     return session_error(arena, status->code, status->text, timed);
 }
 
-const char *session_unary_on(const struct session *s, struct client *client, struct arena *arena,
-                             const struct session_call *what, const ProtobufCMessage *request,
-                             const ProtobufCMessageDescriptor *type, ProtobufCMessage **response)
+/* ResourceExhausted also means a full database or too many requests, so only gRPC's text identifies a size limit. */
+bool session_message_too_large(enum grpc_code code, const char *error)
+{
+    return code == GRPC_RESOURCE_EXHAUSTED && strstr(error, "larger than max") != NULL;
+}
+
+const char *session_unary_code(const struct session *s, struct client *client, struct arena *arena,
+                               const struct session_call *what, const ProtobufCMessage *request,
+                               const ProtobufCMessageDescriptor *type, ProtobufCMessage **response,
+                               enum grpc_code *code)
 {
     struct client_status status = {0};
     uint64_t end = now_ms() + what->timeout_ms, left = what->timeout_ms;
     size_t size = protobuf_c_message_get_packed_size(request);
     if (s->no_time && what->timeout_ms == s->timeout_ms) {
+        *code = GRPC_DEADLINE_EXCEEDED;
         return SESSION_TIMED_OUT;
     }
     if (size > s->send_limit) {
+        *code = GRPC_RESOURCE_EXHAUSTED;
         return arena_printf(arena,
                             "rpc error: code = ResourceExhausted desc = trying to send message larger than max "
                             "(%zu vs. %zu)",
                             size, s->send_limit);
     }
     for (int attempt = 1;; attempt++) {
-        enum grpc_code code = client_unary(client, what->path, left, request, type, arena, response, &status);
-        if (code == GRPC_OK) {
+        *code = client_unary(client, what->path, left, request, type, arena, response, &status);
+        if (*code == GRPC_OK) {
             return NULL;
         }
         uint64_t now = now_ms();
-        bool again = code == GRPC_UNAVAILABLE && what->repeatable &&
+        bool again = *code == GRPC_UNAVAILABLE && what->repeatable &&
                      (what->timeout_ms > 0 ? now + RETRY_MS < end : attempt < RETRY_ATTEMPTS);
         if (!again || client_hopeless(client)) {
             return session_failure(s, client, arena, &status, what->timeout_ms > 0);
@@ -395,6 +406,14 @@ const char *session_unary_on(const struct session *s, struct client *client, str
         usleep(RETRY_MS * 1000);
         left = what->timeout_ms > 0 ? end - now : 0;
     }
+}
+
+const char *session_unary_on(const struct session *s, struct client *client, struct arena *arena,
+                             const struct session_call *what, const ProtobufCMessage *request,
+                             const ProtobufCMessageDescriptor *type, ProtobufCMessage **response)
+{
+    enum grpc_code code;
+    return session_unary_code(s, client, arena, what, request, type, response, &code);
 }
 
 const char *session_unary(struct session *s, const struct session_call *what, const ProtobufCMessage *request,

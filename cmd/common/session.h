@@ -1,5 +1,5 @@
-/* One run of a command that talks to a server: the settings from flags and variables, the client, the printer. Errors
- * come in the words of etcd's own client. */
+/* The state of one client command: the settings from flags and environment variables, the gRPC client and the
+ * printer. Errors use the same texts as etcd's Go client. */
 #ifndef CMD_COMMON_SESSION_H
 #define CMD_COMMON_SESSION_H
 
@@ -9,10 +9,10 @@
 #include "cmd/common/output/printer.h"
 #include "grpc/client/client.h"
 
-/* How servers are called that want TLS. */
+/* Client TLS settings. */
 struct session_tls {
     struct tls_options options;
-    bool always; /* endpoints without a scheme want it, too */
+    bool always; /* also use TLS for endpoints without a scheme */
 };
 
 struct session {
@@ -21,22 +21,23 @@ struct session {
     struct printer printer;
     const char *const *endpoints; /* NULL-terminated */
     uint64_t timeout_ms;          /* --command-timeout */
-    bool no_time;                 /* it is 0 or less: what has this limit isn't even begun */
+    bool no_time;                 /* the timeout is 0 or less, so calls that use it fail without being sent */
     size_t send_limit;            /* --max-request-bytes, 2 MiB if not given */
     struct session_tls tls;
     struct login login;
-    uint64_t told_ms; /* since when calls waited when that was last told */
+    uint64_t told_ms; /* start of the last wait for a connection that was reported */
 };
 
-/* Reads the settings and makes the client. 0, or the exit status after a message. */
+/* Reads the settings and creates the client. Returns 0, or prints an error and returns an exit status. */
 int session_open(struct session *s, struct cli_call *call);
-/* The same for who asks endpoints one by one: there may be none, and the session has no client then. */
+/* Like session_open, for commands that query endpoints one by one. With no endpoints, the session has no client. */
 int session_open_each(struct session *s, struct cli_call *call);
 void session_close(struct session *s);
-/* Sends what was printed to stdout, closes, and passes the status on. */
+/* Flushes the printer to stdout, closes the session and returns `status`. */
 int session_end(struct session *s, int status);
 
-/* Reads --cert and its like, or --dest-cert with the prefix "dest-". 0, or the exit status after a message. */
+/* Reads --cert and the related flags, or their --dest- variants if the prefix is "dest-". Returns 0, or prints an
+ * error and returns an exit status. */
 int session_settle_tls(struct cli_call *call, const char *prefix, struct session_tls *out);
 
 /* Refuses endpoints that cannot be used: 0, or the exit status after a message. */
@@ -47,26 +48,33 @@ struct client_options session_options(const struct session *s, const char *const
  * no connection in time, or if the server stops answering keepalive pings. */
 uint64_t session_long_timeout_ms(const struct session *s);
 
-/* What may go wrong with a call, as etcd's client words it. */
+/* A unary RPC, with its retry policy and timeout. */
 struct session_call {
     const char *path;
-    bool repeatable;     /* reads: tried again while the server can't be reached */
+    bool repeatable;     /* idempotent, so it is retried while the server is unavailable */
     uint64_t timeout_ms; /* 0 = none */
 };
-/* NULL and *response in the call's arena, or the error's text. */
+/* Returns NULL and sets *response, in the call's arena; or returns an error message. */
 const char *session_unary(struct session *s, const struct session_call *what, const ProtobufCMessage *request,
                           const ProtobufCMessageDescriptor *type, ProtobufCMessage **response);
-/* The same with another client and arena (a thread of its own). */
+/* Like session_unary, with a separate client and arena, for use on another thread. */
 const char *session_unary_on(const struct session *s, struct client *client, struct arena *arena,
                              const struct session_call *what, const ProtobufCMessage *request,
                              const ProtobufCMessageDescriptor *type, ProtobufCMessage **response);
-/* What to say of a call that failed, as session_error; timed: it had a time limit. Where that is over, standard error
- * gets the reason first: "context deadline exceeded" stays as it is, because scripts look for it. */
+/* Like session_unary_on, and also sets *code to the gRPC status code, for callers that act on the kind of error. */
+const char *session_unary_code(const struct session *s, struct client *client, struct arena *arena,
+                               const struct session_call *what, const ProtobufCMessage *request,
+                               const ProtobufCMessageDescriptor *type, ProtobufCMessage **response,
+                               enum grpc_code *code);
+/* True if a call failed because its request or response exceeded a gRPC message size limit. */
+bool session_message_too_large(enum grpc_code code, const char *error);
+/* Formats a failed call like session_error; `timed` means that the call had a timeout. After a timeout, the likely
+ * cause is first printed to standard error. "context deadline exceeded" is returned unchanged: scripts match it. */
 const char *session_failure(const struct session *s, struct client *client, struct arena *arena,
                             const struct client_status *status, bool timed);
-/* Is this a text that etcd's client shows as it is (one of etcd's own errors)? */
+/* Formats a status like etcd's client: etcd's own errors as they are, all others as session_status does. */
 const char *session_error(struct arena *arena, enum grpc_code code, const char *text, bool timed);
-/* The status as gRPC words it, as etcd's client shows what ends a stream that it reads to its end. */
+/* Formats a status as gRPC does: "rpc error: code = ... desc = ...". etcd's client reports a failed stream this way. */
 const char *session_status(struct arena *arena, enum grpc_code code, const char *text);
 #define SESSION_TIMED_OUT "context deadline exceeded"
 

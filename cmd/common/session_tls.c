@@ -1,3 +1,4 @@
+/* Reads the client TLS flags (--cert, --key, --cacert and their --dest- variants). */
 #include "cmd/common/session.h"
 
 #include <stdlib.h>
@@ -16,7 +17,7 @@ int session_settle_tls(struct cli_call *call, const char *prefix, struct session
     bool insecure = cli_bool(call, arena_printf(&call->arena, "%sinsecure-transport", prefix));
     char *reason = NULL;
     if ((*cert == '\0') != (*key == '\0')) {
-        return cli_fail(CLI_BAD_ARGS, "--%scert and --%skey belong together, and one is missing", prefix, prefix);
+        return cli_fail(CLI_BAD_ARGS, "--%scert and --%skey must be given together", prefix, prefix);
     }
     out->options = (struct tls_options){
         .cert_file = cert, .key_file = key, .ca_file = ca, .crl_file = "", .verify = !skip, .http2 = true};

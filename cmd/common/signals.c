@@ -1,3 +1,4 @@
+/* Installs, removes and blocks handlers for SIGINT, SIGTERM and SIGHUP. */
 #include "cmd/common/signals.h"
 
 #include <pthread.h>

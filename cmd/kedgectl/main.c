@@ -1,3 +1,4 @@
+/* The entry point of kedgectl. The commands are listed in commands.c. */
 #include "base/cli/env_sanitize.h"
 #include "cmd/kedgectl/verbs.h"
 #include <signal.h>

@@ -1,4 +1,4 @@
-/* What the commands of kedgectl do; the table that names them is commands.c. */
+/* The functions that implement kedgectl's commands. commands.c maps command names to them. */
 #ifndef CMD_KEDGECTL_VERBS_H
 #define CMD_KEDGECTL_VERBS_H
 

@@ -1,5 +1,5 @@
-/* Prints the manual page of a program, made from its table of commands or flags. Runs when kedge is built; it is not
- * installed itself. */
+/* Prints the manual page of a program, generated from its table of commands or flags. It runs during the build and
+ * is not installed. */
 #include "cmd/kedgectl/verbs.h"
 #include "cmd/kedgeutl/commands.h"
 #include "server/config/flags.h"

@@ -1,3 +1,4 @@
+/* Encodes protobuf-c messages as the JSON that etcdctl prints (see json.h). */
 #include "cmd/common/output/json.h"
 #include "base/check.h"
 #include "base/pb/pb.h"

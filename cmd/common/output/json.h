@@ -1,6 +1,6 @@
-/* Messages as JSON the way Go's encoding/json writes etcd's generated structs: fields in order with their names from
- * the .proto, numbers as numbers (64-bit ones and enums too), bytes in base64, everything that is empty left out;
- * characters that HTML could misread escaped. (The JSON gateway writes another JSON: protobuf's canonical one.) */
+/* Encodes messages as Go's encoding/json encodes etcd's generated structs. Fields keep their order and their .proto
+ * names. 64-bit integers and enums are numbers, bytes are base64, empty fields are omitted, and HTML characters are
+ * escaped. The JSON gateway uses a different encoding, protobuf's canonical JSON. */
 #ifndef CMD_COMMON_OUTPUT_JSON_H
 #define CMD_COMMON_OUTPUT_JSON_H
 

@@ -1,4 +1,4 @@
-/* The formats behind printer.h, one file each. */
+/* The output formats that printer.c dispatches to. Each format has its own file. */
 #ifndef CMD_COMMON_OUTPUT_PRINT_H
 #define CMD_COMMON_OUTPUT_PRINT_H
 

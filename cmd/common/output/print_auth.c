@@ -1,4 +1,4 @@
-/* Users, roles and their permissions, in the formats that etcdctl has for each. */
+/* Prints users, roles and permissions in the formats that etcdctl supports for each. */
 #include "base/text/gotext.h"
 #include "cmd/common/ops.h"
 #include "cmd/common/output/print.h"

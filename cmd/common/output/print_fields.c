@@ -1,4 +1,4 @@
-/* Lines of the form "Name" : value. Texts are quoted as Go quotes them. */
+/* The "fields" output format: lines of the form "Name" : value, with strings quoted as in Go. */
 #include "base/text/gotext.h"
 #include "cmd/common/output/print.h"
 #include "kv/cluster/alarm_name.h"

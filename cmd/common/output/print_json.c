@@ -1,4 +1,5 @@
-/* The answers whose JSON isn't just the message: etcd's client gives them as structs of its own. */
+/* JSON output for responses that etcd's Go client wraps in its own structs, so that their JSON differs from the
+ * protobuf message. */
 #include "base/text/gojson.h"
 #include "base/text/gotext.h"
 #include "cmd/common/output/json.h"

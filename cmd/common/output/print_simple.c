@@ -1,3 +1,4 @@
+/* The "simple" output format, which is the default. It matches etcdctl's. */
 #include "cmd/common/output/print.h"
 #include "kv/cluster/alarm_name.h"
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* The rows of tables; format simple prints the same ones, separated by commas. */
+/* Builds the rows of the "table" output format. The "simple" format prints the same rows, separated by commas. */
 #include "base/text/gotext.h"
 #include "base/text/human.h"
 #include "cmd/common/output/print.h"

@@ -1,4 +1,5 @@
-/* Chooses the format. Whatever has no function of its own is printed as its message: JSON and protobuf. */
+/* Dispatches each response to the format that --write-out selects. For JSON and protobuf, a response without a
+ * dedicated function is printed as its protobuf message. */
 #include "cmd/common/output/printer.h"
 #include "base/cli/cli.h"
 #include "base/pb/pb.h"

@@ -1,7 +1,7 @@
-/* What commands print, in the five formats of etcdctl (output.tsv): simple, fields, json, table, protobuf. Each
- * function appends to `out` and returns 0, or an exit status after a message when the format has nothing for this
- * answer. An answer that has no table is printed as in format simple: etcdctl refuses it, after it has done what was
- * asked, to everybody who has ETCDCTL_WRITE_OUT=table. */
+/* Prints responses in etcdctl's five output formats (output.tsv): simple, fields, json, table and protobuf. Each
+ * function appends to `out` and returns 0. If the format does not support the response, it prints an error and
+ * returns an exit status. A response that has no table form is printed in the simple format. etcdctl fails in that
+ * case after it has run the request, which affects everyone who sets ETCDCTL_WRITE_OUT=table. */
 #ifndef CMD_COMMON_OUTPUT_PRINTER_H
 #define CMD_COMMON_OUTPUT_PRINTER_H
 
@@ -22,7 +22,7 @@ struct printer {
 
 /* "simple", ...: false when there is no such format. */
 bool printer_find_format(const char *name, enum print_format *out);
-/* Is it one to be read by people, in which they may be told more? */
+/* True for human-readable formats, which may include extra messages. */
 static inline bool printer_is_text(const struct printer *p)
 {
     return p->format == PRINT_SIMPLE || p->format == PRINT_TABLE;
@@ -42,25 +42,25 @@ int printer_keep_alive(struct printer *p, const Etcdserverpb__LeaseKeepAliveResp
 int printer_time_to_live(struct printer *p, const Etcdserverpb__LeaseTimeToLiveResponse *r, bool keys);
 int printer_leases(struct printer *p, const Etcdserverpb__LeaseLeasesResponse *r);
 int printer_members(struct printer *p, const Etcdserverpb__MemberListResponse *r);
-/* What all answers about members have. */
+/* The fields that all membership responses share. */
 struct member_answer {
-    const ProtobufCMessage *message; /* the whole */
+    const ProtobufCMessage *message; /* the complete response */
     const Etcdserverpb__ResponseHeader *header;
-    const Etcdserverpb__Member *added; /* NULL but for MemberAdd */
+    const Etcdserverpb__Member *added; /* NULL except for MemberAdd */
     Etcdserverpb__Member *const *members;
     size_t count;
 };
-/* done: what was done to which member, for format simple ("removed from"). */
+/* `done` is the action as the simple format prints it, such as "removed from". */
 int printer_member_change(struct printer *p, const char *done, uint64_t id, const struct member_answer *answer);
 int printer_move_leader(struct printer *p, uint64_t from, uint64_t to, const Etcdserverpb__MoveLeaderResponse *r);
 /* action: "validate", "enable", "cancel". */
 int printer_downgrade(struct printer *p, const char *action, const Etcdserverpb__DowngradeResponse *r);
 int printer_alarms(struct printer *p, const Etcdserverpb__AlarmResponse *r);
 
-/* Answers about users and roles (print_auth.c). These have no table, and some have no fields: who asks for that is told so
- * after what he asked for was done, as etcdctl does it. */
+/* User and role responses (print_auth.c). None has a table format, and some have no fields format. As in etcdctl, an
+ * unsupported format is reported after the request has run. */
 int printer_auth_status(struct printer *p, const Etcdserverpb__AuthStatusResponse *r);
-/* A change: `done` is what format simple says of it, the other formats print the header. */
+/* Prints the result of a change: `done` in the simple format, and the response header in the others. */
 int printer_auth_change(struct printer *p, const char *done, const ProtobufCMessage *message,
                         const Etcdserverpb__ResponseHeader *header);
 int printer_user(struct printer *p, const char *name, const Etcdserverpb__AuthUserGetResponse *r);
@@ -68,7 +68,7 @@ int printer_users(struct printer *p, const Etcdserverpb__AuthUserListResponse *r
 int printer_role(struct printer *p, const char *name, const Etcdserverpb__AuthRoleGetResponse *r);
 int printer_roles(struct printer *p, const Etcdserverpb__AuthRoleListResponse *r);
 
-/* Answers about endpoints, each with the endpoint that it is from. */
+/* Per-endpoint results. */
 struct endpoint_health {
     const char *endpoint;
     bool healthy;
@@ -83,7 +83,7 @@ struct endpoint_hash {
     const char *endpoint;
     const Etcdserverpb__HashKVResponse *hash;
 };
-/* In format simple, unhealthy endpoints are told on stderr. */
+/* In the simple format, unhealthy endpoints are reported on stderr. */
 int printer_health(struct printer *p, const struct endpoint_health *items, size_t count);
 int printer_status(struct printer *p, const struct endpoint_status *items, size_t count);
 int printer_hashes(struct printer *p, const struct endpoint_hash *items, size_t count);

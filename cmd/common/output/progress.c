@@ -1,3 +1,4 @@
+/* Draws the progress line, with its transfer rate and estimated time remaining (see progress.h). */
 #include "cmd/common/output/progress.h"
 
 #include "base/net/loop.h"

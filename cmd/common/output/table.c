@@ -1,3 +1,4 @@
+/* Lays out and prints text tables, with or without borders. */
 #include "cmd/common/output/table.h"
 #include "base/check.h"
 #include <ctype.h>

@@ -1,5 +1,4 @@
-/* Tables with lines around their cells, as etcdctl prints them: headings in capitals and centred, cells to the
- * right. */
+/* Tables with borders, as etcdctl prints them: headers are uppercase and centered, and cells are right-aligned. */
 #ifndef CMD_COMMON_OUTPUT_TABLE_H
 #define CMD_COMMON_OUTPUT_TABLE_H
 

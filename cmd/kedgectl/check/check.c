@@ -1,4 +1,4 @@
-/* check perf and check datascale: etcdctl's loads, limits and texts. */
+/* The check perf and check datascale commands, with etcdctl's workloads, thresholds and output. */
 #include "base/net/http/http1_client.h"
 #include "base/net/loop.h"
 #include "base/text/gotext.h"

@@ -1,3 +1,4 @@
+/* Runs the write workload of the check commands and collects latencies and errors (see load.h). */
 #include "cmd/kedgectl/check/load.h"
 #include "base/net/loop.h"
 #include "base/os/clock.h"

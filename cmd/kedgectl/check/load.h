@@ -1,5 +1,5 @@
-/* The load of check perf and check datascale: puts of random keys over many connections, each with one put under way.
- * All on one loop. */
+/* The load generator of check perf and check datascale. It puts random keys over many connections, with one request
+ * in flight on each. All connections share one event loop. */
 #ifndef CMD_KEDGECTL_CHECK_LOAD_H
 #define CMD_KEDGECTL_CHECK_LOAD_H
 
@@ -8,13 +8,13 @@
 
 struct load_options {
     const char *prefix;    /* of all keys */
-    size_t key_bytes;      /* behind the prefix: a random number, then zero bytes */
+    size_t key_bytes;      /* after the prefix: a random number, then zero bytes */
     size_t value_bytes;    /* zero bytes */
     unsigned clients;      /* connections */
-    unsigned rate;         /* puts a second, evenly; 0 = as fast as they are answered */
+    unsigned rate;         /* puts per second, evenly paced; 0 = unlimited */
     uint64_t count;        /* puts in all; 0 = until the time is over */
     uint64_t seconds;      /* 0 = until all are done */
-    bool (*stopped)(void); /* asked in each turn: true ends the load early; may be NULL */
+    bool (*stopped)(void); /* polled in each loop iteration; true stops the load; may be NULL */
 };
 
 struct load_error {
@@ -25,12 +25,12 @@ struct load_error {
 
 struct load_result {
     uint64_t good;
-    double per_second, slowest_s, deviation_s; /* of the good ones */
+    double per_second, slowest_s, deviation_s; /* of the successful puts */
     struct load_error *errors;                 /* each text once; NULL = none */
 };
 
-/* Runs it to its end: what was begun is waited for. The bar counts seconds where there is a limit of time, else
- * puts. */
+/* Runs the load and waits for the requests in flight. The progress bar counts seconds if there is a time limit, and
+ * puts otherwise. */
 struct load_result load_run(struct session *s, const struct load_options *options, struct load_bar *bar);
 
 #endif

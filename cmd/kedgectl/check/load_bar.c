@@ -1,3 +1,4 @@
+/* Draws the progress bar of the check commands (see load_bar.h). */
 #include "cmd/kedgectl/check/load_bar.h"
 #include "base/net/loop.h"
 #include "base/os/clock.h"

@@ -1,5 +1,5 @@
-/* A progress bar on standard error: "20 / 60 [------>________________]  33.33% 1 p/s". On a terminal it is drawn again
- * a few times a second; elsewhere (a file, a pipe) only its end is written. */
+/* A progress bar on standard error: "20 / 60 [------>________________]  33.33% 1 p/s". On a terminal it is redrawn
+ * several times per second. A file or a pipe receives only the final state. */
 #ifndef CMD_KEDGECTL_CHECK_LOAD_BAR_H
 #define CMD_KEDGECTL_CHECK_LOAD_BAR_H
 

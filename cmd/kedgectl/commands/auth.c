@@ -1,4 +1,4 @@
-/* auth, user and role: who may do what (etcd's outputs and errors: output.tsv). */
+/* The auth, user and role commands. Their output and errors match etcdctl's (see output.tsv). */
 #include "cmd/common/ops.h"
 #include "cmd/common/password.h"
 #include "cmd/common/session.h"
@@ -47,6 +47,7 @@ static const char *enable(struct session *s)
     ProtobufCMessage *response;
     role.name = grant.user = grant.role = (char *)(uintptr_t) "root";
     const char *error = ask(s, AUTH_CALL("AuthEnable"), false, &request.base, TYPE(enable), &response);
+    /* Several errors share this gRPC code, so only etcd's exact text identifies this one. */
     if (error == NULL || strcmp(error, error_text(ERR_ROOT_ROLE_NOT_EXIST)) != 0) {
         return error;
     }

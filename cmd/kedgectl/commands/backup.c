@@ -1,4 +1,4 @@
-/* backup list, now, verify, status: kedge's own commands over kedgepb.Backup. */
+/* The backup list, now, verify and status commands, which use kedge's own kedgepb.Backup service. */
 #include "base/pb/pb.h"
 #include "base/text/gojson.h"
 #include "base/text/gotext.h"
@@ -191,7 +191,7 @@ static int print_one(struct printer *p, bool verified, const ProtobufCMessage *m
     const Kedgepb__BackupNowResponse *r = (const Kedgepb__BackupNowResponse *)message;
     struct table table = note_table(p->arena);
     if (r->backup == NULL) {
-        return cli_fail(CLI_ERROR, "the answer has no backup");
+        return cli_fail(CLI_ERROR, "the server's response contains no backup");
     }
     switch (p->format) {
     case PRINT_JSON:
@@ -217,7 +217,7 @@ static int print_one(struct printer *p, bool verified, const ProtobufCMessage *m
                           segments_of(message) == 1 ? "" : "s");
         }
         if (verified && *r->backup->recipients != '\0') {
-            buffer_printf(&p->out, "Only its stored bytes were compared: it is encrypted for %s\n",
+            buffer_printf(&p->out, "Only the stored bytes were verified: the backup is encrypted for %s\n",
                           r->backup->recipients);
         }
         break;
@@ -247,7 +247,7 @@ int verb_backup_verify(struct cli_call *call)
     Kedgepb__BackupVerifyRequest request = KEDGEPB__BACKUP_VERIFY_REQUEST__INIT;
     ProtobufCMessage *response;
     if (call->arg_count > 1) {
-        return cli_fail(CLI_BAD_ARGS, "backup verify command accepts one backup's name, or none for the newest");
+        return cli_fail(CLI_BAD_ARGS, "backup verify command accepts at most one backup name (default: the latest)");
     }
     if (call->arg_count == 1) {
         request.name = call->args[0];

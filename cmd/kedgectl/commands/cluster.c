@@ -1,4 +1,4 @@
-/* alarm list and disarm, endpoint status, health and hashkv, version. */
+/* The commands alarm list, alarm disarm, endpoint status, endpoint health, endpoint hashkv and version. */
 #include "base/cli/version_text.h"
 #include "base/text/gotext.h"
 #include "cmd/common/endpoints.h"
@@ -169,7 +169,7 @@ static void check_alarms(const struct session *s, struct client *client, struct 
 {
     Etcdserverpb__AlarmResponse *alarms;
     /* to be denied means that the request went through the quorum */
-    if (answer->error != NULL && strcmp(answer->error, error_text(ERR_PERMISSION_DENIED)) != 0) {
+    if (answer->error != NULL && answer->code != GRPC_PERMISSION_DENIED) {
         return;
     }
     answer->error = NULL;

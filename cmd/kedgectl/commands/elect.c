@@ -1,4 +1,4 @@
-/* elect: stands in an election and leads until it is interrupted; -l: tells who leads. */
+/* The elect command: campaigns in an election and leads until interrupted. With -l, it observes the leader instead. */
 #include "cmd/common/ops.h"
 #include "cmd/kedgectl/commands/lock_session.h"
 #include "cmd/kedgectl/verbs.h"

@@ -1,4 +1,5 @@
-/* history: what happened to a key, who did it, and when. Each member knows whom it answered, so all are asked. */
+/* The history command: lists the changes to a key, with their time and author. Each member knows only the clients
+ * that it served, so the command queries all members and merges the results. */
 #include "base/text/human.h"
 #include "cmd/common/endpoints.h"
 #include "cmd/common/ops.h"
@@ -37,9 +38,9 @@ static void print_changes(struct printer *p, const Kedgepb__HistoryResponse *r, 
                       who_of(p->arena, c));
     }
     if (r->more) {
-        buffer_printf(&p->out, "Older ones are left out: --limit\n");
+        buffer_printf(&p->out, "Older changes are not shown: raise --limit to see them\n");
     } else if (r->compact_revision > 0) {
-        buffer_printf(&p->out, "What was before revision %" PRId64 " is compacted\n", r->compact_revision);
+        buffer_printf(&p->out, "History before revision %" PRId64 " is compacted\n", r->compact_revision);
     }
 }
 
@@ -99,7 +100,7 @@ static Kedgepb__HistoryResponse *merged(struct session *s, struct endpoint_answe
         const Kedgepb__HistoryResponse *r = (const Kedgepb__HistoryResponse *)answers[i].response;
         if (answers[i].error != NULL) {
             *error = arena_printf(&s->call->arena, "%s", answers[i].error);
-            fprintf(stderr, "Whom %s answered is missing (%s)\n", answers[i].endpoint, answers[i].error);
+            fprintf(stderr, "Client information from %s is missing (%s)\n", answers[i].endpoint, answers[i].error);
             continue;
         }
         add_all(&s->call->arena, all, r, (size_t)cli_number(s->call, "limit"));
@@ -122,11 +123,10 @@ static int print_merged(struct session *s, const Kedgepb__HistoryResponse *r, bo
         return cli_fail(CLI_BAD_FEATURE, "only simple and json are supported as output formats");
     }
     if (r->n_changes == 0 && cli_given(s->call, "since")) {
-        return cli_fail(CLI_ERROR, "nothing has changed there since then");
+        return cli_fail(CLI_ERROR, "no changes within the --since period");
     }
     if (r->n_changes == 0) {
-        return cli_fail(CLI_ERROR,
-                        "there never was such a key, or what happened to it is compacted (revision %" PRId64 ")",
+        return cli_fail(CLI_ERROR, "the key never existed, or its history is compacted (revision %" PRId64 ")",
                         r->compact_revision);
     }
     print_changes(p, r, several);
@@ -143,7 +143,7 @@ int verb_history(struct cli_call *call)
         return cli_fail(CLI_BAD_ARGS, "history takes one key, and a --limit of 1 to 10000");
     }
     if (cli_number(call, "since") < 0) {
-        return cli_fail(CLI_BAD_ARGS, "--since is how long ago, such as 1h");
+        return cli_fail(CLI_BAD_ARGS, "--since takes a positive duration, such as 1h");
     }
     int status = endpoints_open(&s, call, &endpoints, &count);
     if (status != 0) {

@@ -1,4 +1,4 @@
-/* get, put, del, compaction. */
+/* The get, put, del and compaction commands. */
 #include "base/check.h"
 #include "base/pb/pb.h"
 #include "base/text/gotext.h"

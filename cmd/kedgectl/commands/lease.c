@@ -1,3 +1,4 @@
+/* The lease grant, revoke, timetolive, list and keep-alive commands. */
 #include "base/net/loop.h"
 #include "base/os/clock.h"
 #include "base/text/gotext.h"

@@ -1,4 +1,4 @@
-/* lock: holds a named lock until it is interrupted, or while a command runs. */
+/* The lock command: holds a named lock until interrupted, or while a child command runs. */
 #include "cmd/kedgectl/commands/lock_session.h"
 #include "cmd/kedgectl/commands/spawn.h"
 #include "cmd/kedgectl/verbs.h"

@@ -1,3 +1,4 @@
+/* The session lease, its keep-alive, and waiting for older keys, for lock and elect (see lock_session.h). */
 #include "cmd/kedgectl/commands/lock_session.h"
 #include "base/pb/pb.h"
 #include "cmd/common/ops.h"

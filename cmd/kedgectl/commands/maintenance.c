@@ -1,4 +1,4 @@
-/* defrag, downgrade. */
+/* The defrag and downgrade commands. */
 #include "base/os/clock.h"
 #include "base/text/gotext.h"
 #include "cmd/common/endpoints.h"

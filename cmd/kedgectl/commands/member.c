@@ -1,4 +1,4 @@
-/* member list, add, remove, update and promote; move-leader. */
+/* The member list, add, remove, update and promote commands, and move-leader. */
 #include "base/text/gotext.h"
 #include "base/text/url.h"
 #include "cmd/common/endpoints.h"
@@ -36,7 +36,7 @@ static int member_id(const struct cli_call *call, uint64_t *id)
     const char *error = gotext_uint(arena, call->args[0], 16, 64, id);
     if (error != NULL) {
         return cli_fail(CLI_BAD_ARGS, "bad member ID arg (%s), expecting ID in Hex%s", error,
-                        cli_advice(": the first column of member list"));
+                        cli_advice(": see the first column of member list"));
     }
     return 0;
 }
@@ -170,6 +170,7 @@ static int change(struct session *s, const struct session_call *what, const Prot
     Etcdserverpb__MemberRemoveResponse *response;
     const char *error = session_unary(s, what, request, type, (ProtobufCMessage **)&response);
     if (error != NULL) {
+        /* Several errors share this gRPC code, so only etcd's exact text identifies this one. */
         const char *hint = strcmp(error, error_text(ERR_MEMBER_NOT_FOUND)) == 0 ? meant(s) : "";
         return session_end(s, cli_fail(CLI_ERROR, "%s%s", error, hint));
     }

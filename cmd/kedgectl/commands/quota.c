@@ -1,4 +1,5 @@
-/* quota set, list, rm: how many keys may begin with a prefix. A quota is an ordinary key (kv/usage/quota.h). */
+/* The quota set, list and rm commands, which limit the keys under a prefix. A quota is stored as an ordinary key
+ * (kv/usage/quota.h). */
 #include "kv/usage/quota.h"
 #include "base/pb/pb.h"
 #include "base/text/gotext.h"
@@ -20,7 +21,7 @@ const char *usage_ask(struct session *s, struct arena *arena, const Kedgepb__Usa
     const char *error =
         session_unary_on(s, s->client, arena, &what, &request->base, &kedgepb__usage_response__descriptor, &response);
     *out = (const Kedgepb__UsageResponse *)response;
-    return error != NULL || (*out)->all != NULL ? error : "the answer has no sum";
+    return error != NULL || (*out)->all != NULL ? error : "the server's response contains no usage total";
 }
 
 const char *usage_name(struct arena *arena, struct bytes name)
@@ -92,7 +93,8 @@ static int tell(struct session *s, struct bytes prefix, const struct quota *quot
     const char *error;
     const Kedgepb__UsageGroup *now = taken(s, prefix, &error);
     if (now == NULL) {
-        fprintf(stderr, "The quota is stored, but this server did not say what it has (%s): an etcd doesn't heed it.\n",
+        fprintf(stderr,
+                "The quota is stored, but this server did not report its usage (%s). etcd does not enforce quotas.\n",
                 error);
         return CLI_OK;
     }
@@ -150,10 +152,9 @@ int verb_quota_rm(struct cli_call *call)
     }
     const char *name = usage_name(&call->arena, cli_arg(call, 0));
     if (((const Etcdserverpb__DeleteRangeResponse *)response)->deleted == 0) {
-        return session_end(&s,
-                           cli_fail(CLI_ERROR, "there is no quota of %s; quota list has those that there are", name));
+        return session_end(&s, cli_fail(CLI_ERROR, "there is no quota for %s; run quota list to see all quotas", name));
     }
-    buffer_printf(&s.printer.out, "The quota of %s is gone\n", name);
+    buffer_printf(&s.printer.out, "Removed the quota for %s\n", name);
     return session_end(&s, CLI_OK);
 }
 
@@ -168,7 +169,7 @@ static void print_quota(struct session *s, const Mvccpb__KeyValue *kv)
     struct quota quota;
     const char *error, *name = usage_name(arena, prefix);
     if (!quota_parse(bytes_of(kv->value.data, kv->value.len), &quota)) {
-        buffer_printf(out, "%10s %10s %10s %10s  %s: not a quota, nobody heeds it: %s\n", "?", "?", "?", "?", name,
+        buffer_printf(out, "%10s %10s %10s %10s  %s: invalid quota, not enforced: %s\n", "?", "?", "?", "?", name,
                       usage_name(arena, bytes_of(kv->value.data, kv->value.len)));
         return;
     }

@@ -1,3 +1,4 @@
+/* Starts and waits for the child process of lock and watch (see spawn.h). */
 #include "cmd/kedgectl/commands/spawn.h"
 #include <ctype.h>
 #include <errno.h>

@@ -1,7 +1,7 @@
-/* txn: compares and operations from standard input, sent as one request.
+/* The txn command: reads comparisons and operations from standard input and sends them as one request.
  *
- * Nothing is done unless all of it was understood. Who types is asked again for a line that was not; a file or a
- * program is told which line it is. */
+ * Nothing is sent unless all input is valid. On a terminal, the user is prompted to re-enter an invalid line. For a
+ * file or a pipe, the error gives the line number. */
 #include "cmd/common/lines.h"
 #include "cmd/common/ops.h"
 #include "cmd/common/session.h"

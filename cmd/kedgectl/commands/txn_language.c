@@ -1,4 +1,4 @@
-/* The language of txn's standard input: words and quotes as Go's Sscanf and strconv read them, compares, operations. */
+/* Parses the input of txn: comparisons and operations. Words and quotes follow Go's Sscanf and strconv. */
 #include "base/text/gotext.h"
 #include "cmd/common/ops.h"
 #include "cmd/common/session.h"
@@ -138,12 +138,12 @@ const char *ops_split(struct arena *arena, const char *line, struct ops_words *o
             continue;
         }
         if (end == NULL) {
-            return "invalid syntax: a quote at a word's beginning has no end";
+            return "invalid syntax: missing closing quote";
         }
         if (*p == '"') {
             if (!ops_unquote(arena, &p, &text)) {
-                return "invalid syntax: a backslash in double quotes stands before n, t, \", \\, x00, u00e4 and the "
-                       "like";
+                return "invalid syntax: unknown escape in double quotes; a backslash must be followed by n, t, \", \\, "
+                       "x00, u00e4 or similar";
             }
         } else {
             bool quoted = *p == '\'';
@@ -256,7 +256,7 @@ static const char *quoted(struct arena *arena, struct bytes text)
     return copy;
 }
 
-#define FORM "; it has the form of mod(\"key\") > \"0\""
+#define FORM "; expected the form mod(\"key\") > \"0\""
 
 int ops_compare(struct arena *arena, const char *line, Etcdserverpb__Compare *out)
 {
@@ -273,8 +273,9 @@ int ops_compare(struct arena *arena, const char *line, Etcdserverpb__Compare *ou
     }
     /* A quote in the value that has no backslash ends it too early. */
     if (strchr(parts.rest, '"') != NULL) {
-        return cli_fail(CLI_INVALID_INPUT, "malformed comparison: %s; the value ends before %s (a quote in it is \\\")",
-                        line, parts.rest);
+        return cli_fail(CLI_INVALID_INPUT,
+                        "malformed comparison: %s; the value ends before %s (escape quotes in the value as \\\")", line,
+                        parts.rest);
     }
     if (!find_target(target, out)) {
         return cli_fail(CLI_INVALID_INPUT, "malformed comparison: %s (unknown target %s)", line, target);
@@ -351,7 +352,7 @@ static int check_count(const struct cli_call *one, struct arena *arena, const ch
         return 0;
     }
     const char *right = with_quotes(arena, line, words, one->args[1]);
-    return cli_fail(CLI_INVALID_INPUT, "too many words: %s (what has blanks stands in quotes%s%s)", line,
+    return cli_fail(CLI_INVALID_INPUT, "too many arguments: %s (quote arguments that contain spaces%s%s)", line,
                     right == NULL ? "" : ": ", right == NULL ? "" : right);
 }
 

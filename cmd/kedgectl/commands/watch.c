@@ -1,6 +1,6 @@
-/* watch: prints events until it is interrupted. One stream carries all watches of the run (there are several only in
- * interactive mode, where lines "watch ..." and "progress" come on standard input). A lost stream is opened again, and
- * each watch goes on behind the last event that it saw. */
+/* The watch command: prints events until interrupted. All watches share one stream. There are several only in
+ * interactive mode, which reads "watch ..." and "progress" lines from standard input. If the stream breaks, it is
+ * reopened, and each watch resumes after the last event that it received. */
 #include "base/mailbox.h"
 #include "base/os/thread.h"
 #include "base/pb/pb.h"
@@ -284,7 +284,7 @@ static void on_message(struct client_call *stream, struct bytes message)
     client_outlast_outages(w->session->client);
     ProtobufCMessage *response = pb_unpack(&etcdserverpb__watch_response__descriptor, message, &arena, NULL);
     if (response == NULL && !w->done) {
-        end(w, cli_fail(CLI_ERROR, "the server sent what is no response of a watch"));
+        end(w, cli_fail(CLI_ERROR, "the server sent an invalid watch response"));
     } else if (!w->done && !refused_for_token(w, stream, (const Etcdserverpb__WatchResponse *)response)) {
         w->leaderless = false;
         dispatch(w, (const Etcdserverpb__WatchResponse *)response);
@@ -343,9 +343,10 @@ static void on_end(struct client_call *stream, enum grpc_code code, const char *
         end(w, cli_fail(CLI_INTERRUPTED, "watch is canceled by the server"));
         return;
     }
+    /* Several errors share this gRPC code, so only etcd's exact text identifies this one. */
     if (strcmp(text, error_text(ERR_NO_LEADER)) == 0 && !w->leaderless) { /* etcdctl would end here */
         w->leaderless = true;
-        fprintf(stderr, "No leader: the watch goes on when the cluster has one\n");
+        fprintf(stderr, "No leader: the watch will resume when the cluster elects one\n");
     }
     loop_timer_set(loop, &w->reopen, loop_now_ms(loop) + REOPEN_MS);
 }

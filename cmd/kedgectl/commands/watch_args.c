@@ -1,3 +1,4 @@
+/* Parses the arguments of watch, from the command line or from a line of interactive mode. */
 #include "cmd/kedgectl/commands/watch_args.h"
 #include "base/text/gotext.h"
 #include <stdlib.h>
@@ -91,6 +92,6 @@ const char *watch_args_of_line(struct cli_call *call, int count, char **words, s
     }
     take_flags(&line, out);
     error = take_words(&line, line.arg_count, command, out);
-    *fatal = error == NULL || strncmp(error, bad_number, sizeof bad_number - 1) == 0;
+    *fatal = error == NULL || error == bad_number || error == bad_separator;
     return error;
 }

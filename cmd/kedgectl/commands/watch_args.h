@@ -1,5 +1,5 @@
-/* What watch's arguments mean: key and range from arguments or variables, and the command to run at each event, which
- * begins behind "--". The rules are etcdctl's (parseWatchArgs), with its texts. */
+/* The arguments of watch: the key and range end, from arguments or environment variables, and the command after "--"
+ * that runs for each event. The rules and error texts are etcdctl's (parseWatchArgs). */
 #ifndef CMD_KEDGECTL_COMMANDS_WATCH_ARGS_H
 #define CMD_KEDGECTL_COMMANDS_WATCH_ARGS_H
 

@@ -1,13 +1,14 @@
-/* make-mirror: copies the keys of one cluster to another, and then every change, in the source's order, until it is
- * interrupted or something fails.
+/* The make-mirror command: copies the keys of one cluster to another, then replicates every change in order until it
+ * is interrupted or fails. Either cluster can be kedge or etcd.
  *
- * The copy is of one revision: pages of keys, their puts sent side by side, since they do not depend on each other.
- * Changes go one transaction after another, one for all that the source changed at one revision (in pieces of
- * --max-txn-ops). Both sides may be kedge or etcd. What is sent twice after a broken connection does no harm: puts and
- * deletes of the newest state, in order.
+ * The initial copy reads pages of keys at one revision and sends their puts concurrently, because they are
+ * independent. Changes are applied sequentially, one transaction per source revision, split at --max-txn-ops.
+ * Resending after a broken connection is harmless, because the puts and deletes carry the latest state and stay in
+ * order.
  *
- * A key that the source lost while nobody mirrored it stays in the destination, where it may be somebody else's: only
- * --delete removes it. Who stops a mirror is told the revision to go on from (--rev), which misses nothing. */
+ * A key that was deleted from the source while no mirror ran stays in the destination, because it might belong to
+ * another client. Only --delete removes it. On exit, the command prints the --rev at which to resume without missing
+ * a change. */
 #include "cmd/kedgectl/mirror/mirror.h"
 
 #include "base/net/loop.h"
@@ -34,7 +35,7 @@ static _Atomic int64_t reached; /* the first revision that is not copied yet, on
 
 static void tell_reached(void)
 {
-    char text[96] = "To go on from here later: --rev=", digits[24];
+    char text[96] = "To resume from here: --rev=", digits[24];
     size_t len = strlen(text), count = 0;
     int64_t revision = reached;
     if (revision == 0) {
@@ -102,7 +103,7 @@ static const char *take_answer(struct mirror *m, struct arena *arena, const Etcd
         return error_text(ERR_COMPACTED);
     }
     if (r->canceled) {
-        return *r->cancel_reason != '\0' ? r->cancel_reason : "the source has ended the watch";
+        return *r->cancel_reason != '\0' ? r->cancel_reason : "the source canceled the watch";
     }
     bool progress = r->n_events == 0 && !r->created && r->header != NULL;
     if (progress && r->header->revision >= m->next_revision) { /* nothing to copy up to there */
@@ -167,6 +168,7 @@ static const char *follow(struct mirror *m)
 /* The history that was to be followed is gone: the destination, or this program, was away for too long. */
 static bool is_compacted(const char *error)
 {
+    /* Several errors share this gRPC code, so only etcd's exact text identifies this one. */
     return strcmp(error, error_text(ERR_COMPACTED)) == 0;
 }
 
@@ -175,8 +177,7 @@ static bool is_compacted(const char *error)
 static int check_flags(const struct cli_call *call)
 {
     if (cli_bool(call, "delete") && cli_number(call, "rev") > 1) {
-        return cli_fail(CLI_BAD_ARGS,
-                        "--delete compares all keys at the beginning, and --rev leaves that out: choose one");
+        return cli_fail(CLI_BAD_ARGS, "--delete needs the initial copy, which --rev skips: choose one");
     }
     if (cli_bool(call, "no-dest-prefix") && *cli_string(call, "dest-prefix") != '\0') {
         return cli_fail(CLI_BAD_ARGS,
@@ -204,7 +205,7 @@ static const char *mirror(struct mirror *m)
         if (!is_compacted(error) || !m->deletes) {
             break;
         }
-        fprintf(stderr, "The source has forgotten what changed meanwhile: all keys are compared again\n");
+        fprintf(stderr, "The source has compacted changes that were not mirrored yet: comparing all keys again\n");
         reached = 0;
         error = mirror_copy(m);
     }

@@ -1,3 +1,4 @@
+/* The initial copy of make-mirror. It also counts or deletes destination keys that the source does not have. */
 #include "cmd/kedgectl/mirror/mirror.h"
 
 #include "base/net/loop.h"
@@ -224,11 +225,10 @@ static const char *check_stretch(struct page *page, const struct stretch *stretc
     }
     *others += there->count - (int64_t)page->keys->n_kvs;
     if (m->deletes && page->keys->n_kvs == 0) {
-        return arena_printf(
-            &page->arena,
-            "the source has no key that begins with \"%s\": is it the right one? The destination's %lld "
-            "are not deleted",
-            m->prefix, (long long)there->count);
+        return arena_printf(&page->arena,
+                            "the source has no keys with the prefix \"%s\": check the source and the prefix. The "
+                            "destination's %lld keys were not deleted",
+                            m->prefix, (long long)there->count);
     }
     return m->deletes ? delete_stretch(page, stretch) : NULL;
 }
@@ -258,7 +258,7 @@ static const char *check_apart(struct mirror *m, struct arena *arena)
     error = error != NULL ? error : get_range(m, m->destination, arena, &request, &there);
     return error != NULL || here->header->cluster_id != there->header->cluster_id
                ? error
-               : "source and destination are one cluster, and --delete would delete what is to be copied";
+               : "the source and the destination are the same cluster, and --delete would delete the keys to be copied";
 }
 
 /* --- all pages ---------------------------------------------------------------------------------------------------- */

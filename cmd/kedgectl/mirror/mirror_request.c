@@ -1,3 +1,4 @@
+/* Sends make-mirror's requests to the source and the destination, and retries while either is unavailable. */
 #include "base/os/clock.h"
 #include "cmd/kedgectl/mirror/mirror.h"
 
@@ -16,7 +17,7 @@ static void tell_away(struct mirror *m, const struct client *client, const char 
 {
     if (m->away != client) {
         m->away = client;
-        fprintf(stderr, "The %s is away, waiting for it: %s\n", side(m, client), why);
+        fprintf(stderr, "The %s is unavailable, waiting for it: %s\n", side(m, client), why);
     }
 }
 
@@ -24,7 +25,7 @@ void mirror_answered(struct mirror *m, const struct client *client)
 {
     if (m->away == client) {
         m->away = NULL;
-        fprintf(stderr, "The %s answers again\n", side(m, client));
+        fprintf(stderr, "The %s is available again\n", side(m, client));
     }
 }
 

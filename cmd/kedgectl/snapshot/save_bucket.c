@@ -1,3 +1,4 @@
+/* Uploads a snapshot to S3, reads it back for verification, and commits or discards it (see save_bucket.h). */
 #include "cmd/kedgectl/snapshot/save_bucket.h"
 
 #include "base/error.h"
@@ -42,7 +43,7 @@ const char *save_bucket_open(struct save_bucket *b, struct arena *arena, const c
     error = error != NULL ? error : object_credentials_chosen(arena, &credentials);
     const char *folder = object_url_parent(arena, url, &name);
     if (error == NULL && (parsed.bucket == NULL || *parsed.path == '\0' || *name == '\0')) {
-        error = arena_printf(arena, "%s: a snapshot is saved to a file, or to s3://BUCKET/FOLDER/NAME", url);
+        error = arena_printf(arena, "%s: the destination must be a file or s3://BUCKET/PREFIX/NAME", url);
     }
     if (error != NULL) {
         return error;

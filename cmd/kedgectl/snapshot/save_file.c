@@ -1,3 +1,4 @@
+/* Writes a snapshot to FILE.part and renames it once it is complete (see save_file.h). */
 #include "cmd/kedgectl/snapshot/save_file.h"
 
 #include "base/check.h"
@@ -68,15 +69,15 @@ static bool open_part(struct save_file *f, const char **error)
     }
     /* File systems that have no locks are taken without. */
     if (flock(f->fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-        *error = arena_printf(f->arena, "another save to %s is under way (%s is locked)", f->path, f->part);
+        *error = arena_printf(f->arena, "another save to %s is in progress (%s is locked)", f->path, f->part);
     } else if (fstat(f->fd, &is) != 0 || stat(f->part, &named) != 0 || is.st_ino != named.st_ino ||
                is.st_dev != named.st_dev) {
         close(f->fd);
         return false;
     } else if (!S_ISREG(is.st_mode)) {
-        *error = arena_printf(f->arena, "%s is not a plain file", f->part);
+        *error = arena_printf(f->arena, "%s is not a regular file", f->part);
     } else if (fchmod(f->fd, 0600) != 0 || ftruncate(f->fd, 0) != 0) {
-        *error = arena_printf(f->arena, "could not write over %s (%s)", f->part, address_error(errno));
+        *error = arena_printf(f->arena, "could not overwrite %s (%s)", f->part, address_error(errno));
     }
     if (*error != NULL) {
         close(f->fd);

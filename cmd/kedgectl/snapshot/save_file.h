@@ -1,14 +1,14 @@
-/* A file that gets its name only when it is whole.
+/* Writes a file atomically: it gets its final name only when it is complete.
  *
- * It is written as FILE.part in the same folder, mode 0600, and locked (flock) for as long as it is, so that two saves
- * to one name never write one file: the second is refused. save_file_commit syncs it, gives it its name in place of
- * what had that name, and syncs the folder. Whatever ends a save before that removes FILE.part: an error, SIGINT,
- * SIGTERM, SIGHUP. After SIGKILL or a crash it stays, and the next save to that name writes over it.
+ * The data goes to FILE.part in the same directory, with mode 0600. An flock on it makes a second, concurrent save
+ * to the same name fail. save_file_commit syncs the file, renames it over any existing FILE, and syncs the
+ * directory. An error, SIGINT, SIGTERM or SIGHUP before the commit removes FILE.part. After SIGKILL or a crash it
+ * remains, and the next save to that name overwrites it.
  *
- * A link stays: what it leads to is the FILE. What is no file ("-" and the other names of standard output, named pipes,
- * devices: save_target.h) gets the bytes as they come, and there is nothing to take back.
+ * A symbolic link is kept, and its target is used as FILE. Standard output, named pipes and devices (save_target.h)
+ * receive the data as a stream, which cannot be rolled back.
  *
- * One at a time in a process, since signals know only one. */
+ * A process can run only one save at a time, because the signal handler tracks only one. */
 #ifndef CMD_KEDGECTL_SNAPSHOT_SAVE_FILE_H
 #define CMD_KEDGECTL_SNAPSHOT_SAVE_FILE_H
 
@@ -21,25 +21,25 @@
 struct save_file {
     struct arena *arena;
     const char *path;        /* as it was given */
-    const char *file, *part; /* where that leads; both NULL: written to straight */
-    bool is_stdout;          /* what is printed would get into it */
+    const char *file, *part; /* the resolved paths; both NULL for a stream */
+    bool is_stdout;          /* printed output would corrupt the snapshot */
     int fd;
-    off_t written, settled; /* settled: the disk has it */
+    off_t written, settled; /* settled: written back to disk */
     pthread_t syncer;
     bool syncing;
     int sync_error; /* an errno; read after the syncer has ended */
 };
 
-/* All of them: NULL, or the error's text in the arena. */
+/* These functions return NULL, or an error message in the arena. */
 
 /* path lives as long as the file. It must not be a directory or a terminal. */
 const char *save_file_open(struct save_file *f, struct arena *arena, const char *path);
 const char *save_file_write(struct save_file *f, struct bytes data);
-/* Nothing more is written: the disk may take its time while the file is looked at. */
+/* Call after the last write. Starts syncing in the background, so that the file can be verified meanwhile. */
 void save_file_sync_begin(struct save_file *f);
 /* Opens FILE.part for reading. The caller closes *out. */
 const char *save_file_read(struct save_file *f, struct snapshot_file *out);
-/* The disk has it and it has its name. Closes. After an error as save_file_discard. */
+/* Syncs, renames and closes the file. On error, it cleans up like save_file_discard. */
 const char *save_file_commit(struct save_file *f);
 /* Removes what was written, and closes. */
 void save_file_discard(struct save_file *f);

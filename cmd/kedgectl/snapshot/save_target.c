@@ -1,3 +1,4 @@
+/* Follows symbolic links to find what kind of destination a path names (see save_target.h). */
 #include "cmd/kedgectl/snapshot/save_target.h"
 
 #include "base/net/address.h"
@@ -63,9 +64,9 @@ static const char *take_descriptor(struct save_target *target, struct arena *are
         return failed(arena, name);
     }
     if (isatty(target->fd)) {
-        error = "a snapshot is not for a terminal: redirect standard output";
+        error = "refusing to write a snapshot to a terminal: redirect standard output";
     } else if (!S_ISCHR(is.st_mode) && is_same(&is, STDERR_FILENO)) {
-        error = "standard error goes to the same place, and its lines would get into the snapshot: leave out 2>&1";
+        error = "standard error goes to the same destination and would corrupt the snapshot: remove 2>&1";
     }
     if (error != NULL) {
         close(target->fd);
@@ -98,7 +99,7 @@ const char *save_target_find(struct save_target *target, struct arena *arena, co
         return NULL;
     }
     if (S_ISDIR(is.st_mode)) {
-        return arena_printf(arena, "%s is not a plain file", name);
+        return arena_printf(arena, "%s is not a regular file", name);
     }
     int fd = open(name, O_WRONLY | O_CLOEXEC | O_NOCTTY);
     if (fd < 0) {

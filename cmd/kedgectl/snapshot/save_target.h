@@ -1,6 +1,7 @@
-/* Where a name that a user gave for a file leads, behind all links: a plain file, which can be replaced by another that
- * is whole, or something that is written to straight: a device, a named pipe, a descriptor of this process. Those have
- * many names (/dev/stdout, /dev/fd/1, /proc/self/fd/1, bash's >(command)), and links to them are links like others. */
+/* Resolves a destination path through all symbolic links. The result is either a regular file, which can be replaced
+ * atomically, or a stream that is written directly: a device, a named pipe or a file descriptor of this process.
+ * Descriptors have many names (/dev/stdout, /dev/fd/1, /proc/self/fd/1, bash's >(command)), and links to them are
+ * followed too. */
 #ifndef CMD_KEDGECTL_SNAPSHOT_SAVE_TARGET_H
 #define CMD_KEDGECTL_SNAPSHOT_SAVE_TARGET_H
 
@@ -8,13 +9,13 @@
 #include <stdbool.h>
 
 struct save_target {
-    const char *file; /* the plain file, which need not be there yet; NULL: `fd` is written to */
+    const char *file; /* a regular file, which need not exist yet; NULL = write to `fd` */
     int fd;           /* open, the caller's to close; -1 with a file */
-    bool is_stdout;   /* what is written there and what is printed go to one place */
+    bool is_stdout;   /* the destination is the same as standard output */
 };
 
-/* "-" is standard output. A named pipe is waited for until somebody reads it. NULL, or the error's text in the arena:
- * nothing is open then. */
+/* "-" is standard output. Opening a named pipe blocks until it has a reader. Returns NULL, or an error message in
+ * the arena; nothing is left open after an error. */
 const char *save_target_find(struct save_target *target, struct arena *arena, const char *name);
 
 #endif

@@ -1,6 +1,7 @@
-/* snapshot save: a backup of one member's store, compared with the checksum that the server sends last, and read from
- * beginning to end as whoever restores it will; it gets its name only then (save_file.h), so a file of that name is
- * always whole. A bucket is a place like others (save_bucket.h). Standard output, pipes and devices get the bytes as they come: there only the checksum is compared. */
+/* The snapshot save command. It downloads a snapshot of one member, verifies the checksum that the server sends
+ * last, and reads the whole snapshot as a restore would. Only then does the file (save_file.h) or S3 object
+ * (save_bucket.h) get its final name, so that name always refers to a complete snapshot. Standard output, pipes and
+ * devices receive a stream, and only its checksum is verified. */
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/text/human.h"
@@ -108,7 +109,7 @@ static void on_message(struct client_call *call, struct bytes message)
 {
     struct save *s = client_call_state(call);
     if (!take_fields(s, message) && s->error == NULL) {
-        s->error = "the server sent what is no snapshot";
+        s->error = "the server sent an invalid snapshot response";
     }
     if (s->error != NULL) {
         client_cancel(call);
@@ -154,7 +155,7 @@ static void check_checksum(struct save *s)
     if (s->bytes % 512 != CHECKSUM || s->waiting.len < CHECKSUM) {
         s->error = arena_printf(s->arena, "sha256 checksum not found [bytes: %llu]", (unsigned long long)s->bytes);
     } else if (memcmp(is, s->waiting.data + s->waiting.len - CHECKSUM, CHECKSUM) != 0) {
-        s->error = "the snapshot's sha256 checksum is wrong: it was damaged on its way";
+        s->error = "the snapshot's sha256 checksum is wrong: it was corrupted in transit";
     }
 }
 
@@ -179,9 +180,10 @@ static void check_pages(struct save *s, struct snapshot_source *source)
     while ((progress = snapshot_reader_step(reader, &visitor, CHECK_ROWS)) == SNAPSHOT_MORE) {
     }
     if (progress != SNAPSHOT_DONE) {
-        s->error = arena_printf(
-            s->arena, "what the server sent can not be restored: %s (- in place of a name writes it as it is)",
-            snapshot_reader_reason(reader));
+        s->error = arena_printf(s->arena,
+                                "the snapshot from the server cannot be restored: %s (to save it anyway, pass - as the "
+                                "file name and redirect standard output)",
+                                snapshot_reader_reason(reader));
     }
     snapshot_reader_free(reader);
 }

@@ -1,5 +1,5 @@
-/* snapshot status and snapshot restore as etcdctl had them until 3.5, and as guides on the web still give them: what
- * kedgeutl does, under the old names. */
+/* The snapshot status and snapshot restore commands, which run kedgeutl's code. etcdctl had them until 3.5, and many
+ * guides still use them. */
 #include "cmd/kedgectl/verbs.h"
 #include "cmd/kedgeutl/commands.h"
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* Queries the status of each endpoint and picks the member to take a snapshot from. */
 #include "cmd/kedgectl/snapshot/snapshot_source.h"
 
 #include "base/check.h"
@@ -73,7 +74,7 @@ static const char *choose(struct source *sources, size_t count, struct source **
             continue;
         }
         if (s->header == NULL || (cluster != 0 && s->header->cluster_id != cluster)) {
-            return "the endpoints are not of one cluster: name those of the one that the snapshot is to be of";
+            return "the endpoints belong to different clusters: pass only the endpoints of the cluster to back up";
         }
         cluster = s->header->cluster_id;
         index = s->raftappliedindex > index ? s->raftappliedindex : index;

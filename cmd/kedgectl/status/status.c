@@ -1,5 +1,5 @@
-/* status: one sentence about the whole cluster, the worst first, with the command to type next; then the evidence. It needs
- * no quorum, and works with an etcd as well, which tells less of itself. */
+/* The status command: prints a one-line health summary of the cluster, the command to run next, and the details of
+ * each member. It needs no quorum. It also works with etcd, which reports fewer details. */
 #include "cmd/kedgectl/status/status.h"
 #include "base/os/clock.h"
 #include "base/text/gojson.h"
@@ -64,7 +64,7 @@ static void ask_other_server(const struct session *s, struct client *client, str
     Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     const struct session_call what = {MAINTENANCE_STATUS, true, s->timeout_ms};
     ProtobufCMessage *response;
-    if (answer->error == NULL || strstr(answer->error, "Unimplemented") == NULL) {
+    if (answer->code != GRPC_UNIMPLEMENTED) {
         return;
     }
     answer->error = session_unary_on(s, client, &answer->arena, &what, &request.base,
@@ -126,14 +126,15 @@ static void try_a_read(struct session *s, Kedgepb__Overview *overview)
     ProtobufCMessage *response;
     read.key = session_bytes("health");
     uint64_t begun_ns = clock_monotonic_ns();
-    const char *error = session_unary(s, &get, &read.base, &etcdserverpb__range_response__descriptor, &response);
+    enum grpc_code code;
+    const char *error = session_unary_code(s, s->client, &s->call->arena, &get, &read.base,
+                                           &etcdserverpb__range_response__descriptor, &response, &code);
     uint64_t took_ms = (clock_monotonic_ns() - begun_ns) / 1000000;
-    bool fails = error != NULL && strstr(error, "permission denied") == NULL;
+    bool fails = error != NULL && code != GRPC_PERMISSION_DENIED;
     if (fails || took_ms >= SLOW_MS) {
         overview->healthy = false;
-        overview->sentence =
-            fails ? arena_printf(&s->call->arena, "A read through the quorum fails: %s.", error)
-                  : arena_printf(&s->call->arena, "A read through the quorum took %" PRIu64 " ms.", took_ms);
+        overview->sentence = fails ? arena_printf(&s->call->arena, "A linearizable read failed: %s.", error)
+                                   : arena_printf(&s->call->arena, "A linearizable read took %" PRIu64 " ms.", took_ms);
         overview->next = (char *)(uintptr_t) "grep -E 'slow fdatasync|took too long|on time' in the members' logs";
     }
 }
@@ -171,14 +172,14 @@ int verb_status(struct cli_call *call)
     struct session s;
     Kedgepb__Overview overview;
     if (call->arg_count != 0) {
-        return cli_fail(CLI_BAD_ARGS, "status takes no arguments; endpoint status is about single servers");
+        return cli_fail(CLI_BAD_ARGS, "status takes no arguments; use endpoint status for individual servers");
     }
     int status = session_open(&s, call);
     if (status != 0) {
         return status;
     }
     const char *error = status_look(&s, &call->arena, &overview);
-    const char *silent = client_connected(s.client) == NULL ? "no member answers at --endpoints: " : "";
+    const char *silent = client_connected(s.client) == NULL ? "no member is reachable at --endpoints: " : "";
     status = error == NULL ? print(&s.printer, &overview) : cli_fail(CLI_ERROR, "%s%s", silent, error);
     return session_end(&s, status);
 }

@@ -1,4 +1,5 @@
-/* top: who fills the store, who floods it, who is there. Printed once; on a terminal it goes on. */
+/* The top command: shows storage usage, request rates and clients. It refreshes on a terminal and prints once
+ * otherwise. */
 #include "cmd/kedgectl/status/top.h"
 #include "base/os/clock.h"
 #include "base/text/gotext.h"
@@ -116,8 +117,7 @@ static void draw(const struct top *top, const struct answers *answers)
         size = (struct winsize){.ws_row = 24, .ws_col = 80};
     }
     buffer_printf(&out, "\033[H\033[J%.*s\n", size.ws_col,
-                  missing != NULL ? missing
-                                  : "1 members  2 keys  3 clients  4 watchers  5 events  s: another order  q: end");
+                  missing != NULL ? missing : "1 members  2 keys  3 clients  4 watchers  5 events  s: sort  q: quit");
     print(top, answers, &(struct top_screen){&out, &arena, size.ws_row - 4U, size.ws_col});
     fwrite(out.data, 1, out.len, stdout);
     fflush(stdout);
@@ -191,12 +191,12 @@ static int settle(struct top *top, struct cli_call *call)
     const char *by = cli_string(call, "by");
     top->page = find_page(by);
     if (top->page == NULL) {
-        return cli_fail(CLI_BAD_ARGS, "--by is bytes, keys, writes, reads, clients, watchers or events, not %s",
+        return cli_fail(CLI_BAD_ARGS, "--by must be bytes, keys, writes, reads, clients, watchers or events, not %s",
                         gotext_quoted(&call->arena, by));
     }
     if (call->arg_count > 1 || depth < 0 || depth > 100 || cli_number(call, "interval") < 100000000) {
         return cli_fail(CLI_BAD_ARGS,
-                        "top takes one prefix at most, a --depth of 0 to 100, an --interval of 100ms or more");
+                        "top takes at most one prefix, a --depth of 0 to 100, and an --interval of at least 100ms");
     }
     return 0;
 }

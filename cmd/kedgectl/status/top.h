@@ -1,19 +1,19 @@
-/* What top shows, a file for each kind of lines: top_groups.c has groups of keys, top_members.c what only the members
- * know: how they are, who is connected, who watches, what has happened. */
+/* The views of top. top_groups.c shows groups of keys. top_members.c shows per-member data: health, clients,
+ * watchers and events. */
 #ifndef CMD_KEDGECTL_STATUS_TOP_H
 #define CMD_KEDGECTL_STATUS_TOP_H
 
 #include "cmd/common/session.h"
 
-/* One answer. Rates come from two of them. */
+/* One sample. Rates are computed from two samples. */
 struct top_answer {
     const ProtobufCMessage *message; /* NULL: there is none */
-    const char *missing;             /* what is not in it, and why; NULL = nothing */
+    const char *missing;             /* which data is missing, and why; NULL = none */
     uint64_t at_ns;
-    struct arena arena; /* in which all of it lies */
+    struct arena arena; /* owns all of the above */
 };
 
-/* Where lines are printed; on a terminal only as much as it has room for. */
+/* The output area. On a terminal, output is clipped to the window. */
 struct top_screen {
     struct buffer *out;
     struct arena *arena;
@@ -27,25 +27,25 @@ struct top {
     size_t endpoint_count;
 };
 
-/* before: the answer before, or the same one. */
+/* `before` is the previous sample, or the same one if there is none. */
 typedef void top_print(const struct top *top, const struct top_answer *now, const struct top_answer *before,
                        const struct top_screen *screen);
 
-/* begin and ask: NULL, or what is in the way. */
+/* One view. `begin` and `ask` return NULL or an error message. */
 struct top_page {
-    char key;                              /* that brings it on a terminal */
+    char key;                              /* selects the view on a terminal */
     const char *by;                        /* --by; NULL = only a terminal has it */
-    bool has_rates;                        /* one answer alone has less to say */
-    const char *(*begin)(struct top *top); /* before each question; what it finds out stays. May be NULL */
+    bool has_rates;                        /* needs two samples */
+    const char *(*begin)(struct top *top); /* runs before each sample; its results persist. May be NULL */
     const char *(*ask)(struct top *top, struct top_answer *answer);
     top_print *print;
 };
 
-/* Groups of keys are one page in four orders, those of Kedgepb__UsageRequest__Order. */
+/* The keys view has four entries, one for each Kedgepb__UsageRequest__Order. */
 extern const struct top_page top_groups[], top_members[];
 enum { TOP_GROUPS = 4, TOP_MEMBERS = 4 };
 
-/* Seconds between the two; 0 = they are the same. */
+/* Returns the seconds between two samples, or 0 if they are the same. */
 static inline double top_seconds(const struct top_answer *now, const struct top_answer *before)
 {
     return (double)(now->at_ns - before->at_ns) / 1e9;

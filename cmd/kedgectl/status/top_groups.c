@@ -1,4 +1,4 @@
-/* top, by groups of keys: who fills the store, and who floods it. */
+/* The keys view of top: size, write rate and read rate for each group of keys. */
 #include "base/text/human.h"
 #include "cmd/kedgectl/status/top.h"
 #include "cmd/kedgectl/status/usage.h"

@@ -1,4 +1,4 @@
-/* top, by what only the members know: all of them are asked. */
+/* The views of top that query every member: members, clients, watchers and events. */
 #include "base/text/human.h"
 #include "cmd/common/endpoints.h"
 #include "cmd/kedgectl/status/status.h"
@@ -86,14 +86,14 @@ static const char *ask_activity(struct top *top, struct top_answer *answer)
                                                NULL,
                                                true};
     struct endpoint_answer *answers = endpoints_ask(&top->s, top->endpoints, top->endpoint_count, &question);
-    const char *error = "no member has an address for clients";
+    const char *error = "no member has a client URL";
     kedgepb__activity_response__init(all);
     for (size_t i = 0; i < top->endpoint_count; i++) {
         const Kedgepb__ActivityResponse *one = (const Kedgepb__ActivityResponse *)answers[i].response;
         if (answers[i].error != NULL) {
             error = answers[i].error;
             answer->missing =
-                arena_printf(&answer->arena, "What %s knows is missing (%s)", answers[i].endpoint, answers[i].error);
+                arena_printf(&answer->arena, "Data from %s is missing (%s)", answers[i].endpoint, answers[i].error);
         } else if (!is_there(answers, i)) {
             all->header = one->header;
             add(&answer->arena, all, one);

@@ -187,7 +187,7 @@ static int finish(const struct undelete *u, const char *error)
 {
     size_t remaining = undelete_count(&u->keys, UNDELETE_MISSING), large = undelete_count(&u->keys, UNDELETE_TOO_LARGE);
     if (error != NULL) {
-        return cli_fail(strcmp(error, UNDELETE_INTERRUPTED) == 0 ? CLI_INTERRUPTED : CLI_ERROR,
+        return cli_fail(u->interrupted ? CLI_INTERRUPTED : CLI_ERROR,
                         "%s\nStopped with %zu key%s left. To continue, run the command again%s", error, remaining,
                         plural(remaining),
                         u->deleted_at == 0 ? ""

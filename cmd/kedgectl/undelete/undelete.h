@@ -44,6 +44,7 @@ struct undelete {
     int64_t revision;         /* the values are those of this revision */
     int64_t deleted_at;       /* the revision of the deletion; 0 = not known, or several */
     int64_t earlier_deletion; /* the deletion before that one; 0 = none was seen */
+    bool interrupted;         /* a signal stopped undelete_write */
 };
 
 /* --- undelete_keys.c ---------------------------------------------------------------------------------------------- */
@@ -77,6 +78,5 @@ int undelete_find_in_backup(struct undelete *u);
 int undelete_check_leases(struct undelete *u);
 /* Restores the missing keys. NULL, or why it stopped early. */
 const char *undelete_write(struct undelete *u);
-#define UNDELETE_INTERRUPTED "interrupted"
 
 #endif

@@ -171,9 +171,11 @@ static int ask_history(struct undelete *u, struct bytes start, struct bytes end,
     request.since = u->aim.time_s;
     request.limit = HISTORY_LIMIT;
     *split = (struct bytes){0};
-    const char *error = session_unary_on(&u->session, u->session.client, &arena, &what, &request.base,
-                                         &kedgepb__history_response__descriptor, (ProtobufCMessage **)&response);
-    if (error != NULL && strstr(error, grpc_code_name(GRPC_UNIMPLEMENTED)) != NULL) {
+    enum grpc_code code;
+    const char *error =
+        session_unary_code(&u->session, u->session.client, &arena, &what, &request.base,
+                           &kedgepb__history_response__descriptor, (ProtobufCMessage **)&response, &code);
+    if (code == GRPC_UNIMPLEMENTED) {
         error = "this server does not record the time of changes (etcd does not)";
     } else if (error == NULL && response->more && end.len == 0) {
         error = arena_printf(&arena, "one key has changed more than %d times since then", HISTORY_LIMIT);

@@ -86,15 +86,18 @@ static int get(struct undelete *u, struct arena *arena, Etcdserverpb__RangeReque
 {
     const struct session_call what = {KV_RANGE, true, u->session.timeout_ms};
     for (;; request->limit /= 2) {
-        const char *error = session_unary_on(&u->session, u->session.client, arena, &what, &request->base,
-                                             &etcdserverpb__range_response__descriptor, (ProtobufCMessage **)out);
+        enum grpc_code code;
+        const char *error =
+            session_unary_code(&u->session, u->session.client, arena, &what, &request->base,
+                               &etcdserverpb__range_response__descriptor, (ProtobufCMessage **)out, &code);
         if (error == NULL) {
             return CLI_OK;
         }
+        /* OutOfRange also means a future revision, so only etcd's text identifies a compaction. */
         if (strcmp(error, error_text(ERR_COMPACTED)) == 0) {
             return undelete_fail_compacted(u, request->revision);
         }
-        if (request->limit <= 1 || strstr(error, "larger than max") == NULL) {
+        if (request->limit <= 1 || !session_message_too_large(code, error)) {
             return cli_fail(CLI_ERROR, "%s", error);
         }
     }

@@ -82,7 +82,8 @@ static void add_guarded_put(struct arena *arena, Etcdserverpb__TxnRequest *txn, 
 }
 
 /* NULL or the error. The guards make it safe to send the transaction again after a lost connection. */
-static const char *send_txn(struct undelete *u, struct undelete_key **keys, size_t count, bool *succeeded)
+static const char *send_txn(struct undelete *u, struct undelete_key **keys, size_t count, bool *succeeded,
+                            enum grpc_code *code)
 {
     const struct session_call what = {KV_TXN, true, u->session.timeout_ms};
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
@@ -95,14 +96,16 @@ static const char *send_txn(struct undelete *u, struct undelete_key **keys, size
     for (size_t i = 0; i < count; i++) {
         add_guarded_put(&arena, &txn, keys[i]);
     }
-    const char *error = session_unary_on(&u->session, u->session.client, &arena, &what, &txn.base,
-                                         &etcdserverpb__txn_response__descriptor, (ProtobufCMessage **)&response);
+    const char *error =
+        session_unary_code(&u->session, u->session.client, &arena, &what, &txn.base,
+                           &etcdserverpb__txn_response__descriptor, (ProtobufCMessage **)&response, code);
     *succeeded = error == NULL && response->succeeded;
     error = error == NULL ? NULL : arena_printf(u->arena, "%s", error);
     arena_free(&arena);
     return error;
 }
 
+/* etcd's errors share a few gRPC codes, so on the wire only their exact text tells them apart. */
 static bool is_error(const char *text, int error)
 {
     return text != NULL && strcmp(text, error_text(error)) == 0;
@@ -112,9 +115,10 @@ static bool is_error(const char *text, int error)
 static const char *write_batch(struct undelete *u, struct undelete_key **keys, size_t count)
 {
     bool succeeded;
-    const char *error = send_txn(u, keys, count, &succeeded);
+    enum grpc_code code;
+    const char *error = send_txn(u, keys, count, &succeeded, &code);
     bool too_large = is_error(error, ERR_REQUEST_TOO_LARGE) || is_error(error, ERR_TOO_MANY_OPS) ||
-                     (error != NULL && strstr(error, "larger than max") != NULL);
+                     session_message_too_large(code, error);
     bool lease_lost = is_error(error, ERR_LEASE_NOT_FOUND);
     if (error != NULL && !too_large && !lease_lost) {
         return error;
@@ -181,7 +185,8 @@ const char *undelete_write(struct undelete *u)
             break;
         }
         undelete_progress(u, "Restored %zu of %zu keys", done, total);
-        error = interrupted ? UNDELETE_INTERRUPTED : write_batch(u, batch, count);
+        u->interrupted = interrupted != 0;
+        error = u->interrupted ? "interrupted" : write_batch(u, batch, count);
         done += count;
     }
     signals_release(on_signal);

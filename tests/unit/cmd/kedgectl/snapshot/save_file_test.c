@@ -139,7 +139,7 @@ static void test_only_a_plain_file_is_replaced(void **state)
 {
     struct save_file f;
     (void)state;
-    assert_non_null(strstr(save_file_open(&f, &arena, folder), "is not a plain file"));
+    assert_non_null(strstr(save_file_open(&f, &arena, folder), "is not a regular file"));
     assert_non_null(strstr(save_file_open(&f, &arena, "/dev/null/file"), "not a directory"));
     assert_int_equal(mkdir(part, 0700), 0);
     assert_non_null(strstr(save_file_open(&f, &arena, path), "is a directory"));
