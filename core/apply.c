@@ -33,7 +33,7 @@ static bool begin(struct core *core)
     if (entry == NULL) {
         return false;
     }
-    CHECK(entry->type != RAFT_ENTRY_CONF_CHANGE_V2, "entry %llu: etcd proposes no such change",
+    CHECK(entry->type != RAFT_ENTRY_CONF_CHANGE_V2, "entry %llu: invalid configuration change that etcd never proposes",
           (unsigned long long)entry->index);
     core->apply.data = entry->data == NULL ? NULL : shared_ref(entry->data);
     core->apply.entry = (struct kv_apply){

@@ -20,7 +20,7 @@ static void check_reads(const struct core *core)
     list_each(node, &core->reads.batches)
     {
         const struct core_read_batch *batch = container_of(node, struct core_read_batch, node);
-        CHECK(!(batch->asked && batch->answered), "an answered question is still asked");
+        CHECK(!(batch->asked && batch->answered), "a completed read index request is still pending");
         requests += batch_requests(batch);
         asked += batch->asked;
     }
@@ -46,7 +46,7 @@ static void check_proposals(const struct core *core)
     list_each(node, &core->proposals.timeouts)
     {
         uint64_t expires_ms = container_of(node, struct core_request, node)->expires_ms;
-        CHECK(before <= expires_ms, "a proposal waits behind one with more time");
+        CHECK(before <= expires_ms, "a proposal is queued after one with a later deadline");
         before = expires_ms;
     }
 }

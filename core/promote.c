@@ -49,9 +49,10 @@ static void promoted(struct core_promote *promote)
     }
 }
 
+/* etcd answers 412 for both errors, so its response text is the only thing that tells them apart. */
 static bool says(struct bytes text, int error)
 {
-    const char *words = strstr(error_text(error), ": ") + 2; /* without "etcdserver": pages say "membership" too */
+    const char *words = strstr(error_text(error), ": ") + 2; /* skip the prefix: it may also be "membership" */
     return memmem(text.data, text.len, words, strlen(words)) != NULL;
 }
 

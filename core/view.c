@@ -99,7 +99,7 @@ static void opened(struct core_job *job)
     }
     /* The store ends the member itself when it meets damage; this is for stores that do not (tests). */
     int error = read_facts(view);
-    CHECK(error != 0 || view->at.index >= view->index, "a view at %llu, wanted was %llu",
+    CHECK(error != 0 || view->at.index >= view->index, "snapshot view is at index %llu, expected %llu",
           (unsigned long long)view->at.index, (unsigned long long)view->index);
     view->progress_ms = view->core->now_ms;
     view->opened(view, view->core->stopping ? ERR_STOPPED : error);

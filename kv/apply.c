@@ -29,7 +29,7 @@ static void decoded(struct kv_apply *apply, const ProtobufCMessage *message, con
     apply->state = STATE_START;
     if (message == NULL) {
         bool v2 = apply_v2_read(apply->data, apply->arena, &apply->request);
-        CHECK(v2, "entry %llu is no request: %s at byte %zu", (unsigned long long)apply->index, fault->reason,
+        CHECK(v2, "entry %llu is not a valid request: %s at byte %zu", (unsigned long long)apply->index, fault->reason,
               fault->offset);
         return;
     }
@@ -71,7 +71,7 @@ static void begin_conf_change(struct kv_apply *apply)
 {
     const Raftpb__ConfChange *change =
         (const Raftpb__ConfChange *)pb_unpack(&raftpb__conf_change__descriptor, apply->data, apply->arena, NULL);
-    CHECK(change != NULL, "entry %llu is no conf change", (unsigned long long)apply->index);
+    CHECK(change != NULL, "entry %llu is not a valid configuration change", (unsigned long long)apply->index);
     apply->request_id = change->id;
     apply->work = (void *)change;
 }
@@ -398,7 +398,7 @@ static int start_allowed(struct kv *kv, struct kv_apply *apply)
     if (r->lease_checkpoint != NULL) {
         return start_checkpoint(kv, apply);
     }
-    CHECK(r->range != NULL, "entry %llu holds no request that is known", (unsigned long long)apply->index);
+    CHECK(r->range != NULL, "entry %llu contains an unknown request type", (unsigned long long)apply->index);
     return KV_DONE; /* a range in the log changes nothing, and no member of today waits for one */
 }
 
@@ -555,7 +555,7 @@ static void finish(struct kv *kv, struct kv_apply *apply)
 
 int kv_apply_step(struct kv *kv, struct kv_apply *apply, size_t budget)
 {
-    CHECK(kv->applying, "no entry was begun");
+    CHECK(kv->applying, "no entry is being applied");
     int progress = KV_MORE;
     while (progress == KV_MORE && budget > 0) {
         bool starting = apply->state == STATE_START || apply->state == STATE_JUDGE;

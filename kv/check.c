@@ -14,7 +14,7 @@ static void check_pending_rows(const struct kv *kv)
         for (uint64_t at = first; at < end; at++) {
             struct revision revision = pending_row(p, at)->revision;
             CHECK(revision.main == main && revision.sub == (int64_t)(at - first),
-                  "row %lld/%lld stands where %lld/%llu belongs", (long long)revision.main, (long long)revision.sub,
+                  "found record %lld/%lld, expected %lld/%llu", (long long)revision.main, (long long)revision.sub,
                   (long long)main, (unsigned long long)(at - first));
         }
     }
@@ -26,7 +26,7 @@ static void check_pending(const struct kv *kv)
     CHECK(p->main_count <= p->end - p->first && (p->main_count == 0) == (p->first == p->end));
     CHECK(p->end - p->first <= (p->rows == NULL ? 0 : p->mask + 1));
     CHECK(p->main_count == 0 || p->first_main + (int64_t)p->main_count - 1 == kv_write_revision(kv),
-          "the last row that waits for the store is of %lld, the newest revision is %lld",
+          "the last pending record has revision %lld, but the newest revision is %lld",
           (long long)(p->first_main + (int64_t)p->main_count - 1), (long long)kv_write_revision(kv));
 }
 
@@ -71,14 +71,15 @@ static void check_compactions(const struct kv *kv)
     for (size_t i = 0; i < c->count; i++) {
         int64_t next = i + 1 < c->count ? c->queue[i + 1].previous : kv->compact_revision;
         CHECK(c->queue[i].previous < c->queue[i].revision && c->queue[i].revision == next,
-              "a compaction at %lld is followed by one from %lld on", (long long)c->queue[i].revision, (long long)next);
+              "a compaction at %lld is followed by one that starts at %lld", (long long)c->queue[i].revision,
+              (long long)next);
     }
 }
 
 static void check_purge(const struct kv *kv)
 {
     const struct bulk_delete *p = &kv->purge;
-    CHECK((p->main == 0) == (p->batch == NULL), "a purge and its batch go together");
+    CHECK((p->main == 0) == (p->batch == NULL), "a bulk delete and its batch must exist together");
     CHECK(p->main == 0 || (p->main <= kv->revision && p->sub <= p->keys));
 }
 
@@ -92,7 +93,7 @@ static void check_tally(const struct kv *kv)
         index_digest_join(&stored, &container_of(node, struct batch, node)->digest);
     }
     index_digest_join(&now, &kv->compactions.dropped);
-    CHECK(index_digest_same(&stored, &now), "the store's rows were tallied as %llu changes, the index has %llu",
+    CHECK(index_digest_same(&stored, &now), "the digest of the backend counts %llu changes, the index has %llu",
           (unsigned long long)stored.changes, (unsigned long long)now.changes);
 }
 
@@ -102,7 +103,7 @@ static void check_pins(const struct kv *kv)
     list_each(node, &kv->pins)
     {
         int64_t revision = container_of(node, struct kv_pin, node)->revision;
-        CHECK(before <= revision, "the pin at %lld stands behind the one at %lld", (long long)revision,
+        CHECK(before <= revision, "the pin at %lld is listed after the one at %lld", (long long)revision,
               (long long)before);
         before = revision;
     }

@@ -68,7 +68,7 @@ static void change_all(struct raft_conf_state *c, const struct raft_conf_change_
 /* Raft thesis 4.3: from here on decisions need a majority of the old members and one of the new. */
 static void enter_joint(struct raft_conf_state *c, const struct raft_conf_change_v2 *change)
 {
-    CHECK(!joint(c), "a joint configuration within one");
+    CHECK(!joint(c), "nested joint configuration");
     CHECK(c->voters.count > 0);
     for (size_t i = 0; i < c->voters.count; i++) {
         raft_ids_add(&c->voters_outgoing, c->voters.ids[i]);

@@ -397,7 +397,7 @@ static void start_survey(struct backup_run *run);
 
 static void start_fork(struct backup_run *run)
 {
-    log_warn("the destination holds another history of this cluster's lineage; starting a new lineage",
+    log_warn("the destination holds a diverged history of this cluster's lineage; starting a new lineage",
              log_hex("lineage", run->writer.manifest.lineage.id),
              log_str("cause", "the data directory was copied, or rolled back to an earlier state"));
     run->phase = PHASE_FORK;
@@ -457,7 +457,7 @@ static void surveyed(struct backup_job *job)
         return;
     }
     if (run->slot_taken) {
-        log_info("the backup for this slot exists already", log_str("name", run->writer.manifest.name));
+        log_info("the backup for this slot already exists", log_str("name", run->writer.manifest.name));
         note_success(run);
         report_end(run, NULL);
         settle(run);

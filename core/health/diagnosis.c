@@ -219,30 +219,31 @@ static bool no_leader(const struct look *look)
         return false;
     }
     if (look->voters == 0) {
-        return say(look, "This member knows no other yet: it waits for the cluster that it joins.",
-                   "is it reached at its peer URL? kedgectl member list, asked of the others");
+        return say(look, "This member does not know any other member yet: it is waiting to join the cluster.",
+                   "check that the other members can reach its peer URL: run kedgectl member list against them");
     }
     const char *since = for_how_long(look), *away = those(look, silent_voter, &count);
     if (look->answered < look->needed) {
         return say(look,
-                   sentence(look, "No leader%s: %s %s not answer, and %zu of %zu members are needed.", since, away,
-                            count == 1 ? "does" : "do", look->needed, look->voters),
-                   "start them; if they are lost for good: docs/guides/troubleshooting.md, no leader");
+                   sentence(look, "No leader%s: %s %s not answering, and a quorum needs %zu of %zu members.", since,
+                            away, count == 1 ? "is" : "are", look->needed, look->voters),
+                   "start the members that are down; if they are permanently lost, see \"No leader\" in "
+                   "docs/guides/troubleshooting.md");
     }
     const struct diagnosis_member *alone = loneliest(look, &most);
     if (alone != NULL) {
         return say(
             look,
-            sentence(look, "No leader%s: %s does not reach %s.", since, name_of(alone), unreached(look, alone, &count)),
-            "look at the network between their peer URLs: kedgectl member list");
+            sentence(look, "No leader%s: %s cannot reach %s.", since, name_of(alone), unreached(look, alone, &count)),
+            "check the network between their peer URLs: kedgectl member list");
     }
     const char *slow = those(look, slow_disk_of_voter, &count);
     if (count > 0 && look->answered - count < look->needed) {
-        return say(look, sentence(look, "No leader%s: the disk of %s hangs.", since, slow),
-                   "look at these disks: dmesg, iostat -x");
+        return say(look, sentence(look, "No leader%s: the disk is stalled on %s.", since, slow),
+                   "check these disks: dmesg, iostat -x");
     }
-    return say(look, sentence(look, "No leader%s, though all reach each other: they elect one.", since),
-               "if it stays so: grep -E 'election|campaign' in the members' logs");
+    return say(look, sentence(look, "No leader%s: all members are reachable and an election is in progress.", since),
+               "if this persists, run grep -E 'election|campaign' on the members' logs");
 }
 
 static const struct diagnosis_member *alarmed(const struct look *look, int32_t type)
@@ -263,8 +264,11 @@ static const struct diagnosis_member *alarmed(const struct look *look, int32_t t
 static bool corrupt(const struct look *look)
 {
     const struct diagnosis_member *m = alarmed(look, ETCDSERVERPB__ALARM_TYPE__CORRUPT);
-    return m != NULL && say(look, sentence(look, "Writes are refused: %s holds other data than the rest.", name_of(m)),
-                            "kedgectl endpoint hashkv --cluster");
+    return m != NULL &&
+           say(look,
+               sentence(look, "Writes are rejected: %s's data differs from the other members' (CORRUPT alarm).",
+                        name_of(m)),
+               "kedgectl endpoint hashkv --cluster");
 }
 
 static bool no_space(const struct look *look)
@@ -276,27 +280,27 @@ static bool no_space(const struct look *look)
     }
     const char *full = those(look, full_disk, &count);
     if (count > 0) {
-        return say(look, sentence(look, "Writes are refused: the disk of %s is full.", full),
-                   "make room on it; writes go on by themselves then");
+        return say(look, sentence(look, "Writes are rejected: the disk is full on %s.", full),
+                   "free up disk space; writes then resume automatically");
     }
     bool quota = first(look, at_quota) != NULL;
     return say(look,
-               quota ? sentence(look, "Writes are refused: the store of %s has reached its quota.",
+               quota ? sentence(look, "Writes are rejected: the database of %s has reached its quota.",
                                 name_of(first(look, at_quota)))
-                     : sentence(look, "Writes are refused: the alarm NOSPACE of %s is on.", name_of(m)),
-               quota ? "kedgectl top says what fills it; docs/guides/troubleshooting.md, no space"
-                     : "kedgectl alarm disarm, if there is room again");
+                     : sentence(look, "Writes are rejected: the NOSPACE alarm is active for %s.", name_of(m)),
+               quota ? "kedgectl top shows what uses the space; see \"No space\" in docs/guides/troubleshooting.md"
+                     : "run kedgectl alarm disarm once there is free space again");
 }
 
 static const char *normally(const struct look *look, const Kedgepb__Pace *pace)
 {
-    return pace == NULL || pace->normal_ms <= 0 ? "" : sentence(look, " (normal: %.3g)", pace->normal_ms);
+    return pace == NULL || pace->normal_ms <= 0 ? "" : sentence(look, " (normally %.3g ms)", pace->normal_ms);
 }
 
-/* "the disk of b needs 410 ms to sync (normal: 2)" */
+/* "the disk of b takes 410 ms to sync (normally 2 ms)" */
 static const char *disk_needs(const struct look *look, const struct diagnosis_member *m)
 {
-    return sentence(look, "the disk of %s needs %.0f ms to sync%s", name_of(m), sync_ms(m),
+    return sentence(look, "the disk of %s takes %.0f ms to sync%s", name_of(m), sync_ms(m),
                     normally(look, m->said->syncs));
 }
 
@@ -369,19 +373,19 @@ static bool slow_writes(const struct look *look)
     }
     if (disk != NULL) {
         return say(look, sentence(look, "Writes take %.0f ms: %s.", ms, disk_needs(look, disk)),
-                   "look at this disk: iostat -x; who else writes to it?");
+                   "check this disk with iostat -x, and look for other processes that write to it");
     }
     if (flooded) {
         return say(look,
-                   sentence(look, "Writes take %.0f ms: there are %.0f a second to %s.", ms, flood->writes_per_s,
+                   sentence(look, "Writes take %.0f ms: %.0f writes per second go to %s.", ms, flood->writes_per_s,
                             group_of(look, flood)),
-                   "kedgectl top says who it is; kedgectl quota set stops new keys");
+                   "kedgectl top shows which clients are writing; kedgectl quota set blocks new keys");
     }
     if (leader_changes(look)) {
         return false;
     }
-    return say(look, sentence(look, "Writes take %.0f ms, and no disk is slow: look at the network.", ms),
-               "etcd_network_peer_round_trip_time_seconds on /metrics");
+    return say(look, sentence(look, "Writes take %.0f ms, but no disk is slow: check the network.", ms),
+               "check etcd_network_peer_round_trip_time_seconds on /metrics");
 }
 
 static bool missing(const struct look *look)
@@ -390,8 +394,8 @@ static bool missing(const struct look *look)
     const char *who = those(look, silent, &count);
     return count > 0 &&
            say(look,
-               sentence(look, "The cluster works without %s, which %s not answer.", who, count == 1 ? "does" : "do"),
-               "look at its log, and start it");
+               sentence(look, "The cluster is available, but %s %s not answering.", who, count == 1 ? "is" : "are"),
+               "check the member's log, and start it");
 }
 
 static bool torn(const struct look *look)
@@ -404,32 +408,35 @@ static bool torn(const struct look *look)
     }
     const char *whom = unreached(look, m, &count);
     return say(look,
-               count == 0 ? sentence(look, "%s has no leader, though the others have one.", name_of(m))
-                          : sentence(look, "%s does not reach %s.", name_of(m), whom),
-               "look at the network between their peer URLs: kedgectl member list");
+               count == 0 ? sentence(look, "%s has no leader, but the other members have one.", name_of(m))
+                          : sentence(look, "%s cannot reach %s.", name_of(m), whom),
+               "check the network between their peer URLs: kedgectl member list");
 }
 
 static bool full(const struct look *look)
 {
     size_t count;
     const char *who = those(look, full_disk, &count);
-    return count > 0 && say(look, sentence(look, "The disk of %s is full; the others go on without it.", who),
-                            "make room on it; it catches up by itself");
+    return count > 0 &&
+           say(look, sentence(look, "The disk is full on %s; the other members continue to accept writes.", who),
+               "free up disk space; the member then catches up automatically");
 }
 
 static bool slow(const struct look *look)
 {
     const struct diagnosis_member *m = first(look, slow_disk);
-    return m != NULL && say(look, sentence(look, "Writes are quick still, but %s.", disk_needs(look, m)),
-                            "look at this disk: iostat -x; who else writes to it?");
+    return m != NULL && say(look, sentence(look, "Writes are still fast, but %s.", disk_needs(look, m)),
+                            "check this disk with iostat -x, and look for other processes that write to it");
 }
 
 static bool late(const struct look *look)
 {
     size_t count;
     const char *who = those(look, behind, &count);
-    return count > 0 && say(look, sentence(look, "%s: thousands of changes behind the others.", who),
-                            "kedgectl endpoint status --cluster -w table");
+    return count > 0 &&
+           say(look,
+               sentence(look, "%s %s thousands of entries behind the other members.", who, count == 1 ? "is" : "are"),
+               "kedgectl endpoint status --cluster -w table");
 }
 
 static bool filling(const struct look *look)
@@ -442,16 +449,17 @@ static bool filling(const struct look *look)
             flood != NULL) {
             return say(look,
                        sentence(look,
-                                "%s fills the store: %.0f new keys a second, and the quota is reached in %" PRIu64
+                                "%s fills the store at %.0f new keys per second: the quota will be reached in %" PRIu64
                                 " minutes.",
                                 group_of(look, flood), f->new_keys_per_s, f->full_in_s / 60 + 1),
-                       "kedgectl top says more; kedgectl quota set stops new keys there");
+                       "kedgectl top shows details; kedgectl quota set blocks new keys under that prefix");
         }
     }
-    return m != NULL && say(look,
-                            sentence(look, "The store of %s is nearly at its quota: %.0f %% of it.", name_of(m),
-                                     100 * (double)m->said->size / (double)m->said->quota),
-                            "kedgectl top says what fills it; docs/guides/troubleshooting.md, no space");
+    return m != NULL &&
+           say(look,
+               sentence(look, "The database of %s is close to its quota: %.0f%% used.", name_of(m),
+                        100 * (double)m->said->size / (double)m->said->quota),
+               "kedgectl top shows what uses the space; see \"No space\" in docs/guides/troubleshooting.md");
 }
 
 static bool restless(const struct look *look)
@@ -463,7 +471,7 @@ static bool restless(const struct look *look)
     }
     return changes >= MANY_LEADERS &&
            say(look, sentence(look, "The leader changed %" PRIu32 " times in ten minutes.", changes),
-               "the events say when; grep -E 'late|slow|lost' in the members' logs");
+               "the events show when; run grep -E 'late|slow|lost' on the members' logs");
 }
 
 static bool clocks(const struct look *look)
@@ -474,9 +482,9 @@ static bool clocks(const struct look *look)
     }
     int64_t off_ms = clock_off_ms(look, m);
     return say(look,
-               sentence(look, "The clock of %s is %" PRId64 " s %s the others'.", name_of(m),
+               sentence(look, "The clock of %s is %" PRId64 " s %s the other members' clocks.", name_of(m),
                         (off_ms < 0 ? -off_ms : off_ms) / 1000, off_ms > 0 ? "ahead of" : "behind"),
-               "timedatectl there: is its clock kept by NTP?");
+               "run timedatectl on that host to check that NTP synchronizes its clock");
 }
 
 static bool versions(const struct look *look)
@@ -487,7 +495,7 @@ static bool versions(const struct look *look)
         said = said != NULL && *said->version != '\0' ? said : NULL; /* some say nothing of it */
         if (said != NULL && some != NULL && strcmp(said->version, some->version) != 0) {
             return say(look,
-                       sentence(look, "%s has version %s, and others have %s.", name_of(&look->members[i]),
+                       sentence(look, "%s runs version %s, but other members run %s.", name_of(&look->members[i]),
                                 said->version, some->version),
                        "finish the upgrade");
         }

@@ -61,7 +61,7 @@ void vitals_happened(struct vitals *v, const char *format, ...)
 static const char *name_of(const struct vitals *v, uint64_t id)
 {
     const struct kv_member *member = kv_member(core_kv(v->core), id);
-    return member == NULL || *member->name == '\0' ? "a member without a name" : member->name;
+    return member == NULL || *member->name == '\0' ? "an unnamed member" : member->name;
 }
 
 static void notice_leader(struct vitals *v, const struct raft_status *raft)
@@ -77,7 +77,7 @@ static void notice_leader(struct vitals *v, const struct raft_status *raft)
     if (raft->leader == RAFT_NONE) {
         vitals_happened(v, "there is no leader");
     } else {
-        vitals_happened(v, "%s leads, in term %" PRIu64, name_of(v, raft->leader), raft->term);
+        vitals_happened(v, "%s became leader in term %" PRIu64, name_of(v, raft->leader), raft->term);
     }
 }
 
@@ -90,7 +90,7 @@ static void notice_members(struct vitals *v)
         sum += members[i].id * (2 + members[i].learner);
     }
     if (sum != v->told.members && v->told.members != 0) {
-        vitals_happened(v, "the members have changed: %zu now", count);
+        vitals_happened(v, "membership changed; the member count is now %zu", count);
     }
     v->told.members = sum;
 }
@@ -101,10 +101,10 @@ static void notice_alarms(struct vitals *v, const struct core_stats *stats)
     if (stats->alarm_changes_total != v->told.alarms) {
         bool space = kv_alarm(kv, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
         bool corrupt = kv_alarm(kv, ETCDSERVERPB__ALARM_TYPE__CORRUPT);
-        vitals_happened(v, "%s%s%s", space ? "alarm NOSPACE is on" : "", space && corrupt ? ", " : "",
-                        corrupt ? "alarm CORRUPT is on"
+        vitals_happened(v, "%s%s%s", space ? "the NOSPACE alarm is active" : "", space && corrupt ? ", " : "",
+                        corrupt ? "the CORRUPT alarm is active"
                         : space ? ""
-                                : "no alarm is on any more");
+                                : "all alarms are cleared");
         v->told.alarms = stats->alarm_changes_total;
     }
 }
@@ -117,12 +117,12 @@ static void notice_disk(struct vitals *v, const struct raft_status *raft)
     double waits_ms = since_ms == 0 ? 0 : (double)(core_now_ms(v->core) - since_ms);
     bool slow = diagnosis_slow_disk(ms, waits_ms);
     if (slow && !v->told.slow) {
-        vitals_happened(v, "the log's disk is slow: a sync takes %.0f ms", ms > waits_ms ? ms : waits_ms);
+        vitals_happened(v, "the WAL disk is slow: a sync takes %.0f ms", ms > waits_ms ? ms : waits_ms);
     } else if (!slow && v->told.slow) {
-        vitals_happened(v, "the log's disk is quick again");
+        vitals_happened(v, "the WAL disk is no longer slow");
     }
     if (raft->full != v->told.full) {
-        vitals_happened(v, raft->full ? "the disk is full" : "the disk has room again");
+        vitals_happened(v, raft->full ? "the disk is full" : "the disk has free space again");
     }
     v->told.slow = slow;
     v->told.full = raft->full;
@@ -135,10 +135,10 @@ static void notice_work(struct vitals *v, const struct core_stats *stats)
         vitals_happened(v, "the history was compacted up to revision %" PRId64, compacted);
     }
     if (stats->snapshots_installed_total > v->told.images) {
-        vitals_happened(v, "the store came anew from the leader: this member was far behind");
+        vitals_happened(v, "installed a snapshot from the leader because this member was far behind");
     }
     if (stats->defragments_total > v->told.copies) {
-        vitals_happened(v, "the store's free space was given back");
+        vitals_happened(v, "the database was defragmented");
     }
     v->told.compact_revision = compacted;
     v->told.images = stats->snapshots_installed_total;

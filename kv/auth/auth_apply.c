@@ -74,8 +74,8 @@ static void end_tokens(struct auth *auth, const char *name)
  * a hash with a salt of its own of it. */
 static int password_of(const char *plain, const char *hashed, struct arena *arena, ProtobufCBinaryData *out)
 {
-    CHECK(*plain == '\0' || *hashed != '\0',
-          "an entry has a password that is not hashed: it is of an etcd before 3.6, whose users kedge cannot apply");
+    CHECK(*plain == '\0' || *hashed != '\0', "an entry contains an unhashed password: it was written by etcd before "
+                                             "3.6, and kedge cannot apply such user changes");
     out->len = strlen(hashed);
     out->data = arena_alloc(arena, out->len + 1);
     memcpy(out->data, hashed, out->len);

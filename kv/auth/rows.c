@@ -97,7 +97,7 @@ void auth_rows_free(struct auth_rows *rows)
 void auth_put(struct auth *auth, enum backend_table table, struct bytes name, const ProtobufCMessage *row)
 {
     struct buffer bytes = {0};
-    CHECK(name.len <= BACKEND_NAME_MAX, "a name of %zu bytes: an etcd ends here too", name.len);
+    CHECK(name.len <= BACKEND_NAME_MAX, "a name of %zu bytes is too long; etcd also exits on it", name.len);
     pb_append(&bytes, row);
     auth_set(auth, table, name, buffer_bytes(&bytes));
     auth->store(auth->store_arg, table, name, buffer_bytes(&bytes));
@@ -136,7 +136,7 @@ static ProtobufCMessage *get(const struct auth *auth, enum backend_table table, 
         return NULL;
     }
     ProtobufCMessage *message = pb_unpack(type, arena_copy(arena, shared_bytes(row->value)), arena, NULL);
-    CHECK(message != NULL, "the row of %s was readable when it came in", name);
+    CHECK(message != NULL, "the record of %s can no longer be parsed", name);
     return message;
 }
 

@@ -332,8 +332,8 @@ static int conf_change(struct kv *kv, int type, uint64_t id, struct bytes contex
     if (type != REMOVE_NODE && members_json_read(context, arena, &json) != 0) {
         CHECK(false, "conf change for member %llx has no readable context", (unsigned long long)id);
     }
-    CHECK(type == REMOVE_NODE || json.member.id == id, "conf change for member %llx names another in its context",
-          (unsigned long long)id);
+    CHECK(type == REMOVE_NODE || json.member.id == id,
+          "conf change for member %llx names a different member in its context", (unsigned long long)id);
     struct kv_member *there = member_find(&kv->members, id);
     int error = check_change(kv, type, there, id, &json);
     if (error != 0) {

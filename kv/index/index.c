@@ -269,7 +269,8 @@ const struct index_change *index_change_before(const struct index_key *key, int6
 
 void index_range_delete(struct index *index, const struct index_range *range, int64_t main)
 {
-    CHECK(index->doom.main == INT64_MAX && range->end.len > 0, "a range is doomed already, or this is none");
+    CHECK(index->doom.main == INT64_MAX && range->end.len > 0,
+          "a range tombstone already exists, or the range is empty");
     index->doom = (struct index_range_delete){.range = *range, .main = main};
     index->ring_floor = main;
 }

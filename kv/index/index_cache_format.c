@@ -229,7 +229,7 @@ static bool give(struct index_writing *w, struct buffer *piece)
 
 bool index_writing_step(struct index_writing *w, size_t *budget, struct buffer *piece)
 {
-    CHECK(!w->over, "an image was written already");
+    CHECK(!w->over, "the index cache was already written");
     if (w->walk.last == NULL && w->block.len == 0) {
         index_cache_head(buffer_reserve(piece, INDEX_CACHE_HEAD), w->revision);
         piece->len = INDEX_CACHE_HEAD;

@@ -40,7 +40,7 @@ static struct index_sum check_node(const struct tree_node *node, struct bytes lo
 static uint64_t check_history(const struct index_key *key)
 {
     const struct index_history *history = key->history;
-    CHECK(history != NULL || index_change_live(&key->newest), "no compaction would find a dead key");
+    CHECK(history != NULL || index_change_live(&key->newest), "no compaction would find a deleted key");
     uint64_t changes = 1;
     int64_t before = 0;
     for (uint32_t i = 0; history != NULL && i < history->count; i++) {

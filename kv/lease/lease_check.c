@@ -38,7 +38,7 @@ void lease_check(const struct lease_table *t, bool whole)
 {
     CHECK(t->keys == t->by_key.count);
     CHECK(t->expiries.count <= t->by_id.count && t->checkpoints.count <= t->by_id.count);
-    CHECK(t->primary || t->cursor == NULL, "a member that does not lead gives leases their time");
+    CHECK(t->primary || t->cursor == NULL, "a member that is not the leader tracks lease expiry");
     if (whole) {
         heap_check(&t->expiries);
         heap_check(&t->checkpoints);

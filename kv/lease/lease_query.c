@@ -169,7 +169,7 @@ static void begin_unique(struct lease_query *q)
 
 bool lease_query_step(struct lease_query *q, size_t budget)
 {
-    CHECK(q->table != NULL, "a question to a table that is gone");
+    CHECK(q->table != NULL, "query on a lease table that was freed");
     if (q->stage == STAGE_COPY && (q->keys ? copy_keys(q, &budget) : copy_leases(q, &budget))) {
         begin_sort(q);
     }

@@ -294,7 +294,7 @@ struct backend_overlay *kv_unstored(const struct kv *kv)
 void kv_batch_done(struct kv *kv, int error)
 {
     struct batch *batch = kv->batches.out;
-    CHECK(batch != NULL, "no batch is out");
+    CHECK(batch != NULL, "no batch is being committed");
     CHECK(error == 0 || error == ERR_DISK_FULL, "%s", error_name(error));
     kv->batches.out = NULL;
     if (error != 0) {

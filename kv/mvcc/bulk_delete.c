@@ -124,7 +124,7 @@ static void kill_key(struct kv *kv, struct index_key *key)
 static void end(struct kv *kv)
 {
     struct bulk_delete *p = &kv->purge;
-    CHECK(p->sub == p->keys, "%lld keys were to die, %lld did", (long long)p->keys, (long long)p->sub);
+    CHECK(p->sub == p->keys, "expected to delete %lld keys, deleted %lld", (long long)p->keys, (long long)p->sub);
     index_range_delete_end(kv->index);
     index_walk_end(&p->walk);
     p->main = 0;

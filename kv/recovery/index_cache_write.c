@@ -149,7 +149,7 @@ void kv_index_cache_state(struct kv *kv, const struct kv_cache_chunk *piece, boo
         }
         return;
     }
-    CHECK(l->open, "no image of the index is being made");
+    CHECK(l->open, "the index cache is not being written");
     if (!kept) {
         drop(l);
     } else if (piece->last) {

@@ -80,7 +80,7 @@ struct kv_rows *kv_rows_again(const struct kv *kv)
 const char *kv_rows_wrong(const struct kv_rows *rows)
 {
     bool unlike = rows->expects && !index_digest_same(&rows->digest, &rows->expected);
-    return rows->wrong != NULL ? rows->wrong : unlike ? "the rows of table key are not those of the saved index" : NULL;
+    return rows->wrong != NULL ? rows->wrong : unlike ? "the records of table key do not match the index cache" : NULL;
 }
 
 void kv_rows_free(struct kv_rows *rows)
@@ -157,7 +157,7 @@ const char *load_validate(struct bytes key, struct bytes value, struct row_field
     struct revision revision;
     bool tombstone;
     if (row_revision_get(key, &revision, &tombstone) != 0 || revision.sub > UINT32_MAX) {
-        return "a key of table key is no revision";
+        return "a key in table key is not a valid revision";
     }
     int error = row_decode(value, fields);
     bool bump = error == 0 && value.len == 0 && !tombstone;
@@ -167,7 +167,7 @@ const char *load_validate(struct bytes key, struct bytes value, struct row_field
     if (error != 0 || (fields->key.len == 0 && !bump) ||
         (!tombstone &&
          (fields->mod_revision != revision.main || fields->create_revision <= 0 || fields->version <= 0))) {
-        return "a row of table key does not fit its revision";
+        return "a record in table key does not match its revision";
     }
     *change = (struct index_change){
         .main = revision.main,

@@ -35,39 +35,41 @@ static bool load_row(void *arg, struct bytes key, struct bytes value)
 static bool load_lease(void *arg, struct bytes key, struct bytes value)
 {
     struct opening *o = arg;
-    return lease_load(o->kv->leases, key, value) == 0 || opening_failed(o, "a row is no lease");
+    return lease_load(o->kv->leases, key, value) == 0 || opening_failed(o, "invalid lease record");
 }
 
 static bool load_alarm(void *arg, struct bytes key, struct bytes value)
 {
     struct opening *o = arg;
     (void)value;
-    return alarm_load(&o->kv->alarms, key) == 0 || opening_failed(o, "a row is no alarm");
+    return alarm_load(&o->kv->alarms, key) == 0 || opening_failed(o, "invalid alarm record");
 }
 
 static bool load_member(void *arg, struct bytes key, struct bytes value)
 {
     struct opening *o = arg;
-    return members_load(&o->kv->members, key, value) == 0 || opening_failed(o, "a row is no member");
+    return members_load(&o->kv->members, key, value) == 0 || opening_failed(o, "invalid member record");
 }
 
 static bool load_removed(void *arg, struct bytes key, struct bytes value)
 {
     struct opening *o = arg;
     (void)value;
-    return members_load_removed(&o->kv->members, key) == 0 || opening_failed(o, "a row is no member id");
+    return members_load_removed(&o->kv->members, key) == 0 || opening_failed(o, "invalid member id record");
 }
 
 static bool load_cluster(void *arg, struct bytes key, struct bytes value)
 {
     struct opening *o = arg;
-    return version_load_cluster(&o->kv->versions, key, value) == 0 || opening_failed(o, "a row is no cluster fact");
+    return version_load_cluster(&o->kv->versions, key, value) == 0 ||
+           opening_failed(o, "invalid cluster metadata record");
 }
 
 static bool load_auth(void *arg, struct bytes key, struct bytes value)
 {
     struct opening *o = arg;
-    return auth_load(&o->kv->auth, o->table, key, value) == 0 || opening_failed(o, "a row is no setting, user or role");
+    return auth_load(&o->kv->auth, o->table, key, value) == 0 ||
+           opening_failed(o, "invalid auth setting, user or role record");
 }
 
 static int load_table(struct opening *o, struct backend_read *read, enum backend_table table,
@@ -101,7 +103,7 @@ static int load_position(struct opening *o, struct backend_read *read)
         return error;
     }
     if ((index.len != 0 && index.len != 8) || (term.len != 0 && term.len != 8)) {
-        opening_failed(o, "consistent_index or term is no number");
+        opening_failed(o, "consistent_index or term is not a number");
         return o->error;
     }
     kv->applied_index = kv->stored_index = index.len == 0 ? 0 : get_be64(index.data);
@@ -124,7 +126,7 @@ static int load_compact(struct opening *o, struct backend_read *read, const char
         return error;
     }
     if (row_revision_get(value, &at, &tombstone) != 0) {
-        opening_failed(o, "a compact revision is no revision");
+        opening_failed(o, "invalid compact revision");
         return o->error;
     }
     *revision = at.main;
@@ -136,7 +138,7 @@ static int load_versions(struct opening *o, struct backend_read *read)
     struct bytes value;
     int error = meta_get(o, read, "storageVersion", &value);
     if (error == 0 && value.len != 0 && version_load_storage(&o->kv->versions, value) != 0) {
-        opening_failed(o, "the storage version is no version");
+        opening_failed(o, "invalid storage version");
         return o->error;
     }
     return error;
@@ -223,7 +225,7 @@ static int load_keys(struct opening *o, struct backend_read *read, int64_t finis
         opening_failed(o, load_wrong(o->rows));
     } else if (error == 0 && (load_cache(o->rows) == NULL || load_count(o->rows) > 0) &&
                load_count(o->rows) != backend_count(read, BACKEND_KEY)) {
-        opening_failed(o, "not all of its rows were read");
+        opening_failed(o, "not all of its records were read");
     }
     return error != 0 ? error : o->error;
 }
@@ -301,7 +303,7 @@ int kv_open(const struct kv_config *config, struct backend *backend, struct kv *
 
 void kv_close(struct kv *kv)
 {
-    CHECK(kv->batches.out == NULL, "a batch is out");
+    CHECK(kv->batches.out == NULL, "a batch is being committed");
     bulk_delete_free(kv);
     index_cache_writer_free(kv);
     batch_free(kv);

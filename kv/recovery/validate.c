@@ -52,7 +52,7 @@ static const char *check_key(struct kv_validation *c, struct bytes key, struct b
     struct row_fields fields;
     bool tombstone;
     if (row_revision_get(key, &revision, &tombstone) != 0 || revision.sub > UINT32_MAX) {
-        return "a key is no revision";
+        return "a key is not a valid revision";
     }
     c->facts.last_revision = revision.main;
     c->facts.rows++;
@@ -61,7 +61,7 @@ static const char *check_key(struct kv_validation *c, struct bytes key, struct b
     }
     if (row_decode(value, &fields) != 0 || fields.key.len == 0 ||
         (!tombstone && (fields.mod_revision != revision.main || fields.create_revision <= 0 || fields.version <= 0))) {
-        return "a row does not fit its revision";
+        return "a record does not match its revision";
     }
     c->facts.kubernetes |=
         fields.key.len > sizeof KUBERNETES - 1 && memcmp(fields.key.data, KUBERNETES, sizeof KUBERNETES - 1) == 0;
@@ -73,7 +73,7 @@ static const char *check_key(struct kv_validation *c, struct bytes key, struct b
 static const char *check_number(struct bytes value, uint64_t *number)
 {
     if (value.len != 8) {
-        return "consistent_index or term is no number";
+        return "consistent_index or term is not a number";
     }
     *number = get_be64(value.data);
     return NULL;
@@ -87,7 +87,7 @@ static const char *check_compact(struct bytes value, int64_t *main)
         return NULL;
     }
     if (row_revision_get(value, &revision, &tombstone) != 0) {
-        return "a compact revision is no revision";
+        return "invalid compact revision";
     }
     *main = revision.main;
     return NULL;
@@ -108,7 +108,7 @@ static const char *check_meta(struct kv_validation *c, struct bytes key, struct 
         return check_compact(value, &c->finished);
     }
     bool version = bytes_equal(key, bytes_str("storageVersion"));
-    return version && version_load_storage(&c->versions, value) != 0 ? "the storage version is no version" : NULL;
+    return version && version_load_storage(&c->versions, value) != 0 ? "invalid storage version" : NULL;
 }
 
 /* --- all of them -------------------------------------------------------------------------------------------------- */
@@ -117,12 +117,12 @@ static const char *check_lease(struct kv_validation *c, struct bytes key, struct
 {
     int64_t id, ttl_s, remaining_ttl_s;
     c->facts.leases++;
-    return lease_row_decode(key, value, &id, &ttl_s, &remaining_ttl_s) == 0 ? NULL : "a row is no lease";
+    return lease_row_decode(key, value, &id, &ttl_s, &remaining_ttl_s) == 0 ? NULL : "invalid lease record";
 }
 
 static const char *check_auth(struct kv_validation *c, enum backend_table table, struct bytes key, struct bytes value)
 {
-    return auth_load(&c->auth, table, key, value) == 0 ? NULL : "a row is no setting, user or role";
+    return auth_load(&c->auth, table, key, value) == 0 ? NULL : "invalid auth setting, user or role record";
 }
 
 static const char *check(struct kv_validation *c, enum backend_table table, struct bytes key, struct bytes value)
@@ -135,9 +135,9 @@ static const char *check(struct kv_validation *c, enum backend_table table, stru
     case BACKEND_LEASE:
         return check_lease(c, key, value);
     case BACKEND_ALARM:
-        return alarm_load(&c->alarms, key) == 0 ? NULL : "a row is no alarm";
+        return alarm_load(&c->alarms, key) == 0 ? NULL : "invalid alarm record";
     case BACKEND_CLUSTER:
-        return version_load_cluster(&c->versions, key, value) == 0 ? NULL : "a row is no cluster fact";
+        return version_load_cluster(&c->versions, key, value) == 0 ? NULL : "invalid cluster metadata record";
     case BACKEND_MEMBERS:
         c->facts.members++;
         return NULL;
@@ -154,7 +154,7 @@ int kv_validation_row(struct kv_validation *c, enum backend_table table, struct 
 {
     bool names = table == BACKEND_AUTH_USERS || table == BACKEND_AUTH_ROLES;
     const char *wrong = key.len > (size_t)(names ? BACKEND_NAME_MAX : BACKEND_KEY_MAX)
-                            ? "a key is longer than this store can have"
+                            ? "a key exceeds the maximum length"
                             : check(c, table, key, value);
     return wrong == NULL ? 0 : refuse(c, table, wrong);
 }

@@ -138,14 +138,17 @@ static const char *judge(struct creation *c)
     struct index_sum now = index_measure(c->kv->index, &range);
     buffer_free(&end);
     if (now.keys + c->keys > q->keys) {
-        return arena_printf(c->arena, "quota of %.*s: no new keys, it has %llu of %llu (kedgectl quota list)",
-                            (int)q->prefix.len, (const char *)q->prefix.data, (unsigned long long)now.keys,
-                            (unsigned long long)q->keys);
+        return arena_printf(
+            c->arena, "quota of %.*s reached: cannot create keys, %llu of %llu keys are used (see kedgectl quota list)",
+            (int)q->prefix.len, (const char *)q->prefix.data, (unsigned long long)now.keys,
+            (unsigned long long)q->keys);
     }
     if (now.bytes >= q->bytes) {
-        return arena_printf(c->arena, "quota of %.*s: no new keys, it takes %llu of %llu bytes (kedgectl quota list)",
-                            (int)q->prefix.len, (const char *)q->prefix.data, (unsigned long long)now.bytes,
-                            (unsigned long long)q->bytes);
+        return arena_printf(
+            c->arena,
+            "quota of %.*s reached: cannot create keys, %llu of %llu bytes are used (see kedgectl quota list)",
+            (int)q->prefix.len, (const char *)q->prefix.data, (unsigned long long)now.bytes,
+            (unsigned long long)q->bytes);
     }
     return NULL;
 }

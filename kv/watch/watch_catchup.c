@@ -307,7 +307,7 @@ static void sweep_ring(struct watch_hub *h)
 static void sweep_rejoin(struct watch_hub *h)
 {
     h->sweep.rejoining = true;
-    CHECK(h->fan.batch == NULL && h->sweep.at.main == h->fanned + 1, "laggards rejoin at the wrong place");
+    CHECK(h->fan.batch == NULL && h->sweep.at.main == h->fanned + 1, "unsynced watchers rejoin at the wrong position");
     while (!list_empty(&h->sweeping) && h->sweep.work < h->sweep.budget) {
         make_live(list_first(&h->sweeping, struct watch_group, lag));
         h->sweep.work += ROW_WORK;

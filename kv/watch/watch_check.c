@@ -42,8 +42,8 @@ static void check_stream(const struct watch_stream *s, struct watch_counts *all)
     {
         const struct watcher *w = container_of(node, struct watcher, in_stream);
         CHECK(w->group != NULL && w->group->stream == s && w->group->state != WATCH_DEAD);
-        CHECK(w->group->from <= w->next_rev, "a watcher wants %lld, its group begins at %lld", (long long)w->next_rev,
-              (long long)w->group->from);
+        CHECK(w->group->from <= w->next_rev, "a watcher needs revision %lld, but its group starts at %lld",
+              (long long)w->next_rev, (long long)w->group->from);
         slow += w->group->state == WATCH_LAGGING;
         watchers++;
     }

@@ -231,7 +231,7 @@ void watch_ring_push(struct watch_ring *r, struct watch_batch *b)
         r->mask = capacity - 1;
         r->head = 0;
     }
-    CHECK(b->rev == r->first + (int64_t)r->count, "revision %lld is out of turn in the ring", (long long)b->rev);
+    CHECK(b->rev == r->first + (int64_t)r->count, "revision %lld is out of order in the ring", (long long)b->rev);
     r->slots[(r->head + r->count++) & r->mask] = b;
     r->bytes += b->bytes;
     b->in_ring = true;

@@ -93,7 +93,7 @@ static void on_done(struct http1_client *client, const char *failure)
 {
     struct exchange *x = client->owner;
     if (failure == NULL && x->too_long) {
-        done(x, ERR_IO, "the answer is too long");
+        done(x, ERR_IO, "the response is too long");
     } else if (failure == NULL) {
         done(x, 0, NULL);
     } else if (loop_now_ms(x->loop) >= x->until_ms) {

@@ -35,12 +35,12 @@ const char *peer_parse_urls(const struct peer_transport *t, struct arena *arena,
 {
     const char *error = url_list_parse(arena, text, urls);
     if (error != NULL || urls->count == 0) {
-        return error != NULL ? error : "there are none";
+        return error != NULL ? error : "the URL list is empty";
     }
     drop_unspoken(t, urls);
-    return urls->count == 0
-               ? "they need TLS: start this member with --peer-trusted-ca-file, --peer-cert-file and --peer-key-file"
-               : NULL;
+    return urls->count == 0 ? "the URLs require TLS: start this member with --peer-trusted-ca-file, --peer-cert-file "
+                              "and --peer-key-file"
+                            : NULL;
 }
 
 const struct url *peer_url(const struct peer *peer)

@@ -44,7 +44,7 @@ static void on_done(struct http1_client *client, const char *failure)
     int64_t there;
     probe->answer[probe->answer_len] = '\0';
     if (failure != NULL || client->status != 200 || !parse_now(probe->answer, &there)) {
-        unhealthy(probe, failure != NULL ? failure : "unexpected answer");
+        unhealthy(probe, failure != NULL ? failure : "unexpected response");
         return;
     }
     probe->unhealthy = false;

@@ -101,7 +101,7 @@ static void become_member(struct peer *peer)
  * is a member. */
 void peer_add(struct peer_transport *t, uint64_t id, const char *urls)
 {
-    CHECK(id != RAFT_NONE && id != t->config.member_id, "no peer of its own");
+    CHECK(id != RAFT_NONE && id != t->config.member_id, "a member cannot be its own peer");
     struct peer *peer = peer_find(t, id);
     if (peer == NULL) {
         peer = new_peer(t, id, urls, true);
@@ -143,7 +143,7 @@ void peer_add_remote(struct peer_transport *t, uint64_t id, const char *urls)
 
 static void send_one(struct peer_transport *t, const struct raft_message *m)
 {
-    CHECK(m->type != RAFT_MSG_SNAPSHOT, "an image goes by peer_send_image");
+    CHECK(m->type != RAFT_MSG_SNAPSHOT, "snapshots must be sent with peer_send_image");
     struct peer *peer = m->to == RAFT_NONE ? NULL : peer_find(t, m->to);
     if (peer == NULL) {
         return;

@@ -20,7 +20,7 @@ void wal_check(const struct wal *w)
 {
     const struct wal_segment *tail = &w->segments[w->segment_count - 1];
     CHECK(w->waiting_bytes == 0 && w->part_count == 0 && !w->state_waits, "something was left out of a sync");
-    CHECK(w->offset % 8 == 0, "the log stands at %lu, inside a frame", (unsigned long)w->offset);
+    CHECK(w->offset % 8 == 0, "the WAL position %lu is inside a frame", (unsigned long)w->offset);
     /* Among old ones a gap may be: their removal isn't synced, so a power loss brings back whichever it likes. */
     CHECK(w->segment_count == 1 || tail[-1].name.sequence < tail->name.sequence, "segments are out of order");
     CHECK(w->catalog.last <= w->last_index);

@@ -65,7 +65,7 @@ static int create(struct wal *w, const struct raft_entry *entries, size_t count,
     if (error == 0) {
         error = publish(w);
     }
-    return error == 0 ? 0 : wal_fail(reason, wal_error(error), "write a new log to %s: %s", w->dir, strerror(-error));
+    return error == 0 ? 0 : wal_fail(reason, wal_error(error), "write a new WAL to %s: %s", w->dir, strerror(-error));
 }
 
 int wal_create(const struct wal_config *config, struct wal_metadata metadata, const struct raft_entry *entries,
@@ -74,7 +74,7 @@ int wal_create(const struct wal_config *config, struct wal_metadata metadata, co
     bool exists;
     int error = wal_exists(config->fs, config->dir, &exists, reason);
     if (error == 0 && exists) {
-        error = wal_fail(reason, ERR_INVALID, "%s: there is a log already", config->dir);
+        error = wal_fail(reason, ERR_INVALID, "%s: a WAL already exists", config->dir);
     }
     if (error != 0) {
         return error;

@@ -72,8 +72,8 @@ int wal_excerpt_read(struct bytes segment, struct wal_metadata *metadata,
         error = take(&r, &record);
     }
     if (error == ERR_MALFORMED || (error == 0 && (result != WAL_SCAN_END || scan.offset != segment.len))) {
-        const char *why = error != 0               ? "a record is not what belongs there"
-                          : result == WAL_SCAN_END ? "it ends too early"
+        const char *why = error != 0               ? "unexpected record"
+                          : result == WAL_SCAN_END ? "unexpected end of data"
                                                    : scan.fault;
         error = wal_fail(reason, ERR_CORRUPT_DATA, "offset %" PRIu64 ": %s", offset, why);
     }

@@ -153,7 +153,7 @@ static int read_more(struct taking *t)
     make_room(t->x, t->filled, t->read_bytes);
     int error = t->file->fs->read(t->file, t->x->room + t->filled, t->read_bytes, t->read_at, &got);
     if (error != 0 || got == 0) {
-        return fault(t, ERR_IO, error != 0 ? strerror(-error) : "the segment ends too early");
+        return fault(t, ERR_IO, error != 0 ? strerror(-error) : "the segment is truncated");
     }
     t->filled += got;
     t->read_at += got;
@@ -163,7 +163,8 @@ static int read_more(struct taking *t)
 
 static int have(struct taking *t, uint64_t len)
 {
-    int error = len <= t->size - t->offset ? 0 : fault(t, ERR_CORRUPT_DATA, "a record leads over the segment's end");
+    int error =
+        len <= t->size - t->offset ? 0 : fault(t, ERR_CORRUPT_DATA, "a record extends past the end of the segment");
     while (error == 0 && t->filled < t->at + len) {
         error = read_more(t);
     }
@@ -177,7 +178,7 @@ static int next(struct taking *t, uint64_t *type)
     uint64_t n, pad;
     int error = have(t, 8);
     if (error == 0 && !wal_record_length(get_le64(t->x->room + t->at), &n, &pad)) {
-        error = fault(t, ERR_CORRUPT_DATA, "a record's length word is none");
+        error = fault(t, ERR_CORRUPT_DATA, "a record has an invalid length field");
     }
     error = error != 0 ? error : have(t, 8 + n + pad);
     if (error != 0) {
@@ -270,7 +271,7 @@ static int take(struct taking *t, uint64_t from, uint64_t to, size_t max_bytes)
     struct wal_mark mark;
     struct raft_position until = {0};
     if (!find(t, from, to, &mark, &until)) {
-        return wal_fail(t->reason, ERR_ABSENT, "%s: entry %" PRIu64 " is not there", t->w->dir, from);
+        return wal_fail(t->reason, ERR_ABSENT, "%s: entry %" PRIu64 " is missing", t->w->dir, from);
     }
     int error = begin(t, &mark);
     bool ends = false;

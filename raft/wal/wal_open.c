@@ -153,7 +153,7 @@ static int find_checkpoint(struct opening *o, struct raft_position *found)
     for (size_t i = o->count; i-- > 0;) {
         if (i + 1 < o->count && o->names[i].sequence + 1 != o->names[i + 1].sequence) {
             o->at = i + 1;
-            return refuse(o, 0, "the segment before it is missing");
+            return refuse(o, 0, "the previous segment is missing");
         }
         struct checkpoints c = {0};
         int error = read_checkpoints(o, i, &c);
@@ -189,7 +189,7 @@ static int take_metadata(struct opening *o, const struct wal_record *record, uin
         buffer_append(kept, record->data.data, record->data.len);
         o->contents->metadata = metadata;
     } else if (!bytes_equal(buffer_bytes(kept), record->data)) {
-        return refuse(o, offset, "metadata differ from those of an earlier segment");
+        return refuse(o, offset, "the metadata differs from that of an earlier segment");
     }
     return 0;
 }
@@ -217,14 +217,14 @@ static int take_entry(struct opening *o, const struct wal_record *record, uint64
         return 0;
     }
     if (e.index > c->last_index + 1) {
-        return refuse(o, offset, "an entry's index is above the one that has to follow");
+        return refuse(o, offset, "an entry's index is higher than the next expected index");
     }
     if (e.index <= c->snapshot.index && c->last_index > c->snapshot.index) {
         return 0;
     }
     uint64_t before = e.index - 1 == c->snapshot.index ? c->snapshot.term : wal_catalog_term(catalog, e.index - 1);
     if (e.term < before) {
-        return refuse(o, offset, "an entry's term is below the one before it");
+        return refuse(o, offset, "an entry's term is lower than the previous entry's");
     }
     struct wal_mark at = {.index = e.index, .segment = o->names[o->at], .offset = offset, .crc = crc};
     wal_catalog_add(catalog, e.index, e.term, &at);
@@ -246,7 +246,7 @@ static int take_snapshot(struct opening *o, const struct wal_record *record, uin
     if (at.index == o->contents->snapshot.index) {
         if (at.term != o->contents->snapshot.term) {
             raft_conf_state_free(&conf);
-            return refuse(o, offset, "two snapshot records have one index and two terms");
+            return refuse(o, offset, "two snapshot records have the same index but different terms");
         }
         raft_conf_state_free(&o->contents->conf);
         o->contents->conf = conf;
@@ -320,7 +320,7 @@ static int read_all(struct opening *o, uint64_t *offset, bool *torn)
     for (size_t i = first; i < o->count; i++) {
         if (i > first && o->names[i].sequence != o->names[i - 1].sequence + 1) {
             o->at = i;
-            return refuse(o, 0, "the segment before it is missing");
+            return refuse(o, 0, "the previous segment is missing");
         }
         error = read_segment(o, i, &crc, offset, torn);
         if (error != 0) {
@@ -329,10 +329,10 @@ static int read_all(struct opening *o, uint64_t *offset, bool *torn)
     }
     o->w->crc = crc;
     if (!o->snapshot_met) {
-        return refuse(o, *offset, "the snapshot record was not met again");
+        return refuse(o, *offset, "the snapshot record was not found on the second read");
     }
     if (c->hard_state.commit > c->last_index) {
-        return refuse(o, *offset, "the log ends below what it says is committed");
+        return refuse(o, *offset, "the WAL ends before its commit index");
     }
     c->entry_count = c->last_index - c->snapshot.index;
     return 0;
@@ -407,7 +407,7 @@ static int list_segments(struct opening *o)
         return wal_fail(o->reason, ERR_IO, "list %s: %s", o->w->dir, strerror(-error));
     }
     if (error != 0 || o->count == 0) {
-        return wal_fail(o->reason, ERR_ABSENT, "%s: there is no log", o->w->dir);
+        return wal_fail(o->reason, ERR_ABSENT, "%s: no WAL found", o->w->dir);
     }
     o->files = mem_zalloc(o->count * sizeof *o->files);
     return 0;

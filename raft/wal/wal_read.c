@@ -34,7 +34,7 @@ static int take(struct reading *r, const struct wal_mark *mark, uint64_t offset,
         return 0;
     }
     if (wal_decode_entry(record->data, &e, &content) != 0 || e.index != *due) {
-        return fault(r, mark, offset, ERR_CORRUPT_DATA, "not the entry that stood here before");
+        return fault(r, mark, offset, ERR_CORRUPT_DATA, "the entry has changed since it was written");
     }
     (*due)++;
     if (e.index < from) {
@@ -90,7 +90,7 @@ static int read_stretch(struct reading *r, const struct wal_mark *mark, uint64_t
             error = fault(r, mark, offset, ERR_IO, strerror(-r->scan.error));
         } else {
             error = fault(r, mark, offset, ERR_CORRUPT_DATA,
-                          result == WAL_SCAN_END ? "the segment ends too early" : r->scan.fault);
+                          result == WAL_SCAN_END ? "the segment is truncated" : r->scan.fault);
         }
     }
     return error;
@@ -105,7 +105,7 @@ static int read_stretches(struct reading *r, uint64_t from, uint64_t to)
         bool found = wal_catalog_find(&r->w->catalog, from, &mark, &until);
         pthread_mutex_unlock(&r->w->lock);
         if (!found) {
-            return wal_fail(r->reason, ERR_ABSENT, "%s: entry %" PRIu64 " is not there", r->w->dir, from);
+            return wal_fail(r->reason, ERR_ABSENT, "%s: entry %" PRIu64 " is missing", r->w->dir, from);
         }
         until = until < to ? until : to;
         int error = read_stretch(r, &mark, from, until);

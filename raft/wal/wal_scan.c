@@ -93,7 +93,7 @@ static enum wal_scan_result over_the_end(struct wal_scan *s)
     if (s->error != 0) {
         return WAL_SCAN_FAILED;
     }
-    s->fault = more ? "a record's length leads over the end of the file, but other records follow"
+    s->fault = more ? "a record's length extends past the end of the file, but other records follow"
                     : "a record is not complete";
     return more ? WAL_SCAN_CORRUPT : WAL_SCAN_TORN;
 }
@@ -109,7 +109,7 @@ static enum wal_scan_result damaged(struct wal_scan *s, struct bytes in, const c
     if (s->error != 0) {
         return WAL_SCAN_FAILED;
     }
-    s->fault = more ? "a record's length reaches over others that follow" : fault;
+    s->fault = more ? "a record's length overlaps the records that follow" : fault;
     return more ? WAL_SCAN_CORRUPT : WAL_SCAN_TORN;
 }
 
@@ -138,7 +138,7 @@ enum wal_scan_result wal_scan_next(struct wal_scan *s, struct wal_record *record
         return WAL_SCAN_END;
     }
     if (!wal_record_length(word, &n, &pad)) {
-        s->fault = "a record's length word is none";
+        s->fault = "a record has an invalid length field";
         return WAL_SCAN_CORRUPT;
     }
     if (n > left - 8 || pad > left - 8 - n) {
@@ -153,7 +153,7 @@ enum wal_scan_result wal_scan_next(struct wal_scan *s, struct wal_record *record
         return damaged(s, in, "a record can't be parsed");
     }
     if (record->type < WAL_RECORD_METADATA || record->type > WAL_RECORD_SNAPSHOT || !has_its_data(record)) {
-        return damaged(s, in, "a record's type is none or not what its data are");
+        return damaged(s, in, "a record's type is invalid or does not match its data");
     }
     uint32_t crc = s->crc;
     if (record->type != WAL_RECORD_CRC) {

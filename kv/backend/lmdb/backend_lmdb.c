@@ -236,12 +236,12 @@ static int read_format(struct lmdb *l, MDB_txn *txn, char **reason)
         return lmdb_refuse(reason, ERR_CORRUPT_DATA, "%s: offset 0: not a kedge store: %s", l->path, mdb_strerror(rc));
     }
     if (!lmdb_row_open(BACKEND_KEDGE, key, lmdb_bytes(v), &value)) {
-        return lmdb_refuse(reason, ERR_CORRUPT_DATA, "%s: offset %zu: a row's checksum is wrong", l->path,
+        return lmdb_refuse(reason, ERR_CORRUPT_DATA, "%s: offset %zu: record checksum mismatch", l->path,
                            (size_t)((const uint8_t *)v.mv_data - l->map));
     }
     if (!bytes_equal(value, bytes_str(FORMAT))) {
-        return lmdb_refuse(reason, ERR_INVALID, "%s: format %.*s, known is " FORMAT, l->path, (int)value.len,
-                           (const char *)value.data);
+        return lmdb_refuse(reason, ERR_INVALID, "%s: unsupported format %.*s, expected " FORMAT, l->path,
+                           (int)value.len, (const char *)value.data);
     }
     return 0;
 }

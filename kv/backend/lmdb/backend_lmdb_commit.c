@@ -64,9 +64,10 @@ static bool lacked_room(struct lmdb *l)
 static void tell_map_full(struct lmdb *l)
 {
     if (!l->map_full) {
-        log_warn("the store's address space is used up; a start of the member gives it more, as far as it is allowed",
-                 log_str("path", l->path), log_uint("map-bytes", l->map_bytes),
-                 log_str("limits", "--backend-map-bytes, ulimit -v"));
+        log_warn(
+            "the database has used up its address space; restart the member to map more, up to the configured limits",
+            log_str("path", l->path), log_uint("map-bytes", l->map_bytes),
+            log_str("limits", "--backend-map-bytes, ulimit -v"));
     }
     l->map_full = true;
 }

@@ -86,7 +86,7 @@ static int copy(struct lmdb *l, int fd, const atomic_bool *give_up)
 
 int backend_lmdb_copy(struct backend *b, const char *path, const atomic_bool *give_up)
 {
-    CHECK(backend_lmdb_is_checked(b), "a store is copied before it was checked");
+    CHECK(backend_lmdb_is_checked(b), "cannot copy a database that has not been verified");
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     int rc = fd < 0 ? errno : copy((struct lmdb *)b, fd, give_up);
     if (fd >= 0) {
@@ -99,7 +99,7 @@ int backend_lmdb_copy(struct backend *b, const char *path, const atomic_bool *gi
     if (rc == ECANCELED) {
         return ERR_STOPPED;
     }
-    log_warn("failed to copy the store", log_str("path", path), log_str("error", mdb_strerror(rc)));
+    log_warn("failed to copy the database", log_str("path", path), log_str("error", mdb_strerror(rc)));
     return lmdb_error(rc);
 }
 

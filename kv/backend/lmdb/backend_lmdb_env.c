@@ -20,7 +20,7 @@ static const uint64_t map_usual = (uint64_t)1 << 40, kept_most = (uint64_t)256 <
 __attribute__((noreturn)) static void assertion(MDB_env *env, const char *text)
 {
     const struct lmdb *l = mdb_env_get_userctx(env);
-    log_fatal("damaged database", log_str("path", l->path), log_str("error", text));
+    log_fatal("corrupt database", log_str("path", l->path), log_str("error", text));
 }
 
 static uint64_t file_bytes(const struct lmdb *l)

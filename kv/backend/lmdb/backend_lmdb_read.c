@@ -69,10 +69,10 @@ int lmdb_row_at(struct lmdb *l, enum backend_table table, MDB_val k, MDB_val v, 
 {
     const uint8_t *at = v.mv_data;
     if (at < l->map || at >= l->map + l->map_bytes || v.mv_size > (size_t)(l->map + l->map_bytes - at)) {
-        return lmdb_damage(l, k.mv_data, "a row leads out of the file");
+        return lmdb_damage(l, k.mv_data, "a record points outside the file");
     }
     if (!lmdb_row_open(table, lmdb_bytes(k), lmdb_bytes(v), value)) {
-        return lmdb_damage(l, at, "a row's checksum is wrong");
+        return lmdb_damage(l, at, "record checksum mismatch");
     }
     return 0;
 }
@@ -104,7 +104,7 @@ int lmdb_get(struct backend_read *read, enum backend_table table, struct bytes k
 int lmdb_missing(struct backend *b, enum backend_table table)
 {
     char what[80];
-    snprintf(what, sizeof what, "a row of table %s is missing that was there before", backend_table_name(table));
+    snprintf(what, sizeof what, "a record has disappeared from table %s", backend_table_name(table));
     return lmdb_damage((struct lmdb *)b, NULL, what);
 }
 
@@ -152,7 +152,7 @@ static bool reads_most(struct backend_read *read, enum backend_table table, bool
 static int row_length(struct lmdb *l, MDB_val k, MDB_val v, struct bytes *value)
 {
     if (v.mv_size < LMDB_ROW_CRC || v.mv_size > l->map_bytes) {
-        return lmdb_damage(l, k.mv_data, "a row's length cannot be");
+        return lmdb_damage(l, k.mv_data, "invalid record length");
     }
     *value = bytes_of(NULL, v.mv_size - LMDB_ROW_CRC);
     return 0;
@@ -245,7 +245,7 @@ static int scan(struct backend_read *read, enum backend_table table, struct byte
     lmdb_guard_leave(before);
     mdb_cursor_close(s.cursor);
     if (error == 0 && s.whole && s.rows != lmdb_count(read, table)) {
-        return lmdb_damage(l, NULL, "a table has not as many rows as it counts");
+        return lmdb_damage(l, NULL, "a table's record count does not match its records");
     }
     return error;
 }

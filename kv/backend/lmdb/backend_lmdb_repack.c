@@ -212,7 +212,7 @@ int lmdb_repack(struct backend *b, size_t budget_bytes, struct buffer *cursor)
     if (s.l->failed) {
         return ERR_IO;
     }
-    CHECK(backend_lmdb_is_checked(b), "a store is repacked before it was checked");
+    CHECK(backend_lmdb_is_checked(b), "cannot repack a database that has not been verified");
     struct buffer next = {0};
     buffer_append(&next, cursor->data, cursor->len);
     struct lmdb_guard *before = lmdb_guard_enter(s.l->guard);

@@ -17,8 +17,8 @@ static int meta_head(struct walk *w, unsigned number)
 {
     const uint8_t *p = w->image.data + (size_t)number * w->page_bytes;
     if (u64(p) != number || u16(p + 10) != P_META) {
-        return walk_refuse(w, LMDB_CHECK_META, p, "meta page calls itself %llu, flags %#x", (unsigned long long)u64(p),
-                           u16(p + 10));
+        return walk_refuse(w, LMDB_CHECK_META, p, "meta page has page number %llu, flags %#x",
+                           (unsigned long long)u64(p), u16(p + 10));
     }
     if (!lmdb_file_is_meta(p) || u32(p + 20) != 1) {
         return walk_refuse(w, LMDB_CHECK_META, p + 16, "not an LMDB file: magic %#x, version %u", u32(p + 16),
@@ -81,7 +81,8 @@ static int last_freed(struct walk *w, const struct meta *m, uint64_t *txn)
 static int foreign_records(struct walk *w, const struct meta *m)
 {
     return walk_refuse(w, LMDB_CHECK_META, w->image.data + m->offset + 144,
-                       "meta page of transaction %llu has another one's free list", (unsigned long long)m->txn);
+                       "meta page of transaction %llu has the free list of another transaction",
+                       (unsigned long long)m->txn);
 }
 
 static int newest_meta(struct walk *w, const struct meta *m)
@@ -159,8 +160,8 @@ static int metas(struct walk *w)
 static int table_trees(struct walk *w)
 {
     if (w->tables->count != 0 && w->table_count != w->tables->count) {
-        return walk_refuse(w, LMDB_CHECK_TABLE, w->image.data + w->meta.main.offset, "%u tables of %u", w->table_count,
-                           w->tables->count);
+        return walk_refuse(w, LMDB_CHECK_TABLE, w->image.data + w->meta.main.offset, "found %u of %u tables",
+                           w->table_count, w->tables->count);
     }
     for (unsigned i = 0; i < w->table_count; i++) {
         struct tree t = {.kind = TREE_TABLE, .table = w->table_numbers[i], .record = w->table_records[i]};

@@ -38,7 +38,7 @@ static int claim_in_file(struct walk *w, uint64_t first, uint64_t count, const v
 {
     int error = claim(w, first, count, at, LMDB_CHECK_PAGE);
     if (error == 0 && first + count > w->file_pages) {
-        return walk_refuse(w, LMDB_CHECK_CUT, at, "page %llu is behind the file's end", (unsigned long long)first);
+        return walk_refuse(w, LMDB_CHECK_CUT, at, "page %llu is beyond the end of the file", (unsigned long long)first);
     }
     return error;
 }
@@ -49,11 +49,11 @@ int walk_page_head(struct walk *w, uint64_t number, unsigned flags, unsigned *co
     const uint8_t *p = walk_page(w, number);
     unsigned lower = u16(p + 12), upper = u16(p + 14);
     if (u64(p) != number) {
-        return walk_refuse(w, LMDB_CHECK_PAGE, p, "page %llu calls itself %llu", (unsigned long long)number,
-                           (unsigned long long)u64(p));
+        return walk_refuse(w, LMDB_CHECK_PAGE, p, "page %llu has page number %llu in its header",
+                           (unsigned long long)number, (unsigned long long)u64(p));
     }
     if (u16(p + 10) != flags) {
-        return walk_refuse(w, LMDB_CHECK_PAGE, p + 10, "page has flags %#x in place of %#x", u16(p + 10), flags);
+        return walk_refuse(w, LMDB_CHECK_PAGE, p + 10, "page has flags %#x, expected %#x", u16(p + 10), flags);
     }
     if (lower < HEAD || lower % 2 != 0 || upper < lower || upper > w->page_bytes || upper % 2 != 0) {
         return walk_refuse(w, LMDB_CHECK_PAGE, p + 12, "page has bounds %u and %u", lower, upper);
@@ -111,7 +111,7 @@ static int overflow_run(struct walk *w, struct tree *t, struct node *n)
     const uint8_t *p = walk_page(w, first);
     uint64_t count = u32(p + 12);
     if (u64(p) != first || u16(p + 10) != P_OVERFLOW) {
-        return walk_refuse(w, LMDB_CHECK_PAGE, p, "overflow page %llu calls itself %llu, flags %#x",
+        return walk_refuse(w, LMDB_CHECK_PAGE, p, "overflow page %llu has page number %llu in its header, flags %#x",
                            (unsigned long long)first, (unsigned long long)u64(p), u16(p + 10));
     }
     if (count < need) {
@@ -166,7 +166,7 @@ static int free_record(struct walk *w, const struct tree *t, const struct node *
     }
     uint64_t count = u64(n->data.data), before = NO_PAGE;
     if (count >= room) {
-        return walk_refuse(w, LMDB_CHECK_FREE, n->data.data, "free list of %llu pages has room for %llu",
+        return walk_refuse(w, LMDB_CHECK_FREE, n->data.data, "free list of %llu pages has capacity for %llu",
                            (unsigned long long)count, (unsigned long long)room - 1);
     }
     for (uint64_t i = 1; i <= count; i++) {
@@ -226,7 +226,7 @@ static int leaf_node(struct walk *w, struct tree *t, struct node *n)
     case TREE_TABLE:
         w->out->rows++;
         if (w->tables->row != NULL && !w->tables->row(w->tables->arg, t->table, n->key, n->data)) {
-            return walk_refuse(w, LMDB_CHECK_ROW, n->data.data, "a row's checksum is wrong");
+            return walk_refuse(w, LMDB_CHECK_ROW, n->data.data, "record checksum mismatch");
         }
         return 0;
     }
@@ -326,14 +326,14 @@ static int counts(struct walk *w, const struct tree *t)
     const uint8_t *at = w->image.data + t->record.offset;
     const struct record *r = &t->record;
     if (t->rows != r->rows && !t->without_leaves) {
-        return walk_refuse(w, LMDB_CHECK_COUNT, at + 32, "%llu rows are there, %llu are counted",
+        return walk_refuse(w, LMDB_CHECK_COUNT, at + 32, "found %llu records, expected %llu",
                            (unsigned long long)t->rows, (unsigned long long)r->rows);
     }
     if (t->branches != r->branches || t->leaves != r->leaves || (t->overflows != r->overflows && !t->without_leaves)) {
-        return walk_refuse(
-            w, LMDB_CHECK_COUNT, at + 8, "%llu, %llu, %llu pages are there, %llu, %llu, %llu are counted",
-            (unsigned long long)t->branches, (unsigned long long)t->leaves, (unsigned long long)t->overflows,
-            (unsigned long long)r->branches, (unsigned long long)r->leaves, (unsigned long long)r->overflows);
+        return walk_refuse(w, LMDB_CHECK_COUNT, at + 8, "found %llu, %llu, %llu pages, expected %llu, %llu, %llu",
+                           (unsigned long long)t->branches, (unsigned long long)t->leaves,
+                           (unsigned long long)t->overflows, (unsigned long long)r->branches,
+                           (unsigned long long)r->leaves, (unsigned long long)r->overflows);
     }
     return 0;
 }

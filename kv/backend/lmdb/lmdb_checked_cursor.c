@@ -55,7 +55,8 @@ static int enter(struct lmdb_checked_cursor *look, uint64_t number, unsigned dep
     bool leaf = depth + 1 == look->table.depth;
     unsigned count = 0;
     if (number < 2 || number >= w->file_pages) {
-        return walk_refuse(w, LMDB_CHECK_CUT, NULL, "page %llu is behind the file's end", (unsigned long long)number);
+        return walk_refuse(w, LMDB_CHECK_CUT, NULL, "page %llu is beyond the end of the file",
+                           (unsigned long long)number);
     }
     const uint8_t *page = walk_page(w, number);
     int error = walk_page_head(w, number, leaf ? P_LEAF : P_BRANCH, &count);
@@ -158,12 +159,12 @@ static int long_value(struct walk *w, struct node *n)
 {
     uint64_t first = u64(n->data.data), pages = (HEAD - 1 + (uint64_t)n->data_len) / w->page_bytes + 1;
     if (first < 2 || first >= w->file_pages || pages > w->file_pages - first) {
-        return walk_refuse(w, LMDB_CHECK_CUT, n->data.data, "page %llu is behind the file's end",
+        return walk_refuse(w, LMDB_CHECK_CUT, n->data.data, "page %llu is beyond the end of the file",
                            (unsigned long long)first);
     }
     const uint8_t *p = walk_page(w, first);
     if (u64(p) != first || u16(p + 10) != P_OVERFLOW || u32(p + 12) < pages) {
-        return walk_refuse(w, LMDB_CHECK_PAGE, p, "overflow page %llu calls itself %llu, flags %#x",
+        return walk_refuse(w, LMDB_CHECK_PAGE, p, "overflow page %llu has page number %llu in its header, flags %#x",
                            (unsigned long long)first, (unsigned long long)u64(p), u16(p + 10));
     }
     n->data = bytes_of(p + HEAD, n->data_len);

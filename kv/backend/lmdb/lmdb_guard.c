@@ -74,10 +74,11 @@ __attribute__((noreturn)) static void report(int signal_number, const struct lmd
     line_text(&l, "{\"level\":\"fatal\",\"msg\":\"");
     line_text(&l, signal_number == SIGBUS ? "SIGBUS" : "SIGSEGV");
     bool inside = address >= g->map && address < g->map + len;
-    line_text(&l, inside ? " while reading the store: the disk cannot read it, or the file was cut"
-                  : signal_number == SIGBUS
-                      ? " while writing the store's lock file: no space is left on its disk; make some, and start again"
-                      : " while reading the store: a damaged page led out of the file");
+    line_text(&l,
+              inside ? " while reading the database: disk read error, or the file was truncated"
+              : signal_number == SIGBUS
+                  ? " while writing the database's lock file: no space is left on its disk; free up space and restart"
+                  : " while reading the database: a corrupt page points outside the file");
     line_text(&l, "\",\"path\":\"");
     line_escaped(&l, g->path);
     line_text(&l, "\"");

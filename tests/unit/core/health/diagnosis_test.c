@@ -68,41 +68,42 @@ static void test_what_is_wrong_has_a_sentence(void **state)
     alarm.type = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
     c.said[0].alarms = alarms;
     c.said[0].n_alarms = 1;
-    check(&c, false, "Writes are refused: c holds other data than the rest.");
+    check(&c, false, "Writes are rejected: c's data differs from the other members' (CORRUPT alarm).");
 
     alarm.type = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
     c.said[0].alarms = alarms;
     c.said[0].n_alarms = 1;
     c.said[2].size = 1999000000;
-    check(&c, false, "Writes are refused: the store of c has reached its quota.");
+    check(&c, false, "Writes are rejected: the database of c has reached its quota.");
 
     c.said[1].size = 1700000000;
-    check(&c, false, "The store of b is nearly at its quota: 85 % of it.");
+    check(&c, false, "The database of b is close to its quota: 85% used.");
 
     c.flood.group = (ProtobufCBinaryData){.data = (uint8_t *)"/registry/x/", .len = 12};
     c.flood.writes_per_s = c.flood.new_keys_per_s = 950;
     c.flood.full_in_s = 600;
-    check(&c, false, "/registry/x/ fills the store: 950 new keys a second, and the quota is reached in 11 minutes.");
+    check(&c, false,
+          "/registry/x/ fills the store at 950 new keys per second: the quota will be reached in 11 minutes.");
 
     c.flood.group = (ProtobufCBinaryData){.data = (uint8_t *)"/registry/x/", .len = 12};
     c.flood.writes_per_s = 9000;
     c.writes.ms = 420;
-    check(&c, false, "Writes take 420 ms: there are 9000 a second to /registry/x/.");
+    check(&c, false, "Writes take 420 ms: 9000 writes per second go to /registry/x/.");
 
     Kedgepb__Pace slow = KEDGEPB__PACE__INIT;
     slow.ms = 500;
     c.said[2].syncs = &slow;
     c.writes.ms = 501;
-    check(&c, false, "Writes take 501 ms: the disk of c needs 500 ms to sync.");
+    check(&c, false, "Writes take 501 ms: the disk of c takes 500 ms to sync.");
 
     c.said[2].applied = 1000;
-    check(&c, false, "c: thousands of changes behind the others.");
+    check(&c, false, "c is thousands of entries behind the other members.");
 
     c.said[0].leader_changes = 7;
     check(&c, false, "The leader changed 7 times in ten minutes.");
 
     c.said[2].version = "3.6.0";
-    check(&c, false, "c has version 3.6.0, and others have 3.7.1.");
+    check(&c, false, "c runs version 3.6.0, but other members run 3.7.1.");
 }
 
 /* Nobody has to look for what an election has held up. */
@@ -112,13 +113,13 @@ static void test_an_election_is_no_slow_network(void **state)
     struct cluster c;
     begin(&c);
     c.writes.ms = 1900;
-    check(&c, false, "Writes take 1900 ms, and no disk is slow: look at the network.");
+    check(&c, false, "Writes take 1900 ms, but no disk is slow: check the network.");
     c.writes.ms = 1900;
     c.said[0].leader_ms = c.said[2].leader_ms = 3000;
     check(&c, true, "Healthy.");
     c.writes.waiting_ms = 1900;
     c.members[1].said = NULL; /* it led */
-    check(&c, false, "The cluster works without b, which does not answer.");
+    check(&c, false, "The cluster is available, but b is not answering.");
 }
 
 static void test_health_may_lack_something(void **state)
@@ -138,7 +139,7 @@ static void test_a_member_that_joins_waits_for_the_others(void **state)
     struct arena arena = {0};
     const struct diagnosis diagnosis = diagnose(&arena, NULL, 0);
     assert_false(diagnosis.healthy);
-    assert_non_null(strstr(diagnosis.sentence, "it waits for the cluster that it joins"));
+    assert_non_null(strstr(diagnosis.sentence, "it is waiting to join the cluster"));
     arena_free(&arena);
 }
 

@@ -99,7 +99,7 @@ static void test_rows_that_are_not_all_of_the_store_are_refused(void **state)
     struct kv_config config = bed.config;
     config.rows = read_rows(bed.backend, 300);
     assert_int_equal(kv_open(&config, bed.backend, &kv, &reason), ERR_CORRUPT_DATA);
-    assert_string_equal(reason, "store, table key: not all of its rows were read");
+    assert_string_equal(reason, "store, table key: not all of its records were read");
     free(reason);
     kv_fixture_close(&bed);
 }
@@ -513,7 +513,7 @@ static void test_damage_is_found_beside_an_index_too(void **state)
     kv_rows_add(config.rows, bytes_str("no revision"), bytes_str("v"));
     kv_rows_from_cache(config.rows, index_cache_read(read_piece, &rest));
     assert_int_equal(kv_open(&config, bed.backend, &kv, &reason), ERR_CORRUPT_DATA);
-    assert_string_equal(reason, "store, table key: a key of table key is no revision");
+    assert_string_equal(reason, "store, table key: a key in table key is not a valid revision");
     free(reason);
     buffer_free(&image);
     kv_fixture_close(&bed);

@@ -47,7 +47,8 @@ static void test_only_new_keys_are_refused(void **state)
     kv_fixture_put(&bed, "kedge/quota//r/", "keys=3", 0);
     assert_null(over(&bed, "/r/c"));
     kv_fixture_put(&bed, "/r/c", "1", 0);
-    assert_string_equal(over(&bed, "/r/d"), "quota of /r/: no new keys, it has 3 of 3 (kedgectl quota list)");
+    assert_string_equal(over(&bed, "/r/d"),
+                        "quota of /r/ reached: cannot create keys, 3 of 3 keys are used (see kedgectl quota list)");
     assert_null(over(&bed, "/r/c"));
     assert_null(over(&bed, "/s"));
     kv_fixture_delete(&bed, "/r/a", kv_fixture_bytes(""));

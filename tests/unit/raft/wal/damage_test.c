@@ -304,7 +304,7 @@ static void test_a_longer_length_in_the_middle_is_no_torn_write_PR14127_CVE_2020
     uint8_t *word = segment.data + starts[5];
     uint64_t right = get_le64(word);
     put_le64(word, right + 4096);
-    open_refused(WAL_FIRST_SEGMENT, buffer_bytes(&segment), "reaches over others");
+    open_refused(WAL_FIRST_SEGMENT, buffer_bytes(&segment), "overlaps the records");
     put_le64(word, right + (UINT64_C(1) << 50));
     open_refused(WAL_FIRST_SEGMENT, buffer_bytes(&segment), "but other records follow");
     buffer_free(&segment);
@@ -321,7 +321,7 @@ static void test_an_index_far_above_the_others_is_refused_CVE_2020_15112(void **
     assert_int_equal(wal_test_save(w, 1, 1, "one"), 0);
     assert_int_equal(wal_test_save(w, UINT64_C(1) << 40, 1, "far"), 0);
     wal_close(w);
-    open_refused(WAL_FIRST_SEGMENT, memory_fs_get(m, WAL_FIRST_SEGMENT), "above the one that has to follow");
+    open_refused(WAL_FIRST_SEGMENT, memory_fs_get(m, WAL_FIRST_SEGMENT), "higher than the next expected index");
     memory_fs_free(m);
 }
 
