@@ -1,4 +1,4 @@
-/* What the other files stand on: jobs on their way, and what is asked of a core from outside. Calls none of them. */
+/* Job bookkeeping and the core's public getters. The other files of core/ call this one; it calls none of them. */
 #include "core/core_impl.h"
 
 #include "base/check.h"

@@ -1,13 +1,13 @@
-/* The NOSPACE alarm of this member: raised through the log when it lacks room that the cluster needs, and taken back
- * when it has some again. While any member's is on, nobody stores more (kv/mvcc/op.c), so each one speaks for itself alone,
- * and the last to take its own back opens the cluster.
+/* Raises and clears this member's NOSPACE alarm through the Raft log. While any member's alarm is active, all
+ * members reject writes that need space (kv/mvcc/op.c). Each member manages only its own alarm; writes resume when
+ * the last one is cleared.
  *
- * Two lacks. A full disk (space.c) raises it only when a quorum has no room without this member. The quota is etcd's:
- * the store's file has grown to it. What a compaction frees in the file makes it no smaller, so the file is then copied
- * without its free space, as `defrag` does it, and nobody has to.
+ * There are two causes. A full disk (space.c) raises the alarm only if the members with free space are no quorum.
+ * The quota works as in etcd: the backend file has grown to it. Compaction does not shrink the file, so the member
+ * then defragments automatically.
  *
- * An alarm that somebody else raised in this member's name stays until it is disarmed. Which it was is in no table: one
- * that is on when this member starts is taken for its own. */
+ * An alarm that a client raised for this member stays until it is disarmed. The origin of an alarm is not stored, so
+ * a member treats one that is active at startup as its own. */
 #include "core/core_impl.h"
 
 #define SETTLED_MS 1000           /* room that comes and goes is none */

@@ -1,6 +1,6 @@
-/* Committed entries into the state machine, in order, a slice a turn; what each asks for besides; and its waiter's
- * answer. An entry that takes long (a delete of many keys) is continued in the next turns; readers in between see the
- * state before it. */
+/* The apply loop: applies committed entries to the state machine in order, runs their side effects and responds to
+ * the waiting requests. A long entry, such as a large range delete, continues in later event-loop iterations;
+ * readers meanwhile see the state before it. */
 #include "core/core_impl.h"
 
 #include "base/check.h"

@@ -1,5 +1,5 @@
-/* The leader compacts by itself (beside.md, "Auto compaction"): to the revision that the store had one period ago, or
- * to so many revisions back. Every member takes the samples, so that a new leader has them. */
+/* Auto compaction (beside.md, "Auto compaction"). The leader compacts to the revision of one retention period ago,
+ * or keeps a fixed number of revisions. Every member samples the revision, so that a new leader can continue. */
 #include "core/core_impl.h"
 
 #include "base/check.h"

@@ -1,5 +1,5 @@
-/* What was applied, on its way to the store: batches in the background, checkpoints of the log once the store is
- * durable that far, repacking when there is nothing better to do. */
+/* Commits applied changes to the backend in background batches. Takes a checkpoint (etcd's WAL snapshot record) once
+ * the backend is durable up to it, and repacks sparse pages when the member is idle. */
 #include "core/core_impl.h"
 
 #include "base/check.h"

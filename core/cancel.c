@@ -1,4 +1,4 @@
-/* A request whose caller leaves, wherever it is. */
+/* Cancels a request at any stage, when its caller has gone. */
 #include "core/core_impl.h"
 
 void core_cancel(struct core *core, struct core_request *request)

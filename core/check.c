@@ -1,4 +1,4 @@
-/* What must hold after every turn, whatever came in. */
+/* Invariants of the core that must hold after every event-loop iteration. */
 #include "base/check.h"
 #include "core/core_impl.h"
 

@@ -1,8 +1,9 @@
-/* The cluster's version: the lowest of all members' server versions, asked by the leader on their peer ports every four
- * seconds and when its term begins, and set through the log (mvcc.md "Cluster version and downgrade").
+/* Maintains the cluster version, the lowest server version of all members. The leader polls the peer ports every
+ * four seconds and at the start of its term, and sets the version through the log
+ * (mvcc.md "Cluster version and downgrade").
  *
- * As long as one does not answer, nothing is known: a cluster without a version then gets 3.0, one with a version keeps
- * it. It rises to the minimum; it falls only while a downgrade is under way, to that one's target. */
+ * While any member does not respond, a cluster without a version gets 3.0 and any other keeps its version. The
+ * version rises to the members' minimum. It falls only during a downgrade, to the downgrade's target. */
 #include "core/core_impl.h"
 
 #include "base/check.h"

@@ -1,5 +1,5 @@
-/* Physical compaction, driven a slice a turn: what goes is taken out of the index; a worker makes the hash that etcd
- * keeps of each compaction (bbolt.md "Compaction hash cache"); the deletes reach the store with the ordinary
+/* Drives physical compaction in small steps: removes old revisions from the index, has a worker compute etcd's
+ * compaction hash (bbolt.md "Compaction hash cache"), and sends the deletes to the backend with the ordinary
  * batches. */
 #include "core/core_impl.h"
 

@@ -1,3 +1,4 @@
+/* Creates and stops the core, and runs one event-loop iteration of it (core_turn). */
 #include "core/core_impl.h"
 
 #include "base/budget.h"

@@ -1,15 +1,16 @@
-/* The core: consensus and the state machine put together, one deterministic function of its events. Requests, time and
- * completed jobs come in; answers and jobs (core/job.h) go out. It knows nothing of the network and of the operating
- * system: the server and chaos/sim run the same object.
+/* The core joins Raft and the state machine, much like etcd's EtcdServer. It is deterministic: requests, time and
+ * completed jobs come in; responses and new jobs (core/job.h) go out. It uses neither the network nor the operating
+ * system, so the server and the simulator (chaos/sim) run the same code.
  *
- * The caller's loop: requests (core_propose, core_barrier, …) and core_job_done in any number, then core_turn once.
- * A turn does a bounded slice of what is to be done and says whether there is more at once.
+ * In each event-loop iteration (a "turn"), the caller submits any number of requests (core_propose, core_barrier, …)
+ * and completed jobs (core_job_done), then calls core_turn once. A turn does a bounded amount of work and reports
+ * whether more is ready.
  *
- * Requests are owned by the caller, embedded in a struct of its own. Each ends exactly once: either the function that
- * starts it returns an error and nothing else happens, or `done` is called later (never from inside that function), or
- * core_cancel takes it back. In `done` the request may be freed and others may be started.
+ * The caller owns its requests and embeds them in its own structs. Each request finishes exactly once: the function
+ * that starts it returns an error, or `done` is called later (never from inside that function), or core_cancel
+ * cancels it. `done` may free the request and start others.
  *
- * One thread. Times are milliseconds of a monotonic clock; wall time is only used for request ids. */
+ * Single-threaded. Times are milliseconds of a monotonic clock; wall time is only used for request ids. */
 #ifndef CORE_CORE_H
 #define CORE_CORE_H
 

@@ -1,4 +1,4 @@
-/* What the files of core/ share. Nobody outside includes this. */
+/* Internal declarations shared by the files of core/. */
 #ifndef CORE_CORE_IMPL_H
 #define CORE_CORE_IMPL_H
 
@@ -172,7 +172,7 @@ static inline uint64_t install_commit(const struct core *core)
     return install_holds(core) ? core->install.at.index : 0;
 }
 
-/* image.c */
+/* snapshot_send.c */
 void snapshot_wanted(struct core *core, const struct raft_message *message);
 
 /* apply.c */

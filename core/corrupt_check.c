@@ -1,5 +1,5 @@
-/* The leader looks from time to time whether all members hold the same (beside.md, "Corruption checks"): their whole
- * data, or the hashes that each compaction leaves. Who differs gets the CORRUPT alarm, through the log. */
+/* Periodic corruption checks (beside.md, "Corruption checks"). The leader compares the members' hashes of all data,
+ * or their compaction hashes. It raises the CORRUPT alarm for a member that differs, through the log. */
 #include "core/core_impl.h"
 
 #include "base/check.h"

@@ -1,12 +1,11 @@
-/* Free space goes back to the file system: the environment copies what is in use to a new file while the store goes on,
- * brings it up to date, and gives it the store's name (server/storage/defragment.h); then, in one turn, the core goes over
- * to it. Batches that come back before this job are in both files, and those behind it in the new one, where they are
- * read from the turn on in which they leave `pending`. Reads go on in whichever file they began in; the old one is
- * closed when the last of them has ended.
+/* Online defragmentation. The host copies the live data to a new file while the backend keeps serving, catches the
+ * copy up and renames it over the old file (server/storage/defragment.h). The core then switches to it in one step.
+ * Batches that complete before this job are in both files. Later batches are in the new file, and are read from
+ * there once they leave `pending`. Open reads continue in the file where they started; the old file is closed after
+ * the last one.
  *
- * Whoever asks has often compacted just before, to have its space back. So what a compaction deletes is waited for
- * until the store is without it, and the repacking that follows a little. A store with little free space is left as it
- * is: there is nothing to give back. */
+ * Callers often compact just before they defragment. So defragmentation waits until the compaction's deletes are
+ * committed, and briefly for the repacking that follows. A backend with little free space is left as it is. */
 #include "core/core_impl.h"
 
 #include "base/check.h"

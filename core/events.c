@@ -1,3 +1,4 @@
+/* A bounded queue of the core's events, which the server takes and logs. */
 #include "core/core_impl.h"
 
 /* The oldest goes when nobody takes them, as in the simulator. */

@@ -1,6 +1,6 @@
-/* Proposals of other members that come while nobody can take them: leadership is being handed over, or there is no
- * leader. Raft would drop them, and their clients would wait in vain; etcd's receiver blocks. Here they wait, and go to
- * whoever leads next, within the time that their own member gives them. */
+/* Holds proposals that other members forward during a leadership transfer or while there is no leader. Raft would
+ * drop them and their clients would time out; etcd blocks the receiver instead. Here they go to the next leader,
+ * within the time that their own member allows. */
 #include "core/core_impl.h"
 
 #include "base/check.h"

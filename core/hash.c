@@ -1,5 +1,5 @@
-/* Hashes over whole tables. They are taken from a view: the store is first brought up to what is applied now, then a
- * worker reads the view from beginning to end while everything else goes on. */
+/* Runs hashes over whole tables. The backend is first brought up to the applied index; a worker then reads a view of
+ * it while the member keeps serving. */
 #include "core/core_impl.h"
 
 #include "base/check.h"

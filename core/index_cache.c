@@ -1,5 +1,5 @@
-/* The index for a later start, made beside everything else: a slice a turn, a piece at a time on its way to the disk, so
- * that it goes no faster than that. Compactions wait meanwhile, and it waits for those that are under way. */
+/* Schedules the writing of the index cache, which speeds up the next start. The cache is written in the background,
+ * one chunk at a time, at the pace of the disk. It waits for running compactions, and new compactions wait for it. */
 #include "core/core_impl.h"
 
 #include "base/check.h"

@@ -1,17 +1,18 @@
-/* An image from the leader takes the place of the store. A new generation (store, index, leases, alarms, members) is
- * built beside the one that serves, by another thread, and checked while it is built. Then, in this order, so that a
- * crash at any step starts again from the file that was received (cluster.md "Follower catch-up"):
+/* Installs a snapshot received from the leader. Another thread builds and validates a new generation (backend,
+ * index, leases, alarms, members) while the old one keeps serving. The steps run in this order, so that after a
+ * crash at any of them the member restarts from the received file:
  *
- *     BUILDING   CORE_INSTALL: the new store under a name of its own; the member goes on as before
- *     WAITING    for what the old store has under way: an entry between two steps, a commit, a checkpoint
- *     RECORDING  CORE_CHECKPOINT: the .snap file, the log's snapshot record, the commit index: from here on the member
- *                is at the image's position, whatever happens
- *     PLACING    CORE_PLACE: the new store gets the old one's name
- *     then, in one go, the core works with the new generation, raft's log begins behind the image, and the answer to
- *     the leader goes out.
+ *     BUILDING   CORE_INSTALL: build the new backend under a temporary name; the member keeps serving
+ *     WAITING    wait for work on the old backend: a partly applied entry, a commit, a checkpoint
+ *     RECORDING  CORE_CHECKPOINT: write the .snap file, the WAL snapshot record and the commit index; from here on
+ *                the member is at the snapshot's index, even after a crash
+ *     PLACING    CORE_PLACE: rename the new backend over the old one
  *
- * From RECORDING on nothing is applied and nothing goes to the store. Reads that were open go on in the old generation,
- * which is kept until the last of them ends; watchers go on from their position in the new one's history. */
+ * Then, in one step, the core switches to the new generation, Raft's log restarts after the snapshot, and the member
+ * responds to the leader.
+ *
+ * From RECORDING on, nothing is applied or committed. Open reads continue in the old generation, which is kept until
+ * the last one finishes. Watchers continue from their revision in the new generation's history. */
 #include "core/core_impl.h"
 
 #include "base/check.h"

@@ -1,6 +1,6 @@
-/* What the core asks others to do: the commands of architecture.md, law 3. The core fills a job and starts it through
- * core_env.start; whoever carries it out (the server's threads, the simulator) gives it back with core_job_done on the
- * core's thread. Jobs of one queue are carried out in the order in which they were started.
+/* Jobs: the I/O and background work that the core asks its host to do (architecture.md, law 3). The core fills in a
+ * job and starts it through core_env.start. The host (the server's threads, or the simulator) runs it and returns it
+ * with core_job_done on the core's thread. Jobs in one queue run in the order in which they were started.
  *
  * Owner: the core before start and after done; the environment in between, which may use `node`. */
 #ifndef CORE_JOB_H

@@ -1,9 +1,9 @@
-/* Keepalives and questions for the time to live: only the leader's clock can answer them, so a follower asks the leader
- * on its peer port (peer.md "/leases"), again and again while there is none or it cannot be reached.
+/* Lease keepalive and time-to-live requests. Only the leader tracks expiry, so a follower forwards them to the
+ * leader's peer port (peer.md "/leases"), and retries while there is no reachable leader.
  *
- * A leader answers after a read round that began later, as it does for other members: cut off, or after a pause of the
- * process, it may not know yet that another member leads, where the holder has renewed before and where the lease ends
- * sooner than what would be told here. etcd answers at once. */
+ * The leader responds only after a read index round that started after the request. A partitioned or paused leader
+ * may not know yet that it was replaced, and would promise a longer TTL than the new leader honors. etcd responds
+ * immediately. */
 #include "core/core_impl.h"
 
 #include "base/check.h"

@@ -1,5 +1,5 @@
-/* The leader's lease clock: starts when this member knows that it leads, and turns what has expired into proposals. A
- * lease ends by its entry in the log, never by the clock itself. */
+/* Lease expiry on the leader: starts the lease clock when this member becomes leader, and proposes a revoke for each
+ * expired lease. Only that log entry removes a lease, never the clock itself. */
 #include "core/core_impl.h"
 
 #include "base/canary.h"

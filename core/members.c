@@ -1,8 +1,8 @@
-/* Changes of the membership on their way into the log, and leadership handed over (mvcc.md "Membership", "MoveLeader").
+/* Proposes membership changes and leadership transfers (mvcc.md "Membership", "MoveLeader").
  *
- * What etcd checks before it proposes is checked here; what depends on the log alone is checked when the entry is
- * applied (kv/cluster/members.c). Raft takes one change at a time and drops a second one silently, so that its proposer waits
- * in vain: here the next one waits until the first was applied. */
+ * The checks that etcd makes before proposing are here. Checks that depend only on the log happen at apply
+ * (kv/cluster/members.c). Raft accepts one configuration change at a time and silently drops a second, so here each
+ * change waits until the previous one is applied. */
 #include "core/core_impl.h"
 
 #include "base/check.h"

@@ -1,5 +1,5 @@
-/* What a core's files remember from one turn to the next. Each struct belongs to the file that its comment names, which
- * alone changes it; others may look. */
+/* The state that each file of core/ keeps between event-loop iterations. Only the file named in a struct's comment
+ * changes that struct; the others may read it. */
 #ifndef CORE_PARTS_IMPL_H
 #define CORE_PARTS_IMPL_H
 

@@ -1,4 +1,4 @@
-/* What the other members' stores hash to at a revision: GET /members/hashkv on their peer ports, all at once. */
+/* Fetches the other members' hashes at a revision, in parallel: GET /members/hashkv on their peer ports. */
 #include "core/core_impl.h"
 
 #include "base/check.h"

@@ -1,5 +1,5 @@
-/* A promotion that this member cannot judge: the leader is asked on its peer port (peer.md "/members/promote"), again
- * and again while there is none or it cannot be reached. It may also turn out to be this member. */
+/* Forwards a learner promotion to the leader's peer port (peer.md "/members/promote"), because only the leader knows
+ * the learner's progress. Retries while there is no reachable leader. This member may become the leader meanwhile. */
 #include "core/core_impl.h"
 
 #include "base/check.h"

@@ -1,5 +1,5 @@
-/* Proposals on their way: given an id, encoded once, put into the log, and found again by that id when their entry was
- * applied. A request's caller may leave at any time; what it proposed is applied all the same. */
+/* Tracks proposals: assigns a request id, encodes the request once, proposes it to Raft, and finds it again by id
+ * when its entry is applied. A proposal is applied even if its caller has gone. */
 #include "core/core_impl.h"
 
 #include "base/check.h"

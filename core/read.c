@@ -1,5 +1,6 @@
-/* Linearizable reads. All barriers that came in since the last turn share one read index; each batch is let through
- * once the state machine has applied as far. Then ranges and read-only txns are resolved in slices, taking turns. */
+/* Linearizable reads. All barriers that arrived since the last event-loop iteration share one ReadIndex request, and
+ * pass once the state machine has applied that index. Ranges and read-only txns then run in small steps, round
+ * robin. */
 #include "core/core_impl.h"
 
 #include "base/canary.h"

@@ -1,5 +1,5 @@
-/* Images for members that are too far behind: raft says who needs one, the store gives a view of everything that is
- * applied by then, and the environment sends it (core_env.send_snapshot). */
+/* Sends snapshots to followers that are too far behind. Raft names the follower, the backend provides a view of
+ * everything applied so far, and the host sends it (core_env.send_snapshot). */
 #include "core/core_impl.h"
 
 #include "base/canary.h"

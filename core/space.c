@@ -1,10 +1,10 @@
-/* Room: what may be proposed while space lasts, and what a member does whose disk is full (a commit of the store found
- * no space, or the log is near the end of what it has).
+/* Disk space: decides which requests may be proposed, and handles a full disk (a backend commit failed for lack of
+ * space, or the WAL has nearly used up its reserve).
  *
- * In a cluster it stands aside as long as the others are a quorum that has room (raft_set_full): it votes, takes no
- * entries, so that it promises nothing that it cannot keep, and sends its clients to the others, as if it had no
- * leader. When a quorum needs its room, writes are refused by all and its alarm is on (alarm.c); what the log has kept
- * back is for entries that make room, and for votes. */
+ * While the other members are a quorum with free space, a member with a full disk is degraded (raft_set_full). It
+ * votes but accepts no entries, and turns clients away as if it had no leader. When the quorum needs this member, it
+ * raises its NOSPACE alarm (alarm.c) and all members reject writes. The WAL's reserve is for votes and for entries
+ * that free space. */
 #include "core/core_impl.h"
 
 #define LOOK_MS 200

@@ -1,3 +1,4 @@
+/* Records request durations in histograms, and names the kinds of request. */
 #include "core/times.h"
 
 #include "base/check.h"

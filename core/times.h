@@ -1,5 +1,4 @@
-/* How long it takes what a core does for its members' clients, in the histograms that /metrics shows. Nothing is decided
- * by them.
+/* Latency histograms of the core's work, for /metrics. No decision depends on them.
  *
  * Thread: the core's. */
 #ifndef CORE_TIMES_H

@@ -1,4 +1,5 @@
-/* Carrying out what consensus asks for: jobs for the log, entries back from it, what became committed, who leads. */
+/* Handles Raft's updates (etcd's Ready): starts WAL writes and reads, and takes note of the commit index and the
+ * leader. */
 #include "core/core_impl.h"
 
 #include "base/canary.h"

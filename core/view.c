@@ -1,9 +1,9 @@
-/* Views: the store is brought up to a position of the log, then the store's thread opens a read transaction between two
- * commits and hands it over. What position it is at is read inside it. A view holds pages of the store back from reuse,
- * so there are at most two, and one that nobody makes progress with is cut.
+/* Views: consistent read transactions on the backend at a known log index. The backend is first brought up to the
+ * wanted index; its thread then opens a read transaction between two commits and reads the actual index inside it. A
+ * view prevents the reuse of pages, so at most two exist, and an idle one is closed.
  *
- * A store on a full disk never reaches the position. The view is then opened where the store is, with a copy of the
- * uncommitted batches laid over it. */
+ * On a full disk the backend never reaches the wanted index. The view is then opened at the backend's position, with
+ * a copy of the uncommitted batches as an overlay. */
 #include "core/core_impl.h"
 
 #include "base/check.h"

@@ -1,4 +1,4 @@
-/* What consensus wants durable, on its way to the log. */
+/* Turns the entries and hard state that Raft must persist into WAL jobs. */
 #include "core/core_impl.h"
 
 #include "base/canary.h"

@@ -1,5 +1,5 @@
-/* One entry of the log through the state machine (mvcc.md "What goes through raft"). Decides by the log alone: the same
- * entries give the same state on every member, whoever waits for the answer. */
+/* Applies one Raft entry to the state machine (mvcc.md "What goes through raft"). The result depends only on the
+ * log, so the same entries give the same state on every member. */
 #include "base/check.h"
 #include "base/pb/pb.h"
 #include "kv/authorize.h"

@@ -1,3 +1,4 @@
+/* Checks a request's keys against its user's permissions, in small steps. */
 #include "kv/authorize.h"
 
 #include "base/canary.h"

@@ -1,5 +1,5 @@
-/* May whoever asked for this do all of it (mvcc.md "Auth")? Also what is nested in a txn, in branches that will not be
- * taken too, and the keys of a lease that a put attaches to or that is revoked: in slices, for there may be many.
+/* Authorizes a whole request (mvcc.md "Auth"): nested txns, branches that will not be taken, and the keys of a lease
+ * that a put attaches to or that is revoked. It works in steps, because there may be many keys.
  *
  *     struct authorization *judge = authorize_entry(kv, who, request, arena, &error);
  *     while (judge != NULL && (progress = authorize_step(judge, &budget)) == KV_MORE) …

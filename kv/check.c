@@ -1,4 +1,4 @@
-/* What must hold between the parts of the state machine whenever no step is under way (kv_check in kv/kv.h). */
+/* Invariants between the parts of the state machine, which hold whenever no step is running (kv_check in kv/kv.h). */
 #include "base/check.h"
 #include "kv/kv_impl.h"
 

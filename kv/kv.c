@@ -1,4 +1,4 @@
-/* Pins, rows and the write transaction: what apply, txns, ranges and compaction stand on. */
+/* Revision pins, record lookup and the write transaction: the basis of apply, txns, ranges and compaction. */
 #include "kv/kv_impl.h"
 
 /* --- pins --------------------------------------------------------------------------------------------------------- */

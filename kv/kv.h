@@ -1,5 +1,5 @@
-/* The state machine: a store of keys with their history, leases, members, alarms and cluster facts, changed only by
- * entries of the log, in their order (mvcc.md, backend.md). This header is its whole face towards core/ and chaos/sim.
+/* The replicated state machine: the MVCC key-value store, leases, members, alarms and cluster metadata. Only Raft
+ * entries change it, in log order (mvcc.md, backend.md). This header is its whole interface to core/ and chaos/sim.
  *
  * One `struct kv` is a generation: {backend, index, leases, members, alarms} as of one applied index. It is built from
  * a backend by kv_open, on any thread; then one thread (the core) owns it. Exceptions are named: hash jobs run

@@ -1,4 +1,4 @@
-/* The inside of `struct kv` (kv/kv.h), for the kv/ files that make it up and for nobody else. One thread. */
+/* The fields of `struct kv` (kv/kv.h), private to kv/. Single-threaded. */
 #ifndef KV_KV_IMPL_H
 #define KV_KV_IMPL_H
 

@@ -1,3 +1,4 @@
+/* Protobuf encoding and decoding of Raft entries, hard state and configurations. */
 #include "raft/codec.h"
 #include "base/error.h"
 #include "base/pb/wire.h"

@@ -1,3 +1,4 @@
+/* Computes member and cluster ids. */
 #include "raft/ids.h"
 #include "base/bytes.h"
 #include "base/check.h"

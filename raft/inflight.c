@@ -1,3 +1,4 @@
+/* A ring of the append messages that a follower has not acknowledged yet. */
 #include "raft/inflight.h"
 #include "base/bytes.h"
 #include "base/check.h"

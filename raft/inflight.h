@@ -1,5 +1,6 @@
-/* What a leader has sent to one follower and not heard of yet: one record a message, oldest first. It bounds what can
- * be lost or wait in a slow connection (limits.tsv "max inflight append messages"; the bytes are our own bound). */
+/* The append messages that a leader has sent to one follower and that are not acknowledged yet, oldest first. This
+ * bounds what can be lost or queued on a slow connection (limits.tsv "max inflight append messages"; the byte limit
+ * is kedge's own). */
 #ifndef RAFT_INFLIGHT_H
 #define RAFT_INFLIGHT_H
 

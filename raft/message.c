@@ -1,3 +1,4 @@
+/* Encodes and decodes raftpb.Message. */
 #include "raft/message.h"
 #include "base/check.h"
 #include "base/error.h"

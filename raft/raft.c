@@ -1,5 +1,5 @@
-/* The frame of consensus: its life, the log's comings and goings, and the update. What is decided stands in the files
- * beside (raft_impl.h lists them). */
+/* Creates the Raft state machine, handles WAL completions and builds each update. raft_impl.h lists the files that
+ * hold the protocol's rules. */
 #include "raft/raft.h"
 #include "base/check.h"
 #include "raft/raft_impl.h"

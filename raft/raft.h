@@ -1,5 +1,5 @@
-/* The core of consensus: event in, update out, time as input, next deadline as output. No operating system, no
- * threads, no clock, no randomness of its own: the same events give the same updates.
+/* The Raft algorithm as a deterministic state machine, like etcd's RawNode. Events and the time go in; an update
+ * (etcd's Ready) and the next deadline come out. It has no I/O, threads, clock or randomness of its own.
  *
  * The caller's turn:
  *

@@ -1,4 +1,4 @@
-/* What must hold whenever an update is taken, in release builds too. */
+/* Raft invariants, checked whenever an update is taken, also in release builds. */
 #include "base/check.h"
 #include "raft/raft_impl.h"
 

@@ -1,4 +1,4 @@
-/* What is committed (Raft thesis 3.5, 3.6.2). */
+/* Advances the commit index (Raft thesis 3.5, 3.6.2). */
 #include "base/canary.h"
 #include "raft/raft_impl.h"
 

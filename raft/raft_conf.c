@@ -1,5 +1,5 @@
-/* Changes of members, as they are applied (Raft thesis 4; raft.md "Configuration changes": they decide quorums from
- * then on, not from when they are appended as in 4.1). */
+/* Applies configuration changes (Raft thesis 4; raft.md "Configuration changes"). As in etcd, a change affects
+ * quorums once it is applied, not once it is appended as in section 4.1. */
 #include "base/check.h"
 #include "raft/raft_impl.h"
 

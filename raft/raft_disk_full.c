@@ -1,6 +1,6 @@
-/* Members whose disks are full. One of them is as good as away for what is written, and must not be in the others' way;
- * but its vote counts, so it is better than one that has ended. Who lacks room tells the leader, the leader counts once
- * an election timeout whether those that have some are a quorum, and tells all members. Both ride on heartbeats. */
+/* Members with a full disk. Such a member accepts no entries and must not hold up the others, but its vote still
+ * counts. It reports its state to the leader. Once per election timeout the leader checks whether the members with
+ * free space are a quorum, and tells all members. Both travel on heartbeats. */
 #include "raft/raft_impl.h"
 
 /* With the log of a member that has room the others can go on; but they may lack what only this one has. */

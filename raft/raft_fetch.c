@@ -1,6 +1,6 @@
-/* Entries that memory has dropped come back from the WAL's segments: for apply, which puts them into the log's slots,
- * and for followers that are behind, each of which keeps its own run of them until it was sent. One read at a time;
- * apply goes first, then followers in turn. */
+/* Reads entries that are no longer in memory back from the WAL. For apply they go into the log's slots; a slow
+ * follower keeps its own run of them until it is sent. One read runs at a time: apply first, then the followers
+ * round robin. */
 #include "base/check.h"
 #include "base/error.h"
 #include "raft/raft_impl.h"

@@ -1,20 +1,20 @@
-/* Inside consensus: what its files share. Not for users of raft.h.
+/* Internal declarations shared by the files of raft/. Not for users of raft.h.
  *
- *   raft.c             life, the log's events, the update
- *   raft_check.c       what must always hold
+ *   raft.c             lifecycle, WAL completions, the update
+ *   raft_check.c       invariants
  *   raft_time.c        deadlines and ticks
- *   raft_election.c    roles and campaigns              step_vote.c             what others ask and answer
+ *   raft_election.c    roles and campaigns              step_vote.c             vote requests and responses
  *   raft_propose.c     entries into the log, forwarding
  *   raft_replicate.c   what a leader sends              step_append.c, step_append_response.c, step_heartbeat.c
  *   raft_progress.c    what a leader knows of a follower
- *   raft_fetch.c       entries that memory has dropped
+ *   raft_fetch.c       entries read back from the WAL
  *   raft_commit.c, raft_quorum.c
  *   raft_read.c        read index
- *   raft_transfer.c    leadership handed over, also by a leader whose disk hangs or is full
- *   raft_disk_full.c        members whose disks are full
+ *   raft_transfer.c    leadership transfer, also by a leader whose disk hangs or is full
+ *   raft_disk_full.c   members whose disks are full
  *   raft_members.c, raft_conf.c                         members and their changes
- *   raft_snapshot.c    images, both sides
- *   raft_out.c         messages on their way out */
+ *   raft_snapshot.c    snapshots, both sides
+ *   raft_out.c         outgoing messages */
 #ifndef RAFT_RAFT_IMPL_H
 #define RAFT_RAFT_IMPL_H
 

@@ -1,3 +1,4 @@
+/* The in-memory Raft log: appending, truncating, and evicting entry data. */
 #include "raft/raft_log.h"
 #include "base/check.h"
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Who is in the cluster, and what this member knows of them (Raft thesis 4). */
+/* The members of the configuration, and this member's state for each of them (Raft thesis 4). */
 #include "raft/raft_impl.h"
 #include <stdlib.h>
 

@@ -1,5 +1,6 @@
-/* Messages on their way out. Those that rest on the disk wait for the save that they rest on; the rest leaves with the
- * next update. Entries that aren't the log's own (proposals sent on, names of reads) are kept in blocks until then. */
+/* The outgoing message queue. A message that depends on persisted state waits for that save; the rest leave with the
+ * next update. Entries that are not in the log (forwarded proposals, read contexts) are copied into blocks until
+ * then. */
 #include "base/canary.h"
 #include "base/check.h"
 #include "raft/raft_impl.h"

@@ -1,5 +1,5 @@
-/* What a leader knows of a follower's log, as three states (raft.md "Leader per-peer progress"): where the logs part is
- * looked for one message at a time; then messages follow each other without waiting; or an image is under way. */
+/* The leader's progress tracking for each follower (raft.md "Leader per-peer progress"). It has etcd's three states:
+ * probe (one message at a time, to find where the logs diverge), replicate (pipelined) and snapshot. */
 #include "base/check.h"
 #include "raft/raft_impl.h"
 

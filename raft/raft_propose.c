@@ -1,4 +1,4 @@
-/* Entries into the log: a leader appends, a follower sends them on to its leader (Raft thesis 6.2). */
+/* Proposals: a leader appends them to its log, and a follower forwards them to the leader (Raft thesis 6.2). */
 #include "base/check.h"
 #include "base/error.h"
 #include "raft/codec.h"

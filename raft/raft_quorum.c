@@ -1,4 +1,5 @@
-/* Majorities (Raft thesis 3.4, 3.5), of both halves in joint consensus (4.3). Learners are in no half. */
+/* Quorum calculations (Raft thesis 3.4, 3.5), over both configurations in joint consensus (4.3). Learners do not
+ * count. */
 #include "base/canary.h"
 #include "raft/raft_impl.h"
 

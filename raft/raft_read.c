@@ -1,7 +1,7 @@
-/* Linearizable reads without the log (Raft thesis 6.4): the commit index of this moment, once the leader knows that it
- * still leads. Its commit index is the newest one only when an entry of its own term is committed (6.4, step 1; etcd's
- * PR14258): before that reads wait. That it leads, it learns from a round of heartbeats that began later than the read
- * (step 3); all reads that wait share the next round. A leader alone knows it. Reads at a follower go to its leader. */
+/* ReadIndex: linearizable reads without a log entry (Raft thesis 6.4). Reads wait until the leader has committed an
+ * entry of its own term (step 1; etcd's PR14258). The leader then confirms its leadership with a round of heartbeats
+ * that started after the read (step 3); all waiting reads share that round. A sole voter needs no round. A follower
+ * forwards reads to the leader. */
 #include "base/canary.h"
 #include "base/check.h"
 #include "base/error.h"

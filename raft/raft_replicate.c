@@ -1,5 +1,6 @@
-/* What a leader sends, made as an update is taken: heartbeats, Apps with what each follower lacks, or the wish for an
- * image (Raft thesis 3.5; raft.md "Appending"). All events of a turn travel in as few messages as they fit. */
+/* Builds the leader's messages when an update is taken: heartbeats, appends with the entries that each follower
+ * lacks, or a request to send a snapshot (Raft thesis 3.5; raft.md "Appending"). Entries are batched into as few
+ * messages as possible. */
 #include "base/check.h"
 #include "raft/raft_impl.h"
 

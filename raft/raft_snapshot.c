@@ -1,5 +1,5 @@
-/* Images: the wish for one at a leader, and a follower whose log gives way to one (Raft thesis 5; raft.md "Snapshots").
- * The image itself travels beside the messages and is installed by others; here it is a position. */
+/* Raft snapshots: the leader requests that one be sent, and the follower replaces its log with it (Raft thesis 5;
+ * raft.md "Snapshots"). The data is transferred and installed elsewhere; here a snapshot is only a log position. */
 #include "base/check.h"
 #include "raft/raft_impl.h"
 

@@ -1,5 +1,5 @@
-/* A message from another member: is it for us, what does its term say (Raft thesis 3.3; raft.md "Term and vote
- * handling"), and whose is it. */
+/* Steps an incoming message: checks its recipient and term (Raft thesis 3.3; raft.md "Term and vote handling") and
+ * dispatches it by type. */
 #include "base/check.h"
 #include "raft/raft_impl.h"
 

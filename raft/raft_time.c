@@ -1,4 +1,4 @@
-/* Time. Each role has a few due times; a tick looks which have come. */
+/* Raft's timers. Each role has a few deadlines, and a tick handles those that have passed. */
 #include "base/budget.h"
 #include "base/check.h"
 #include "raft/raft_impl.h"

@@ -1,5 +1,5 @@
-/* Leadership handed over (Raft thesis 3.10): the leader takes no more proposals, brings its heir up to date and tells
- * it to stand for election at once. If that hasn't worked within an election timeout, it goes on leading. */
+/* Leadership transfer (Raft thesis 3.10). The leader stops accepting proposals, brings the transferee up to date and
+ * tells it to campaign at once. If that fails within an election timeout, the leader continues. */
 #include "base/error.h"
 #include "raft/raft_impl.h"
 

@@ -1,4 +1,4 @@
-/* The answer to an App at the leader (Raft thesis 3.5; raft.md "Leader per-peer progress"). */
+/* Handles an AppendEntries response at the leader (Raft thesis 3.5; raft.md "Leader per-peer progress"). */
 #include "raft/raft_impl.h"
 
 /* Raft thesis 3.5: the logs part somewhere below; the follower has said where its terms become small enough, and the

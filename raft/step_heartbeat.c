@@ -1,4 +1,5 @@
-/* Heartbeats and their answers. Neither waits for a disk: they say who leads, and what was durable before. */
+/* Handles heartbeats and their responses. Neither waits for the disk: they carry only the leader's identity and
+ * state that is already durable. */
 #include "base/bytes.h"
 #include "raft/raft_impl.h"
 

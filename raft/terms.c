@@ -1,3 +1,4 @@
+/* Run-length storage of the terms of log entries. */
 #include "raft/terms.h"
 #include "base/bytes.h"
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* Helpers for sets of member ids and for ConfState. */
 #include "raft/types.h"
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
-/* The things that consensus speaks of: entries, hard state, configurations, messages. Plain values; how they look as
- * bytes is raft/codec.h. Field names and meanings are those of raftpb (raft.md; samples/wire-fields.tsv). */
+/* Raft's value types: entries, hard state, configurations and messages. raft/codec.h encodes them. Field names and
+ * meanings are those of raftpb (raft.md; samples/wire-fields.tsv). */
 #ifndef RAFT_TYPES_H
 #define RAFT_TYPES_H
 

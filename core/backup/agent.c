@@ -1,4 +1,4 @@
-/* The agent's life and its turn, and what it learns from looking at the destination. */
+/* The backup agent's lifecycle and main step, and its inspection of the backup destination. */
 #include "core/backup/agent_impl.h"
 
 #include "base/log.h"

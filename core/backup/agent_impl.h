@@ -1,4 +1,4 @@
-/* The inside of the backup agent, for the files of this directory. */
+/* Internal declarations of the backup agent. */
 #ifndef CORE_BACKUP_AGENT_IMPL_H
 #define CORE_BACKUP_AGENT_IMPL_H
 

@@ -1,4 +1,4 @@
-/* When a member archives its WAL (--backup-log); snapshot/backup/backup_archive.h has how.
+/* Decides when a member archives its WAL (--backup-log). snapshot/backup/backup_archive.h does the writing.
  *
  * The leader writes one segment for each interval with writes. Every few intervals each member inspects the destination.
  * A follower takes over if the archive lacks what it had at its previous look: the leader cannot reach the destination,

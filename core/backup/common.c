@@ -1,4 +1,4 @@
-/* What the parts of the agent share: jobs, failures and the last slot. */
+/* Helpers shared by the parts of the backup agent: jobs, failures and the last schedule slot. */
 #include "core/backup/agent_impl.h"
 
 #include "base/log.h"

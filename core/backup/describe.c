@@ -1,4 +1,4 @@
-/* What a backup's manifest says about the cluster at the moment of its snapshot. */
+/* Fills a backup's manifest with the state of the cluster at the time of the snapshot. */
 #include "core/backup/agent_impl.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
-/* What goes between the members: the leader's orders, the reports that answer them, and requests for a permit to take a
- * backup outside the schedule. All are POSTs to the peer port (orders.proto). backup_coordinator.h decides. */
+/* Backup coordination between members: the leader's orders, the members' reports, and requests for a permit to take
+ * an unscheduled backup. All are POSTs to the peer port (orders.proto). backup_coordinator.h makes the decisions. */
 #include "core/backup/agent_impl.h"
 
 #include "base/error.h"

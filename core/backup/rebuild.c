@@ -1,3 +1,4 @@
+/* Replays archived WAL segments onto a restored backup, for point-in-time recovery. */
 #include "core/backup/rebuild.h"
 
 #include "base/canary.h"

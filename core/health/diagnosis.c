@@ -1,5 +1,5 @@
-/* Rules, from the worst to the mildest. A healthy cluster on a busy machine must meet none of them, so each has a bound
- * well beyond what is ordinary. */
+/* The rules behind the health summary, ordered from most to least severe. A healthy cluster on a busy machine must
+ * trigger none of them, so each threshold is well beyond normal values. */
 #include "core/health/diagnosis.h"
 
 #include "kv/rpc.pb-c.h"
@@ -504,7 +504,7 @@ static bool versions(const struct look *look)
     return false;
 }
 
-/* --- the sentence ------------------------------------------------------------------------------------------------- */
+/* --- the health summary ------------------------------------------------------------------------------------------- */
 
 uint64_t diagnosis_leader(const struct diagnosis_member *members, size_t count)
 {

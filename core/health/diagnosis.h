@@ -1,5 +1,5 @@
-/* One sentence about a cluster, the worst that is wrong with it, from what its members say of themselves. A pure function:
- * the server's page, kedgectl and the simulator, which knows what it has broken, ask the same one.
+/* Computes the one-sentence health summary of a cluster from its members' health stats: the most severe problem and
+ * the next step. It is a pure function, shared by the /status endpoint, kedgectl and the simulator.
  *
  * Any thread. */
 #ifndef CORE_HEALTH_DIAGNOSIS_H
@@ -10,25 +10,25 @@
 
 struct diagnosis_member {
     uint64_t id;
-    const char *name; /* "" = it was never started */
+    const char *name; /* "" = it has never started */
     bool learner;
-    const Kedgepb__Vitals *said; /* NULL: it did not answer */
-    int64_t clock_ahead_ms;      /* of the clock of who asks, when it answered */
+    const Kedgepb__Vitals *said; /* its health stats; NULL: it did not respond */
+    int64_t clock_ahead_ms;      /* how far its clock was ahead of the caller's */
 };
 
 struct diagnosis {
     bool healthy;
     const char *sentence;
-    const char *next; /* what to do about it, or to look at; "" = nothing */
+    const char *next; /* the suggested next step; "" = none */
 };
 
-/* Texts lie in the arena. */
+/* The texts are allocated in the arena. */
 struct diagnosis diagnose(struct arena *arena, const struct diagnosis_member *members, size_t count);
 
-/* Whom most of those that answered follow; 0 = nobody. */
+/* The leader that most of the responding members follow; 0 = none. */
 uint64_t diagnosis_leader(const struct diagnosis_member *members, size_t count);
 
-/* Of the log's disk: a sync takes so long on average, or has taken so long already. */
+/* Whether the WAL disk is slow, given the average sync time and the age of the sync in progress. */
 bool diagnosis_slow_disk(double ms, double waiting_ms);
 
 #endif

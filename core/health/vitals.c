@@ -1,3 +1,4 @@
+/* Samples this member's health stats once per second, records events, and reports both. */
 #include "core/health/vitals.h"
 
 #include "base/version.h"

@@ -1,5 +1,5 @@
-/* How a member is: once a second it notes a few figures, ten minutes of them, and what has happened since. Nothing here
- * asks the log, the disk or anybody else, so it can be told when none of them answers.
+/* A member's health stats ("vitals"): ten minutes of per-second samples, and a list of recent events. They need
+ * neither Raft, the disk nor other members, so they are available when those are stuck.
  *
  * Thread: the core's. */
 #ifndef CORE_HEALTH_VITALS_H

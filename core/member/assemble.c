@@ -1,3 +1,4 @@
+/* Wires up Raft, the watch hub and the core for one member. */
 #include "core/member/assemble.h"
 
 static struct raft *make_raft(const struct assembly *a)

@@ -1,5 +1,5 @@
-/* A member put together: consensus over the log, watchers and core over the state machine. The server, the simulator
- * and the tests' beds start their members here, each with its own settings. */
+/* Builds a member from its parts: Raft on top of the WAL, and the watch hub and the core on top of the state
+ * machine. The server, the simulator and the test fixtures all start members here, each with its own settings. */
 #ifndef CORE_MEMBER_ASSEMBLE_H
 #define CORE_MEMBER_ASSEMBLE_H
 

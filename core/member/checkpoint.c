@@ -1,3 +1,4 @@
+/* Saves a checkpoint and purges the files that it makes obsolete. */
 #include "core/member/checkpoint.h"
 
 #include "base/error.h"

@@ -1,4 +1,5 @@
-/* A checkpoint: what its .snap file says of the members, made where they may be read, and its way to the disk. */
+/* Checkpoints (etcd's .snap file and WAL snapshot record): collects the membership on the thread that may read it,
+ * and writes the checkpoint to disk. */
 #ifndef CORE_MEMBER_CHECKPOINT_H
 #define CORE_MEMBER_CHECKPOINT_H
 

@@ -1,3 +1,4 @@
+/* Compares the backend's applied position with the WAL at startup. */
 #include "core/member/history.h"
 
 #include "base/check.h"

@@ -1,6 +1,6 @@
-/* Are a store and a log of one history? The store goes on where the log leads it: it has applied an entry that this log
- * has, and the log has everything behind that. Anything else would lose entries, or apply some twice. Whoever starts a
- * member asks before it is put together (core/member/assemble.h) and refuses what does not fit. */
+/* Checks that a backend and a WAL belong to the same history: the WAL must contain the backend's last applied entry
+ * and everything after it. Otherwise entries would be lost or applied twice. Callers check this before they build a
+ * member (core/member/assemble.h), and refuse to start on a mismatch. */
 #ifndef CORE_MEMBER_HISTORY_H
 #define CORE_MEMBER_HISTORY_H
 

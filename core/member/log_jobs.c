@@ -1,3 +1,4 @@
+/* Runs the core's WAL jobs, with one sync for each group of saves. */
 #include "core/member/log_jobs.h"
 
 #include "base/canary.h"

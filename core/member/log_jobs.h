@@ -1,10 +1,10 @@
-/* The core's jobs for the write-ahead log, carried out. The server's log thread, the simulator and the tests' beds all
- * run this code: theirs is when it runs, and how a job goes back to its core.
+/* Runs the core's WAL jobs. The server's WAL thread, the simulator and the test fixtures share this code; each
+ * decides when it runs and how a job returns to the core.
  *
- * This is the one place that knows when a save may be reported. Saves that wait are written together, one sync makes
- * all of them durable, and only behind that sync is any of them reported.
+ * Only this code decides when a save may be reported as durable: it writes all waiting saves, syncs once, and then
+ * reports them.
  *
- * One thread at a time, the one that has the log. */
+ * One thread at a time: the owner of the WAL. */
 #ifndef CORE_MEMBER_LOG_JOBS_H
 #define CORE_MEMBER_LOG_JOBS_H
 

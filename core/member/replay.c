@@ -1,3 +1,4 @@
+/* Applies WAL entries to an offline backend. */
 #include "core/member/replay.h"
 
 #include "base/check.h"

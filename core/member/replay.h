@@ -1,7 +1,7 @@
-/* Entries of a log, applied to a store that no member runs on: how a backup comes to any moment behind it. It is the apply
- * of the members (kv/kv.h), with nobody to answer and without a clock: a lease ends where the log says so.
+/* Applies Raft entries to an offline backend, for point-in-time recovery. It uses the members' apply code (kv/kv.h)
+ * without responses and without a clock: a lease expires only where the log revokes it.
  *
- * One thread at a time, which waits for the store. */
+ * One thread at a time. Calls block on the backend. */
 #ifndef CORE_MEMBER_REPLAY_H
 #define CORE_MEMBER_REPLAY_H
 

@@ -1,3 +1,4 @@
+/* Produces a snapshot of the backend chunk by chunk, at the pace of its receiver. */
 #include "core/member/snapshot_stream.h"
 
 #include "base/check.h"

@@ -1,10 +1,10 @@
-/* The store on its way out as an image: a bbolt file (snapshot/export.h) that a worker makes while somebody takes it.
- * Another member, a client and a backup's target all take it from here.
+/* Streams the backend as an etcd snapshot, a bbolt file (snapshot/export.h) that a worker generates while the
+ * receiver reads it. Used for followers, clients and backups alike.
  *
- * First the view is laid out, so that the image's size is known. Then the worker makes one piece after another. Two are
- * in memory: one is made while the target has the one before. So the target sets the pace, be it a socket or a store
- * far away. What it took is its own: it may keep a blob for as long as it likes, to send it once more for example. A
- * target that takes nothing for 30 s loses the view.
+ * The file's layout is computed first, so that its size is known. The worker then produces one chunk at a time. Two
+ * chunks are in memory: one is produced while the receiver has the other, so the receiver sets the pace. A receiver
+ * may keep a chunk as long as it likes, for example to retry an upload. A receiver that takes nothing for 30 s loses
+ * the view.
  *
  * Thread: the core's. */
 #ifndef CORE_MEMBER_SNAPSHOT_STREAM_H

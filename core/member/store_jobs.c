@@ -1,3 +1,4 @@
+/* Runs the core's backend jobs and maps each kind of job to its queue. */
 #include "core/member/store_jobs.h"
 
 #include "base/check.h"

@@ -1,4 +1,4 @@
-/* The core's jobs for the store, carried out, and which queue each kind of job belongs to. */
+/* Runs the core's backend jobs, and tells the host which queue each kind of job belongs to. */
 #ifndef CORE_MEMBER_STORE_JOBS_H
 #define CORE_MEMBER_STORE_JOBS_H
 

@@ -1,3 +1,4 @@
+/* Loads and frees the auth store, and gives access to its tokens. */
 #include "kv/auth/auth_impl.h"
 
 #include "base/pb/pb.h"

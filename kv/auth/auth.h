@@ -1,5 +1,5 @@
-/* Users, roles, permissions and tokens (mvcc.md "Auth", backend.md "auth", "authUsers", "authRoles"): kept as entries of
- * the log make them, the same on every member, and the one place that decides who may do what:
+/* The auth store: users, roles, permissions and tokens (mvcc.md "Auth", backend.md "auth", "authUsers",
+ * "authRoles"). Only log entries change it, so it is the same on every member. All permission checks go through it:
  *
  *     struct auth_who who = {.name = "alice", .revision = auth->revision};
  *     error = auth_permit(auth, &who, AUTH_READ, key, range_end);

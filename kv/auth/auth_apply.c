@@ -1,4 +1,4 @@
-/* Entries about users and roles, judged as etcd 3.7.1's auth store judges them (server/auth/store.go). */
+/* Applies entries that change users and roles, with the same validation as etcd 3.7.1 (server/auth/store.go). */
 #include "base/text/base64.h"
 #include "kv/auth/auth_impl.h"
 

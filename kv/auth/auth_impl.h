@@ -1,4 +1,4 @@
-/* What the files of kv/auth/ share. */
+/* Internal declarations shared by the files of kv/auth/. */
 #ifndef KV_AUTH_AUTH_IMPL_H
 #define KV_AUTH_AUTH_IMPL_H
 

@@ -1,8 +1,7 @@
-/* A range that ends before it begins has no keys, and etcd yet allows it to some and not to others: it looks for the
- * permissions that touch the range in a tree, goes by the range's end at some nodes and by its beginning at others, and
- * finds one that has the beginning or misses it, as the tree's shape will have it. Members must decide alike about a txn
- * with such a range in it, so this is a tree of that shape: red and black (Cormen et al., chapter 13), ordered by
- * beginnings, then ends, with the permissions inserted in the order of the user's roles. */
+/* Permission checks for inverted ranges (end before start). Such a range has no keys, yet etcd permits it to some
+ * users and not to others, depending on the shape of its interval tree. All members must agree on a txn that
+ * contains one, so this file builds a tree of the same shape: red-black (Cormen et al., chapter 13), ordered by
+ * start and then end, with the permissions inserted in the order of the user's roles. */
 #include "kv/auth/auth_impl.h"
 
 struct auth_tree {

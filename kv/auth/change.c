@@ -1,4 +1,5 @@
-/* Changes wait here until somebody tells of them: a user's row as it was and as it is now says which roles he had. */
+/* Queues auth changes until the server logs them. A user's record before and after a change shows which roles
+ * changed. */
 #include "kv/auth/auth_impl.h"
 
 #include "base/pb/pb.h"

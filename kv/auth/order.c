@@ -1,4 +1,4 @@
-/* The sort is a quicksort that looks for patterns (pdqsort), with the figures that Go has given it. */
+/* Pattern-defeating quicksort (pdqsort) with Go's constants, to order permissions exactly as etcd does. */
 #include "kv/auth/order.h"
 
 #include "base/bytes.h"

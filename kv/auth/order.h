@@ -1,7 +1,6 @@
-/* Where a new permission stands among a role's, which are sorted by their keys alone. A key and all that begins with it are
- * two permissions of one key, and which of them is first decides what the next grant changes. So their order must be that of
- * an etcd: what Go's sort.Sort makes of a list that was in order, with the new one at its end. That is unstable for 13 to 49
- * of them. */
+/* Orders a role's permissions as etcd does. They are sorted by key only, so a key and the same key as a prefix
+ * compare equal, and their order decides which one the next grant changes. The order must therefore match what Go's
+ * sort.Sort makes of a sorted list with the new permission appended. That sort is unstable for 13 to 49 elements. */
 #ifndef KV_AUTH_ORDER_H
 #define KV_AUTH_ORDER_H
 

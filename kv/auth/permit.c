@@ -1,5 +1,5 @@
-/* May this user do this? What all roles of a user permit is merged into ranges without gaps or overlaps, so that a
- * question is one binary search, whether it is about a key or about a range that several permissions cover together. */
+/* Permission checks. The permissions of all of a user's roles are merged into disjoint ranges, so a check is one
+ * binary search, even for a range that several permissions cover together. */
 #include "kv/auth/auth_impl.h"
 
 #include "base/check.h"

@@ -1,4 +1,4 @@
-/* The rows of users and roles, in memory as in the store, in the order of their names. */
+/* The records of users and roles, in memory and in the backend, sorted by name. */
 #include "kv/auth/auth_impl.h"
 
 #include "base/check.h"

@@ -1,3 +1,4 @@
+/* The table of simple tokens: assignment, lookup and expiry. */
 #include "kv/auth/token.h"
 
 #include "base/containers/list.h"

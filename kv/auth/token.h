@@ -1,6 +1,6 @@
-/* Simple tokens (mvcc.md "Auth"): texts that stand for a user, assigned by the log on all members alike, forgotten by
- * each when nobody has used them there for a while. Memory only: none survives a restart. There may be hundreds of
- * thousands, of clients that authenticate for each request, so none of these functions looks at all of them. */
+/* Simple tokens (mvcc.md "Auth"). The log assigns them on all members; each member expires a token that has not been
+ * used there for a while. They are kept in memory only and do not survive a restart. Clients that authenticate for
+ * every request can create hundreds of thousands, so no function here scans them all. */
 #ifndef KV_AUTH_TOKEN_H
 #define KV_AUTH_TOKEN_H
 

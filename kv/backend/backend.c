@@ -1,4 +1,5 @@
-/* Dispatch to the implementation, and what both have in common: names of the tables, the limit of views. */
+/* Dispatches backend calls to the implementation, and holds what is common to both: table names and the limit on
+ * views. */
 #include "kv/backend/backend.h"
 #include "base/check.h"
 #include "base/error.h"

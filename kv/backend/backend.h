@@ -1,6 +1,6 @@
-/* The store behind the state machine: tables of ordered byte strings, written by whole batches. The only users of LMDB
- * are behind this interface; an ordered in-memory twin (for chaos/sim) has the same behaviour and a crash that keeps a
- * prefix of whole batches.
+/* The backend: the storage under the state machine, in the role of etcd's bbolt backend. It has tables of ordered
+ * keys, written in atomic batches. All use of LMDB is behind this interface. An in-memory implementation for the
+ * simulator behaves the same, and can simulate a crash that keeps a prefix of the batches.
  *
  * Threads: backend_commit is called by one thread at a time (the store thread). Reads may run on any thread at the same
  * time as a commit; a read sees all of the batches committed before it began and nothing of later ones.

@@ -1,3 +1,4 @@
+/* Tracks changed records and copies them into a copy of the backend. */
 #include "kv/backend/backend_follow.h"
 
 #include "base/check.h"

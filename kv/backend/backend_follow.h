@@ -1,8 +1,8 @@
-/* Brings a copy of a store up to it while the store goes on: it remembers which rows were changed since the copy began,
- * and takes them over as they are by then. So it does not matter in what order they changed, how often, or whether the
- * copy has a change already. A row costs its key and three bytes of memory: a small part of what the index keeps of it.
+/* Catches a copy of the backend up with the live one, for online defragmentation. It remembers which records changed
+ * since the copy started and later copies their current values. So the order and number of changes do not matter,
+ * nor whether the copy already has one. A changed record costs its key plus three bytes of memory.
  *
- * The store's thread, but for the copying itself. */
+ * Thread: the backend's, except for the copying itself. */
 #ifndef KV_BACKEND_BACKEND_FOLLOW_H
 #define KV_BACKEND_BACKEND_FOLLOW_H
 

@@ -1,5 +1,4 @@
-/* What an implementation of kv/backend/backend.h provides. Everyone else calls
- * kv/backend/backend.h, whose functions are one indirect call each. */
+/* The function table that an implementation of kv/backend/backend.h provides. Other code calls kv/backend/backend.h. */
 #ifndef KV_BACKEND_BACKEND_IMPL_H
 #define KV_BACKEND_BACKEND_IMPL_H
 

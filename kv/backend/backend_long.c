@@ -1,3 +1,4 @@
+/* Stores user and role names that exceed LMDB's key size limit. */
 #include "kv/backend/backend_long.h"
 
 #include "base/check.h"

@@ -1,4 +1,4 @@
-/* The store in memory: what chaos/sim runs on, and the dumb twin that the LMDB one is tested against.
+/* The in-memory backend. The simulator runs on it, and the LMDB backend is tested against it.
  *
  * Each table is a treap whose nodes never change once a commit has published them: a commit copies the path to each
  * change and publishes a new set of roots. So a read is a reference to a set of roots, sees exactly one commit, and

@@ -1,3 +1,4 @@
+/* Merges uncommitted changes into the reads of a backend view. */
 #include "kv/backend/backend_overlay.h"
 
 #include "base/arena.h"

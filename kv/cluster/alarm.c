@@ -1,3 +1,4 @@
+/* Applies alarm requests and stores the active alarms. */
 #include "kv/cluster/alarm.h"
 #include "kv/kv_impl.h"
 

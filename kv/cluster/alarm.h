@@ -1,5 +1,5 @@
-/* Alarms: facts about members that stay until somebody takes them back (mvcc.md "Quota", backend.md "alarm"). A
- * handful; kept as an array in ascending order of (type, member). */
+/* The active alarms, which stay until they are disarmed (mvcc.md "Quota", backend.md "alarm"). There are few, so
+ * they are kept in an array sorted by (type, member). */
 #ifndef KV_CLUSTER_ALARM_H
 #define KV_CLUSTER_ALARM_H
 

@@ -1,3 +1,4 @@
+/* Applies the v2 requests that set a member's attributes or the cluster version. */
 #include "kv/cluster/apply_v2.h"
 
 #include "base/pb/pb.h"

@@ -1,5 +1,5 @@
-/* Entries of etcd's v2 store. An etcd 3.5 publishes its attributes in this form at each of its starts, so that they
- * stand in the logs of clusters that come from 3.5, and in those of which a 3.5 is a member. */
+/* Entries of etcd's v2 store. etcd 3.5 publishes its attributes in this form at every start, so they occur in the
+ * logs of clusters that have, or once had, a 3.5 member. */
 #ifndef KV_CLUSTER_APPLY_V2_H
 #define KV_CLUSTER_APPLY_V2_H
 

@@ -1,3 +1,4 @@
+/* Stores the cluster's lineage id and decides between competing proposals for it. */
 #include "kv/cluster/lineage.h"
 
 #include "base/pb/pb.h"

@@ -1,3 +1,4 @@
+/* Validates and applies membership changes, and stores the members. */
 #include "kv/cluster/members.h"
 #include "base/check.h"
 #include "kv/cluster/members_json.h"

@@ -1,4 +1,4 @@
-/* The members of the cluster as the log made them (mvcc.md "Membership", backend.md "members"). */
+/* The cluster's membership, as set by the applied entries (mvcc.md "Membership", backend.md "members"). */
 #ifndef KV_CLUSTER_MEMBERS_H
 #define KV_CLUSTER_MEMBERS_H
 

@@ -1,5 +1,5 @@
-/* The reader accepts every document that Go's would accept for a member: it comes from other members through the log, and
- * must mean the same on all of them. */
+/* Reads and writes a member's JSON. The reader accepts every document that Go's would: the JSON comes from other
+ * members through the log, and must mean the same on all of them. */
 #include "kv/cluster/members_json.h"
 
 #include "base/text/gojson.h"

@@ -1,3 +1,4 @@
+/* Applies and stores changes of the cluster version, the downgrade state and the storage version. */
 #include "kv/cluster/version.h"
 #include "base/check.h"
 #include "base/text/gojson.h"

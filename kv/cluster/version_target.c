@@ -1,5 +1,4 @@
-/* The target of a downgrade as etcd's clients may write it: a version as go-semver reads it, or such a one without its
- * last number. */
+/* Parses the target version of a downgrade as etcd does: a go-semver version, with or without its patch number. */
 #include "kv/cluster/version.h"
 
 #include <ctype.h>

@@ -1,6 +1,6 @@
-/* Histories of keys, and the ring of births and deaths. The newest change stands in the key itself: most keys have no
- * other, and most reads want no other. Older ones are kept in chunks, so that a key with a million changes is never
- * copied as a whole. */
+/* Key histories, and the ring of recent key creations and deletions. The newest change is stored in the key itself,
+ * because most keys have only one and most reads want that one. Older changes are kept in chunks, so that a long
+ * history is never copied as a whole. */
 #include "kv/index/index.h"
 #include "base/check.h"
 #include "kv/index/index_impl.h"

@@ -1,6 +1,6 @@
-/* The index: every key with its history (mvcc.md "Revisions and key history"), ordered by key, in memory. Values stay
- * in the store; the index knows what can be answered without them: which revision of a key a reader sees, its create
- * and modify revision and version, and the length of its row.
+/* The in-memory key index, like etcd's treeIndex: every key with its history (mvcc.md "Revisions and key history"),
+ * in key order. Values stay in the backend. The index knows which revision of a key a reader sees, its create
+ * revision, mod revision and version, and the length of its record.
  *
  * A B+tree whose inner nodes carry the number of live keys and live answer bytes below each child, so that counting a
  * range, measuring its answer and finding the n-th key cost O(log n), whatever lies between.

@@ -1,3 +1,4 @@
+/* Encodes the index cache, and computes the digests that validate it. */
 #include "kv/index/index_cache_format.h"
 
 #include "base/check.h"

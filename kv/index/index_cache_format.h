@@ -1,18 +1,19 @@
-/* The index as bytes: what a member keeps for its next start, which then need not build it anew from the store's rows.
+/* The file format of the index cache, which saves a member from rebuilding the index from the backend at startup.
  *
- * An image has the changes up to one revision, and is made in slices while the index goes on. Whoever uses one brings it
- * up to date: deaths that a compaction took out of the store since are noted behind it, all other changes since are rows
- * of the store. It proves nothing by itself, however well formed it is: tallies tell whether the result is the index
- * that the store's rows make.
+ * The cache holds the changes up to one revision, and is written in steps while the index keeps changing. The loader
+ * brings it up to date: tombstones that later compactions removed from the backend are appended to the file, and all
+ * other later changes are records in the backend. A well-formed cache is not trusted: digests show whether the
+ * result matches the backend's records.
  *
  * "kedgeidx", a version byte, the revision u64, the CRC-32C u32 of these; then blocks: length of the content u32, its
- * CRC-32C u32, content. These four are big-endian, all other numbers varints. Content is keys in ascending order, each with
- *   how many bytes it shares with the key before it in the block, how many follow, these bytes, how many changes;
- *   for each change, oldest first: main (less that of the one before), sub, length of its row, and 0 for a tombstone or
- *   main - created + 1 and the version;
- *   behind the last, if that is a put: 0 for no lease, 1 if only its row tells, or 2 and the lease.
- * A block without content ends the keys. Behind it come blocks of deaths: length of the key, its bytes, main, sub, length
- * of the row. */
+ * CRC-32C u32, content. These four are big-endian, all other numbers varints. The content is keys in ascending order:
+ *   the number of bytes shared with the previous key in the block, the number that follow, those bytes, the number of
+ *   changes;
+ *   for each change, oldest first: main (minus the previous change's), sub, length of its record, and 0 for a tombstone
+ *   or main - created + 1 and the version;
+ *   after the last change, if it is a put: 0 for no lease, 1 if only its record knows, or 2 and the lease.
+ * An empty block ends the keys. Blocks of tombstones follow: length of the key, its bytes, main, sub, length of the
+ * record. */
 #ifndef KV_INDEX_INDEX_CACHE_FORMAT_H
 #define KV_INDEX_INDEX_CACHE_FORMAT_H
 

@@ -1,4 +1,4 @@
-/* What writer and reader of an index's image share (kv/index/index_cache_format.h has the format). */
+/* Shared by the writer and the parser of the index cache (kv/index/index_cache_format.h describes the format). */
 #ifndef KV_INDEX_INDEX_CACHE_FORMAT_IMPL_H
 #define KV_INDEX_INDEX_CACHE_FORMAT_IMPL_H
 

@@ -1,4 +1,4 @@
-/* Nothing in an image is trusted: what is read is a sound index, or it is none. */
+/* Parses the index cache. The input is untrusted: the result is a valid index or an error. */
 #include "base/crc32c.h"
 #include "kv/index/index_cache_format.h"
 #include "kv/index/index_cache_format_impl.h"

@@ -1,4 +1,4 @@
-/* What must hold in the index between two calls. */
+/* Invariants of the index that hold between calls. */
 #include "base/check.h"
 #include "kv/index/index_impl.h"
 #include "kv/index/index_tree_impl.h"

@@ -1,4 +1,5 @@
-/* Taking out of the index what a compaction drops: of the keys with a past alone, which are in a list. */
+/* Removes compacted revisions from the index. It visits only the keys that have old revisions, which are kept in a
+ * list. */
 #include "base/check.h"
 #include "base/os/memory.h"
 #include "kv/index/index_impl.h"

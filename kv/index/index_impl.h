@@ -1,4 +1,4 @@
-/* The inside of the index, for kv/index*.c only. */
+/* Internal declarations of the index, for kv/index/ only. */
 #ifndef KV_INDEX_INDEX_IMPL_H
 #define KV_INDEX_INDEX_IMPL_H
 

@@ -1,6 +1,6 @@
-/* Sorting all keys of a store at once. Most of a comparison's time would be the way to the two keys in memory; so each
- * key is read for the eight bytes behind what all keys begin with, and these numbers are sorted a byte at a time
- * without a comparison. Keys that are equal in them are a group, sorted in the same way by what follows. */
+/* Sorts all keys at startup. A comparison sort would spend most of its time on cache misses, so this is a radix sort
+ * on the eight bytes after the keys' common prefix. Keys that are equal in those bytes are sorted in the same way by
+ * the next ones. */
 #include "base/os/memory.h"
 #include "kv/index/index_impl.h"
 

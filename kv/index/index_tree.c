@@ -1,3 +1,4 @@
+/* Search, insertion and counting in the index's B+tree. */
 #include "kv/index/index_tree_impl.h"
 
 #include <stdlib.h>

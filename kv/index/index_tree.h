@@ -1,5 +1,5 @@
-/* The ordered tree below the index (kv/index/index.h), for kv/index*.c only: a B+tree of keys in which each inner node
- * knows the live keys and bytes of its children. It never looks into a key's history; index.c tells it what changed. */
+/* The B+tree under the index (kv/index/index.h), for kv/index/ only. Each inner node knows the number of live keys
+ * and bytes under its children. The tree never reads a key's history; index.c tells it what changed. */
 #ifndef KV_INDEX_INDEX_TREE_H
 #define KV_INDEX_INDEX_TREE_H
 

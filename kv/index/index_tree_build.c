@@ -1,4 +1,4 @@
-/* A tree from sorted keys. */
+/* Bulk-loads the index's B+tree from sorted keys. */
 #include "kv/index/index_tree_impl.h"
 
 #include <stdlib.h>

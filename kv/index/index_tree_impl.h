@@ -1,4 +1,4 @@
-/* Nodes of the index's tree, for kv/index_tree*.c only. */
+/* The nodes of the index's B+tree, for kv/index/index_tree*.c only. */
 #ifndef KV_INDEX_INDEX_TREE_IMPL_H
 #define KV_INDEX_INDEX_TREE_IMPL_H
 

@@ -1,4 +1,4 @@
-/* Taking keys out of the tree: small neighbours are joined, empty nodes go. */
+/* Removes keys from the index's B+tree, merging small neighbors and freeing empty nodes. */
 #include "base/check.h"
 #include "kv/index/index_tree_impl.h"
 

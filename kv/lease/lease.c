@@ -1,5 +1,5 @@
-/* The replicated half of the leases, and questions. Those with long answers are in lease_query.c,
- * the clock half is in lease_clock.c, keys in lease_keys.c, revoking in lease_revoke.c, rows in lease_row.c. */
+/* The replicated state of leases, and simple lookups. See lease_query.c for long queries, lease_clock.c for expiry,
+ * lease_keys.c for attached keys, lease_revoke.c for revocation and lease_row.c for backend records. */
 #include "kv/lease/lease.h"
 
 #include "base/check.h"

@@ -1,5 +1,5 @@
-/* Leases: which keys live how long. A pure data structure of the core thread: no clock, no I/O, no log. Time comes in
- * as now_ms, monotonic milliseconds of any origin; TTLs are seconds, as on the wire.
+/* The lease table, like etcd's lessor. It is a pure data structure on the core's thread, without a clock, I/O or
+ * log. Callers pass the time as now_ms, monotonic milliseconds of any origin. TTLs are seconds, as on the wire.
  *
  * Two halves. The replicated half (which leases exist, their TTL, which keys they hold) changes only by apply and is
  * the same on every member. The clock half (when a lease expires) exists only on the leader ("primary"): lease_promote

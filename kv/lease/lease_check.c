@@ -1,4 +1,4 @@
-/* What must hold among the leases between two calls. */
+/* Invariants of the lease table that hold between calls. */
 #include "base/check.h"
 #include "kv/lease/lease_impl.h"
 

@@ -1,5 +1,5 @@
-/* The clock half of the leases: when they expire on the leader. A lease without an expiry (LEASE_FOREVER) never does,
- * so every step that is not yet done errs to the long side. */
+/* Lease expiry on the leader. A lease without an expiry time (LEASE_FOREVER) never expires, so unfinished work can
+ * only make a lease last longer. */
 #include "base/canary.h"
 #include "base/check.h"
 #include "kv/lease/lease_impl.h"

@@ -1,4 +1,4 @@
-/* What the files of the leases share. */
+/* Internal declarations shared by the files of kv/lease/. */
 #ifndef KV_LEASE_LEASE_IMPL_H
 #define KV_LEASE_LEASE_IMPL_H
 

@@ -1,4 +1,4 @@
-/* Leases found by their ids, and their keys: bound, moved, let go. The other files stand on this one. */
+/* Finds leases by id, and attaches, moves and detaches their keys. The other lease files build on this one. */
 #include "base/check.h"
 #include "kv/lease/lease_impl.h"
 #include <stdlib.h>

@@ -1,7 +1,6 @@
-/* Copying goes over things that change between two slices. Leases stand in a list: the table moves a cursor on when its
- * lease goes (lease_query_passes). Keys stand in an array in which the last fills the hole of one that goes: walked
- * from its end to its beginning no key can jump over the cursor unseen, some come twice, and equal neighbours are
- * dropped when the keys are in order. */
+/* Runs long lease queries in steps, while the table changes between steps. Leases are in a list, and the table
+ * advances a cursor whose lease is removed (lease_query_passes). Keys are in an array in which the last key replaces
+ * a removed one. Walking it backwards misses no key but may see some twice; duplicates are dropped after sorting. */
 #include "kv/lease/lease_query.h"
 
 #include "base/budget.h"

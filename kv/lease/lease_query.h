@@ -1,6 +1,6 @@
-/* Questions whose answers may be long: all leases, all keys of a lease. In slices: what is asked for is copied, then
- * put in order. Meanwhile leases and keys come and go; what was there all the time is in the answer exactly once, what
- * came or went may be in it. Core thread. */
+/* Lease queries with long results: all leases, or all keys of a lease. The result is copied and then sorted, in
+ * steps. Anything that existed throughout appears exactly once; anything added or removed meanwhile may appear.
+ * Thread: the core's. */
 #ifndef KV_LEASE_LEASE_QUERY_H
 #define KV_LEASE_LEASE_QUERY_H
 

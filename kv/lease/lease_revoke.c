@@ -1,8 +1,5 @@
-/* The end of a lease.
- *
- * Revoking goes in slices. A lease may hold a million keys, all deleted in one revision in byte order, and no turn
- * of the core may take longer than 2 ms: so the keys are put in order in slices, and then handed out one by one, each
- * leaving the table as it goes. */
+/* Revokes a lease in steps. A lease may hold a million keys, which are all deleted in one revision in key order. To
+ * keep event-loop iterations short, the keys are sorted in steps and then handed out and detached one by one. */
 #include "base/check.h"
 #include "kv/lease/lease_impl.h"
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* A lease as a row of the store. */
+/* Encodes and decodes a lease's record in the backend. */
 #ifndef KV_LEASE_LEASE_ROW_H
 #define KV_LEASE_LEASE_ROW_H
 

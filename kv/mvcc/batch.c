@@ -1,3 +1,4 @@
+/* Builds batches of backend changes and tracks them until they are committed. */
 #include "kv/mvcc/batch.h"
 #include "base/check.h"
 #include "kv/backend/backend_overlay.h"

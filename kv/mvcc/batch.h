@@ -1,5 +1,5 @@
-/* What goes to the store: changes of the tables, collected in the order of the log into batches that each end at an
- * entry's end. */
+/* Batches of changes for the backend. Changes are collected in log order, and a batch always ends at an entry
+ * boundary. */
 #ifndef KV_MVCC_BATCH_H
 #define KV_MVCC_BATCH_H
 

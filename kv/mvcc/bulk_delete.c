@@ -1,3 +1,4 @@
+/* Writes the tombstones of a bulk delete in the background. */
 #include "kv/mvcc/bulk_delete.h"
 #include "base/budget.h"
 #include "base/check.h"

@@ -1,9 +1,9 @@
-/* A purge: the deletion of very many keys by one request. It is decided at once, as the log demands: from its revision
- * on nobody sees the keys, counts are without them, and the answer goes out. The tombstones, one for each key in index,
- * history and store, are made in slices afterwards, while other entries are applied.
+/* Bulk delete ("purge"): one request that deletes very many keys. It takes effect at once: from its revision on,
+ * reads and counts exclude the keys, and the response is sent. The tombstones for each key are written afterwards in
+ * steps, while other entries are applied.
  *
- * Until they are all there nothing may be put into the range (an entry that would waits), the store keeps to the
- * revision before, and watchers who are there get the deletions, and what comes behind them, from history. */
+ * Until all are written, an entry that puts into the range waits, and the backend stays at the previous revision.
+ * Watchers at that revision get the deletions, and later events, from the history. */
 #ifndef KV_MVCC_BULK_DELETE_H
 #define KV_MVCC_BULK_DELETE_H
 

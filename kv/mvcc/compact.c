@@ -1,6 +1,6 @@
-/* Physical compaction. Which rows go is decided in the index, which knows the keys that have any: neither the other
- * keys nor the store are read for it. They are deleted in order of revision, and batches keep that order: whatever
- * prefix of them a crash leaves, no tombstone is lost before what it hides, and starting over comes to the same end. */
+/* Physical compaction. The index decides which records to delete, without reading the backend or keys that have no
+ * old revisions. Records are deleted in revision order, and batches keep that order. So a crash never removes a
+ * tombstone before the revisions that it hides, and a restarted compaction gives the same result. */
 #include "base/check.h"
 #include "base/failpoint.h"
 #include "kv/kv_impl.h"

@@ -1,5 +1,5 @@
-/* Physical compaction: takes what a compaction made unreachable out of index and store, in slices (mvcc.md
- * "Compaction", bbolt.md "Compaction hash cache"). The interface is in kv/kv.h; here is what the other kv files see. */
+/* Physical compaction: removes compacted revisions from the index and the backend, in steps (mvcc.md "Compaction",
+ * bbolt.md "Compaction hash cache"). The public interface is in kv/kv.h; this header is for kv/ only. */
 #ifndef KV_MVCC_COMPACT_H
 #define KV_MVCC_COMPACT_H
 

@@ -1,3 +1,4 @@
+/* Collects and sorts the revisions that a compaction deletes from the backend. */
 #include "kv/mvcc/compact_deletes.h"
 #include "base/check.h"
 

@@ -1,8 +1,8 @@
-/* The rows that a compaction takes out of the store: collected as the index gives them, sorted once, taken from the
- * front. In order of revision they lie side by side in the store, so each of its pages is written once.
+/* The records that a compaction deletes from the backend: collected in index order, sorted once by revision, and
+ * consumed from the front. That is the backend's order, so each page is written once.
  *
- * One owner at a time: the state machine, or the job that sorts. Memory comes and goes in blocks, for millions of rows
- * must not cost a turn of the core. */
+ * One owner at a time: the state machine, or the job that sorts. Memory is allocated and freed in blocks, so that
+ * millions of records do not stall the event loop. */
 #ifndef KV_MVCC_COMPACT_DELETES_H
 #define KV_MVCC_COMPACT_DELETES_H
 

@@ -1,3 +1,4 @@
+/* Computes the compaction hash incrementally, from cached CRCs of unchanged runs of records. */
 #include "kv/mvcc/compact_hash.h"
 #include "base/budget.h"
 #include "base/check.h"

@@ -1,4 +1,4 @@
-/* What watches read: the rows of a stretch of revisions, first from the store, then from pending. */
+/* Reads the changes in a range of revisions for watchers: first from the backend, then from the uncommitted records. */
 #include "kv/kv_impl.h"
 
 #define HISTORY_BYTES (256u << 10)

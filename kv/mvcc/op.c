@@ -1,4 +1,4 @@
-/* Requests before they are proposed: what etcd refuses at its door (errors.tsv), and what a request costs. */
+/* Validates requests before they are proposed, as etcd does (errors.tsv), and computes their cost against the quota. */
 #include "kv/mvcc/op.h"
 #include "kv/kv_impl.h"
 

@@ -1,4 +1,4 @@
-/* What the kv files know about requests besides what kv/kv.h shows. */
+/* Request helpers for kv/ only. The public ones are in kv/kv.h. */
 #ifndef KV_MVCC_OP_H
 #define KV_MVCC_OP_H
 

@@ -1,3 +1,4 @@
+/* The queue of records that are applied but not yet committed to the backend. */
 #include "kv/mvcc/pending.h"
 #include "base/check.h"
 

@@ -1,5 +1,5 @@
-/* Rows that were applied and are not stored yet, in order of revision. Readers find them here until the store has them
- * durably. One thread. The rows' memory is their batch's: drop them before it goes. */
+/* Records that are applied but not yet committed to the backend, in revision order. Readers find them here until
+ * they are durable. Single-threaded. Their memory belongs to their batch, so drop them before it is freed. */
 #ifndef KV_MVCC_PENDING_H
 #define KV_MVCC_PENDING_H
 

@@ -1,4 +1,4 @@
-/* Range reads as the kv files use them among themselves; the public part is in kv/kv.h. */
+/* Range read functions for kv/ only. The public ones are in kv/kv.h. */
 #ifndef KV_MVCC_RANGE_H
 #define KV_MVCC_RANGE_H
 

@@ -1,4 +1,4 @@
-/* The rows that come next in a range and are not in memory, for another thread to fetch. */
+/* Lists the next records of a range that are not in memory, so that another thread can prefetch them. */
 #include "kv/mvcc/range_impl.h"
 
 #include <stdlib.h>

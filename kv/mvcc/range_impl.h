@@ -1,4 +1,4 @@
-/* A range read at work, for kv/range*.c only. */
+/* The state of a running range read, for kv/mvcc/range*.c only. */
 #ifndef KV_MVCC_RANGE_IMPL_H
 #define KV_MVCC_RANGE_IMPL_H
 

@@ -1,4 +1,4 @@
-/* Pulling a resolved range: as bytes, in chunks, or as messages. */
+/* Produces the response of a resolved range read: as bytes, in chunks, or as messages. */
 #include "base/check.h"
 #include "kv/mvcc/op.h"
 #include "kv/mvcc/range_impl.h"

@@ -1,3 +1,4 @@
+/* Collects and sorts the keys of a sorted or filtered range read. */
 #include "kv/mvcc/range_sort.h"
 
 #include <stdlib.h>

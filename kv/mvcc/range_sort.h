@@ -1,5 +1,5 @@
-/* Answers that are not in key order, or that leave keys out: the keys are collected first, then sorted, in slices. The
- * sort is stable (ties stay in key order). */
+/* Sorted and filtered range reads: the keys are collected first and then sorted, in steps. The sort is stable, so
+ * ties stay in key order. */
 #ifndef KV_MVCC_RANGE_SORT_H
 #define KV_MVCC_RANGE_SORT_H
 

@@ -1,3 +1,4 @@
+/* Encodes and decodes revision keys and mvccpb.KeyValue records. */
 #include "kv/mvcc/row.h"
 #include "base/check.h"
 #include "base/error.h"

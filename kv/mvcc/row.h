@@ -1,5 +1,5 @@
-/* A row of table `key`: one change of one key, as it stands in the store, in pending and in events. The bytes are made
- * once, at apply, in the memory of the batch that brings them to the store; readers find them there until then.
+/* A record ("row") of table `key`: one change of one key, as stored in the backend and sent in watch events. It is
+ * encoded once, at apply, in the memory of its batch; readers find it there until the batch is committed.
  *
  * Revision key (backend.md, "key"): 17 bytes `main i64 BE | '_' | sub i64 BE` for a put, 18 with a 't' behind for a
  * tombstone. Value: a mvccpb.KeyValue with its fields ascending and zero fields left out; a tombstone's has only the

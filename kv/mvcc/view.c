@@ -1,3 +1,4 @@
+/* Reads the position and metadata of a backend view. */
 #include "kv/mvcc/view.h"
 
 #include "kv/cluster/members.h"

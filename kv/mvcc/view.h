@@ -1,5 +1,5 @@
-/* What a view of the store (backend_view_open) is a view of: where in the log it stands, and what a generation built
- * from it would begin with. Nothing but the view is read. Any thread that has the view. */
+/* Describes a view of the backend (backend_view_open): its log position, and the state that a member opened on it
+ * would start with. Reads only the view, on any thread that holds it. */
 #ifndef KV_MVCC_VIEW_H
 #define KV_MVCC_VIEW_H
 

@@ -1,3 +1,4 @@
+/* Filters a snapshot's records down to those of an earlier revision. */
 #include "kv/recovery/as_of_revision.h"
 
 #include "base/check.h"

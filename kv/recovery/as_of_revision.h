@@ -1,5 +1,5 @@
-/* A store as it was at an earlier revision: which rows of a later one belong to it. A store has the whole history since
- * its last compaction, so each backup reaches back as far as that.
+/* Selects the records that make up the store as of an earlier revision. A backup holds the whole history since its
+ * last compaction, so it can be restored to any revision back to that one.
  *
  * Rows in the order of snapshot/input.h. One thread at a time. */
 #ifndef KV_RECOVERY_AS_OF_REVISION_H

@@ -1,6 +1,6 @@
-/* What came after the image is in the store, and what compactions took out of it can be told: a change that an image has
- * is dropped by the rules that every compaction follows, and of keys that came and went since there is nothing to know.
- * Only of a key that died since and was compacted no row is left; so its death was noted behind the image. */
+/* Brings a loaded index cache up to date. Later changes are read from the backend. Later compactions are repeated on
+ * the cached changes by the usual rules, and keys that were created and removed since need nothing. Only a cached
+ * key that was deleted and compacted since leaves no record, which is why its tombstone is appended to the cache. */
 #include "kv/recovery/index_cache_load.h"
 #include "base/error.h"
 #include "kv/recovery/load.h"

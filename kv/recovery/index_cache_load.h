@@ -1,4 +1,5 @@
-/* An index that an earlier life left (kv/index/index_cache_format.h), brought up to what the store has now: for kv/recovery/open.c. */
+/* Loads the index cache of an earlier run (kv/index/index_cache_format.h) and brings it up to date with the backend.
+ * For kv/recovery/open.c. */
 #ifndef KV_RECOVERY_INDEX_CACHE_LOAD_H
 #define KV_RECOVERY_INDEX_CACHE_LOAD_H
 

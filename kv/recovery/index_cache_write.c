@@ -1,3 +1,4 @@
+/* Writes the index cache in steps, and appends the tombstones that compactions remove. */
 #include "kv/recovery/index_cache_write.h"
 #include "base/check.h"
 #include "kv/kv_impl.h"

@@ -1,6 +1,7 @@
-/* The index is left for a later start while the state machine works on: an image as of one revision, made in slices
- * (kv/index/index_cache_format.h), and behind it the deaths that compactions take out of the store from then on (kv/recovery/index_cache_load.h has
- * why). While an image is made, compactions wait. The interface is in kv/kv.h. */
+/* Writes the index cache, which speeds up the next start. The cache holds the index as of one revision
+ * (kv/index/index_cache_format.h). It is written incrementally while entries are still applied; compaction pauses
+ * meanwhile. Tombstones that later compactions remove from the backend are appended to the file, because the loader
+ * could not otherwise learn that those keys were deleted. The interface is in kv/kv.h. */
 #ifndef KV_RECOVERY_INDEX_CACHE_WRITE_H
 #define KV_RECOVERY_INDEX_CACHE_WRITE_H
 

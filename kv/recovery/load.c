@@ -1,9 +1,9 @@
-/* Each row of the store becomes a change in the index, which is built when the last one has come. Two threads may share
- * that (struct backend_rows): one decodes and judges a row, and notes its change; the other one takes notes into the
- * index. The loader's table is far larger than the processor's caches, so the places of some notes are fetched ahead.
+/* Builds the index from the backend's records at startup. Two threads may share the work (struct backend_rows): one
+ * decodes and validates each record, and the other adds its change to the index. The loader's hash table is far
+ * larger than the CPU caches, so its slots are prefetched.
  *
- * Or there may be an index already, that an earlier life left (kv/recovery/index_cache_load.h). Then rows are only judged and counted, and it
- * is taken if it has just these. */
+ * If there is an index cache (kv/recovery/index_cache_load.h), records are only validated and counted, and the cache
+ * is used if it matches them exactly. */
 #include "kv/recovery/load.h"
 #include "base/check.h"
 #include "kv/kv_impl.h"

@@ -1,5 +1,5 @@
-/* Rows of table `key` on their way into the index: for kv/recovery/open.c and kv/recovery/load.c only. Others see kv_rows_new,
- * kv_rows_add and kv_rows_free (kv/kv.h). */
+/* Loads the records of table `key` into the index. For kv/recovery/open.c and kv/recovery/load.c only; other code
+ * uses kv_rows_new, kv_rows_add and kv_rows_free (kv/kv.h). */
 #ifndef KV_RECOVERY_LOAD_H
 #define KV_RECOVERY_LOAD_H
 

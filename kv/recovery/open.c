@@ -1,4 +1,4 @@
-/* Building a generation from what the store has (backend.md "Opening rules worth copying"), and taking it down. */
+/* Opens the state machine from a backend (backend.md "Opening rules worth copying"), and closes it. */
 #include "base/canary.h"
 #include "base/check.h"
 #include "kv/kv_impl.h"

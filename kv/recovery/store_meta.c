@@ -1,3 +1,4 @@
+/* Reads and writes the backend's metadata about its WAL. */
 #include "kv/recovery/store_meta.h"
 
 #include "base/crc32c.h"

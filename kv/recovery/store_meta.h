@@ -1,6 +1,7 @@
-/* What a store knows of its member and its log: rows of the table `kedge`, which no image and no hash has. By them a
- * start finds out whether the two belong together (server/startup/data_dir_check.h). A store without them belongs to any log that
- * its position fits: one that was just made of an image, and one of kedge 0.1 as far as it did not write them. */
+/* Metadata that ties a backend to its member and WAL. It is kept in the table `kedge`, which no snapshot or hash
+ * includes. At startup it shows whether backend and WAL belong together (server/startup/data_dir_check.h). A backend
+ * without it (one just built from a snapshot, or by an early kedge 0.1) is accepted with any WAL that fits its
+ * position. */
 #ifndef KV_RECOVERY_STORE_META_H
 #define KV_RECOVERY_STORE_META_H
 

@@ -1,3 +1,4 @@
+/* Validates the records of a snapshot, table by table. */
 #include "kv/recovery/validate.h"
 
 #include "kv/kv_impl.h"

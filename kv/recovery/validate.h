@@ -1,5 +1,5 @@
-/* What a store must hold so that a member can begin from it: kv_open's demands, row by row, without a store. For
- * whoever has rows before there is one: restore, a backup's verification.
+/* Checks, record by record and without a backend, that kv_open would accept the data. Used by restore and by backup
+ * verification.
  *
  * Any thread, one at a time. Holds users, roles and alarms, and nothing of table key. */
 #ifndef KV_RECOVERY_VALIDATE_H

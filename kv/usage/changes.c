@@ -1,4 +1,4 @@
-/* What the store still has of the past of some keys: one change after another, for who asks what happened to them. */
+/* Lists the changes of a range of keys that have not been compacted yet. */
 #include "kv/index/index.h"
 #include "kv/kv_impl.h"
 

@@ -1,3 +1,4 @@
+/* Parses prefix quotas and checks requests against them. */
 #include "kv/usage/quota.h"
 
 #include "kv/kv_impl.h"

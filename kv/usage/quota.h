@@ -1,9 +1,10 @@
-/* Quotas on new keys. One is an ordinary key, "kedge/quota/PREFIX", whose value says how many keys may begin with the
- * prefix, or how many bytes they may take together: "keys=200000 bytes=1073741824". So it is replicated, in every
- * backup, and nothing for an etcd to stumble over.
+/* Prefix quotas. A quota is an ordinary key, "kedge/quota/PREFIX", whose value limits the number or total size of
+ * the keys with that prefix: "keys=200000 bytes=1073741824". So it is replicated, included in backups, and harmless
+ * to etcd.
  *
- * Only the creation of keys is refused, and before it is proposed: what the log has is applied as etcd applies it.
- * Updates always pass: an object with a finalizer can only be deleted after one. */
+ * Only the creation of keys is rejected, and only before it is proposed: log entries are applied exactly as etcd
+ * applies them. Updates always pass, because a Kubernetes object with a finalizer can only be deleted after an
+ * update. */
 #ifndef KV_USAGE_QUOTA_H
 #define KV_USAGE_QUOTA_H
 

@@ -1,5 +1,5 @@
-/* A row's key is "time" and the index of its first moment; its value are the moments, each as what it is more than the one
- * before: five to seven bytes in all. */
+/* Stores the timeline. A record's key is "time" plus the log index of its first moment. Its value is the moments,
+ * delta-encoded at five to seven bytes each. */
 #include "kv/usage/timeline.h"
 
 #include "base/error.h"

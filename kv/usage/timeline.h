@@ -1,9 +1,9 @@
-/* When was what: a moment for each second in which something was applied. It says how far log and store had come when
- * that second began, by the clock of this member. A member that applied later than others, because it was away, has
- * later times than they have.
+/* Maps wall-clock time to log indexes and revisions. For each second in which something was applied, a "moment"
+ * records the index and revision at the start of that second, by this member's clock. A member that applied entries
+ * late, because it was down, records later times than the others.
  *
- * Moments stand in rows of the table `kedge`, which no image and no hash has; seven days of seconds with writes, then
- * the oldest go. A store that an image has made, or an older release, begins with none. */
+ * Moments are kept in the table `kedge`, which no snapshot or hash includes, for up to seven days' worth of seconds
+ * with writes. A backend built from a snapshot, or by an older release, starts with none. */
 #ifndef KV_USAGE_TIMELINE_H
 #define KV_USAGE_TIMELINE_H
 

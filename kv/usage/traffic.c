@@ -1,3 +1,4 @@
+/* Counts reads and writes per key group, and finds the busiest groups. */
 #include "kv/usage/traffic.h"
 
 #include "base/containers/keymap.h"

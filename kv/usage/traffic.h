@@ -1,8 +1,8 @@
-/* Who writes and who reads, by groups of keys, counted since the process started. Every member counts all writes, as it
- * applies them, and the reads that it has answered itself. It is in no hash and goes with the process.
+/* Read and write counts per key group since the process started. Every member counts all writes as it applies them,
+ * and the reads that it serves itself. The counts are in memory only.
  *
- * A group is what keys begin with, up to the second part of their path: "/registry/pods/"; up to the third where the
- * second has a dot, as the API groups of Kubernetes have: "/registry/kyverno.io/admissionreports/". */
+ * A group is the first two path segments of a key, such as "/registry/pods/". If the second has a dot, as Kubernetes
+ * API groups do, it is the first three: "/registry/kyverno.io/admissionreports/". */
 #ifndef KV_USAGE_TRAFFIC_H
 #define KV_USAGE_TRAFFIC_H
 

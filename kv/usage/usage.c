@@ -1,5 +1,5 @@
-/* Who fills the store: live keys and bytes by groups of keys (kv/usage/traffic.h has what a group is). The index knows the sum
- * of any range, so a group costs two searches, however many keys it has. */
+/* Space usage: live keys and bytes per key group (defined in kv/usage/traffic.h). The index knows the sum of any
+ * range, so a group costs two searches regardless of its size. */
 #include "kv/kv_impl.h"
 #include "kv/usage/traffic.h"
 

@@ -1,4 +1,5 @@
-/* Watches: every change of the store, to everybody who asked for it, in order, once.
+/* The watch hub: delivers every change to each watcher that asked for it, in order and exactly once. A "laggard" is
+ * what etcd calls an unsynced watcher.
  *
  * The hub stands between apply and the transports. Apply publishes each revision's events once; the hub encodes an
  * event once and shares it between all watchers. A transport has one watch_stream for each client stream; the hub calls

@@ -1,4 +1,4 @@
-/* Watchers whose user may not read what they watch any more. */
+/* Cancels watchers whose user has lost read permission on the watched keys. */
 #include "kv/watch/watch_impl.h"
 
 static bool may_go_on(const struct watcher *w, watch_may *may, void *arg)

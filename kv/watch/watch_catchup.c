@@ -1,7 +1,8 @@
-/* Laggards. A group lags because its watcher asked for the past, because its stream had no credit for a revision, or
- * because memory was short. All groups that can go on share one sweep: it starts at the lowest position, reads rows
- * from the store's history and then batches from the ring, encodes what somebody wants once, and offers it as the
- * fan-out does. When it stands at the fan-out's position, between two batches, its groups become live.
+/* Catches up unsynced watchers ("laggards"). A group lags because it started at a past revision, because its stream
+ * was over its buffer limit ("credit"), or because memory was short. All groups that can continue share one sweep.
+ * It starts at their lowest revision, reads the backend's history and then the ring of recent events, and encodes
+ * each wanted event once. When the sweep reaches the fan-out's position, between two batches, its groups become
+ * live.
  *
  * A group is in one of three lists: parked at its stream (no credit), waiting for the next sweep, or sweeping. Groups
  * that come while a sweep is under way wait for the next one, as the sweep may be past their position. */

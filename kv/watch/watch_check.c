@@ -1,4 +1,4 @@
-/* What must hold in the hub between two calls. */
+/* Invariants of the watch hub that hold between calls. */
 #include "base/check.h"
 #include "kv/watch/watch_impl.h"
 

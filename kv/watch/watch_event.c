@@ -1,3 +1,4 @@
+/* The encoded events of one revision (a batch), and the ring of recent batches. */
 #include "base/check.h"
 #include "kv/watch/watch_impl.h"
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* Who watches a key. Single keys are found by hash. Ranges stand in a treap ordered by (key, end) in which each node
- * knows the widest end below it: all ranges that contain a key are found in O(log n + found). */
+/* Finds the watchers of a key. Single keys are in a hash table. Ranges are in an interval tree (a treap ordered by
+ * key and end), which finds all ranges that contain a key in O(log n + found). */
 #include "base/check.h"
 #include "kv/watch/watch_impl.h"
 #include <stdlib.h>

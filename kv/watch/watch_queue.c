@@ -1,5 +1,4 @@
-/* What a stream has to send, in order. Control answers are encoded at once; events stay references until they are
- * pulled. */
+/* A watch stream's send queue. Control responses are encoded at once; events stay references until they are pulled. */
 #include "base/check.h"
 #include "kv/watch/watch_impl.h"
 #include <stdlib.h>

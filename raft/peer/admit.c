@@ -1,4 +1,4 @@
-/* Who may talk to whom: the headers of requests between members, versions, clusters. */
+/* Writes and validates the headers of peer requests: cluster id and version compatibility. */
 #include "base/error.h"
 #include "raft/peer/peer_impl.h"
 #include <inttypes.h>

@@ -1,5 +1,5 @@
-/* Whatever is asked of other members' peer ports beside raft's own: the member's URLs one after the other until one
- * answers. A follower may pass on a thousand keepalives a second, so connections are kept for the next call. */
+/* HTTP requests to other members' peer ports, other than Raft messages. Tries a member's URLs in order until one
+ * responds. A follower may forward a thousand keepalives per second, so connections are reused. */
 #include "base/check.h"
 #include "base/error.h"
 #include "raft/peer/peer_impl.h"

@@ -1,4 +1,5 @@
-/* What is known of a peer, and what it says: the other files stand on this one. */
+/* The state of one peer: its URLs, whether it is active, and the messages received from it. The other transport
+ * files build on this one. */
 #include "base/error.h"
 #include "raft/peer/peer_impl.h"
 #include <stdio.h>

@@ -1,5 +1,5 @@
-/* The transport between members: rafthttp as etcd 3.7 speaks it (peer.md), on the loop of the core's thread. Both ends
- * of it: what other members ask of the peer port (streams, /raft, /raft/snapshot), and what this member asks of theirs.
+/* The peer transport: etcd 3.7's rafthttp protocol (peer.md), on the core's event loop. It covers both the server
+ * side (streams, /raft, /raft/snapshot) and the client side.
  *
  * Each member gets both streams (message, msgapp) from each other member, so there are four connections between two;
  * who asks receives, who answers sends. A message goes by the first of these that can take it (peer.md "Channels"):

@@ -1,4 +1,4 @@
-/* The transport's parts, between the files that make it up:
+/* Internal declarations shared by the files of the peer transport:
  *
  *     transport.c    the object, its members, which way a message goes
  *     peer.c         what is known of a member, and what it says
@@ -7,8 +7,8 @@
  *     stream_in.c    a stream that this member has asked for: it dials, reads and dials again
  *     pipeline.c     POST /raft
  *     post_in.c      the other side of it
- *     snapshot_out.c    POST /raft/snapshot, sending
- *     snapshot_in.c     POST /raft/snapshot, receiving
+ *     snapshot_out.c POST /raft/snapshot, sending
+ *     snapshot_in.c  POST /raft/snapshot, receiving
  *     probe.c        GET /raft/probing
  *     call.c         whatever else is asked of other members
  *     admit.c        headers and versions, both ways

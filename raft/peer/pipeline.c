@@ -1,5 +1,5 @@
-/* POST /raft: one message each, up to four at the same time, on connections that stay. For messages that no stream
- * takes: before streams stand, and to remotes. */
+/* Sends Raft messages with POST /raft: one message per request, up to four at a time, on persistent connections.
+ * Used when no stream is available: before the streams are established, and for remotes. */
 #include "raft/peer/peer_impl.h"
 
 static void start_next(struct pipeline_slot *slot);

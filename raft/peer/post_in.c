@@ -1,5 +1,5 @@
-/* POST /raft, from the other side: one message. It may be as large as on a stream, since a member that joins gets its
- * first entries in this way; what all such bodies take together is bounded. */
+/* Handles POST /raft: receives one Raft message. It may be as large as on a stream, because a joining member gets
+ * its first entries this way. The total size of such bodies in memory is bounded. */
 #include "base/error.h"
 #include "raft/peer/peer_impl.h"
 #include <stdlib.h>

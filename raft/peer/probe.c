@@ -1,4 +1,4 @@
-/* GET /raft/probing every 4 s: how long a round trip takes, and how far the clocks are apart. */
+/* Probes each peer with GET /raft/probing every 4 s, to measure round-trip time and clock skew. */
 #include "base/os/clock.h"
 #include "base/text/json_field.h"
 #include "base/text/rfc3339.h"

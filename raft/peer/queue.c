@@ -1,3 +1,4 @@
+/* Bounded queues of outgoing Raft messages. */
 #include "raft/peer/peer_impl.h"
 #include <stdlib.h>
 

@@ -1,4 +1,4 @@
-/* The paths of the peer port that are raft's own (peer.md "Endpoints"). */
+/* Routes requests for the Raft endpoints of the peer port (peer.md "Endpoints"). */
 #include "base/error.h"
 #include "raft/peer/peer_impl.h"
 #include <stdlib.h>

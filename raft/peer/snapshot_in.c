@@ -1,5 +1,5 @@
-/* POST /raft/snapshot, from the other side: length, message, and the database to the end of the body. The body is read
- * as it comes and as fast as the owner takes it. */
+/* Handles POST /raft/snapshot: a length, the Raft message, and then the database up to the end of the body. The body
+ * is streamed at the pace of the transport's owner. */
 #include "base/error.h"
 #include "raft/peer/peer_impl.h"
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* POST /raft/snapshot: the message, then the database as its source gives it, as the connection takes it. */
+/* Sends a snapshot with POST /raft/snapshot: the Raft message, and then the database, streamed with backpressure. */
 #include "base/error.h"
 #include "raft/peer/peer_impl.h"
 #include <inttypes.h>

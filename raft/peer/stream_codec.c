@@ -1,3 +1,4 @@
+/* Encoders and decoders for the message and msgapp streams. */
 #include "raft/peer/stream_codec.h"
 #include "base/check.h"
 #include "base/error.h"

@@ -1,4 +1,5 @@
-/* A stream that this member has asked for: dial, ask, read until it breaks, and dial again, at most once in 100 ms. */
+/* The reading side of a peer stream: dials the peer, reads until the stream breaks, and redials at most every 100
+ * ms. */
 #include "base/error.h"
 #include "raft/peer/peer_impl.h"
 #include <inttypes.h>
@@ -109,6 +110,7 @@ static void on_done(struct http1_client *client, const char *failure)
 {
     struct stream_in *in = client->owner;
     if (in->established) {
+        /* The HTTP client reports a closed connection only as Go's error text. */
         bool ended = failure == NULL || strcmp(failure, "EOF") == 0 || strcmp(failure, "unexpected EOF") == 0;
         lost(in, failure == NULL ? "EOF" : failure, !ended);
     } else if (in->refused) { /* its text may be cut off */

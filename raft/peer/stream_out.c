@@ -1,6 +1,6 @@
-/* A stream that another member has asked for: the answer to its GET never ends. Messages wait in a queue by reference
- * and are encoded in the place where they go out, when the connection has room. A stream whose other side takes nothing
- * for 5 s is cut, and so is an older one when the same member asks again. */
+/* The writing side of a peer stream: an endless response to the peer's GET. Messages are queued by reference and
+ * encoded straight into the connection's buffer. A stream is closed if the peer reads nothing for 5 s, or opens a
+ * new one. */
 #include "base/check.h"
 #include "raft/peer/peer_impl.h"
 

@@ -1,3 +1,4 @@
+/* The transport object: adds and removes peers, and picks the channel for each message. */
 #include "base/check.h"
 #include "base/error.h"
 #include "raft/peer/peer_impl.h"

@@ -1,3 +1,4 @@
+/* Writes, reads and purges .snap files. */
 #include "raft/wal/snap_file.h"
 #include "base/crc32c.h"
 #include "base/error.h"

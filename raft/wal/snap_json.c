@@ -1,6 +1,6 @@
-/* The v2 store's JSON as it would look had the members been put into an empty store one after the other: each of them
- * one creation and, once its attributes are known, one set; then the removed ones; then the version. Every write has an
- * index of its own, counted from 1, and is an event of the history (wal.md ".snap file"). */
+/* Generates the v2 store JSON for a .snap file, as if the members had been added to an empty store in order: one
+ * create per member and one set for its attributes, then the removed members, then the version. Each write has its
+ * own index, counted from 1, and is an event in the store's history (wal.md ".snap file"). */
 #include "raft/wal/snap_file.h"
 
 #include "base/text/gojson.h"

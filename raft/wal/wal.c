@@ -1,3 +1,4 @@
+/* The WAL object: its list of segments, its getters and its cleanup. */
 #include "raft/wal/wal.h"
 #include "raft/wal/wal_impl.h"
 #include <inttypes.h>

@@ -1,6 +1,6 @@
-/* Remembers where entries stand: a mark each 64 KiB, at the start of each segment, and wherever an entry replaced an
- * earlier one or follows some that don't count. So an index is found with one search and at most 64 KiB of reading, at
- * 48 bytes a mark. */
+/* A sparse index from entry index to WAL position. It has a 48-byte mark every 64 KiB, at the start of each segment,
+ * and wherever an entry replaces an earlier one or follows superseded ones. Finding an entry takes one search and at
+ * most 64 KiB of reading. */
 #include "base/canary.h"
 #include "raft/wal/wal_impl.h"
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* What must hold in the log after each sync. */
+/* Invariants of the WAL that hold after each sync. */
 #include "base/check.h"
 #include "raft/wal/wal_impl.h"
 

@@ -1,5 +1,5 @@
-/* A new log. It is complete and durable under a temporary name before its first segment gets its own, so a crash leaves
- * either no log or one with everything in it that a new cluster begins with. */
+/* Creates a new WAL. The first segment is written and synced under a temporary name and then renamed, so a crash
+ * leaves either no WAL or one with all of the bootstrap entries. */
 #include "base/error.h"
 #include "base/pb/wire.h"
 #include "raft/wal/wal_impl.h"

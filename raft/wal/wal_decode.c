@@ -1,3 +1,4 @@
+/* Decodes the payloads of WAL records: metadata, entries, hard state and snapshot records. */
 #include "base/error.h"
 #include "base/pb/wire.h"
 #include "raft/codec.h"

@@ -1,3 +1,4 @@
+/* Parses a WAL excerpt and returns its entries. */
 #include "raft/wal/wal_excerpt.h"
 
 #include "base/containers/list.h"

@@ -1,5 +1,6 @@
-/* An excerpt of the log: entries that follow one another, as a segment by itself, in memory. etcd's tools read it from the
- * position on that it follows, once it lies in a directory under a first segment's name (wal.md "Segments"). Any thread. */
+/* A WAL excerpt: consecutive entries as a standalone segment in memory. etcd's tools can read it, from the position
+ * that it follows, once it is saved in a directory under the name of a first segment (wal.md "Segments"). Any
+ * thread. */
 #ifndef RAFT_WAL_WAL_EXCERPT_H
 #define RAFT_WAL_WAL_EXCERPT_H
 

@@ -1,6 +1,6 @@
-/* The log's own blocks, read to where they are written from: the frames in them are looked at, but not copied. What must
- * change is the beginning: the checksum runs from frame to frame, so the excerpt's first one names the sum from which its
- * own head leads to the one that the log had there. */
+/* Takes an excerpt from the live WAL. The segment's blocks are read straight into the output buffer, where the
+ * frames are checked but not copied. The CRC is chained from frame to frame, so the excerpt starts with a seed that
+ * makes its own header lead to the CRC that the WAL had at that point. */
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/error.h"

@@ -1,5 +1,5 @@
-/* The file layer under the WAL and the .snap files: all that they ask of an operating system. Real: wal_fs_posix().
- * Simulated (chaos/sim): unsynced writes are lost or torn at a crash, any call can be made to fail.
+/* The file system interface under the WAL and the .snap files. wal_fs_posix() is the real one. In the simulator's
+ * (chaos/sim), a crash loses or tears unsynced writes, and any call can be made to fail.
  *
  * What is durable, and when (an implementation that simulates crashes keeps exactly to this):
  *   - bytes written, zeroes allocated and a new length: after sync() of the file returned 0. Until then any subset of

@@ -1,3 +1,4 @@
+/* Appends to a WAL segment with O_DIRECT, through an aligned buffer. */
 #include "raft/wal/wal_fs_append.h"
 
 #include "base/check.h"

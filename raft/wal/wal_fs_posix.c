@@ -1,4 +1,4 @@
-/* The real file layer. */
+/* The POSIX implementation of the WAL's file system interface (wal_fs.h). */
 #include "base/check.h"
 #include "base/os/deferred_unlink.h"
 #include "base/os/dir.h"

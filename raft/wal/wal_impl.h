@@ -1,4 +1,4 @@
-/* Inside the WAL: what its files share. Not for users of wal.h. */
+/* Internal declarations shared by the files of raft/wal/. Not for users of wal.h. */
 #ifndef RAFT_WAL_WAL_IMPL_H
 #define RAFT_WAL_WAL_IMPL_H
 

@@ -1,3 +1,4 @@
+/* Formats, parses and lists the names of WAL segments, and translates file system errors. */
 #include "base/error.h"
 #include "raft/wal/wal_impl.h"
 #include <errno.h>

@@ -1,6 +1,7 @@
-/* Opening. Two passes: backwards over the segments, until the newest checkpoint that the log's commit covers is found;
- * then forwards from the segment where its entries begin, through every record, by the rules of wal.md "Opening and
- * reading". Nothing in the directory is changed before both have succeeded, and whoever has looked at it wants it. */
+/* Opens the WAL in two passes. The first goes backwards over the segments to the newest snapshot record that the
+ * commit index covers. The second reads every record forwards from there, by the rules of
+ * wal.md "Opening and reading". Nothing in the directory changes until both have succeeded and the caller has
+ * accepted the result. */
 #include "base/canary.h"
 #include "base/error.h"
 #include "base/log.h"
@@ -332,7 +333,7 @@ static int read_all(struct opening *o, uint64_t *offset, bool *torn)
         return refuse(o, *offset, "the snapshot record was not found on the second read");
     }
     if (c->hard_state.commit > c->last_index) {
-        return refuse(o, *offset, "the WAL ends before its commit index");
+        return refuse(o, *offset, "the WAL ends below its commit index");
     }
     c->entry_count = c->last_index - c->snapshot.index;
     return 0;

@@ -1,5 +1,5 @@
-/* Reading entries back, while the writer goes on. The catalog is asked under its lock where a stretch of entries begins
- * and ends; the file itself is read through a descriptor of its own, for as long as stretches follow each other. */
+/* Reads entries back from the WAL while the writer continues. The catalog, under its lock, gives the position of
+ * each run of entries. The segment is read through a separate descriptor, which is kept for consecutive runs. */
 #include "base/error.h"
 #include "raft/wal/wal_impl.h"
 #include <errno.h>

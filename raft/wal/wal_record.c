@@ -1,3 +1,4 @@
+/* Encodes and decodes WAL frames and records. */
 #include "raft/wal/wal_record.h"
 #include "base/error.h"
 #include "base/pb/wire.h"

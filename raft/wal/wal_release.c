@@ -1,4 +1,4 @@
-/* Giving up old segments. */
+/* Releases and removes old WAL segments. */
 #include "base/error.h"
 #include "raft/wal/wal_impl.h"
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* What is done to a segment's end before it is written on. All return 0 or a negative errno value. */
+/* Repairs the tail of a WAL segment before writing resumes. All functions return 0 or a negative errno value. */
 #include "base/error.h"
 #include "raft/wal/wal_impl.h"
 #include <errno.h>

@@ -1,5 +1,5 @@
-/* What consensus gets of the log at a start. Its memory keeps the newest entries only, so of older ones that were applied
- * it gets the terms, and the segments they stand in are not read for it. */
+/* Loads the WAL into Raft at startup. Raft keeps only the newest entries in memory. For older, applied entries it
+ * gets only the terms, so their segments are not read. */
 #include "raft/raft.h"
 #include "raft/wal/wal_impl.h"
 

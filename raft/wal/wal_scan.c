@@ -1,11 +1,10 @@
-/* Reads one segment frame by frame and says what stands where the frames end.
+/* Scans one WAL segment frame by frame, and classifies what follows the last valid frame.
  *
- * Nothing in the file is believed before it was checked: a record's length is compared with what is left of the file
- * before a byte of memory is taken for it. Damage is sorted the way etcd does it (wal.md "Torn write"): a frame that
- * runs over the end of the file, and a bad record with a 512-byte piece of zeroes in it, are what a crash leaves of a
- * write; all else is corruption. One case is told apart that etcd doesn't: when whole records that continue each
- * other's checksum stand inside of what a bad frame claims for itself, its length word was damaged in the middle of the
- * log, and cutting there would throw away what had been acknowledged. */
+ * The file is untrusted: a record's length is checked against the rest of the file before memory is allocated. As in
+ * etcd (wal.md "Torn write"), a frame that extends past the end of the file, or a bad record that contains a zeroed
+ * 512-byte sector, is a torn write; anything else is corruption. Unlike etcd, this also detects valid, CRC-chained
+ * records inside the range that a bad frame claims. Its length field was then corrupted in the middle of the WAL,
+ * and truncating there would lose acknowledged entries. */
 #include "base/crc32c.h"
 #include "raft/wal/wal_impl.h"
 #include <errno.h>

@@ -1,10 +1,9 @@
-/* Writing. What wal_save takes is kept as a list of parts: frame heads and small data are copied into one staging
- * buffer, large data stay where they are until one vectored write carries all of it out. The offset that each entry
- * will have is known at once, so the catalog needs no second look.
+/* Writes to the WAL. wal_save collects a list of parts: frame headers and small data are copied into a staging
+ * buffer, and large data stays in place until one vectored write. Each entry's offset is known at once and goes
+ * straight into the catalog.
  *
- * Space is made sure of before anything is added: the file's length and blocks always reach beyond what waits. So a
- * full disk is met in wal_save, where nothing has happened yet and the caller may try again, and never in the middle of
- * a write. */
+ * Space is allocated before anything is added. So wal_save detects a full disk, where nothing has changed and the
+ * caller can retry, and a write never fails halfway for lack of space. */
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/error.h"

@@ -1,9 +1,9 @@
-/* The store on disk: opening, creating, locking, closing.
+/* The LMDB backend: creating, opening, locking and closing its file.
  *
- * A new file is built under another name and renamed when it is whole and synced, so a file at the path is always one
- * that held a complete store: anything less there is damage, and is refused before LMDB (which would quietly make a new
- * store of an empty file) gets to see it. The lock is flock on the file itself: it goes with the inode through the
- * rename, and the kernel drops it with the process. */
+ * A new file is built under a temporary name and renamed once it is complete and synced. So an incomplete file at
+ * the final path is corrupt, and is rejected before LMDB sees it (LMDB would silently initialize an empty file). The
+ * lock is flock on the file itself: it follows the inode through the rename, and the kernel releases it when the
+ * process exits. */
 #include "base/check.h"
 #include "base/error.h"
 #include "base/log.h"

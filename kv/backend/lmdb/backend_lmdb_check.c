@@ -1,4 +1,4 @@
-/* The page walk over a store's file: lmdb_check with our tables and our rows' checksums. */
+/* Verifies a backend file: runs lmdb_check with kedge's tables and record checksums. */
 #include "base/check.h"
 #include "base/error.h"
 #include "base/os/memory.h"

@@ -1,10 +1,9 @@
-/* Commits. LMDB writes the changed pages, syncs, writes one meta page through a descriptor that syncs: that order is
- * what makes a commit whole or absent, so MDB_NOSYNC is for tests only.
+/* Commits a batch to LMDB. LMDB writes the changed pages, syncs, and then writes one meta page synchronously. That
+ * order makes a commit atomic, so MDB_NOSYNC is for tests only.
  *
- * No space is the one failure that may be tried again: what LMDB wrote lies in pages that nothing refers to. LMDB tells
- * a write that the file system cut short as EIO, so an EIO is asked after: would the file system give room at this
- * moment, or did it come just now? Any other failure ends the store for good (architecture.md, law 6): a sync that failed
- * once must not be believed later. */
+ * Only a commit that failed for lack of space may be retried: nothing refers to the pages that it wrote. LMDB
+ * reports a short write as EIO, so on EIO this code checks whether the file system is, or just was, out of space.
+ * Any other failure is permanent (architecture.md, law 6), because a sync cannot be trusted after one has failed. */
 #include "base/check.h"
 #include "base/error.h"
 #include "base/failpoint.h"

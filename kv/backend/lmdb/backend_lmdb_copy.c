@@ -1,6 +1,5 @@
-/* A copy without free pages, while commits go on. LMDB's own copier writes the pages that are in use one after another,
- * into a pipe; rows keep their checksums. From there they go to the file a piece at a time, and each piece to the disk
- * before the next one is taken (base/os/writeback.h). */
+/* Makes a compacted copy of the backend while commits continue. LMDB's copier writes the live pages into a pipe;
+ * records keep their checksums. Each chunk is written to disk before the next is read (base/os/writeback.h). */
 #include "base/check.h"
 #include "base/error.h"
 #include "base/log.h"

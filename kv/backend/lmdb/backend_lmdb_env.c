@@ -1,10 +1,10 @@
-/* LMDB's environment over a store's file: how much address space it maps, and where.
+/* Opens the LMDB environment and chooses the size and address of its memory map.
  *
- * The map is fixed for the life of the process: growing it would have to wait for all readers. Address space costs
- * nothing, so there is far more of it than quotas ask for, and the disk is full long before the map. Only where it is
- * limited (ulimit -v, --backend-map-bytes, 39-bit addresses) can it be used up. Then not even a delete finds room, for
- * LMDB writes new pages before it frees old ones; so nothing but what makes room is admitted a good while before
- * (backend_stats.limit_bytes), and each start maps more than the file has. */
+ * The map has a fixed size for the life of the process, because growing it would have to wait for all readers.
+ * Address space is free, so the map is far larger than the quota. It can run out only where address space is limited
+ * (ulimit -v, --backend-map-bytes, 39-bit addresses). Then even deletes would fail, because LMDB writes new pages
+ * before it frees old ones. So well before that point only requests that free space are admitted
+ * (backend_stats.limit_bytes), and each start maps more than the file's size. */
 #include "base/check.h"
 #include "base/log.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"

@@ -1,4 +1,4 @@
-/* What LMDB and the disk say, as errors and in words. */
+/* Translates LMDB and disk failures into error codes and messages. */
 #include "base/check.h"
 #include "base/error.h"
 #include "base/log.h"

@@ -1,6 +1,6 @@
-/* Rows that are not in memory. A read of the map waits for the disk page by page, and nothing tells beforehand. Who
- * mustn't wait learns of it after the first one (lmdb_waited), and lets another thread fetch the rows to come: that one
- * asks the kernel for many at a time. */
+/* Prefetches records that are not in the page cache. Reading the map blocks on the disk page by page, without
+ * warning. A thread that must not block notices the first such wait (lmdb_waited) and has another thread fetch the
+ * next records, many pages at a time. */
 #include "base/os/clock.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include <sys/mman.h>

@@ -1,4 +1,4 @@
-/* What the files of the LMDB store share.
+/* Internal declarations shared by the files of the LMDB backend.
  *
  * A row in the file is the caller's key, and the caller's value followed by its CRC-32C, four bytes little-endian,
  * over: the table's name, the key's length (two bytes little-endian), the key, the value. The length is in it so that

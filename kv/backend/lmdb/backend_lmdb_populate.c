@@ -1,8 +1,7 @@
-/* A file's pages into the page cache and into a map of it, by several threads: for pages that are in memory this is the
- * kernel's work alone, for others a disk is asked for several things at a time. And out of the map again.
+/* Loads a file into the page cache and into its memory map with several threads, and unmaps the pages again.
  *
- * While the kernel is at it, no thread of the process gets memory or gives any back. So beside a server's work it is
- * one thread, and little at a time. */
+ * While the kernel does this, no thread of the process can allocate or free memory. So while the server is running,
+ * one thread does it in small steps. */
 #include "base/os/thread.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include <errno.h>

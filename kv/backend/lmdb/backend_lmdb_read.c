@@ -1,5 +1,5 @@
-/* Reads. An ended read transaction isn't freed but reset and kept: renewing it takes no lock of LMDB and no slot search
- * (it keeps its slot in the lock file), so a get costs what the tree costs. */
+/* Reads from LMDB. A finished read transaction is reset and kept rather than freed. Renewing it needs no LMDB lock
+ * and no search for a reader slot, so a get costs only the tree lookup. */
 #include "base/check.h"
 #include "base/error.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"

@@ -1,11 +1,11 @@
-/* Reading ahead. LMDB maps its file with MADV_RANDOM, which is right for gets and makes each page that is not in memory
- * a wait for the disk of its own. Who reads a table in its order knows better: it asks the kernel for the file a window
- * at a time, some windows before it comes there, and maps each as a whole, before the first touch would fault its pages
- * in one by one.
+/* Readahead for table scans. LMDB maps its file with MADV_RANDOM, which suits gets but makes a scan wait for the
+ * disk on every page. A scan therefore asks the kernel for the file several windows ahead, and maps each window as a
+ * whole.
  *
- * A reader that only passes by gives back, some windows later, the pages that were not in memory before it came. Else the backup
- * of a large store would push out what clients read. A window that is needed again after that stays: where rows lie in no order,
- * the whole file is asked for twice at the most. */
+ * A one-time scan later evicts the pages that it brought in, so that a backup does not push the clients' working set
+ * out of the page cache. A window that is needed again stays, so the file is read at most twice even if records are
+ * scattered. */
+#include "base/os/yield.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include <fcntl.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* The checksum of a row (backend_lmdb.h says over what). LMDB has none of its own. */
+/* The checksum of a record, because LMDB has none. backend_lmdb_impl.h describes what it covers. */
 #include "base/crc32c.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 

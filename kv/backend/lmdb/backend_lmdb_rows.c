@@ -1,5 +1,5 @@
-/* Two threads share the work of a start. What goes from one to the other are notes, in packs, so that a lock is taken
- * once for many rows; the rows themselves are in the cache of the one that has just checked them. */
+/* Splits the loading at startup between two threads. One verifies records, while they are in its CPU cache, and
+ * passes short summaries to the other. They travel in batches, so that one lock covers many records. */
 #include "kv/backend/lmdb/backend_lmdb_rows.h"
 #include "base/check.h"
 #include "base/os/thread.h"

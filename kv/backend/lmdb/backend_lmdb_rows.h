@@ -1,5 +1,5 @@
-/* Rows of a store that is being checked, on their way to whoever wants all of them (struct backend_rows). Private
- * to kv/backend_lmdb*.c. */
+/* Passes the records of a backend that is being verified to a consumer (struct backend_rows). Private to
+ * kv/backend/lmdb/. */
 #ifndef KV_BACKEND_LMDB_BACKEND_LMDB_ROWS_H
 #define KV_BACKEND_LMDB_BACKEND_LMDB_ROWS_H
 

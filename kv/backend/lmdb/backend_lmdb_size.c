@@ -1,4 +1,4 @@
-/* How large the file is, and how much of it is in use. */
+/* The size of the backend file, and the size in use. */
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 
 static size_t pages_of(const struct lmdb *l, MDB_txn *txn)

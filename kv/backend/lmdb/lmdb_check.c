@@ -1,4 +1,5 @@
-/* The walk as a whole: both meta pages, the trees they record, the tables, every page accounted for. */
+/* The top level of LMDB file verification: both meta pages, their trees, the tables, and that every page is
+ * accounted for. */
 #include "base/error.h"
 #include "kv/backend/lmdb/lmdb_check_impl.h"
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* Walks an LMDB 0.9 data file and trusts nothing in it. LMDB itself notices hardly any damage: it has no checksums, and
- * follows what a page says (of 400 single bit flips 344 went unseen, 25 crashed).
+/* Verifies an LMDB 0.9 data file without trusting anything in it. LMDB itself detects almost no corruption, because
+ * it has no checksums: of 400 single bit flips, 344 went unnoticed and 25 crashed it.
  *
  * What must be true of a whole file, and is checked here: the newer meta page is well formed, and the other one is not
  * of a later commit; every page up to the last one is used exactly once or free exactly once; each page's number, kind,

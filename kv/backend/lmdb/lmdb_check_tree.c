@@ -1,4 +1,4 @@
-/* The trees of an LMDB file: pages, nodes, keys, leaves. See lmdb_check_walk.h for the layout. */
+/* Verifies the trees of an LMDB file: pages, nodes, keys and leaves. lmdb_check_impl.h describes the layout. */
 #include "base/error.h"
 #include "kv/backend/lmdb/lmdb_check_impl.h"
 #include <stdarg.h>

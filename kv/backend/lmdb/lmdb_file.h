@@ -1,5 +1,5 @@
-/* How a file of LMDB's is told from others: it begins with two meta pages, and behind the head that all pages have,
- * these have a magic number, in the machine's own byte order. */
+/* Recognizes an LMDB file. It starts with two meta pages, which have a magic number in native byte order after the
+ * page header. */
 #ifndef KV_BACKEND_LMDB_LMDB_FILE_H
 #define KV_BACKEND_LMDB_LMDB_FILE_H
 

@@ -1,6 +1,7 @@
-/* The handler runs on the thread that faulted, maybe inside malloc or with LMDB's locks held: it only reads the table
- * of maps below, writes one line and ends the process. The table is changed under a lock by open and close; the handler
- * reads it without: a slot is in use when its length is not 0, which is written last and cleared first. */
+/* The SIGBUS and SIGSEGV handler for mapped backend files. It runs on the faulting thread, possibly inside malloc or
+ * with LMDB's locks held, so it only reads the table of maps, writes one line and exits. Open and close change the
+ * table under a lock. The handler reads it without one: a slot is in use when its length is not 0, and the length is
+ * written last and cleared first. */
 #include "kv/backend/lmdb/lmdb_guard.h"
 #include <pthread.h>
 #include <signal.h>

@@ -1,7 +1,6 @@
-/* Faults of memory under a mapped database file. A page that the disk cannot give, or that a cut file no longer has,
- * arrives as SIGBUS; a damaged page number that LMDB followed out of the map arrives as SIGSEGV. Both end the member
- * with a line (a JSON object, as the log has them) that names the file and, where it is known, the offset
- * (architecture.md, law 6): there is no way back out of LMDB in the middle of an operation.
+/* Reports memory faults in a mapped backend file. An unreadable page or a truncated file raises SIGBUS; a corrupt
+ * page number that points outside the map raises SIGSEGV. In both cases the member exits with a JSON log line that
+ * names the file and, if known, the offset (architecture.md, law 6), because an LMDB operation cannot be unwound.
  *
  * Faults that have nothing to do with a registered map go to the handler that was there before. */
 #ifndef KV_BACKEND_LMDB_LMDB_GUARD_H

@@ -1,3 +1,4 @@
+/* Creates LMDB's lock file, on disk or in memory. */
 #include "kv/backend/lmdb/lmdb_lock_file.h"
 
 #include "base/arena.h"

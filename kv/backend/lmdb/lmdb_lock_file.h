@@ -1,7 +1,7 @@
-/* Where LMDB keeps its table of readers. It maps that file and writes to it: where a page of it has no block and the
- * disk none to give, the kernel ends the process by SIGBUS. So the blocks are reserved beforehand. A file system that
- * copies on write needs new ones for each write: there, and on a full disk, the file stands in memory. It is for this
- * process alone, which has the store locked. */
+/* LMDB's lock file, which holds its reader table. LMDB writes to it through a memory map, so a page without a disk
+ * block raises SIGBUS on a full disk. The blocks are therefore preallocated. On a copy-on-write file system or a
+ * full disk, the file is kept in memory instead. Only this process uses it, because it holds the lock on the
+ * backend. */
 #ifndef KV_BACKEND_LMDB_LMDB_LOCK_FILE_H
 #define KV_BACKEND_LMDB_LMDB_LOCK_FILE_H
 
