@@ -333,7 +333,7 @@ static int read_all(struct opening *o, uint64_t *offset, bool *torn)
         return refuse(o, *offset, "the snapshot record was not found on the second read");
     }
     if (c->hard_state.commit > c->last_index) {
-        return refuse(o, *offset, "the WAL ends below its commit index");
+        return refuse(o, *offset, "the WAL ends before its commit index");
     }
     c->entry_count = c->last_index - c->snapshot.index;
     return 0;
