@@ -1,3 +1,4 @@
+/* Computes connection limits from the file descriptor limit. */
 #include "server/fd_limits.h"
 
 #include "base/check.h"

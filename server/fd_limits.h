@@ -1,4 +1,4 @@
-/* How many files and connections the process may have open, and who gets how many of them. */
+/* Divides the process's file descriptor limit among files, client connections and HTTP connections. */
 #ifndef SERVER_FD_LIMITS_H
 #define SERVER_FD_LIMITS_H
 

@@ -1,3 +1,4 @@
+/* Opens a member's data directory at startup and assembles the member from it. */
 #include "server/member.h"
 
 #include "base/check.h"
@@ -43,7 +44,7 @@ int64_t member_wall_ms(void)
 /* Damage that somebody met, or a disk that fails: the member ends here, whoever it was. */
 static void store_fault(const char *text)
 {
-    log_fatal("the store is damaged or cannot be read", log_str("error", text));
+    log_fatal("the database is corrupt or unreadable", log_str("error", text));
 }
 
 static struct backend_lmdb_config store_settings(struct member *member)
@@ -66,7 +67,7 @@ void member_open_store(struct member *member)
     config.check_later_above = saved == NULL ? 0 : member->config->backend_check_first_bytes + 1;
     int error = backend_open_lmdb(&config, &member->backend, &reason);
     if (error != 0) {
-        refuse_start("failed to open the store", member->store_path, reason != NULL ? reason : error_text(error),
+        refuse_start("failed to open the database", member->store_path, reason != NULL ? reason : error_text(error),
                      data_dir_advice_without_store(member, error));
     }
     index_cache_file_end(saved, member->rows);
@@ -145,7 +146,7 @@ static void convert(struct member *member, bool have_log)
     }
     read_log(member);
     if (convert_store(&settings, &member->contents, &reason) != 0) {
-        refuse("cannot convert the store of etcd", member->db_path, reason);
+        refuse("cannot convert the etcd database", member->db_path, reason);
     }
     wal_contents_free(&member->contents);
 }
@@ -224,7 +225,7 @@ static void open_state(struct member *member)
     member->rows = NULL;
     int error = kv_open(&settings, member->backend, &member->kv, &reason);
     if (error != 0) {
-        refuse_start("the store cannot be used", member->store_path, reason != NULL ? reason : error_text(error),
+        refuse_start("the database cannot be used", member->store_path, reason != NULL ? reason : error_text(error),
                      data_dir_advice_without_store(member, error));
     }
     index_cache_file_trim(member->snap_dir, member->kv);
@@ -284,7 +285,7 @@ static int place_image(struct history_snapshots *images, const struct core_insta
     struct received_images *received = container_of(images, struct received_images, images);
     struct member *member = received->member;
     if (generation_place(&member->generation, &received->built, install->at.index) != 0) {
-        refuse("cannot recover from a received snapshot", member->store_path, "the store could not be replaced");
+        refuse("cannot recover from a received snapshot", member->store_path, "failed to replace the database");
     }
     return 0;
 }

@@ -1,5 +1,6 @@
-/* A member, put together from its data directory: store, log, consensus, state machine, core (wal.md "Start-up order").
- * What stands in the directory decides who the member is; the configuration decides it only for an empty one. */
+/* A cluster member, assembled from its data directory: backend, WAL, Raft, state machine and core (wal.md "Start-up
+ * order"). The data directory determines the member's identity. The configuration determines it only if the
+ * directory is empty. */
 #ifndef SERVER_MEMBER_H
 #define SERVER_MEMBER_H
 

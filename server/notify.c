@@ -1,3 +1,4 @@
+/* Sends systemd notifications from a background thread. */
 #include "server/notify.h"
 
 #include "base/log.h"

@@ -1,5 +1,5 @@
-/* What the service manager is told of a unit with Type=notify: datagrams to $NOTIFY_SOCKET, as sd_notify(3) has them.
- * Nothing at all where that is not set. A thread sends them, so that the core waits for nobody who reads slowly. */
+/* systemd notifications for a unit with Type=notify: datagrams to $NOTIFY_SOCKET, as in sd_notify(3). Does nothing
+ * if the variable is not set. A separate thread sends them, so that a slow reader cannot block the core. */
 #ifndef SERVER_NOTIFY_H
 #define SERVER_NOTIFY_H
 

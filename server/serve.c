@@ -1,3 +1,4 @@
+/* The server's main loop: starts the member, opens its listeners, handles signals and shuts down. */
 #include "server/serve.h"
 
 #include "base/check.h"
@@ -170,10 +171,9 @@ static void clients_stopped(void *owner)
 static void log_turns(struct serving *serving)
 {
     struct loop_turns *turns = &serving->loop.turns;
-    log_info("turns of the core's loop", log_uint("turns", turns->total),
-             log_uint("longest-us", turns->longest_ns / 1000), log_uint("above-500us", turns->longer[1]),
-             log_uint("above-1ms", turns->longer[2]), log_uint("above-2ms", turns->longer[3]),
-             log_uint("above-4ms", turns->longer[4]));
+    log_info("event loop statistics", log_uint("turns", turns->total), log_uint("longest-us", turns->longest_ns / 1000),
+             log_uint("above-500us", turns->longer[1]), log_uint("above-1ms", turns->longer[2]),
+             log_uint("above-2ms", turns->longer[3]), log_uint("above-4ms", turns->longer[4]));
     *turns = (struct loop_turns){0};
 }
 
@@ -207,7 +207,7 @@ static void removal_due(struct loop_timer *timer)
 static void removed(void *owner)
 {
     struct serving *serving = owner;
-    log_warn("this member was removed from the cluster; it stops", log_hex("local-member-id", serving->member.id));
+    log_warn("this member was removed from the cluster; stopping", log_hex("local-member-id", serving->member.id));
     serving->removed_ms = loop_now_ms(&serving->loop);
     serving->removal.fire = removal_due;
     loop_timer_set(&serving->loop, &serving->removal, loop_now_ms(&serving->loop) + REMOVED_STOP_MS);
@@ -258,12 +258,12 @@ static int url_port(const struct url *url)
     return url->scheme == URL_UNIX || url->scheme == URL_UNIXS ? -1 : url->port;
 }
 
-static __attribute__((noreturn)) void refuse_port(const struct url *url, const char *reason)
+static __attribute__((noreturn)) void refuse_port(const struct url *url, int error, const char *reason)
 {
-    if (strstr(reason, "permission denied") != NULL && url_port(url) >= 0) {
+    if (error == -EACCES && url_port(url) >= 0) {
         log_fatal("listener failed", log_str("address", url->text), log_str("error", reason),
-                  log_str("advice", "ports below 1024 are root's: take a higher one, or give the program the right "
-                                    "(CAP_NET_BIND_SERVICE; AmbientCapabilities= in a unit of systemd)"));
+                  log_str("advice", "ports below 1024 are privileged: use a higher port, or grant CAP_NET_BIND_SERVICE "
+                                    "(AmbientCapabilities= in a systemd unit)"));
     }
     log_fatal("listener failed", log_str("address", url->text), log_str("error", reason));
 }
@@ -291,8 +291,9 @@ static void open_http_port(struct serving *serving, const struct url *url, enum 
         port->options.take = peer_take;
         port->options.take_owner = serving->peers.transport;
     }
-    if (listener_open(&port->listener, &serving->loop, url->host, url_port(url), reason, sizeof reason) != 0) {
-        refuse_port(url, reason);
+    int error = listener_open(&port->listener, &serving->loop, url->host, url_port(url), reason, sizeof reason);
+    if (error != 0) {
+        refuse_port(url, error, reason);
     }
     port->listener.limit =
         fd_limits_for_http(serving->config->listen_peer_urls.count + serving->config->listen_metrics_urls.count);
@@ -349,8 +350,9 @@ static void listen_to_clients(struct serving *serving, const struct url_list *ur
         if (!certificates_for_clients(&serving->certificates, urls, url, &tls)) {
             continue;
         }
-        if (server_listen(serving->server, url->host, url_port(url), protocols, tls, reason, sizeof reason) < 0) {
-            refuse_port(url, reason);
+        int error = server_listen(serving->server, url->host, url_port(url), protocols, tls, reason, sizeof reason);
+        if (error < 0) {
+            refuse_port(url, error, reason);
         }
     }
 }
@@ -513,7 +515,7 @@ static void choose_source(struct serving *serving)
         bool usable = strncmp(host, "127.", 4) != 0 && strcmp(host, "::1") != 0 && strcmp(host, "0.0.0.0") != 0 &&
                       strcmp(host, "::") != 0;
         if (usable && url_port(&urls->items[i]) >= 0 && address_literal(host, 0, &from) == 0) {
-            log_info("connections to other members come from their own address", log_str("local-address", host));
+            log_info("using the advertised address as the source of peer connections", log_str("local-address", host));
             serving->loop.dial_from = &from;
             return;
         }
@@ -526,8 +528,8 @@ static void lock_memory(const struct config *config)
 {
     if (config->memory_mlock && mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0) {
         log_fatal("mlock error", log_str("error", strerror(errno)),
-                  log_str("advice", "--memory-mlock needs the right CAP_IPC_LOCK, or no limit of locked memory "
-                                    "(LimitMEMLOCK=infinity in a unit of systemd)"));
+                  log_str("advice", "--memory-mlock needs CAP_IPC_LOCK or an unlimited memlock limit "
+                                    "(LimitMEMLOCK=infinity in a systemd unit)"));
     }
 }
 
@@ -542,7 +544,7 @@ int serve(struct config *config)
              log_str("name", config->name), log_str("data-dir", config->data_dir));
     notify_begin();
     if (loop_init(&serving->loop) != 0) {
-        log_fatal("failed to make an event loop");
+        log_fatal("failed to create the event loop");
     }
     serving->loop.max_connections = fd_limits_for_connections();
     serving->loop.reuse_port = config->reuse_port;

@@ -1,5 +1,5 @@
-/* A member's ports: clients (gRPC and HTTP), metrics (HTTP), peers (HTTP); signals; the loop's hook that runs the
- * core. */
+/* Runs a member: the client (gRPC and HTTP), metrics and peer listeners, signal handling, and the event loop hook
+ * that drives the core. */
 #ifndef SERVER_SERVE_H
 #define SERVER_SERVE_H
 

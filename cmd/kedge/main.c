@@ -1,4 +1,5 @@
-/* The server's program: reads the configuration, then assembles and runs the member, or what stands in front of some. */
+/* Entry point of the kedge server. Reads the configuration, then runs a cluster member, the gateway or the gRPC
+ * proxy. */
 #include "base/cli/env_sanitize.h"
 #include "base/log.h"
 #include "server/config/config.h"

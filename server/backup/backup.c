@@ -1,3 +1,4 @@
+/* Runs the backup agent inside the server: its timer, its peer endpoints and its metrics. */
 #include "server/backup/backup.h"
 
 #include "base/os/clock.h"
@@ -108,7 +109,7 @@ bool backup_page(struct backup *backup, struct http1_request *request)
         http1_respond(request, 200, "application/protobuf", response);
     } else {
         http1_error(request, status,
-                    status == 409   ? "not an order of this member's leader"
+                    status == 409   ? "the request is not from this member's leader"
                     : status == 412 ? "cluster ID mismatch"
                                     : "bad request");
     }
@@ -126,7 +127,7 @@ static void print_archive_metrics(const struct backup *backup, struct buffer *ou
     metrics_gauge(out, "kedge_backup_log_revision", "Revision up to which the WAL is archived.",
                   (double)stats->archived_revision);
     metrics_gauge(out, "kedge_backup_log_lag_seconds",
-                  "For how long this member has had entries that it does not know to be archived.",
+                  "Time for which this member has had entries that are not known to be archived.",
                   (double)backup_agent_archive_lag_ms(backup->agent) / 1000);
     metrics_gauge(out, "kedge_backup_log_interval_seconds", "The value of --backup-log.",
                   (double)backup->settings.archive_interval_ms / 1000);

@@ -67,7 +67,7 @@ static struct reading *start_reading(struct backup *backup, struct call *call)
 {
     static const struct call_handler handler = {.on_cancel = reading_cancelled};
     if (*backup->settings.destination == '\0') {
-        call_fail_text(call, GRPC_FAILED_PRECONDITION, "this member has no --backup-dir");
+        call_fail_text(call, GRPC_FAILED_PRECONDITION, "backups are not configured: this member has no --backup-dir");
         return NULL;
     }
     if (backup->threads[BACKUP_LANE_READ].waiting >= MAX_WAITING) {

@@ -1,3 +1,5 @@
+/* The threads that run the backup agent's blocking jobs, one for each lane. */
+#include "base/os/yield.h"
 #include "server/backup/backup.h"
 
 #include "base/check.h"

@@ -1,3 +1,4 @@
+/* Logs leader changes and disk-full states, and transfers leadership before shutdown. */
 #include "server/cluster/leadership.h"
 
 #include "base/error.h"
@@ -47,11 +48,13 @@ static void log_room(const struct leadership *leadership, enum leadership_room r
 {
     const char *path = leadership->peers->member->config->data_dir;
     if (room == ROOM_DEGRADED) {
-        log_warn("no space left on this member's disk; it stands aside, and the other members go on without it",
-                 log_str("data-dir", path), log_str("advice", "make space there: it comes back by itself"));
+        log_warn("no space left on this member's disk; it stands aside (accepts no new entries), and the cluster "
+                 "continues without it",
+                 log_str("data-dir", path), log_str("advice", "free disk space: the member catches up automatically"));
     } else if (room == ROOM_NEEDED) {
-        log_warn("no space left on this member's disk, and too few others have some; the cluster takes no writes",
-                 log_str("data-dir", path), log_str("advice", "make space there: the alarm ends by itself"));
+        log_warn("no space left on this member's disk, and the members with free space do not form a quorum; the "
+                 "cluster rejects writes",
+                 log_str("data-dir", path), log_str("advice", "free disk space: the alarm clears automatically"));
     } else {
         log_info("this member's disk has space again", log_str("data-dir", path));
     }

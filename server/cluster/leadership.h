@@ -1,5 +1,5 @@
-/* Who leads, as the log tells it (logs.tsv, logger raft); what a full disk means for the cluster; and handing
- * leadership over before this member stops. */
+/* Logs leader changes as etcd's raft logger does (logs.tsv), logs what a full disk means for the cluster, and
+ * transfers leadership before this member stops. */
 #ifndef SERVER_CLUSTER_LEADERSHIP_H
 #define SERVER_CLUSTER_LEADERSHIP_H
 

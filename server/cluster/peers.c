@@ -1,3 +1,4 @@
+/* Passes Raft messages between the core and the peer transport. */
 #include "server/cluster/peers.h"
 
 #include "base/check.h"
@@ -50,12 +51,14 @@ static void tell_removal(struct peers *peers)
     if (!peers->removal_told) {
         peers->removal_told = true;
         struct arena arena = {0};
-        log_warn("the member has been permanently removed from the cluster",
-                 log_hex("local-member-id", peers->member->id),
-                 log_str("advice", arena_printf(&arena,
-                                                "the data directory of this member must be removed before it can join "
-                                                "again; unless it was added again already, %s",
-                                                advice_rejoin(&arena, peers->member->config, 0))));
+        log_warn(
+            "the member has been permanently removed from the cluster", log_hex("local-member-id", peers->member->id),
+            log_str(
+                "advice",
+                arena_printf(
+                    &arena,
+                    "remove this member's data directory before it rejoins; unless it has already been added again, %s",
+                    advice_rejoin(&arena, peers->member->config, 0))));
         arena_free(&arena);
         peers->removed(peers->owner);
     }
@@ -208,8 +211,9 @@ static void check_log(struct peers *peers, const struct raft_message *received)
             "this member has lost entries that it had acknowledged: its data directory is older than it should be",
             log_hex("local-member-id", status.id), log_uint("last-index", status.last_index),
             log_uint("acknowledged-index", received->commit), log_str("data-dir", peers->member->config->data_dir),
-            log_str("advice", arena_printf(&peers->member->arena, "put its newest data back; or, if that is lost, %s",
-                                           advice_rejoin(&peers->member->arena, peers->member->config, status.id))));
+            log_str("advice",
+                    arena_printf(&peers->member->arena, "restore its most recent data directory; if that is lost, %s",
+                                 advice_rejoin(&peers->member->arena, peers->member->config, status.id))));
     }
 }
 

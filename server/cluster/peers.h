@@ -1,7 +1,7 @@
-/* Between the core and the transport to other members (raft/peer/peer.h): the halves of core_env that speak to others,
- * and what others say, handed to the core. Connections follow the members as the log made them.
+/* Connects the core to the peer transport (raft/peer/peer.h). It implements the core_env callbacks that send to
+ * peers, and delivers their messages to the core. Peer connections follow the membership in the Raft log.
  *
- * Thread: the loop's. */
+ * Thread: the event loop. */
 #ifndef SERVER_CLUSTER_PEERS_H
 #define SERVER_CLUSTER_PEERS_H
 

@@ -1,3 +1,4 @@
+/* Saves a Raft snapshot from the leader to disk. */
 #include "server/cluster/snapshot_receive.h"
 
 #include "base/check.h"

@@ -1,6 +1,6 @@
-/* An image from the leader, on its way into DIR/member/snap: written by another thread as it comes, then synced and
- * given its name, INDEX.snap.db; raft is told after that (peer.md "/raft/snapshot"). For struct peer_events; owner is a
- * struct peers. */
+/* Receives a Raft snapshot from the leader into DIR/member/snap. Another thread writes the data as it arrives, syncs
+ * the file and renames it to INDEX.snap.db. Raft is notified only after that (peer.md "/raft/snapshot"). These are
+ * callbacks for struct peer_events; owner is a struct peers. */
 #ifndef SERVER_CLUSTER_SNAPSHOT_RECEIVE_H
 #define SERVER_CLUSTER_SNAPSHOT_RECEIVE_H
 

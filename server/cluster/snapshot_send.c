@@ -1,3 +1,4 @@
+/* Streams a Raft snapshot to a follower. */
 #include "server/cluster/snapshot_send.h"
 
 #include "base/check.h"

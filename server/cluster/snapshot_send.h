@@ -1,5 +1,7 @@
-/* An image for another member: a view of the store, exported as a bbolt file while it is sent (peer.md
- * "/raft/snapshot"). Thread: the loop's; the pages are made by workers. */
+/* Sends a Raft snapshot to another member. A read transaction of the backend is exported as a bbolt file while it is
+ * being sent (peer.md "/raft/snapshot").
+ *
+ * Thread: the event loop. Workers generate the pages. */
 #ifndef SERVER_CLUSTER_SNAPSHOT_SEND_H
 #define SERVER_CLUSTER_SNAPSHOT_SEND_H
 

@@ -1,5 +1,6 @@
-/* The order in which etcd 3.7.1 reads and checks its settings (etcdmain/config.go, embed/config.go: Validate): flags,
- * "--version", variables, the log, addresses, times; then the defaults that depend on other settings. */
+/* Loads and validates the configuration in the same order as etcd 3.7.1 (etcdmain/config.go, embed/config.go:
+ * Validate): flags, --version, environment variables, logging, URLs and timeouts. Defaults that depend on other
+ * settings come last. */
 #include "server/config/config.h"
 #include "base/cli/version_text.h"
 #include "base/cli/wrap.h"
@@ -73,8 +74,9 @@ static const char *check_bind(struct config *c, const char *flag, const struct u
             return arena_printf(&c->arena, "expected IP in URL for binding (%s)", url->text);
         }
         if (url->scheme == URL_UNIXS && urls != &c->listen_client_urls) {
-            return arena_printf(&c->arena, "--%s %s: TLS over a socket file is for clients; take unix:// or https://",
-                                flag, url->text);
+            return arena_printf(
+                &c->arena, "--%s %s: TLS over a Unix socket is supported for clients only; use unix:// or https://",
+                flag, url->text);
         }
     }
     return NULL;
@@ -159,9 +161,9 @@ static const char *read_retention(struct config *c, bool by_revision)
     }
     if (error != NULL || number < 0 || (by_revision && number >= MS)) {
         return arena_printf(&c->arena,
-                            "error parsing CompactionRetention: %s (--auto-compaction-retention %s: it takes %s)",
+                            "error parsing CompactionRetention: %s (--auto-compaction-retention %s: expected %s)",
                             error == NULL ? "value out of range" : error, text,
-                            by_revision ? "a number of revisions" : "a time as 5m, or a number of hours");
+                            by_revision ? "a number of revisions" : "a duration such as 5m, or a number of hours");
     }
     *(by_revision ? &c->auto_compaction_revisions : &c->auto_compaction_period_ns) = number;
     return NULL;
@@ -192,7 +194,7 @@ static const char *check_bucket(struct config *c)
     }
     error = object_url_parse(&c->arena, c->backup_dir, &url);
     if (error == NULL && url.bucket == NULL) {
-        error = "backups are written to a folder, or to s3://BUCKET/FOLDER";
+        error = "the destination must be a directory or s3://BUCKET/PREFIX";
     }
     return error == NULL ? NULL : arena_printf(&c->arena, "--backup-dir: %s", error);
 }
@@ -220,12 +222,12 @@ static const char *check_backups(struct config *c)
         return error;
     }
     if (!size_parse(c->backup_log_hold, &hold)) {
-        return arena_printf(&c->arena, "--backup-log-hold takes a size, such as 2GiB, not %s",
+        return arena_printf(&c->arena, "--backup-log-hold must be a size such as 2GiB, not %s",
                             gotext_quoted(&c->arena, c->backup_log_hold));
     }
     if (c->backup_log_ns != 0 && (c->backup_log_ns < 1000 * MS || *c->backup_dir == '\0')) {
         return *c->backup_dir == '\0' ? "--backup-log needs --backup-dir"
-                                      : "--backup-log takes a second or more, such as 30s";
+                                      : "--backup-log must be at least one second, such as 30s";
     }
     return *c->backup_schedule != '\0' && *c->backup_dir == '\0' ? "--backup-schedule needs --backup-dir" : NULL;
 }
@@ -238,7 +240,7 @@ static const char *check_audit(struct config *c)
         return "--audit-strict needs --audit-log";
     }
     if (!size_parse(c->audit_log_max, &most) || (most != 0 && most < least)) {
-        return arena_printf(&c->arena, "--audit-log-max takes a size of 1MiB or more, such as 1GiB, not %s",
+        return arena_printf(&c->arena, "--audit-log-max must be a size of at least 1MiB, such as 1GiB, not %s",
                             gotext_quoted(&c->arena, c->audit_log_max));
     }
     const struct audit_target target = {.name = c->audit_log};
@@ -266,7 +268,7 @@ static const char *check_upkeep(struct config *c)
                             duration_text(&c->arena, c->compact_hash_check_ns));
     }
     if (c->corrupt_check_ns < 0 || (c->corrupt_check_ns > 0 && c->corrupt_check_ns < MS)) {
-        return arena_printf(&c->arena, "--corrupt-check-time %s: it takes 0, or a millisecond and more",
+        return arena_printf(&c->arena, "--corrupt-check-time %s: expected 0 or at least 1ms",
                             duration_text(&c->arena, c->corrupt_check_ns));
     }
     return NULL;

@@ -1,5 +1,5 @@
-/* What a member was told to do: the settings after the command line and the environment were read and checked, as
- * plain data for the program's assembly. Texts and lists live in the config's arena, until config_free. */
+/* A member's validated configuration, from flags, environment variables or a file. Strings and lists live in the
+ * config's arena until config_free. */
 #ifndef SERVER_CONFIG_CONFIG_H
 #define SERVER_CONFIG_CONFIG_H
 

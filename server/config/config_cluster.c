@@ -1,4 +1,4 @@
-/* --initial-cluster and what etcd demands of it before a member begins without data (etcd 3.7.1, config.ServerConfig:
+/* Parses --initial-cluster and validates it as etcd 3.7.1 does before it bootstraps a member (config.ServerConfig:
  * VerifyBootstrap, VerifyJoinExisting; pkg/netutil: URLStringsEqual). */
 #include "base/net/address.h"
 #include "base/text/gotext.h"
@@ -72,7 +72,7 @@ const char *config_parse_members(struct config *c)
         size_t len = strcspn(p, ",");
         const char *error = len == 0 ? NULL : add_member(c, p, len);
         if (error != NULL) {
-            return arena_printf(&c->arena, "error setting up initial cluster: %s (it takes NAME=http://HOST:PORT,…)",
+            return arena_printf(&c->arena, "error setting up initial cluster: %s (expected NAME=http://HOST:PORT,…)",
                                 error);
         }
         p += len;
@@ -130,7 +130,7 @@ const char *config_check_discovery(struct config *c)
             return "--discovery-endpoints must not contain empty endpoints";
         }
     }
-    return (*d->cert != '\0') == (*d->key != '\0') ? NULL : "--discovery-cert and --discovery-key belong together";
+    return (*d->cert != '\0') == (*d->key != '\0') ? NULL : "--discovery-cert and --discovery-key must be set together";
 }
 
 /* --- are these the same URLs? ------------------------------------------------------------------------------------- */
@@ -235,8 +235,8 @@ const char *config_twin(struct config *c)
                            : missing(&c->arena, "", &self->peer_urls, &c->initial_advertise_peer_urls);
     return list == NULL ? NULL
                         : arena_printf(&c->arena,
-                                       "In --initial-cluster the name %s has %s too. If that is another member, it "
-                                       "needs a --name of its own, there and at its start",
+                                       "In --initial-cluster, the name %s also has %s. If that is another member, give "
+                                       "it a --name of its own, both in --initial-cluster and on its command line",
                                        gotext_quoted(&c->arena, c->name), list);
 }
 

@@ -1,5 +1,5 @@
-/* --config-file: etcd's keys, nesting and types (beside.md, "Configuration file"). Each key stands for a flag, whose
- * text is made of its value; what the flag takes, the key takes. */
+/* Reads --config-file, with etcd's keys, nesting and types (beside.md, "Configuration file"). Each key maps to a
+ * flag. Its value is converted to text and parsed as that flag's value. */
 #include "base/net/address.h"
 #include "server/config/flags.h"
 #include "server/config/yaml.h"
@@ -143,23 +143,23 @@ static struct type type_of(const struct flag_info *flag)
         return (struct type){YAML_NUMBER, "time.Duration", "nanoseconds as a number: 7000000000 for 7s"};
     case FLAG_INT:
         return (struct type){YAML_NUMBER, strcmp(flag->name, "quota-backend-bytes") == 0 ? "int64" : "int",
-                             "a whole number without quotes"};
+                             "an integer without quotes"};
     case FLAG_UINT:
         return (struct type){YAML_NUMBER, strncmp(flag->name, "snapshot-c", 10) == 0 ? "uint64" : "uint",
-                             "a whole number from 0, without quotes"};
+                             "a non-negative integer without quotes"};
     case FLAG_UINT32:
-        return (struct type){YAML_NUMBER, "uint32", "a whole number from 0 to 4294967295, without quotes"};
+        return (struct type){YAML_NUMBER, "uint32", "an integer from 0 to 4294967295, without quotes"};
     case FLAG_STRINGS:
         if (strcmp(flag->name, "host-whitelist") != 0) {
-            return (struct type){YAML_LIST, "[]string", "a list: [a, b]"};
+            return (struct type){YAML_LIST, "[]string", "a list such as [a, b]"};
         }
         break;
     case FLAG_ENUMS:
-        return (struct type){YAML_TEXT, "config.V2DeprecationEnum", "a text"};
+        return (struct type){YAML_TEXT, "config.V2DeprecationEnum", "a string"};
     default:
         break;
     }
-    return (struct type){YAML_TEXT, "string", "a text; numbers need quotes, several values are one text with commas"};
+    return (struct type){YAML_TEXT, "string", "a string; quote numbers, and separate multiple values with commas"};
 }
 
 static const char *kind_name(const struct yaml_value *value)
@@ -192,7 +192,7 @@ static const char *wrong_kind(struct arena *arena, const char *path, const struc
     bool number = type.kind == YAML_NUMBER && value->kind == YAML_NUMBER;
     return arena_printf(arena,
                         "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal %s%s%s into Go struct "
-                        "field %s of type %s (it takes %s)",
+                        "field %s of type %s (expected %s)",
                         kind_name(value), number ? " " : "", number ? value->text : "", field_name(arena, path, flag),
                         type.name, type.right);
 }
@@ -297,7 +297,7 @@ static const char *take_key(struct reading *r, const char *path, const struct ya
         return take_map(r, path, value);
     }
     if (section != NULL) {
-        return arena_printf(&r->config->arena, "%s: it takes a map of keys, not a %s", path, kind_name(value));
+        return arena_printf(&r->config->arena, "%s: expected a map, not a %s", path, kind_name(value));
     }
     const struct flag_info *flag = find_flag(path);
     return flag != NULL ? take(r, path, flag, value) : take_old(r, path, value);
@@ -323,10 +323,11 @@ static const char *strange_line(struct arena *arena, struct bytes text)
         while (blanks < len && text.data[blanks] == ' ') {
             blanks++;
         }
-        const char *what = blanks < len && text.data[blanks] == '\t'     ? "begins with a tab: YAML takes blanks"
-                           : memmem(text.data, len, "\u00a0", 2) != NULL ? "has a no-break space in place of a blank"
-                           : bytes_begins(text, bytes_str("```"))        ? "is none of the configuration"
-                                                                         : NULL;
+        const char *what =
+            blanks < len && text.data[blanks] == '\t'     ? "begins with a tab: indent YAML with spaces"
+            : memmem(text.data, len, "\u00a0", 2) != NULL ? "has a no-break space instead of a normal space"
+            : bytes_begins(text, bytes_str("```"))        ? "is a Markdown code fence, not part of the configuration"
+                                                          : NULL;
         if (what != NULL) {
             return arena_printf(arena, "line %zu %s", line, what);
         }
@@ -340,7 +341,7 @@ const char *flags_from_text(struct config *c, const char *path, struct bytes tex
     struct reading r = {.config = c, .given = given, .line = 1};
     const char *error = yaml_parse(&r.file, &c->arena, text);
     if (error != NULL) {
-        log_warn("the configuration file can't be read", log_str("path", path),
+        log_warn("failed to read the configuration file", log_str("path", path),
                  log_str("advice", strange_line(&c->arena, text)));
         return error;
     }
@@ -351,13 +352,13 @@ const char *flags_from_text(struct config *c, const char *path, struct bytes tex
     } else {
         error = arena_printf(&c->arena,
                              "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal %s into Go value of "
-                             "type embed.configYAML (it takes a map: NAME: VALUE)",
+                             "type embed.configYAML (expected a map: NAME: VALUE)",
                              kind_name(&r.file.root));
     }
     yaml_close(&r.file);
     flags_note_file(c, given, text);
     if (error != NULL) { /* a line of its own: the one with the error is etcd's */
-        log_warn("there is a mistake in the configuration file", log_str("path", path), log_uint("line", r.line));
+        log_warn("invalid configuration file", log_str("path", path), log_uint("line", r.line));
     }
     return error;
 }
@@ -372,10 +373,11 @@ const char *flags_from_file(struct config *c, const char *path, struct flags_giv
     text.len = fread(buffer_reserve(&text, MAX_FILE_BYTES + 1), 1, MAX_FILE_BYTES + 1, stream);
     int reason = ferror(stream) != 0 ? errno : 0;
     fclose(stream);
-    const char *error = reason != 0 ? arena_printf(&c->arena, "read %s: %s", path, address_error(reason))
-                        : text.len > MAX_FILE_BYTES
-                            ? arena_printf(&c->arena, "%s is larger than a configuration can be (128 KiB)", path)
-                            : flags_from_text(c, path, buffer_bytes(&text), given);
+    const char *error =
+        reason != 0 ? arena_printf(&c->arena, "read %s: %s", path, address_error(reason))
+        : text.len > MAX_FILE_BYTES
+            ? arena_printf(&c->arena, "%s exceeds the maximum size of a configuration file (128 KiB)", path)
+            : flags_from_text(c, path, buffer_bytes(&text), given);
     buffer_free(&text);
     return error;
 }

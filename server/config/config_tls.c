@@ -1,4 +1,5 @@
-/* Are the flags about certificates whole? The words are etcd's (tls.md "What stops the start"). */
+/* Checks that the TLS flags are complete and consistent. The error messages are etcd's (tls.md "What stops the
+ * start"). */
 #include "base/net/tls/tls.h"
 #include "base/text/gotext.h"
 #include "server/security/auto_tls.h"

@@ -1,3 +1,4 @@
+/* The table of feature gates and the parser for --feature-gates. */
 #include "server/config/feature_gates.h"
 
 #include "base/text/gotext.h"
@@ -8,26 +9,26 @@
 
 /* clang-format off */
 const struct gate_info gates_table[GATE_COUNT] = {
-    [GATE_ALL_ALPHA] = {"AllAlpha", ALPHA, false, "all alpha gates that are not named"},
-    [GATE_ALL_BETA] = {"AllBeta", BETA, false, "all beta gates that are not named"},
+    [GATE_ALL_ALPHA] = {"AllAlpha", ALPHA, false, "default for all alpha gates that are not set explicitly"},
+    [GATE_ALL_BETA] = {"AllBeta", BETA, false, "default for all beta gates that are not set explicitly"},
     [GATE_COMPACT_HASH_CHECK] = {"CompactHashCheck", ALPHA, false,
-        "the leader compares the hashes of compactions, each --compact-hash-check-time"},
+        "the leader compares the members' compaction hashes every --compact-hash-check-time"},
     [GATE_FAST_LEASE_KEEP_ALIVE] = {"FastLeaseKeepAlive", BETA, true,
-        "no effect: a keepalive never waits for entries that do not concern its lease"},
+        "no effect: a lease keepalive never waits for entries that are unrelated to its lease"},
     [GATE_INITIAL_CORRUPT_CHECK] = {"InitialCorruptCheck", ALPHA, false,
-        "a member compares its hash with the others' before it serves anybody"},
+        "a member compares its hash with its peers' before it serves requests"},
     [GATE_LEASE_CHECKPOINT] = {"LeaseCheckpoint", ALPHA, false,
-        "the time that leases have left is in the log each 5 minutes, so that a new leader does not start it anew"},
+        "write the remaining TTL of leases to the Raft log every 5 minutes, so that a leader change does not reset it"},
     [GATE_LEASE_CHECKPOINT_PERSIST] = {"LeaseCheckpointPersist", ALPHA, false,
-        "no effect, checkpoints are always kept; needs LeaseCheckpoint"},
+        "no effect: lease checkpoints are always persisted; requires LeaseCheckpoint"},
     [GATE_PRIORITY_REQUEST] = {"PriorityRequest", ALPHA, false,
-        "no effect: the ends of leases are never refused when much is under way"},
+        "no effect: lease revocations are never rejected under load"},
     [GATE_SET_MEMBER_LOCAL_ADDR] = {"SetMemberLocalAddr", ALPHA, false,
-        "connections to other members come from the first address in --initial-advertise-peer-urls that is a number"},
+        "use the first IP address in --initial-advertise-peer-urls as the source address of peer connections"},
     [GATE_STOP_GRPC_SERVICE_ON_DEFRAG] = {"StopGRPCServiceOnDefrag", ALPHA, false,
-        "no effect: calls are served as ever while the store is copied, so nobody has to go elsewhere"},
+        "no effect: a member keeps serving requests during defragmentation"},
     [GATE_TXN_MODE_WRITE_WITH_SHARED_BUFFER] = {"TxnModeWriteWithSharedBuffer", BETA, true,
-        "no effect: transactions copy no buffer"},
+        "no effect: transactions never copy a buffer"},
 };
 /* clang-format on */
 

@@ -1,5 +1,5 @@
-/* Feature gates: switches that etcd's flag --feature-gates sets by name. What each does: docs/reference/kedge.md, made from
- * gates_table. */
+/* Feature gates: named switches set with etcd's --feature-gates. docs/reference/kedge.md describes them and is
+ * generated from gates_table. */
 #ifndef SERVER_CONFIG_FEATURE_GATES_H
 #define SERVER_CONFIG_FEATURE_GATES_H
 

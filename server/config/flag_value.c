@@ -1,4 +1,4 @@
-/* From a flag's text to its value in the config. */
+/* Parses a flag's value and stores it in the config. */
 #include "base/text/gotext.h"
 #include "server/config/flags.h"
 #include <stdlib.h>
@@ -95,7 +95,7 @@ static const char *shorten(struct arena *arena, const char *error, const char *r
     if (error == NULL) {
         return NULL;
     }
-    return gotext_is_range_error(error) ? "value out of range" : arena_printf(arena, "parse error: it takes %s", right);
+    return gotext_is_range_error(error) ? "value out of range" : arena_printf(arena, "parse error: expected %s", right);
 }
 
 static const char *wrong_choice(struct arena *arena, const char *allowed)
@@ -104,15 +104,16 @@ static const char *wrong_choice(struct arena *arena, const char *allowed)
     for (char *bar; (bar = strchr(choices, '|')) != NULL;) {
         *bar = '/';
     }
-    return arena_printf(arena, "invalid value: it takes %s", choices);
+    return arena_printf(arena, "invalid value: expected %s", choices);
 }
 
 /* "localhost:2379" is what most people type; Go's words for it are of path segments and colons. */
 static const char *parse_urls(struct arena *arena, const char *text, struct url_list *out)
 {
     const char *error = *text == '\0' ? NULL : url_list_parse(arena, text, out);
-    return error == NULL || strstr(text, "://") != NULL ? error
-                                                        : arena_printf(arena, "%s: a URL begins with http://", error);
+    return error == NULL || strstr(text, "://") != NULL
+               ? error
+               : arena_printf(arena, "%s: a URL needs a scheme such as http://", error);
 }
 
 static const char *parse_value(struct arena *arena, const struct flag_info *flag, const char *text, struct value *out)
@@ -122,13 +123,14 @@ static const char *parse_value(struct arena *arena, const struct flag_info *flag
     case FLAG_BOOL:
         return shorten(arena, gotext_bool(arena, text, &out->truth), "true or false");
     case FLAG_INT:
-        return shorten(arena, gotext_int(arena, text, 0, 64, &out->number), "a whole number");
+        return shorten(arena, gotext_int(arena, text, 0, 64, &out->number), "an integer");
     case FLAG_UINT:
-        return shorten(arena, gotext_uint(arena, text, 0, 64, &out->natural), "a whole number from 0");
+        return shorten(arena, gotext_uint(arena, text, 0, 64, &out->natural), "a non-negative integer");
     case FLAG_UINT32:
         return gotext_uint(arena, text, 0, 32, &out->natural);
     case FLAG_DURATION:
-        return shorten(arena, gotext_duration(arena, text, &out->number), "a time with its unit, as 500ms or 1h30m");
+        return shorten(arena, gotext_duration(arena, text, &out->number),
+                       "a duration with a unit, such as 500ms or 1h30m");
     case FLAG_URLS:
         return parse_urls(arena, text, &out->urls);
     case FLAG_ORIGINS:

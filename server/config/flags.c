@@ -1,4 +1,5 @@
-/* Reading flags from the command line and the environment, as Go's package flag and etcd's pkg/flags do it. */
+/* Parses flags from the command line and the environment, as Go's flag package and etcd's pkg/flags do. Also prints
+ * the usage and help texts. */
 #include "server/config/flags.h"
 #include "base/cli/wrap.h"
 #include "base/text/gotext.h"
@@ -145,7 +146,7 @@ int flags_parse(struct config *c, int argc, char **argv, struct flags_given *giv
         }
         if (at < argc) {
             *error = arena_printf(&c->arena, "%s is not a valid flag%s", gotext_quoted(&c->arena, argv[at]),
-                                  strcmp(argv[at - 1], "=") == 0 ? " (no blank may stand around the = of a flag)" : "");
+                                  strcmp(argv[at - 1], "=") == 0 ? " (do not put spaces around the = of a flag)" : "");
             return 1;
         }
     }
@@ -322,11 +323,16 @@ const char *flags_from_environment(struct config *c, char **env, struct flags_gi
 void flags_print_usage(struct buffer *out)
 {
     buffer_printf(out, "Usage:\n\n"
-                       "  kedge [flags]\n    Start a member.\n\n"
-                       "  kedge --version\n    Show the version.\n\n"
-                       "  kedge gateway start [flags]\n    Pass connections on to members.\n\n"
-                       "  kedge grpc-proxy start [flags]\n    Pass calls on to members.\n\n"
-                       "  kedge -h | --help\n    Show all flags.\n");
+                       "  kedge [flags]\n"
+                       "    Start a member.\n\n"
+                       "  kedge --version\n"
+                       "    Show the version.\n\n"
+                       "  kedge gateway start [flags]\n"
+                       "    Start a TCP proxy in front of a cluster.\n\n"
+                       "  kedge grpc-proxy start [flags]\n"
+                       "    Start a gRPC proxy in front of a cluster.\n\n"
+                       "  kedge -h | --help\n"
+                       "    Show all flags.\n");
 }
 
 static void print_help_of(struct buffer *out, const struct flag_info *flag)

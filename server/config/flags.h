@@ -1,7 +1,7 @@
-/* The flags of the server as data: one table from which parsing, variables and the usage text come.
+/* The server's flags. One table drives parsing, environment variables and help.
  *
- * The table has every flag of etcd 3.7.1. One that kedge does not have yet is refused by its name, unless it is given
- * the value that it has anyway: a flag is never ignored, except those that etcd ignores itself. */
+ * The table has every flag of etcd 3.7.1. Flags that have no effect in kedge are accepted, and their help text says
+ * why. An unsupported value is rejected with an error that names the flag. */
 #ifndef SERVER_CONFIG_FLAGS_H
 #define SERVER_CONFIG_FLAGS_H
 

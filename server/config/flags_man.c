@@ -1,4 +1,4 @@
-/* The manual page of the server, from the table of flags. */
+/* Generates the server's manual page from the flag table. */
 #include "base/cli/roff.h"
 #include "server/config/flags.h"
 #include "server/proxy/proxy.h"
@@ -42,20 +42,21 @@ static void print_working(struct buffer *out)
 
 void flags_print_man(struct buffer *out)
 {
-    roff_begin(out, "kedge", "key-value store that stands in for etcd");
+    roff_begin(out, "kedge", "distributed key-value store, a drop-in replacement for etcd");
     roff_section(out, "synopsis");
     buffer_printf(out, "\\fBkedge\\fR [\\fIflag\\fR ...]\n.br\n\\fBkedge gateway start\\fR [\\fIflag\\fR ...]\n"
                        ".br\n\\fBkedge grpc-proxy start\\fR [\\fIflag\\fR ...]\n");
     roff_section(out, "description");
-    roff_text(out, "Runs one member of a cluster. Flags, variables, client API, peer protocol, log and backups are "
-                   "etcd's, so that one can take the place of the other.\n");
+    roff_text(out, "Runs one member of a cluster. kedge has the same flags, environment variables, client API, peer "
+                   "protocol, log format and snapshot format as etcd, so either can replace the other.\n");
     roff_section(out, "flags");
     print_working(out);
-    roff_section(out, "in front of a cluster");
+    roff_section(out, "proxy commands");
     cli_print_man_commands(&proxy_commands, out);
     roff_section(out, "environment");
     roff_entry(out, "ETCD_*", NULL,
-               "A flag that is not given is taken from its variable: --max-wals from ETCD_MAX_WALS.");
-    roff_entry(out, "KEDGE_*", NULL, "The same for kedge's own flags.");
+               "A flag that is not on the command line is read from its environment variable, for example --max-wals "
+               "from ETCD_MAX_WALS.");
+    roff_entry(out, "KEDGE_*", NULL, "Environment variables for the flags that only kedge has.");
     roff_see_also(out, "kedge");
 }

@@ -1,14 +1,23 @@
-/* docs/reference/kedge.md, from the table of flags. */
+/* Generates docs/reference/kedge.md from the flag table. */
 #include "server/config/flags.h"
 #include "server/proxy/proxy.h"
 
 static void print_flag(struct buffer *out, const struct flag_info *flag)
 {
     static const char *const types[] = {
-        [FLAG_STRING] = "text",     [FLAG_BOOL] = "bool",     [FLAG_INT] = "number",    [FLAG_UINT] = "number",
-        [FLAG_UINT32] = "number",   [FLAG_DURATION] = "time", [FLAG_URLS] = "URLs",     [FLAG_ORIGINS] = "URLs or `*`",
-        [FLAG_STRINGS] = "texts",   [FLAG_ENUM] = "one of",   [FLAG_ENUMS] = "some of", [FLAG_GATES] = "Name=bool",
-        [FLAG_IGNORED] = "nothing",
+        [FLAG_STRING] = "string",
+        [FLAG_BOOL] = "bool",
+        [FLAG_INT] = "number",
+        [FLAG_UINT] = "number",
+        [FLAG_UINT32] = "number",
+        [FLAG_DURATION] = "duration",
+        [FLAG_URLS] = "URLs",
+        [FLAG_ORIGINS] = "URLs or `*`",
+        [FLAG_STRINGS] = "list",
+        [FLAG_ENUM] = "choice",
+        [FLAG_ENUMS] = "list of choices",
+        [FLAG_GATES] = "Name=bool",
+        [FLAG_IGNORED] = "ignored",
     };
     const char *quote = *flag->preset == '\0' ? "" : "`";
     buffer_printf(out, "| `--%s` | %s | %s%s%s | %s |\n", flag->name, types[flag->type], quote, flag->preset, quote,
@@ -25,7 +34,11 @@ static void print_sections(struct buffer *out)
         }
         if (section != flag->section) {
             section = flag->section;
-            buffer_printf(out, "\n## %s\n\n| flag | value | default | |\n|---|---|---|---|\n", section);
+            buffer_printf(out,
+                          "\n## %s\n\n"
+                          "| flag | type | default | description |\n"
+                          "|---|---|---|---|\n",
+                          section);
         }
         print_flag(out, flag);
     }
@@ -33,9 +46,11 @@ static void print_sections(struct buffer *out)
 
 static void print_gates(struct buffer *out)
 {
-    buffer_printf(out,
-                  "\n## Feature gates\n\n`--feature-gates=Name=true,Other=false`. Several flags add up, and the last "
-                  "value of a name counts.\n\n| gate | default | |\n|---|---|---|\n");
+    buffer_printf(out, "\n## Feature gates\n\n"
+                       "Set feature gates with `--feature-gates=Name=true,Other=false`. You can repeat the flag. The "
+                       "last value for a name wins.\n\n"
+                       "| gate | default | description |\n"
+                       "|---|---|---|\n");
     for (int i = 0; i < GATE_COUNT; i++) {
         const struct gate_info *gate = &gates_table[i];
         buffer_printf(out, "| `%s` | %s | %s |\n", gate->name, gate->preset ? "on" : "off", gate->help);
@@ -47,24 +62,25 @@ static void print_file(struct buffer *out)
     buffer_printf(
         out,
         "\n## Configuration file\n\n"
-        "`--config-file FILE` (or `ETCD_CONFIG_FILE`) reads YAML or JSON with etcd's keys. etcd's flags and variables\n"
-        "don't count beside it; kedge's own do, and may stand in the file too.\n\n"
+        "`--config-file FILE` (or `ETCD_CONFIG_FILE`) reads a YAML or JSON file with etcd's keys. With a configuration "
+        "file,\n"
+        "etcd's flags and environment variables are ignored. kedge's own flags still apply, and you can also set them "
+        "in the file.\n\n"
         "```yaml\n"
         "name: m1\n"
         "data-dir: /var/lib/etcd\n"
-        "listen-client-urls: http://127.0.0.1:2379,http://10.0.0.1:2379   # several values are one text\n"
-        "auto-compaction-retention: \"8\"                                   # numbers are texts only in quotes\n"
-        "corrupt-check-time: 3600000000000                                # times are nanoseconds\n"
+        "listen-client-urls: http://127.0.0.1:2379,http://10.0.0.1:2379   # one comma-separated string\n"
+        "auto-compaction-retention: \"8\"                                   # quote a number that is a string\n"
+        "corrupt-check-time: 3600000000000                                # durations are in nanoseconds\n"
         "log-outputs: [stderr]                                            # lists: log-outputs, cipher-suites, "
         "allowed-*\n"
         "peer-transport-security:\n"
         "  cert-file: /etc/etcd/peer.crt\n"
         "  key-file: /etc/etcd/peer.key\n"
         "```\n\n"
-        "A key has its flag's name, but for those in the sections `client-transport-security`,\n"
-        "`peer-transport-security`, `socket-options` and `discovery-config`. Unknown keys are ignored with a "
-        "warning.\n"
-        "kedge's own keys also take values as the command line does: `backup-log: 30s`, `backup-keep: 7`.\n");
+        "Each key has the same name as its flag, except in the sections `client-transport-security`,\n"
+        "`peer-transport-security`, `socket-options` and `discovery-config`. Unknown keys are ignored with a warning.\n"
+        "kedge's own keys also accept the command-line syntax: `backup-log: 30s`, `backup-keep: 7`.\n");
 }
 
 static void print_backup_settings(struct buffer *out)
@@ -83,25 +99,30 @@ static void print_backup_settings(struct buffer *out)
 
 static void print_moot(struct buffer *out)
 {
-    buffer_printf(out, "\n## Taken without effect\n\nTheir values are checked. What they set in etcd does not exist in "
-                       "kedge, or is always so.\n\n| flag | why |\n|---|---|\n");
+    buffer_printf(out, "\n## Flags that have no effect\n\n"
+                       "kedge accepts these etcd flags and validates their values. The setting either does not exist "
+                       "in kedge or is fixed.\n\n"
+                       "| flag | reason |\n"
+                       "|---|---|\n");
     for (size_t i = 0; i < flag_count; i++) {
         if (flag_table[i].state == FLAG_MOOT) {
             buffer_printf(out, "| `--%s` | %s |\n", flag_table[i].name, flag_table[i].help);
         }
     }
-    buffer_printf(out, "\nNames with `--experimental-`, as flags had them until etcd 3.6, work with a warning.\n");
+    buffer_printf(out, "\nThe `--experimental-` flag names of etcd 3.6 and earlier still work and log a warning.\n");
 }
 
 void flags_print_markdown(struct buffer *out)
 {
     buffer_printf(
         out, "# kedge: flags\n\n"
-             "The flags are etcd's, with its names, defaults and variables: `--max-wals` is `ETCD_MAX_WALS`, used if\n"
-             "the flag is not given. kedge's own begin with `KEDGE_`. A carriage return, blanks or quotes around a "
-             "value are\n"
-             "cut off with a warning: files with variables come so from Windows, and through docker's `--env-file`.\n"
-             "This page is made from the table of flags (`UPDATE_DOCS=1` with the unit test `config_test`).\n");
+             "kedge has etcd's flags, with the same names, defaults and environment variables. For example, "
+             "`ETCD_MAX_WALS` applies if\n"
+             "`--max-wals` is not set. The variables for kedge's own flags start with `KEDGE_`. kedge strips a "
+             "carriage return, spaces or\n"
+             "quotes around a value and logs a warning. They typically come from files edited on Windows or from "
+             "Docker's `--env-file`.\n"
+             "This page is generated from the flag table (run the unit test `config_test` with `UPDATE_DOCS=1`).\n");
     print_sections(out);
     print_gates(out);
     print_file(out);

@@ -1,5 +1,5 @@
-/* Names that flags had until etcd 3.6, which warned of them: "experimental-" and today's name, or a flag that is a
- * feature gate now. etcd 3.7 has dropped them; command lines that have them still work here. */
+/* The --experimental-* flag names that etcd 3.6 deprecated and 3.7 removed. Each maps to a current flag or a feature
+ * gate, so that old command lines keep working. */
 #include "server/config/flags.h"
 
 #define OLD "experimental-"

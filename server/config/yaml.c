@@ -1,3 +1,4 @@
+/* Builds a tree of typed values with libyaml. */
 #include "server/config/yaml.h"
 
 #include "base/text/gotext.h"

@@ -1,5 +1,5 @@
-/* Files of YAML or JSON, read by libyaml, with values typed as etcd's library does it (YAML 1.1: yes and on are true,
- * 1_000 and 0x10 are numbers). */
+/* Parses YAML or JSON with libyaml. Values get the same types as in etcd's YAML library (YAML 1.1: yes and on are
+ * true, 1_000 and 0x10 are numbers). */
 #ifndef SERVER_CONFIG_YAML_H
 #define SERVER_CONFIG_YAML_H
 

@@ -1,3 +1,4 @@
+/* Converts etcd's bbolt database to kedge's format. convert.h lists the steps. */
 #include "server/migrate/convert.h"
 
 #include "base/arena.h"
@@ -77,7 +78,7 @@ static int lock(struct convert *c)
                                     : refuse_errno(c, "cannot lock");
     }
     if (fstat(c->lock, &c->before) != 0 || stat(path, &now) != 0) {
-        return refuse_errno(c, "cannot look at it");
+        return refuse_errno(c, "cannot stat");
     }
     return now.st_ino == c->before.st_ino && now.st_dev == c->before.st_dev
                ? 0
@@ -100,7 +101,7 @@ static int remove_second_names(struct convert *c)
     struct stat st;
     DIR *stream = opendir(c->config->snap_dir);
     if (stream == NULL) {
-        return refuse_errno(c, "cannot list its folder");
+        return refuse_errno(c, "cannot list its directory");
     }
     for (struct dirent *entry; (entry = readdir(stream)) != NULL;) {
         if (strncmp(entry->d_name, KEPT_NAME, sizeof KEPT_NAME - 1) == 0 &&
@@ -131,7 +132,7 @@ static void say_progress(struct convert *c, const struct snapshot_install *insta
     }
     c->said_ns = now;
     snapshot_install_progress(install, &done, &all);
-    log_info("converting the store of etcd", log_str("path", c->config->db_path), log_uint("bytes-read", done),
+    log_info("converting the etcd database", log_str("path", c->config->db_path), log_uint("bytes-read", done),
              log_uint("bytes", all), log_uint("percent", all == 0 ? 0 : done * 100 / all));
 }
 
@@ -184,7 +185,7 @@ static int make(struct convert *c)
 
 static int sync_folder(struct convert *c)
 {
-    return dir_sync(c->config->snap_dir) == 0 ? 0 : refuse_errno(c, "cannot sync its folder");
+    return dir_sync(c->config->snap_dir) == 0 ? 0 : refuse_errno(c, "cannot sync its directory");
 }
 
 static int keep_original(struct convert *c)
@@ -193,11 +194,10 @@ static int keep_original(struct convert *c)
     const char *first = c->kept;
     for (unsigned n = 2; link(c->config->db_path, c->kept) != 0; n++) {
         if (errno != EEXIST) {
-            return refuse(
-                c, ERR_IO,
-                "cannot give the original a second name, %s: %s; kedge needs a file system with hard links for"
-                " this: copy the directory to one",
-                c->kept, strerror(errno));
+            return refuse(c, ERR_IO,
+                          "cannot create the hard link %s to the original: %s; copy the data directory to a file "
+                          "system that supports hard links",
+                          c->kept, strerror(errno));
         }
         c->kept = arena_printf(&c->arena, "%s.%u", first, n);
     }
@@ -210,7 +210,7 @@ static int place(struct convert *c)
     int error = keep_original(c);
     FAILPOINT(convertBeforeRename);
     if (error == 0 && atomic_file_commit(-1, c->built, c->config->store_path, ATOMIC_FILE_REPLACE) != 0) {
-        error = refuse_errno(c, "cannot rename the new store");
+        error = refuse_errno(c, "cannot rename the new database");
     }
     FAILPOINT(convertAfterRename);
     return error;
@@ -230,7 +230,7 @@ static int run(struct convert *c)
     if (error != 0) {
         return error;
     }
-    log_info("converting the store of etcd", log_str("path", c->config->db_path), log_uint("bytes", c->before.st_size),
+    log_info("converting the etcd database", log_str("path", c->config->db_path), log_uint("bytes", c->before.st_size),
              log_str("cluster-version", c->source.cluster_version));
     error = make(c);
     error = error != 0 ? error : place(c);
@@ -247,7 +247,7 @@ int convert_store(const struct convert_config *config, const struct wal_contents
     *reason = NULL;
     int error = run(&c);
     if (error == 0) {
-        log_info("converted the store of etcd", log_str("path", config->db_path), log_str("original", c.kept),
+        log_info("converted the etcd database", log_str("path", config->db_path), log_str("original", c.kept),
                  log_str("storage-version", c.at.version), log_uint("rows", c.at.rows),
                  log_uint("consistent-index", c.at.index),
                  log_duration("took", (int64_t)clock_monotonic_ns() - c.begun_ns));

@@ -1,28 +1,26 @@
-/* A data directory that an etcd 3.5, 3.6 or 3.7 left: its store, a bbolt file under member/snap/db, is made into
- * kedge's. Everything else in the directory is in etcd's format in kedge too (log, checkpoints), is used as it is, and
- * goes on from where etcd stopped: the member keeps its ids, its place in its cluster and what its log has not yet
- * given the store.
+/* Converts a data directory of etcd 3.5, 3.6 or 3.7. Only the database changes: the bbolt file member/snap/db is
+ * converted to kedge's format. kedge uses etcd's format for the WAL and the checkpoint files, so the member continues
+ * where etcd stopped. It keeps its IDs, its place in the cluster and the WAL entries that are not yet applied.
  *
- * The order of steps. At each point `db` is a whole store that begins what follows in the log; what a crash leaves is
- * told by the first bytes of `db` alone:
+ * At every step, `db` is a complete database from which the WAL continues. After a crash, its first bytes tell which
+ * format it has.
  *
- *   1. flock(EX) on `db`, as etcd takes it: no etcd runs on it, and no other conversion.
- *   2. What an earlier try left goes: db.tmp.etcd, and a name db.etcd.* that is still the same file as `db`.
- *   3. It is read, and refused here if it cannot be a member's store of this program's. Nothing was changed so far.
- *   4. db.tmp.etcd is built from it (snapshot/install.h), which reads every page and row, and synced. A crash here or
- *      before: `db` is etcd's, the next start begins anew.
- *   5. Opened once more, all pages and checksums walked; position, members and version are compared with the log's:
- *      refused, or what was asked for (authentication off) is committed to it durably. It is closed.
- *   6. link(db, db.etcd.POSITION), and the folder is synced: the original has its second name. A crash here: as 4.
- *   7. rename(db.tmp.etcd, db), in one step in place of the original's first name. A crash here: `db` is etcd's
- *      (as 4) or kedge's (done).
- *   8. The folder is synced. Only after this the member opens `db`, and may write to it and to the log.
+ *   1. Take flock(EX) on `db`, as etcd does. This excludes a running etcd and another conversion.
+ *   2. Remove the leftovers of an earlier attempt: db.tmp.etcd, and any db.etcd.* that is a hard link to `db`.
+ *   3. Read `db`, and reject it if kedge cannot use it. Nothing has changed so far.
+ *   4. Build db.tmp.etcd from it (snapshot/install.h), which reads every page and record, and sync it. After a crash
+ *      up to here, `db` is still etcd's and the next start begins again.
+ *   5. Reopen the new file and verify all pages and checksums. Compare its position, members and version with the WAL,
+ *      and reject it on a mismatch. Durably commit --migrate-disable-auth, if set. Close the file.
+ *   6. link(db, db.etcd.POSITION) and sync the directory. A crash here has the same effect as in step 4.
+ *   7. rename(db.tmp.etcd, db). After a crash here, `db` is either etcd's (as in step 4) or kedge's (done).
+ *   8. Sync the directory. Only then does the member open `db` and write to it or to the WAL.
  *
- * The original is never written to, and never removed: it stays as member/snap/db.etcd.POSITION (16 digits,
- * hexadecimal: the log entry that it ends with; .2, .3 … behind it if that name is taken). Neither kedge nor etcd look
- * at it. It is one moment of the past: the way back to etcd is `kedgeutl export`, which takes what was written since.
+ * The original is never modified or removed. It remains as member/snap/db.etcd.POSITION, where POSITION is the index of
+ * its last entry in 16 hexadecimal digits (followed by .2, .3 and so on if the name is taken). Neither kedge nor etcd
+ * reads it, and it lacks later writes. To roll back to etcd, use `kedgeutl export`, which includes them.
  *
- * Thread: the one that starts the member, before there are others. */
+ * Thread: the startup thread, before any other exists. */
 #ifndef SERVER_MIGRATE_CONVERT_H
 #define SERVER_MIGRATE_CONVERT_H
 

@@ -1,3 +1,4 @@
+/* Replays the configuration changes in etcd's WAL and compares the result with the members in its database. */
 #include "server/migrate/convert_members.h"
 
 #include "base/error.h"
@@ -51,10 +52,10 @@ static int take(void *arg, const struct raft_entry *entry)
 
 static int differ(struct standing *s, uint64_t id, const char *store, const char *log)
 {
-    *s->reason =
-        mem_printf("member %" PRIx64 " is %s in its list of members and %s by its log, as an etcd 3.5 before 3.5.26"
-                   " could leave it: start the newest etcd 3.5 on it once, which puts the list in order",
-                   id, store, log);
+    *s->reason = mem_printf("member %" PRIx64
+                            " is %s in the database but %s according to the WAL; etcd 3.5 before 3.5.26 could cause "
+                            "this: start the latest etcd 3.5 on this data directory once to repair the membership",
+                            id, store, log);
     return ERR_INVALID;
 }
 
@@ -66,7 +67,7 @@ static int compare_one(struct standing *s, uint64_t id, bool learner)
     if (raft_ids_has(&s->learners, id)) {
         return learner ? 0 : differ(s, id, "a voter", "a learner");
     }
-    return raft_ids_has(&s->added, id) ? 0 : differ(s, id, "there", "not");
+    return raft_ids_has(&s->added, id) ? 0 : differ(s, id, "present", "absent");
 }
 
 struct comparison {
@@ -93,7 +94,7 @@ static int compare_missing(struct standing *s, const struct raft_ids *ids)
         struct bytes value;
         int len = snprintf(key, sizeof key, "%" PRIx64, ids->ids[i]);
         if (backend_get(s->store, BACKEND_MEMBERS, bytes_of(key, (size_t)len), &value) == ERR_ABSENT) {
-            return differ(s, ids->ids[i], "not there", "a member");
+            return differ(s, ids->ids[i], "missing", "a member");
         }
     }
     return 0;

@@ -1,6 +1,6 @@
-/* Are the members that an etcd's store has those that its log gives? kedge, as etcd since 3.6, goes by the store. An
- * etcd 3.5 before 3.5.26 went by something else (the v2 store) and could leave a learner in the store that had been
- * made a voter, or a member that had been removed: taken over, it would count wrong quorums. */
+/* Checks that the membership in an etcd database matches its WAL. kedge, like etcd 3.6 and later, trusts the
+ * database. etcd 3.5 before 3.5.26 trusted the v2 store instead, and its database could still list a removed member,
+ * or list a promoted voter as a learner. Using such a database would produce wrong quorums. */
 #ifndef SERVER_MIGRATE_CONVERT_MEMBERS_H
 #define SERVER_MIGRATE_CONVERT_MEMBERS_H
 

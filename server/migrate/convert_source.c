@@ -1,3 +1,4 @@
+/* Reads the metadata of an etcd database before conversion. */
 #include "server/migrate/convert_source.h"
 
 #include "base/error.h"
@@ -100,7 +101,7 @@ int convert_source_read(const char *path, struct convert_source *out, char **rea
     while ((progress = snapshot_reader_step(reader, &look.visitor, STEP_ROWS)) == SNAPSHOT_MORE) {
     }
     if (progress != SNAPSHOT_DONE && !look.has_keys) {
-        *reason = mem_printf("etcd's database is damaged: %s", snapshot_reader_reason(reader));
+        *reason = mem_printf("the etcd database is corrupt: %s", snapshot_reader_reason(reader));
     } else {
         progress = 0;
         out->is_fresh = !look.has_keys && !look.has_position;

@@ -1,4 +1,4 @@
-/* What stands in a database of etcd's, as far as it decides whether to convert it: read without making anything. */
+/* Reads the metadata that decides whether an etcd database can be converted. Nothing is written. */
 #ifndef SERVER_MIGRATE_CONVERT_SOURCE_H
 #define SERVER_MIGRATE_CONVERT_SOURCE_H
 

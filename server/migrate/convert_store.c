@@ -1,3 +1,4 @@
+/* Validates a converted database against the WAL, and implements --migrate-disable-auth. */
 #include "server/migrate/convert_store.h"
 
 #include "base/check.h"
@@ -34,7 +35,7 @@ static int commit(struct backend *store, struct backend_op *ops, size_t count, c
 {
     const struct backend_batch batch = {.ops = ops, .count = count, .bytes = 1024};
     int error = backend_commit(store, &batch);
-    return error == 0 ? 0 : refuse(reason, error, "cannot write to the new store: %s", error_text(error));
+    return error == 0 ? 0 : refuse(reason, error, "cannot write to the new database: %s", error_text(error));
 }
 
 /* --- looking ------------------------------------------------------------------------------------------------------ */
@@ -56,10 +57,9 @@ static int read_version(struct backend_read *read, struct convert_position *at, 
             return refuse(reason, ERR_CORRUPT_DATA, "its storage version is \"%s\"", at->version);
         }
     } else if (at->term == 0) {
-        return refuse(
-            reason, ERR_INVALID,
-            "it was written by etcd 3.4 or an older one. Let etcd 3.5 take over this member first, or restore a"
-            " snapshot of it with `kedgeutl snapshot restore`");
+        return refuse(reason, ERR_INVALID,
+                      "it was written by etcd 3.4 or earlier. Upgrade this member to etcd 3.5 first, or restore a "
+                      "snapshot of it with `kedgeutl snapshot restore`");
     } else {
         snprintf(at->version, sizeof at->version, "3.5.0");
     }
@@ -73,21 +73,20 @@ static int read_version(struct backend_read *read, struct convert_position *at, 
 static int check_log(const struct convert_position *at, uint64_t members, const struct wal_contents *log, char **reason)
 {
     if (at->rows > 0 && at->index <= members && log->snapshot.index < at->index) {
-        return refuse(
-            reason, ERR_INVALID,
-            "it was restored from a snapshot, and the write-ahead log beside it is older: use the whole directory"
-            " that the restore made, with its log");
+        return refuse(reason, ERR_INVALID,
+                      "it was restored from a snapshot, but the write-ahead log is older: use the whole directory that "
+                      "the restore created, including its WAL");
     }
     if (log->first_index > at->index + 1) {
         return refuse(reason, ERR_INVALID,
-                      "the write-ahead log begins with entry %" PRIu64 ", etcd's database ends with %" PRIu64
-                      ": they are not of one member, or the database is an older copy",
+                      "the write-ahead log starts at entry %" PRIu64 ", but the etcd database ends at entry %" PRIu64
+                      ": they belong to different members, or the database is an older copy",
                       log->first_index, at->index);
     }
     if (log->last_index < at->index) {
         return refuse(reason, ERR_INVALID,
-                      "the write-ahead log ends with entry %" PRIu64 ", etcd's database with %" PRIu64
-                      ": they are not of one member, or the log is an older copy",
+                      "the write-ahead log ends at entry %" PRIu64 ", but the etcd database ends at entry %" PRIu64
+                      ": they belong to different members, or the log is an older copy",
                       log->last_index, at->index);
     }
     return 0;
@@ -121,24 +120,23 @@ static int look(const struct convert_store_config *config, struct backend_read *
 
 /* --- authentication ----------------------------------------------------------------------------------------------- */
 
-/* Only where nobody else decides by it, and nothing waits in the log that etcd might have denied somebody: kedge, which
- * does not ask, would apply it. */
+/* Authentication is disabled outside of Raft, so the cluster must have no other member whose state would diverge. The
+ * WAL must have no unapplied entries: with authentication disabled, replay would apply requests that etcd denied. */
 static int check_may_disable(struct backend_read *read, const struct convert_position *at,
                              const struct wal_contents *log, char **reason)
 {
     uint64_t members = backend_count(read, BACKEND_MEMBERS);
     if (members > 1) {
         return refuse(reason, ERR_INVALID,
-                      "--migrate-disable-auth is for a cluster of one member, this one has %" PRIu64
-                      ": run `etcdctl auth disable` while etcd serves it",
+                      "--migrate-disable-auth requires a one-member cluster, but this cluster has %" PRIu64
+                      " members: run `etcdctl auth disable` while etcd is still running",
                       members);
     }
     if (log->last_index > at->index) {
-        return refuse(
-            reason, ERR_INVALID,
-            "--migrate-disable-auth needs an etcd that was stopped in order, and the log of this one has %" PRIu64
-            " entries that its database lacks: start etcd once more and stop it with SIGTERM",
-            log->last_index - at->index);
+        return refuse(reason, ERR_INVALID,
+                      "--migrate-disable-auth requires that etcd was shut down cleanly, but its WAL has %" PRIu64
+                      " entries that are not in its database: start etcd once more and stop it with SIGTERM",
+                      log->last_index - at->index);
     }
     return 0;
 }
@@ -153,7 +151,7 @@ static int disable_auth(struct backend *store, uint64_t revision, char **reason)
         {BACKEND_PUT, BACKEND_AUTH, bytes_str("authEnabled"), bytes_of(off, sizeof off)},
         {BACKEND_PUT, BACKEND_AUTH, bytes_str("authRevision"), bytes_of(next, sizeof next)},
     };
-    log_warn("authentication is switched off: everybody who reaches this member may read and write all keys",
+    log_warn("authentication is disabled: any client that can reach this member can read and write all keys",
              log_uint("auth-revision", revision + 1));
     return commit(store, ops, 2, reason);
 }
@@ -189,12 +187,12 @@ int convert_store_make_empty(const struct convert_store_config *config, struct b
     struct backend *store;
     if (config->log->first_index > 1) {
         return refuse(reason, ERR_INVALID,
-                      "etcd's database is empty, and the write-ahead log does not begin at the first entry any more");
+                      "the etcd database is empty, and the write-ahead log no longer starts at the first entry");
     }
     if (config->log->last_index == 0) {
         log_warn(
-            "neither etcd's database nor its log has an entry: a member that joins others gets them; any other etcd"
-            " ended before it had begun, and would not come back either: remove its data directory",
+            "the etcd database and WAL have no entries: a joining member will receive them from the cluster; otherwise "
+            "etcd exited before it finished bootstrapping and could not restart either: remove its data directory",
             log_str("path", config->path));
     }
     int error = open_store(config, &store, reason);

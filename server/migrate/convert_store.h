@@ -1,5 +1,4 @@
-/* The new store of a conversion, before it gets its name: what it must be to take part under this program, and what is
- * changed in it. */
+/* Validates and adjusts a newly converted database before it is renamed into place. */
 #ifndef SERVER_MIGRATE_CONVERT_STORE_H
 #define SERVER_MIGRATE_CONVERT_STORE_H
 

@@ -1,3 +1,4 @@
+/* Implements --etcd-readable: decides when to refresh the bbolt copy of the database. */
 #include "server/migrate/etcd_readable.h"
 
 #include "base/check.h"
@@ -17,20 +18,19 @@ void etcd_readable_adopt(const struct member *member)
         return;
     }
     if (link(member->db_path, member->store_path) != 0 && errno != EEXIST) {
-        refuse_start(
-            "cannot give the store a second name", member->store_path, strerror(errno),
-            "a data directory that etcd can read needs a file system with hard links: move it to one, or start "
-            "with --etcd-readable=never");
+        refuse_start("cannot create a hard link to the database", member->store_path, strerror(errno),
+                     "an etcd-readable data directory needs a file system with hard links: move it to one, or start "
+                     "with --etcd-readable=never");
     }
 }
 
 static void tell(const struct readable *r, int error)
 {
     if (error == 0) {
-        log_info("renewed the store that etcd reads", log_str("path", r->member->db_path),
+        log_info("updated the etcd-readable database", log_str("path", r->member->db_path),
                  log_uint("index", r->file.index), log_uint("bytes", r->file.bytes));
     } else if (error != ERR_STOPPED) {
-        log_warn("failed to renew the store that etcd reads; the write-ahead log is kept, and grows",
+        log_warn("failed to update the etcd-readable database; the write-ahead log is retained and keeps growing",
                  log_str("path", r->member->db_path),
                  log_str("error", error == ERR_IO ? strerror(r->file.failed) : error_text(error)));
     }

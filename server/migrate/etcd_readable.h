@@ -1,14 +1,15 @@
-/* --etcd-readable: a data directory on which an etcd can start at any moment, also after a crash. RKE2 needs that: while
- * the member is down it opens a copy of the directory with an etcd of its own.
+/* --etcd-readable keeps the data directory in a state that etcd can start from at any time, even after a crash. RKE2
+ * needs this: while the member is down, it opens a copy of the directory with its own etcd.
  *
- * Log and checkpoints are etcd's anyway. Under the name `db` stands an image of the store, which is renewed from time to
- * time, and checkpoints are made only where that image ends. So image and log always have all that the member has promised.
- * The store in use is then no more than a quicker way to the same state. Its name (READABLE_STORE) begins like those of
- * leftovers: an etcd removes it, and so does a kedge without the flag, and whoever comes after them converts `db`.
+ * The WAL and the checkpoint files already have etcd's format. The file `db` holds a bbolt snapshot of the database
+ * and is refreshed periodically. Checkpoints are taken only at that snapshot's index, so the snapshot and the WAL
+ * together always contain everything that the member has acknowledged.
  *
- * An image that came from the leader stays until `db` has caught up with it, since etcd takes it over by itself.
+ * The live database is then only a faster way to the same state. Its name (READABLE_STORE) has the prefix of
+ * temporary files, so etcd removes it, as does kedge without the flag; a later kedge converts `db` again. A snapshot
+ * received from the leader is kept until `db` has caught up with it, because etcd would recover from it.
  *
- * Thread: the core's. The worker writes the file. */
+ * Thread: the core. The worker writes the file. */
 #ifndef SERVER_MIGRATE_ETCD_READABLE_H
 #define SERVER_MIGRATE_ETCD_READABLE_H
 

@@ -1,3 +1,4 @@
+/* Writes the bbolt copy of the database for --etcd-readable. */
 #include "server/migrate/etcd_readable_file.h"
 
 #include "base/error.h"

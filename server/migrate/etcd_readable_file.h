@@ -1,7 +1,7 @@
-/* The file `db` of a data directory that etcd can read (server/migrate/etcd_readable.h): an image is written beside it, in steps, and
- * takes its name when it is whole and durable.
+/* Replaces the file `db` of an etcd-readable data directory (server/migrate/etcd_readable.h). A snapshot is written
+ * incrementally to a temporary file, which is renamed to `db` once it is complete and synced.
  *
- * Any thread, one at a time. */
+ * Thread: any, one at a time. */
 #ifndef SERVER_MIGRATE_ETCD_READABLE_FILE_H
 #define SERVER_MIGRATE_ETCD_READABLE_FILE_H
 

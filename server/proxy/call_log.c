@@ -1,3 +1,4 @@
+/* Logs the gRPC proxy's requests and responses. */
 #include "server/proxy/call_log.h"
 #include "base/log.h"
 #include "base/pb/pb.h"

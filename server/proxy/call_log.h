@@ -1,7 +1,7 @@
-/* --experimental-enable-grpc-logging: a line for each message of each call, as etcd's proxy writes them. Who logs in with which
- * password stands in none.
+/* --experimental-enable-grpc-logging: logs one line for each gRPC message, as etcd's proxy does. Credentials are
+ * never logged.
  *
- * Thread: the loop's. */
+ * Thread: the event loop. */
 #ifndef SERVER_PROXY_CALL_LOG_H
 #define SERVER_PROXY_CALL_LOG_H
 

@@ -1,3 +1,4 @@
+/* Forwards the gRPC proxy's requests to the members. */
 #include "server/proxy/forward.h"
 #include "base/pb/pb.h"
 #include "grpc/service/services.h"

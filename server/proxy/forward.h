@@ -1,8 +1,8 @@
-/* Calls passed on to the members, message by message: each method that a member has, but for Watch, whose streams are put together
- * (watches.h). Who calls is known by the metadata, which go along; deadlines and cancellations too. Nothing is kept: what a client reads
- * is what the cluster says.
+/* Forwards gRPC calls to the members, message by message. This covers every method except Watch, whose streams are
+ * coalesced (watches.h). Metadata (which identifies the client), deadlines and cancellations are forwarded too.
+ * Nothing is cached.
  *
- * Thread: the loop's. */
+ * Thread: the event loop. */
 #ifndef SERVER_PROXY_FORWARD_H
 #define SERVER_PROXY_FORWARD_H
 

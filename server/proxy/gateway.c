@@ -1,4 +1,4 @@
-/* `kedge gateway start`: messages in etcd's words. */
+/* `kedge gateway start`: a TCP proxy in front of a cluster. Log messages follow etcd's. */
 #include "base/log.h"
 #include "base/net/address.h"
 #include "server/fd_limits.h"
@@ -38,7 +38,7 @@ const char *const *proxy_texts(const struct cli_call *call, const char *flag)
 
 static void tell_left_out(const char *url)
 {
-    log_warn("ignoring discovered insecure endpoint; --insecure-discovery takes it, if there is no file of authorities",
+    log_warn("ignoring discovered insecure endpoint; to use it, set --insecure-discovery and no CA file",
              log_str("endpoint", url));
 }
 
@@ -57,7 +57,7 @@ static int discover(struct cli_call *call, const char *ca_file, struct srv_clien
         srv_clients_secure(out, tell_left_out);
     }
     if (out->count == 0) {
-        log_warn("no member with TLS is among the SRV records; using --endpoints");
+        log_warn("the SRV records list no TLS endpoint; using --endpoints");
     }
     return 0;
 }
@@ -79,7 +79,7 @@ int proxy_find_servers(struct cli_call *call, const char *ca_file, struct srv_cl
     for (size_t i = 0; i < count; i++) {
         out->urls[i] = endpoints[i];
         if (!proxy_read_address(&call->arena, endpoints[i], &out->records[i].host, &out->records[i].port)) {
-            return cli_fail(CLI_ERROR, "error parsing endpoint \"%s\": it takes HOST:PORT", endpoints[i]);
+            return cli_fail(CLI_ERROR, "error parsing endpoint \"%s\": expected HOST:PORT", endpoints[i]);
         }
     }
     return count > 0 ? 0 : cli_fail(CLI_ERROR, "no endpoints found");
@@ -157,7 +157,7 @@ int proxy_run_gateway(struct cli_call *call)
     fd_limits_raise();
     relay.most = fd_limits_for_clients() / 2;
     if (loop_init(&loop) != 0) {
-        return cli_fail(CLI_ERROR, "failed to make an event loop");
+        return cli_fail(CLI_ERROR, "failed to create the event loop");
     }
     if (relay_open(&relay, host, port, reason, sizeof reason) != 0) {
         return cli_fail(CLI_ERROR, "%s", reason);

@@ -1,5 +1,5 @@
-/* `kedge grpc-proxy start`: the flags of etcd 3.7.1, and messages in its words. It stands between clients and members, and calls are
- * passed on as they come (forward.h): etcd's proxy remembers answers, and gives some of them out for ever. */
+/* `kedge grpc-proxy start`: a gRPC proxy with the flags and log messages of etcd 3.7.1. It forwards every request
+ * (forward.h). It has no cache, because etcd's proxy can serve stale cached responses indefinitely. */
 #include "base/log.h"
 #include "base/net/tls/tls.h"
 #include "base/random.h"
@@ -52,14 +52,15 @@ static int check_registry(const struct cli_call *call)
     const char *prefix = cli_string(call, "resolver-prefix");
     int64_t ttl = cli_number(call, "resolver-ttl");
     if (*prefix != '\0' && ttl < 1) {
-        return cli_fail(CLI_ERROR, "invalid resolver-ttl %lld: --resolver-prefix needs a time of at least one second",
+        return cli_fail(CLI_ERROR, "invalid resolver-ttl %lld: --resolver-prefix needs a TTL of at least one second",
                         (long long)ttl);
     }
     if (*prefix == '\0' && ttl > 0) {
-        return cli_fail(CLI_ERROR, "invalid resolver-prefix \"\": --resolver-ttl is for those who register there");
+        return cli_fail(CLI_ERROR, "invalid resolver-prefix \"\": --resolver-ttl needs --resolver-prefix");
     }
     return *prefix != '\0' && *cli_string(call, "advertise-client-url") == '\0'
-               ? cli_fail(CLI_ERROR, "invalid advertise-client-url \"\": it is what --resolver-prefix registers")
+               ? cli_fail(CLI_ERROR,
+                          "invalid advertise-client-url \"\": --resolver-prefix needs an address to register")
                : 0;
 }
 
@@ -69,7 +70,7 @@ static int check_flags(const struct cli_call *call)
     const char *const *suites = proxy_texts(call, "listen-cipher-suites");
     if (least < 0 || most < 0) {
         return cli_fail(CLI_ERROR,
-                        "tls-%s-version is invalid: unexpected TLS version \"%s\": it takes TLS1.2 or TLS1.3",
+                        "tls-%s-version is invalid: unexpected TLS version \"%s\": expected TLS1.2 or TLS1.3",
                         least < 0 ? "min" : "max", cli_string(call, least < 0 ? "tls-min-version" : "tls-max-version"));
     }
     if (most != 0 && least > most) {
@@ -280,7 +281,7 @@ int proxy_run_grpc(struct cli_call *call)
     }
     fd_limits_raise();
     if (loop_init(&proxy.loop) != 0) {
-        return cli_fail(CLI_ERROR, "failed to make an event loop");
+        return cli_fail(CLI_ERROR, "failed to create the event loop");
     }
     connect_parts(&proxy);
     status = find_members(&proxy);

@@ -1,3 +1,4 @@
+/* Keeps the gRPC proxy's endpoints in sync with the cluster's member list. */
 #include "server/proxy/members.h"
 #include "base/log.h"
 #include "base/pb/pb.h"
@@ -48,7 +49,7 @@ static void on_message(struct client_call *call, struct bytes message)
         &etcdserverpb__member_list_response__descriptor, message, &answered, NULL);
     const char **told = answer == NULL ? NULL : urls_of(answer, &urls);
     if (told != NULL && *told != NULL && !same(told, members->options.endpoints)) {
-        log_info("the cluster has other members", log_strs("endpoints", told));
+        log_info("cluster membership changed; updating the endpoints", log_strs("endpoints", told));
         members->options.endpoints = told;
         members->client = client_new(members->loop, &members->options);
         arena_free(&members->urls);
@@ -63,7 +64,7 @@ static void on_end(struct client_call *call, enum grpc_code code, const char *te
 {
     struct members *members = client_call_state(call);
     if (code != GRPC_OK) {
-        log_warn("the cluster does not tell its members", log_str("error", text));
+        log_warn("failed to get the cluster's member list", log_str("error", text));
     }
     loop_timer_set(members->loop, &members->timer, loop_now_ms(members->loop) + members->interval_ms);
 }

@@ -1,6 +1,6 @@
-/* The cluster behind a proxy: who is called.
+/* The endpoints to which the gRPC proxy forwards requests.
  *
- * Thread: the loop's. */
+ * Thread: the event loop. */
 #ifndef SERVER_PROXY_MEMBERS_H
 #define SERVER_PROXY_MEMBERS_H
 

@@ -1,10 +1,11 @@
+/* Selects the gRPC metadata that the proxy forwards. */
 #include "server/proxy/metadata.h"
 
 /* What members ask the metadata of a call for, and who traces it. */
 static const char *const names[] = {"token",       "authorization", "hasleader", "client-api-version",
                                     "traceparent", "tracestate",    "baggage"};
 enum { JUDGED_BY = 3, ALL = sizeof names / sizeof names[0] };
-_Static_assert(ALL <= METADATA_MAX, "room for all of them");
+_Static_assert(ALL <= METADATA_MAX, "METADATA_MAX is too small");
 
 static size_t take_metadata(const struct call *call, size_t most, struct client_metadata *out)
 {

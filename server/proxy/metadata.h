@@ -1,4 +1,4 @@
-/* What a client's call tells members beside its message. */
+/* The gRPC metadata of a client's call that the proxy forwards to the members. */
 #ifndef SERVER_PROXY_METADATA_H
 #define SERVER_PROXY_METADATA_H
 

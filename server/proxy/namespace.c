@@ -1,4 +1,5 @@
-/* Messages are walked by their descriptors: what is named "key" is one, wherever it stands. */
+/* Adds and removes the --namespace prefix. Messages are walked with their protobuf descriptors, and every field
+ * named "key" is treated as a key. */
 #include "server/proxy/namespace.h"
 #include "base/pb/pb.h"
 #include "kv/rpc.pb-c.h"

@@ -1,4 +1,4 @@
-/* --namespace: a client of the proxy sees a store of its own, which is what stands below a prefix in the cluster's. */
+/* --namespace: clients of the proxy see only the keys under a prefix, with the prefix removed. */
 #ifndef SERVER_PROXY_NAMESPACE_H
 #define SERVER_PROXY_NAMESPACE_H
 

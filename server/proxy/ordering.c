@@ -1,3 +1,4 @@
+/* Detects serializable reads that return an older revision than an earlier read. */
 #include "server/proxy/ordering.h"
 #include "base/pb/pb.h"
 #include "kv/rpc.pb-c.h"

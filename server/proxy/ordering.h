@@ -1,7 +1,7 @@
-/* --experimental-serializable-ordering: serializable reads of different members, which may be behind one another, never go back for
- * the proxy's clients. One that would is asked again as a linearizable one.
+/* --experimental-serializable-ordering: members may lag behind each other, but the proxy's clients never see the
+ * revision go backwards. A serializable read that would go backwards is retried as a linearizable read.
  *
- * Thread: the loop's. */
+ * Thread: the event loop. */
 #ifndef SERVER_PROXY_ORDERING_H
 #define SERVER_PROXY_ORDERING_H
 

@@ -1,5 +1,5 @@
-/* Programs beside the members, as etcd has them: `kedge gateway start` and `kedge grpc-proxy start` stand between clients and a
- * cluster. Neither has data, and neither reads variables. */
+/* etcd's two proxies, `kedge gateway start` and `kedge grpc-proxy start`. Both run between clients and a cluster.
+ * Neither stores data or reads environment variables. */
 #ifndef SERVER_PROXY_PROXY_H
 #define SERVER_PROXY_PROXY_H
 

@@ -1,3 +1,4 @@
+/* The gRPC proxy's HTTP handlers for health and metrics. */
 #include "server/proxy/proxy_endpoints.h"
 #include "base/net/http/http1_client.h"
 #include "grpc/http/health_endpoint.h"

@@ -1,7 +1,7 @@
-/* What `kedge grpc-proxy` serves by HTTP: /metrics as one member has them, /proxy/metrics of its own, and /health and /proxy/health,
- * which ask the cluster for a key.
+/* The HTTP endpoints of `kedge grpc-proxy`: /metrics (from one member), /proxy/metrics (its own), and /health and
+ * /proxy/health, which read a key from the cluster.
  *
- * Thread: the loop's. */
+ * Thread: the event loop. */
 #ifndef SERVER_PROXY_PROXY_ENDPOINTS_H
 #define SERVER_PROXY_PROXY_ENDPOINTS_H
 

@@ -1,3 +1,4 @@
+/* Registers the gRPC proxy under --resolver-prefix and handles MemberList requests. */
 #include "server/proxy/registry.h"
 #include "base/log.h"
 #include "base/pb/pb.h"

@@ -1,7 +1,7 @@
-/* Of whom clients are told when they ask for the members: the cluster's own, this proxy, or all proxies that have registered below
- * a prefix (--resolver-prefix), each with a key that lives as long as it does.
+/* Decides what the proxy returns for MemberList: the cluster's members, this proxy alone, or all proxies registered
+ * under --resolver-prefix. A proxy's registration key expires after the proxy stops.
  *
- * Thread: the loop's. */
+ * Thread: the event loop. */
 #ifndef SERVER_PROXY_REGISTRY_H
 #define SERVER_PROXY_REGISTRY_H
 

@@ -1,3 +1,4 @@
+/* The TCP relay behind `kedge gateway`. */
 #include "server/proxy/relay.h"
 #include "base/log.h"
 #include "base/random.h"

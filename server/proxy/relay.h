@@ -1,10 +1,9 @@
-/* Connections passed on to the servers of a list, as they are: whoever calls has the bytes of one of them, TLS included.
+/* Relays TCP connections unchanged, including TLS, to a list of servers. Each new connection goes to the next server
+ * that is up. If servers have SRV priorities, those with the lowest number are chosen by weight (RFC 2782). If a
+ * server is unreachable, the connection goes to another one, and the server is skipped until a periodic retry
+ * succeeds. If no server is left, the connection is closed.
  *
- * Each new connection goes to the next server that is up; of servers with priorities those of the lowest number count, by
- * their weights (RFC 2782). One that can't be reached is left out until a connection to it succeeds, which is tried now and
- * then, and the connection goes to another one. With nobody left it is closed.
- *
- * Thread: the loop's. */
+ * Thread: the event loop. */
 #ifndef SERVER_PROXY_RELAY_H
 #define SERVER_PROXY_RELAY_H
 

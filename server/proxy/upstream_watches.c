@@ -1,4 +1,4 @@
-/* Watches at members: from one client's each, to one of many (watches.h). */
+/* The proxy's watches on the members, and how clients come to share them (watches.h). */
 #include "base/error.h"
 #include "base/pb/pb.h"
 #include "server/proxy/metadata.h"
@@ -366,7 +366,8 @@ static void on_message(struct client_call *far, struct bytes message)
     arena_free(&arena);
 }
 
-/* Another member may serve those who were served here; what else there is to say is their clients' business. */
+/* If the member was lost, its watchers move to another member. Any other error goes to their clients. "No leader" has
+ * the same gRPC code as a lost connection, so etcd's exact message is the only signal on the wire. */
 static void on_end(struct client_call *far, enum grpc_code code, const char *text)
 {
     struct upstream *t = client_call_state(far);

@@ -1,4 +1,4 @@
-/* Clients' streams of watches (watches.h). */
+/* The watch streams of the proxy's clients (watches.h). */
 #include "server/proxy/watches.h"
 #include "base/pb/pb.h"
 #include "base/random.h"

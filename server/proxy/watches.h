@@ -1,11 +1,12 @@
-/* Watches of the proxy's clients. Those that are equal (same range, same filters, same token) come to share one at a member.
+/* Watch coalescing in the gRPC proxy. Identical watches (same range, filters and auth token) share one upstream
+ * watch.
  *
- * Each begins as its own, so that it is the member who says who may watch what, from which revision on, and what is compacted. Once
- * another one like it is not ahead, it goes on with that one, and its own ends. Whoever is slow to read goes on by itself
- * again from where it is; and so does everybody whose member was lost. Clients see what a member would have told them: each event
- * once and in order, with the ids that they chose.
+ * Each watch starts with its own upstream watch, so that the member checks permissions, the start revision and
+ * compaction. When an identical upstream watch is not ahead of it, it joins that one and cancels its own. A watch
+ * gets its own upstream watch again, from its current revision, if its client is slow or its member is lost. Clients
+ * see what a member would send: each event once and in order, with the watch IDs that they chose.
  *
- * Thread: the loop's. */
+ * Thread: the event loop. */
 #ifndef SERVER_PROXY_WATCHES_H
 #define SERVER_PROXY_WATCHES_H
 

@@ -1,4 +1,4 @@
-/* What watches.c (clients' streams) and upstream_watches.c (watches at members) share. Nothing else includes this. */
+/* Private declarations shared by watches.c (client streams) and upstream_watches.c (watches on the members). */
 #ifndef SERVER_PROXY_WATCHES_IMPL_H
 #define SERVER_PROXY_WATCHES_IMPL_H
 

@@ -1,3 +1,4 @@
+/* The thread that writes the audit log, and the audit log's metrics. */
 #include "server/report/audit_log.h"
 
 #include "base/check.h"
@@ -114,7 +115,7 @@ static void tell_losses(struct audit_log *log, struct buffer *into)
     log->audit.count = 0;
     if (now_ms >= log->told_ms + 10000) {
         log->told_ms = now_ms;
-        log_warn("lines of the audit log were lost: it takes them too slowly, or not at all",
+        log_warn("audit log lines were dropped: the destination is too slow or not writable",
                  log_str("audit-log", log->target.name), log_uint("lines", lost));
     }
 }
@@ -181,7 +182,7 @@ static const char *obstacle(struct audit_log *log, uint64_t safe)
         log->safe_ms = now_ms;
     }
     return error != 0                                                                   ? address_error(error)
-           : behind > WAITING_BYTES || (behind > 0 && now_ms > log->safe_ms + STUCK_MS) ? "it takes lines too slowly"
+           : behind > WAITING_BYTES || (behind > 0 && now_ms > log->safe_ms + STUCK_MS) ? "the destination is too slow"
                                                                                         : NULL;
 }
 
@@ -196,10 +197,10 @@ static bool settle(struct loop_hook *hook)
     uint64_t safe = atomic_load(&log->safe);
     audit_settle(&log->audit, safe, obstacle(log, safe));
     if (log->audit.broken != NULL && !was_broken) {
-        log_warn("changes are refused, because the audit log takes no lines (--audit-strict)",
+        log_warn("rejecting writes because the audit log is not writable (--audit-strict)",
                  log_str("audit-log", log->target.name), log_str("error", log->audit.broken));
     } else if (log->audit.broken == NULL && was_broken) {
-        log_info("the audit log takes lines again, and changes are made", log_str("audit-log", log->target.name));
+        log_info("the audit log is writable again; accepting writes", log_str("audit-log", log->target.name));
         lose(log, log->audit.unmade);
         log->audit.unmade = 0;
     }
@@ -210,8 +211,8 @@ static void print_metrics(struct metrics_source *source, struct buffer *out)
 {
     struct audit_log *log = container_of(source, struct audit_log, metrics);
     if (log->target.name != NULL) {
-        metrics_counter(out, "kedge_audit_lines_total", "Lines for the audit log.", log->written);
-        metrics_counter(out, "kedge_audit_lost_lines_total", "Lines that it did not take.",
+        metrics_counter(out, "kedge_audit_lines_total", "Audit log lines generated.", log->written);
+        metrics_counter(out, "kedge_audit_lost_lines_total", "Audit log lines dropped.",
                         atomic_load(&log->lost) + log->audit.unmade);
     }
 }
@@ -239,9 +240,9 @@ void audit_log_start(struct audit_log *log, struct loop *loop, const struct conf
     list_init(&log->hook.node);
     int error = audit_target_open(&log->target);
     if (error != 0) {
-        log_fatal("the audit log cannot be opened", log_str("audit-log", log->target.name),
+        log_fatal("failed to open the audit log", log_str("audit-log", log->target.name),
                   log_str("error", address_error(error)),
-                  log_str("advice", "--audit-log takes a file, - for standard output, or unix:SOCKET"));
+                  log_str("advice", "--audit-log must be a file, - for standard output, or unix:SOCKET"));
     }
     pthread_mutex_init(&log->lock, NULL);
     pthread_cond_init(&log->more, NULL);
@@ -286,7 +287,7 @@ void audit_log_end(struct audit_log *log)
     bool ended = pthread_timedjoin_np(log->thread, NULL, &until) == 0;
     uint64_t lost = atomic_load(&log->lost_untold) + log->audit.unmade;
     if (!ended || lost > 0) {
-        log_warn("the audit log did not take its last lines", log_str("audit-log", log->target.name),
+        log_warn("failed to write the last lines of the audit log", log_str("audit-log", log->target.name),
                  log_uint("lines", lost));
     }
     if (ended) {

@@ -1,9 +1,9 @@
-/* The lines of grpc/service/observe/audit.h on their way to where they belong (audit_target.h). A thread of its own writes them.
+/* Writes audit lines (grpc/service/observe/audit.h) to their destination (audit_target.h) from a dedicated thread.
+ * By default, lines are written within about 100 ms and requests never wait. Lines that cannot be written are
+ * dropped, and a later line records how many. With --audit-strict no line is dropped, and each response waits for
+ * its line (grpc/service/observe/audit_hold.h).
  *
- * As a rule they come a tenth of a second late at most, and what cannot be written is lost: a line says how many were, and
- * nobody waits. With --audit-strict none is lost, and answers wait for their lines (grpc/service/observe/audit_hold.h).
- *
- * Thread: the loop's, but for the one that it has. */
+ * Thread: the event loop, except for the writer thread. */
 #ifndef SERVER_REPORT_AUDIT_LOG_H
 #define SERVER_REPORT_AUDIT_LOG_H
 

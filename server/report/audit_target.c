@@ -1,3 +1,4 @@
+/* Opens, writes and rotates the audit log's destination. */
 #include "server/report/audit_target.h"
 
 #include "base/os/write_all.h"

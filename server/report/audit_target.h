@@ -1,7 +1,6 @@
-/* Where an audit log's lines end up: a file, standard output or a Unix socket.
- *
- * In a file no line crosses the border of a page, so that a process that is killed, at whatever moment, leaves whole
- * lines: blanks behind the line before fill the room. Lines beyond 4 KiB may. */
+/* The audit log's destination: a file, standard output or a Unix socket. In a file, the previous line is padded with
+ * spaces so that no line crosses a page boundary. A process that is killed therefore leaves only whole lines. Lines
+ * longer than 4 KiB are the exception. */
 #ifndef SERVER_REPORT_AUDIT_TARGET_H
 #define SERVER_REPORT_AUDIT_TARGET_H
 

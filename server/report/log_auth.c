@@ -1,3 +1,4 @@
+/* Log messages for changes to users, roles and permissions. */
 #include "server/report/log_auth.h"
 
 #include "base/check.h"

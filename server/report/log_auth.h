@@ -1,4 +1,5 @@
-/* Changes of users and permissions, told in the log with etcd's words: who looks for what somebody was allowed finds it. */
+/* Logs changes to users, roles and permissions with etcd's messages, so that operators can search for who was
+ * granted what. */
 #ifndef SERVER_REPORT_LOG_AUTH_H
 #define SERVER_REPORT_LOG_AUTH_H
 

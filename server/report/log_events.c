@@ -1,3 +1,4 @@
+/* Log messages for alarms and other changes in the database and the cluster. */
 #include "server/report/log_events.h"
 
 #include "base/error.h"
@@ -25,12 +26,12 @@ static const char *cause(const struct log_events *news, const struct log_events_
                          const struct kv_stats *stats)
 {
     if (alarm->type != ETCDSERVERPB__ALARM_TYPE__NOSPACE) {
-        return "that member's store is not like the others'";
+        return "that member's data differs from the other members'";
     }
     if (alarm->member_id != news->member->id) {
-        return "that member's log tells";
+        return "see that member's log";
     }
-    return at_quota(news, stats) ? "the store has reached its quota (--quota-backend-bytes)"
+    return at_quota(news, stats) ? "the database has reached its quota (--quota-backend-bytes)"
                                  : "the disk of this member is full";
 }
 
@@ -103,7 +104,7 @@ static void tell_alarms(struct log_events *news, bool at_start)
         if (!at_start && is_for_quota(news, &alarms[i])) {
             tell_quota(news, LOG_WARN, "message exceeded backend quota; raising alarm", "etcdserver: no space");
         }
-        tell_alarm(news, at_start ? "alarm is on" : "alarm raised", &alarms[i]);
+        tell_alarm(news, at_start ? "alarm is active" : "alarm raised", &alarms[i]);
     }
     for (size_t i = 0; i < news->alarm_count; i++) {
         if (!has(alarms, count, &news->alarms[i])) {

@@ -1,5 +1,5 @@
-/* What has happened to the store and the cluster since the last turn of the core, told in the log (logs.tsv): the core
- * itself speaks to nobody. Who leads is told by server/cluster/leadership.h. */
+/* Logs what happened to the database and the cluster since the last event loop iteration (logs.tsv). The core itself
+ * does not log. server/cluster/leadership.h logs leader changes. */
 #ifndef SERVER_REPORT_LOG_EVENTS_H
 #define SERVER_REPORT_LOG_EVENTS_H
 

@@ -1,3 +1,4 @@
+/* Writes and rotates a log file. */
 #include "server/report/log_file.h"
 
 #include "base/check.h"
@@ -37,8 +38,8 @@ static const char *take(struct arena *arena, struct log_rotation *out, const cha
         bool truth = settings[i].truth != NULL;
         bool whole = value->text[strspn(value->text, "0123456789")] == '\0';
         if (value->kind != (truth ? YAML_TRUTH : YAML_NUMBER) || (!truth && !whole)) {
-            return arena_printf(arena, "invalid log rotation config: %s: it takes %s", key,
-                                truth ? "true or false" : "a whole number from 0");
+            return arena_printf(arena, "invalid log rotation config: %s: expected %s", key,
+                                truth ? "true or false" : "a non-negative integer");
         }
         if (truth) {
             *settings[i].truth = strcmp(value->text, "true") == 0;
@@ -59,7 +60,7 @@ const char *log_rotation_parse(struct arena *arena, const char *json, struct log
         return arena_printf(arena, "invalid log rotation config: %s", error);
     }
     if (file.root.kind != YAML_MAP) {
-        error = "invalid log rotation config: it takes an object: {\"maxsize\": 100}";
+        error = "invalid log rotation config: expected an object such as {\"maxsize\": 100}";
     }
     for (size_t i = 0; error == NULL && yaml_item(&file, &file.root, i, &key, &value); i++) {
         error = take(arena, out, key, &value);

@@ -1,7 +1,7 @@
-/* A file that the log goes to, and its rotation as etcd has it (beside.md "Logs"): a file that is full gets the time in its
- * name (e.log: e-2026-12-18T22-14-20.145.log), and what is too old or too many goes.
+/* A log file with etcd's rotation (beside.md "Logs"). A full file is renamed with a timestamp (e.log becomes
+ * e-2026-12-18T22-14-20.145.log). Rotated files are deleted when they are too old or too many.
  *
- * Thread: that of server/report/log_outputs.h. */
+ * Thread: the writer thread of server/report/log_outputs.h. */
 #ifndef SERVER_REPORT_LOG_FILE_H
 #define SERVER_REPORT_LOG_FILE_H
 

@@ -1,3 +1,4 @@
+/* Log messages for compaction and corruption checks, and defragmentation at startup. */
 #include "server/report/log_maintenance.h"
 
 #include "base/error.h"
@@ -83,12 +84,14 @@ static void tell_initial_end(const struct member *member, int error)
         log_info("initial corruption checking passed; no corruption", log_hex("local-member-id", member->id));
         return;
     }
-    log_fatal("checkInitialHashKV failed",
-              log_str("error", error == ERR_CORRUPT ? "found data inconsistency with peers" : error_text(error)),
-              log_hex("local-member-id", member->id),
-              log_str("advice", "the other members hold other data than this one: remove this member from the cluster, "
-                                "empty its data directory and add it again; or find out who is wrong with "
-                                "`kedgectl endpoint hashkv --cluster`"));
+    log_fatal(
+        "checkInitialHashKV failed",
+        log_str("error", error == ERR_CORRUPT ? "found data inconsistency with peers" : error_text(error)),
+        log_hex("local-member-id", member->id),
+        log_str(
+            "advice",
+            "this member's data differs from the other members': remove this member from the cluster, empty its data "
+            "directory and add it again; or find out which member is wrong with `kedgectl endpoint hashkv --cluster`"));
 }
 
 /* --- compactions' hashes ------------------------------------------------------------------------------------------ */
@@ -170,7 +173,7 @@ static void defragmented(struct core_request *request, int error, ProtobufCMessa
     (void)request;
     (void)response;
     if (error != 0 && error != ERR_STOPPED) {
-        log_warn("failed to defragment the store", log_str("error", error_text(error)));
+        log_warn("failed to defragment the database", log_str("error", error_text(error)));
     }
 }
 
@@ -192,7 +195,7 @@ static void defragment(const struct member *member)
                  log_uint("bootstrap-defrag-threshold-megabytes", threshold));
         return;
     }
-    log_info("defragmenting the store", log_uint("current-db-size-bytes", stats.size_bytes),
+    log_info("defragmenting the database", log_uint("current-db-size-bytes", stats.size_bytes),
              log_uint("current-db-size-in-use-bytes", stats.size_in_use_bytes));
     request.done = defragmented;
     (void)core_defragment(member->core, &request);

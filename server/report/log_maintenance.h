@@ -1,4 +1,4 @@
-/* What the core did by itself, told in the log with etcd's words: compactions, comparisons of members' data. */
+/* Logs the core's automatic maintenance with etcd's messages: compactions and corruption checks. */
 #ifndef SERVER_REPORT_LOG_MAINTENANCE_H
 #define SERVER_REPORT_LOG_MAINTENANCE_H
 

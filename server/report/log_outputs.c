@@ -1,3 +1,4 @@
+/* Opens the --log-outputs and runs the thread that writes to them. */
 #include "server/report/log_outputs.h"
 
 #include "base/check.h"
@@ -69,10 +70,12 @@ static const char *check(struct config *c, struct log_rotation *rotation)
     const struct string_list *outputs = &c->log_outputs;
     for (size_t i = 0; i < outputs->count; i++) {
         if (strcmp(outputs->items[i], "default") == 0 && outputs->count > 1) {
-            return "multi logoutput for \"default\" is not supported yet (--log-outputs: name stderr and the others)";
+            return "multi logoutput for \"default\" is not supported yet (--log-outputs: use stderr instead of "
+                   "default)";
         }
         if (strcmp(outputs->items[i], "systemd/journal") == 0) {
-            return arena_printf(&c->arena, "--log-outputs systemd/journal: %s; the journal has what goes to stderr",
+            return arena_printf(&c->arena,
+                                "--log-outputs systemd/journal: %s; log to stderr, which systemd sends to the journal",
                                 FLAG_UNSUPPORTED);
         }
     }

@@ -1,5 +1,5 @@
-/* --log-outputs: one of stderr and stdout takes the lines as they come. Files, and several outputs, get them through a
- * pipe that a thread of its own empties: a disk that hangs holds nobody up but the log. */
+/* --log-outputs. A single stderr or stdout output is written directly. Files and multiple outputs go through a pipe
+ * that a dedicated thread drains, so that a hung disk blocks only the log. */
 #ifndef SERVER_REPORT_LOG_OUTPUTS_H
 #define SERVER_REPORT_LOG_OUTPUTS_H
 

@@ -1,3 +1,4 @@
+/* Collects the process_* metrics. */
 #include "server/report/process_metrics.h"
 
 #include "base/os/clock.h"
@@ -82,21 +83,25 @@ static void print(struct metrics_source *source, struct buffer *out)
     getrusage(RUSAGE_SELF, &usage);
     getrlimit(RLIMIT_NOFILE, &files);
     getrlimit(RLIMIT_AS, &memory);
-    metrics_head(out, "process_cpu_seconds_total", "counter", "Time of processors that was used, in seconds.");
+    metrics_head(out, "process_cpu_seconds_total", "counter", "Total user and system CPU time in seconds.");
     metrics_row(out, "process_cpu_seconds_total", "", seconds(usage.ru_utime) + seconds(usage.ru_stime));
-    metrics_gauge(out, "process_start_time_seconds", "When the process began, since 1970.", process->started_s);
+    metrics_gauge(out, "process_start_time_seconds", "Start time of the process in seconds since the Unix epoch.",
+                  process->started_s);
     double received, sent;
     network_bytes(&received, &sent);
-    metrics_head(out, "process_network_receive_bytes_total", "counter", "Bytes that its network has received.");
+    metrics_head(out, "process_network_receive_bytes_total", "counter",
+                 "Bytes received in the process's network namespace.");
     metrics_row(out, "process_network_receive_bytes_total", "", received);
-    metrics_head(out, "process_network_transmit_bytes_total", "counter", "Bytes that its network has sent.");
+    metrics_head(out, "process_network_transmit_bytes_total", "counter",
+                 "Bytes sent in the process's network namespace.");
     metrics_row(out, "process_network_transmit_bytes_total", "", sent);
     double open_now = open_descriptors();
-    metrics_gauge(out, "os_fd_used", "The same as process_open_fds, by etcd's name.", open_now);
-    metrics_gauge(out, "os_fd_limit", "The same as process_max_fds.", (double)files.rlim_cur);
-    metrics_gauge(out, "process_open_fds", "Open descriptors.", open_now);
-    metrics_gauge(out, "process_max_fds", "How many there may be.", (double)files.rlim_cur);
-    metrics_gauge(out, "process_virtual_memory_max_bytes", "How much address space there may be.",
+    metrics_gauge(out, "os_fd_used", "Number of open file descriptors (same as process_open_fds).", open_now);
+    metrics_gauge(out, "os_fd_limit", "Maximum number of open file descriptors (same as process_max_fds).",
+                  (double)files.rlim_cur);
+    metrics_gauge(out, "process_open_fds", "Number of open file descriptors.", open_now);
+    metrics_gauge(out, "process_max_fds", "Maximum number of open file descriptors.", (double)files.rlim_cur);
+    metrics_gauge(out, "process_virtual_memory_max_bytes", "Maximum amount of virtual memory in bytes.",
                   memory.rlim_cur == RLIM_INFINITY ? -1 : (double)memory.rlim_cur);
 }
 

@@ -1,7 +1,7 @@
-/* What this process has of the machine, on /metrics: memory, time, descriptors, under the names that Prometheus' own client
- * uses (metrics.tsv, group process).
+/* The process's resource usage on /metrics: memory, CPU time and file descriptors. The names are those of the
+ * Prometheus client library (metrics.tsv, group process).
  *
- * Thread: the loop's. */
+ * Thread: the event loop. */
 #ifndef SERVER_REPORT_PROCESS_METRICS_H
 #define SERVER_REPORT_PROCESS_METRICS_H
 

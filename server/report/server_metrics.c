@@ -1,3 +1,4 @@
+/* Prints the server's etcd_* counters and gauges. */
 #include "server/report/server_metrics.h"
 
 #include "base/version.h"
@@ -16,21 +17,21 @@ static void print_info(const struct server_metrics *metrics, struct buffer *out)
     char label[64];
     const char *version = kv_cluster_version(core_kv(metrics->member->core));
     snprintf(label, sizeof label, "server_id=\"%" PRIx64 "\"", metrics->member->id);
-    metrics_head(out, "etcd_server_id", "gauge", "This member, as its label.");
+    metrics_head(out, "etcd_server_id", "gauge", "1, with this member's ID as a label.");
     metrics_row(out, "etcd_server_id", label, 1);
-    metrics_head(out, "etcd_server_version", "gauge", "The version of etcd that this server answers as.");
+    metrics_head(out, "etcd_server_version", "gauge", "The etcd version that this server reports.");
     metrics_row(out, "etcd_server_version", "server_version=\"" VERSION_ETCD "\"", 1);
     if (version != NULL) {
         const char *patch = strrchr(version, '.');
         snprintf(label, sizeof label, "cluster_version=\"%.*s\"", (int)(patch - version), version);
-        metrics_head(out, "etcd_cluster_version", "gauge", "The version that all members understand.");
+        metrics_head(out, "etcd_cluster_version", "gauge", "The cluster version, which all members support.");
         metrics_row(out, "etcd_cluster_version", label, 1);
     }
 }
 
 static void print_gates(const struct server_metrics *metrics, struct buffer *out)
 {
-    metrics_head(out, "etcd_server_feature_enabled", "gauge", "1 for each feature gate that is on.");
+    metrics_head(out, "etcd_server_feature_enabled", "gauge", "1 for each enabled feature gate.");
     for (int i = 0; i < GATE_COUNT; i++) {
         char labels[96];
         snprintf(labels, sizeof labels, "name=\"%s\",stage=\"%s\"", gates_table[i].name, gates_table[i].stage);
@@ -42,12 +43,13 @@ static void print_gates(const struct server_metrics *metrics, struct buffer *out
 static void print_promotions(const struct core_stats *stats, struct buffer *out)
 {
     static const char name[] = "etcd_server_learner_promote_failures";
-    metrics_counter(out, "etcd_server_learner_promote_successes", "Learners that this leader promoted.",
-                    stats->promotions_total);
+    metrics_counter(out, "etcd_server_learner_promote_successes",
+                    "Successful learner promotions while this member was the leader.", stats->promotions_total);
     for (size_t i = 0; i < sizeof stats->promotions_failed / sizeof stats->promotions_failed[0]; i++) {
         char label[160];
         if (i == 0 && stats->promotions_failed[0].error != 0) {
-            metrics_head(out, name, "counter", "Learners that it did not promote, by the reason.");
+            metrics_head(out, name, "counter",
+                         "Failed learner promotions while this member was the leader, by reason.");
         }
         if (stats->promotions_failed[i].error != 0) {
             snprintf(label, sizeof label, "Reason=\"%s\"", error_text(stats->promotions_failed[i].error));
@@ -61,25 +63,24 @@ static void print_consensus(struct core *core, struct buffer *out)
     struct core_stats stats = core_stats(core);
     struct raft_status raft = core_raft_status(core);
     const struct kv_member *self = kv_member(core_kv(core), core_member_id(core));
-    metrics_gauge(out, "etcd_server_has_leader", "1 if this member knows a leader.", raft.leader != RAFT_NONE);
-    metrics_gauge(out, "etcd_server_is_leader", "1 if this member leads.", raft.role == RAFT_LEADER);
-    metrics_gauge(out, "etcd_server_is_learner", "1 if this member has no vote.", self != NULL && self->learner);
-    metrics_counter(out, "etcd_server_leader_changes_seen_total", "How often a leader became known.",
-                    stats.leader_changes_total);
+    metrics_gauge(out, "etcd_server_has_leader", "1 if this member has a leader.", raft.leader != RAFT_NONE);
+    metrics_gauge(out, "etcd_server_is_leader", "1 if this member is the leader.", raft.role == RAFT_LEADER);
+    metrics_gauge(out, "etcd_server_is_learner", "1 if this member is a learner.", self != NULL && self->learner);
+    metrics_counter(out, "etcd_server_leader_changes_seen_total", "Leader changes seen.", stats.leader_changes_total);
     metrics_gauge(out, "etcd_server_proposals_committed_total", "Index of the newest committed entry.",
                   (double)stats.proposals_committed);
     metrics_gauge(out, "etcd_server_proposals_applied_total", "Index of the newest applied entry.",
                   (double)kv_applied_index(core_kv(core)));
-    metrics_gauge(out, "etcd_server_proposals_pending", "Changes that wait for the log.",
+    metrics_gauge(out, "etcd_server_proposals_pending", "Proposals waiting to be committed.",
                   (double)stats.proposals_pending);
-    metrics_counter(out, "etcd_server_proposals_failed_total", "Changes that the log did not take in time.",
+    metrics_counter(out, "etcd_server_proposals_failed_total", "Proposals that were not committed in time.",
                     stats.proposals_failed_total);
-    metrics_counter(out, "etcd_server_read_indexes_failed_total", "Reads that lost their leader.",
-                    stats.reads_failed_total);
-    metrics_counter(out, "etcd_server_slow_read_indexes_total", "Reads that waited too long for their leader.",
-                    stats.reads_slow_total);
-    metrics_gauge(out, "etcd_server_snapshot_apply_in_progress_total", "1 while a leader's snapshot is installed.",
-                  stats.installing);
+    metrics_counter(out, "etcd_server_read_indexes_failed_total",
+                    "Read index requests that failed because the leader was lost.", stats.reads_failed_total);
+    metrics_counter(out, "etcd_server_slow_read_indexes_total",
+                    "Read index requests that waited too long for the leader.", stats.reads_slow_total);
+    metrics_gauge(out, "etcd_server_snapshot_apply_in_progress_total",
+                  "1 while a snapshot from the leader is being applied.", stats.installing);
     print_promotions(&stats, out);
 }
 
@@ -88,41 +89,42 @@ static void print_consensus(struct core *core, struct buffer *out)
 static void print_store(const struct member *member, struct buffer *out)
 {
     struct kv_stats stats = kv_stats(core_kv(member->core));
-    metrics_gauge(out, "etcd_server_quota_backend_bytes", "Size of the store at which writes are refused.",
+    metrics_gauge(out, "etcd_server_quota_backend_bytes", "Database size at which writes are rejected, in bytes.",
                   (double)member->config->quota_backend_bytes);
-    metrics_gauge(out, "etcd_mvcc_db_total_size_in_bytes", "Size of the store's file.", (double)stats.size_bytes);
-    metrics_gauge(out, "etcd_mvcc_db_total_size_in_use_in_bytes", "The same without free pages.",
-                  (double)stats.size_in_use_bytes);
-    metrics_gauge(out, "etcd_debugging_mvcc_keys_total", "Keys that exist.", (double)stats.keys);
-    metrics_gauge(out, "etcd_debugging_mvcc_current_revision", "The newest revision.", (double)stats.revision);
+    metrics_gauge(out, "etcd_mvcc_db_total_size_in_bytes", "Size of the database file in bytes.",
+                  (double)stats.size_bytes);
+    metrics_gauge(out, "etcd_mvcc_db_total_size_in_use_in_bytes",
+                  "Size of the database in bytes, excluding free pages.", (double)stats.size_in_use_bytes);
+    metrics_gauge(out, "etcd_debugging_mvcc_keys_total", "Number of keys.", (double)stats.keys);
+    metrics_gauge(out, "etcd_debugging_mvcc_current_revision", "The current revision.", (double)stats.revision);
     metrics_gauge(out, "etcd_debugging_mvcc_compact_revision", "The revision of the last compaction, -1 = none.",
                   (double)stats.compact_revision);
     struct core_stats core = core_stats(member->core);
-    metrics_gauge(out, "etcd_mvcc_db_open_read_transactions", "Views of the store that are open.", (double)core.views);
-    metrics_gauge(out, "etcd_disk_defrag_inflight", "1 while the store is defragmented.", core.defragmenting);
-    metrics_gauge(out, "etcd_disk_wal_write_bytes_total", "Bytes that were written to the log.",
+    metrics_gauge(out, "etcd_mvcc_db_open_read_transactions", "Open read transactions.", (double)core.views);
+    metrics_gauge(out, "etcd_disk_defrag_inflight", "1 while the database is being defragmented.", core.defragmenting);
+    metrics_gauge(out, "etcd_disk_wal_write_bytes_total", "Bytes written to the WAL.",
                   (double)wal_written_bytes(member->engine.log_jobs.wal));
 }
 
 static void print_watchers(struct core *core, struct buffer *out)
 {
     struct watch_stats stats = watch_stats(core_watch(core));
-    metrics_gauge(out, "etcd_debugging_mvcc_watch_stream_total", "Open streams of watches.", (double)stats.streams);
-    metrics_gauge(out, "etcd_debugging_mvcc_watcher_total", "Watches.", (double)stats.watchers);
-    metrics_gauge(out, "etcd_debugging_mvcc_slow_watcher_total", "Watches that are behind.",
+    metrics_gauge(out, "etcd_debugging_mvcc_watch_stream_total", "Open watch streams.", (double)stats.streams);
+    metrics_gauge(out, "etcd_debugging_mvcc_watcher_total", "Number of watchers.", (double)stats.watchers);
+    metrics_gauge(out, "etcd_debugging_mvcc_slow_watcher_total", "Unsynced (slow) watchers.",
                   (double)stats.slow_watchers);
-    metrics_counter(out, "etcd_debugging_mvcc_events_total", "Events that were sent to watches.", stats.events);
-    metrics_gauge(out, "etcd_debugging_mvcc_pending_events_total", "Events that wait to be sent.",
+    metrics_counter(out, "etcd_debugging_mvcc_events_total", "Events sent to watchers.", stats.events);
+    metrics_gauge(out, "etcd_debugging_mvcc_pending_events_total", "Events waiting to be sent.",
                   (double)stats.pending_events);
 }
 
 static void print_leases(struct core *core, struct buffer *out)
 {
     struct lease_stats stats = lease_stats(kv_leases(core_kv(core)));
-    metrics_counter(out, "etcd_debugging_lease_granted_total", "Leases that were granted.", stats.granted);
-    metrics_counter(out, "etcd_debugging_lease_revoked_total", "Leases that were revoked.", stats.revoked);
-    metrics_counter(out, "etcd_debugging_lease_renewed_total", "Keepalives, counted by the leader.", stats.renewed);
-    metrics_counter(out, "etcd_debugging_server_lease_expired_total", "Leases whose time was over.", stats.expired);
+    metrics_counter(out, "etcd_debugging_lease_granted_total", "Leases granted.", stats.granted);
+    metrics_counter(out, "etcd_debugging_lease_revoked_total", "Leases revoked.", stats.revoked);
+    metrics_counter(out, "etcd_debugging_lease_renewed_total", "Lease renewals, counted by the leader.", stats.renewed);
+    metrics_counter(out, "etcd_debugging_server_lease_expired_total", "Leases expired.", stats.expired);
 }
 
 /* --- work that was done ------------------------------------------------------------------------------------------- */
@@ -132,21 +134,22 @@ static void print_work(const struct server_metrics *metrics, struct buffer *out)
     const struct log_events *news = metrics->news;
     struct kv *kv = core_kv(metrics->member->core);
     struct kv_counts counts = kv_stats(kv).counts;
-    metrics_counter(out, "etcd_mvcc_put_total", "Keys that were put.", counts.puts);
-    metrics_counter(out, "etcd_mvcc_delete_total", "Deletions, of a key or of a range.", counts.deletes);
-    metrics_counter(out, "etcd_mvcc_range_total", "Reads, of a key or of a range.", counts.ranges);
-    metrics_counter(out, "etcd_mvcc_txn_total", "Transactions of several operations.", counts.txns);
-    metrics_gauge(out, "etcd_debugging_mvcc_total_put_size_in_bytes", "Bytes of the keys and values that were put.",
-                  (double)counts.put_bytes);
-    metrics_counter(out, "etcd_debugging_mvcc_db_compaction_keys_total", "Changes that compactions took away.",
+    metrics_counter(out, "etcd_mvcc_put_total", "Put operations.", counts.puts);
+    metrics_counter(out, "etcd_mvcc_delete_total", "Delete operations, on a key or a range.", counts.deletes);
+    metrics_counter(out, "etcd_mvcc_range_total", "Range operations, on a key or a range.", counts.ranges);
+    metrics_counter(out, "etcd_mvcc_txn_total", "Transactions with multiple operations.", counts.txns);
+    metrics_gauge(out, "etcd_debugging_mvcc_total_put_size_in_bytes",
+                  "Total size of the keys and values put, in bytes.", (double)counts.put_bytes);
+    metrics_counter(out, "etcd_debugging_mvcc_db_compaction_keys_total", "Key revisions removed by compaction.",
                     news->keys_compacted);
-    metrics_gauge(out, "etcd_debugging_mvcc_db_compaction_last", "When the last compaction ended, since 1970.",
+    metrics_gauge(out, "etcd_debugging_mvcc_db_compaction_last", "Unix time at which the last compaction finished.",
                   (double)news->compacted_at_s);
-    metrics_counter(out, "etcd_server_slow_apply_total", "Requests beyond --warning-apply-duration.",
+    metrics_counter(out, "etcd_server_slow_apply_total", "Requests that took longer than --warning-apply-duration.",
                     metrics->services->slow.applied);
-    metrics_counter(out, "etcd_server_heartbeat_send_failures_total", "Heartbeats that a leader sent late.",
+    metrics_counter(out, "etcd_server_heartbeat_send_failures_total", "Heartbeats that the leader sent late.",
                     news->late_heartbeats);
-    metrics_gauge(out, "etcd_debugging_auth_revision", "Revision of users and roles.", (double)kv_auth(kv)->revision);
+    metrics_gauge(out, "etcd_debugging_auth_revision", "Current revision of the auth store.",
+                  (double)kv_auth(kv)->revision);
 }
 
 /* --- clients ------------------------------------------------------------------------------------------------------ */
@@ -165,14 +168,14 @@ static void print_version(struct buffer *out, const struct client_version *versi
 
 static void print_clients(const struct client_counts *counts, struct buffer *out)
 {
-    metrics_head(out, "etcd_server_client_requests_total", "counter", "Calls, by the version that clients say.");
+    metrics_head(out, "etcd_server_client_requests_total", "counter", "Client requests, by client API version.");
     for (size_t i = 0; i < CLIENT_VERSIONS; i++) {
         print_version(out, &counts->versions[i], "unary", counts->versions[i].unary);
         print_version(out, &counts->versions[i], "stream", counts->versions[i].streams);
     }
     static const char failures[] = "etcd_network_server_stream_failures_total";
     if (counts->watches_failed + counts->keepalives_failed > 0) {
-        metrics_head(out, failures, "counter", "Streams that ended for what a client had sent.");
+        metrics_head(out, failures, "counter", "Streams that failed because of what a client sent.");
         metrics_row(out, failures, "Type=\"receive\",API=\"watch\"", (double)counts->watches_failed);
         metrics_row(out, failures, "Type=\"receive\",API=\"lease-keepalive\"", (double)counts->keepalives_failed);
     }
@@ -182,8 +185,8 @@ static void print_tracing(const struct trace *trace, struct buffer *out)
 {
     if (trace->to != NULL) {
         struct trace_export_counts spans = trace_export_counts(trace->to);
-        metrics_counter(out, "kedge_trace_spans_sent_total", "Spans that the collector took.", spans.sent);
-        metrics_counter(out, "kedge_trace_spans_dropped_total", "Spans that it did not.", spans.dropped);
+        metrics_counter(out, "kedge_trace_spans_sent_total", "Spans accepted by the collector.", spans.sent);
+        metrics_counter(out, "kedge_trace_spans_dropped_total", "Spans dropped.", spans.dropped);
     }
 }
 
@@ -192,7 +195,7 @@ static void print_alarms(const struct log_events *news, struct buffer *out)
     for (size_t i = 0; i < news->alarm_count; i++) {
         char labels[96];
         if (i == 0) {
-            metrics_head(out, "etcd_debugging_server_alarms", "gauge", "1 for each alarm that is on.");
+            metrics_head(out, "etcd_debugging_server_alarms", "gauge", "1 for each active alarm.");
         }
         snprintf(labels, sizeof labels, "server_id=\"%" PRIx64 "\",alarm_type=\"%s\"", news->alarms[i].member_id,
                  alarm_name((int)news->alarms[i].type));
@@ -287,18 +290,22 @@ static void print_links(const struct link *links, size_t count, struct buffer *o
         const char *label; /* NULL = both, Local and Remote */
         double (*value)(const struct link *link);
     } metrics[] = {
-        {"etcd_network_peer_sent_bytes_total", "counter", "Bytes of messages to a member.", "To", sent},
-        {"etcd_network_peer_received_bytes_total", "counter", "Bytes of messages from a member.", "From", received},
-        {"etcd_network_peer_sent_failures_total", "counter", "Messages to a member that were lost.", "To", failed},
-        {"etcd_network_peer_received_failures_total", "counter", "Messages that made no sense.", "From", unread},
-        {"etcd_network_snapshot_send_inflights_total", "gauge", "Snapshots on their way out.", "To", sending},
-        {"etcd_network_snapshot_send_success", "counter", "Snapshots that a member took.", "To", sent_images},
-        {"etcd_network_snapshot_send_failures", "counter", "Snapshots that it did not take.", "To", unsent_images},
-        {"etcd_network_snapshot_receive_inflights_total", "gauge", "Snapshots on their way in.", "From", receiving},
-        {"etcd_network_snapshot_receive_success", "counter", "Snapshots that came.", "From", received_images},
-        {"etcd_network_snapshot_receive_failures", "counter", "Snapshots that did not.", "From", unsaved_images},
-        {"etcd_network_active_peers", "gauge", "1 if a member is reached.", NULL, active},
-        {"etcd_network_disconnected_peers_total", "counter", "How often a member was lost.", NULL, disconnects},
+        {"etcd_network_peer_sent_bytes_total", "counter", "Bytes sent to a peer.", "To", sent},
+        {"etcd_network_peer_received_bytes_total", "counter", "Bytes received from a peer.", "From", received},
+        {"etcd_network_peer_sent_failures_total", "counter", "Messages that could not be sent to a peer.", "To",
+         failed},
+        {"etcd_network_peer_received_failures_total", "counter", "Invalid messages received from a peer.", "From",
+         unread},
+        {"etcd_network_snapshot_send_inflights_total", "gauge", "Snapshots being sent.", "To", sending},
+        {"etcd_network_snapshot_send_success", "counter", "Snapshots sent successfully.", "To", sent_images},
+        {"etcd_network_snapshot_send_failures", "counter", "Snapshots that could not be sent.", "To", unsent_images},
+        {"etcd_network_snapshot_receive_inflights_total", "gauge", "Snapshots being received.", "From", receiving},
+        {"etcd_network_snapshot_receive_success", "counter", "Snapshots received successfully.", "From",
+         received_images},
+        {"etcd_network_snapshot_receive_failures", "counter", "Snapshots that could not be received.", "From",
+         unsaved_images},
+        {"etcd_network_active_peers", "gauge", "1 if the peer is connected.", NULL, active},
+        {"etcd_network_disconnected_peers_total", "counter", "Disconnections from a peer.", NULL, disconnects},
     };
     for (size_t i = 0; i < sizeof metrics / sizeof metrics[0] && count > 0; i++) {
         metrics_head(out, metrics[i].name, metrics[i].type, metrics[i].help);
@@ -329,9 +336,9 @@ static void print_link_times(const struct link *links, size_t count, struct buff
         const char *name, *help, *label;
         const struct histogram *(*of)(const struct link *link);
     } metrics[] = {
-        {"etcd_network_peer_round_trip_time_seconds", "How long a member takes to answer.", "To", trips},
-        {"etcd_network_snapshot_send_total_duration_seconds", "How long a snapshot was sent.", "To", sends},
-        {"etcd_network_snapshot_receive_total_duration_seconds", "How long a snapshot came.", "From", receipts},
+        {"etcd_network_peer_round_trip_time_seconds", "Round-trip time to a peer.", "To", trips},
+        {"etcd_network_snapshot_send_total_duration_seconds", "Time to send a snapshot.", "To", sends},
+        {"etcd_network_snapshot_receive_total_duration_seconds", "Time to receive a snapshot.", "From", receipts},
     };
     for (size_t i = 0; i < sizeof metrics / sizeof metrics[0] && count > 0; i++) {
         metrics_head(out, metrics[i].name, "histogram", metrics[i].help);
@@ -348,7 +355,7 @@ static void print_members(const struct server_metrics *metrics, struct buffer *o
     size_t count, reached = 0;
     const struct kv_member *members = kv_members(core_kv(metrics->member->core), &count);
     struct link *links = mem_zalloc((count + 1) * sizeof *links);
-    metrics_head(out, "etcd_network_known_peers", "gauge", "1 for each member.");
+    metrics_head(out, "etcd_network_known_peers", "gauge", "1 for each known peer.");
     for (size_t i = 0; i < count; i++) {
         struct link *link = &links[reached];
         char labels[96];

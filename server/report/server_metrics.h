@@ -1,8 +1,8 @@
-/* etcd_…: what the server knows of itself, under the names of metrics.tsv (moments: beside.md "Metrics"). The place where
- * a metric of the server is added; calls have grpc/metrics/metrics_calls.h, the process has
- * process_metrics.h, and how long things took is in time_metrics.h.
+/* The server's etcd_* metrics, named as in metrics.tsv (beside.md "Metrics" says when each one changes). Add new
+ * server metrics here. gRPC metrics are in grpc/metrics/metrics_calls.h, process metrics in process_metrics.h, and
+ * latency histograms in time_metrics.h.
  *
- * Thread: the loop's. */
+ * Thread: the event loop. */
 #ifndef SERVER_REPORT_SERVER_METRICS_H
 #define SERVER_REPORT_SERVER_METRICS_H
 

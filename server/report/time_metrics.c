@@ -1,3 +1,4 @@
+/* Prints the server's latency histograms. */
 #include "server/report/time_metrics.h"
 
 #include <stdio.h>
@@ -21,11 +22,11 @@ static void print_kinds(struct buffer *out, const char *name, const char *format
 
 static void print_requests(struct core_times *times, struct buffer *out)
 {
-    metrics_head(out, "etcd_server_request_duration_seconds", "histogram", "From a request to its answer.");
+    metrics_head(out, "etcd_server_request_duration_seconds", "histogram", "Time from a request to its response.");
     print_kinds(out, "etcd_server_request_duration_seconds", "type=\"%s\",success=\"%s\"", times->requests);
-    metrics_head(out, "etcd_server_apply_duration_seconds", "histogram", "How long an entry of the log is applied.");
+    metrics_head(out, "etcd_server_apply_duration_seconds", "histogram", "Time to apply a log entry.");
     print_kinds(out, "etcd_server_apply_duration_seconds", "version=\"v3\",op=\"%s\",success=\"%s\"", times->entries);
-    metrics_head(out, "etcd_server_range_duration_seconds", "histogram", "How long the store is read for a range.");
+    metrics_head(out, "etcd_server_range_duration_seconds", "histogram", "Time to read a range from the database.");
     metrics_histogram(out, "etcd_server_range_duration_seconds", "success=\"true\"", &times->ranges[1]);
     if (histogram_count(&times->ranges[0]) > 0) {
         metrics_histogram(out, "etcd_server_range_duration_seconds", "success=\"false\"", &times->ranges[0]);
@@ -43,42 +44,46 @@ static void print(struct buffer *out, const char *name, const struct histogram *
 static void print_log(const struct engine *engine, struct buffer *out)
 {
     const struct histogram *checkpoints = &engine->log_works[LOG_CHECKPOINTING];
-    print(out, "etcd_disk_wal_fsync_duration_seconds", &engine->slow_sync.took, "Syncs of the log.");
+    print(out, "etcd_disk_wal_fsync_duration_seconds", &engine->slow_sync.took, "Latency of WAL fsyncs.");
     print(out, "etcd_disk_wal_write_duration_seconds", &engine->log_works[LOG_COLLECTING],
-          "Records for the log, put together before they are written and synced.");
-    print(out, "etcd_snap_fsync_duration_seconds", checkpoints, "Checkpoints' files, written and synced.");
-    print(out, "etcd_debugging_snap_save_total_duration_seconds", checkpoints, "The same, by etcd's other name.");
+          "Time to encode WAL records, before they are written and synced.");
+    print(out, "etcd_snap_fsync_duration_seconds", checkpoints, "Time to write and sync a checkpoint file.");
+    print(out, "etcd_debugging_snap_save_total_duration_seconds", checkpoints,
+          "Time to write and sync a checkpoint file (same as etcd_snap_fsync_duration_seconds).");
 }
 
 static void print_store(const struct server_metrics *metrics, const struct core_times *times, struct buffer *out)
 {
-    print(out, "etcd_disk_backend_commit_duration_seconds", &metrics->member->engine.commits, "Commits of the store.");
-    print(out, "etcd_disk_backend_defrag_duration_seconds", &times->defragments, "Defragmentations.");
-    print(out, "etcd_disk_backend_snapshot_duration_seconds", &times->images, "Snapshots, to clients and to members.");
-    print(out, "etcd_mvcc_hash_duration_seconds", &times->hashes, "Hashes of the whole store.");
-    print(out, "etcd_mvcc_hash_rev_duration_seconds", &times->revision_hashes, "Hashes of the keys up to a revision.");
+    print(out, "etcd_disk_backend_commit_duration_seconds", &metrics->member->engine.commits,
+          "Latency of backend commits.");
+    print(out, "etcd_disk_backend_defrag_duration_seconds", &times->defragments, "Time to defragment the database.");
+    print(out, "etcd_disk_backend_snapshot_duration_seconds", &times->images,
+          "Time to send a snapshot to a client or a peer.");
+    print(out, "etcd_mvcc_hash_duration_seconds", &times->hashes, "Time to hash the whole database.");
+    print(out, "etcd_mvcc_hash_rev_duration_seconds", &times->revision_hashes,
+          "Time to hash the keys up to a revision.");
     print(out, "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds", &metrics->news->compactions,
           "Compactions.");
     print(out, "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds", &times->compaction_slices,
-          "What other work waits for a compaction at a time.");
-    print(out, "etcd_debugging_lease_ttl_total", &times->lease_ttls, "Seconds that leases were granted for.");
+          "Length of each pause that compaction causes for other work.");
+    print(out, "etcd_debugging_lease_ttl_total", &times->lease_ttls, "TTLs of granted leases, in seconds.");
 }
 
 static void print_images(const struct peers *peers, struct buffer *out)
 {
-    print(out, "etcd_snap_db_fsync_duration_seconds", &peers->image_syncs, "Syncs of snapshots that came.");
+    print(out, "etcd_snap_db_fsync_duration_seconds", &peers->image_syncs, "Time to sync a received snapshot.");
     print(out, "etcd_snap_db_save_total_duration_seconds", &peers->snapshot_receives,
-          "Snapshots that came, from the first byte to the last sync.");
+          "Time to save a received snapshot, from the first byte to the last sync.");
 }
 
 static void print_watches(const struct client_counts *counts, struct buffer *out)
 {
     print(out, "etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds", &counts->events,
-          "Events, given to a watch's stream.");
+          "Time to send events to a watch stream.");
     print(out, "etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds", &counts->per_event,
-          "The same, by their number.");
+          "Time to send events to a watch stream, per event.");
     print(out, "etcd_debugging_server_watch_send_loop_control_stream_duration_seconds", &counts->other_out,
-          "Answers without events, given to a watch's stream.");
+          "Time to send a response without events to a watch stream.");
 }
 
 void time_metrics_print(const struct server_metrics *metrics, struct buffer *out)

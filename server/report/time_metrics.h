@@ -1,7 +1,7 @@
-/* The histograms of the server on /metrics, under the names of metrics.tsv: how long it takes what the core, its threads
- * and the services do. Its figures are in server_metrics.h.
+/* Latency histograms of the core, its threads and the services on /metrics, named as in metrics.tsv. Counters and
+ * gauges are in server_metrics.h.
  *
- * Thread: the loop's. */
+ * Thread: the event loop. */
 #ifndef SERVER_REPORT_TIME_METRICS_H
 #define SERVER_REPORT_TIME_METRICS_H
 

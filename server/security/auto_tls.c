@@ -1,3 +1,4 @@
+/* Generates self-signed certificates for --auto-tls and --peer-auto-tls. */
 #include "server/security/auto_tls.h"
 
 #include "base/check.h"
@@ -88,7 +89,7 @@ static X509 *make(EVP_PKEY *key, const struct url_list *urls, const struct url_l
 
 static __attribute__((noreturn)) void give_up(const char *path)
 {
-    log_fatal("cannot make certificates", log_str("path", path), log_str("error", strerror(errno)));
+    log_fatal("failed to generate certificates", log_str("path", path), log_str("error", strerror(errno)));
 }
 
 /* A file that has its name is whole. */
@@ -168,8 +169,9 @@ static void prepare_side(struct config *c, struct config_tls *tls, const struct 
         return;
     }
     if (tls->cert_auth || *tls->trusted_ca_file != '\0') {
-        log_warn("auto TLS asks nobody for a certificate: settings about whom to believe are ignored",
-                 log_str("side", side), log_str("advice", "give this side a certificate and a key too"));
+        log_warn("auto TLS does not request certificates: the CA and client-certificate settings are ignored",
+                 log_str("side", side),
+                 log_str("advice", "to use them, also set a certificate and a key for this side"));
     }
     const char *folder = arena_printf(arena, "%s/fixtures/%s", c->data_dir, side);
     const struct auto_tls_pair files = auto_tls_pair(arena, folder, urls, more, c->self_signed_cert_validity);

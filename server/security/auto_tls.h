@@ -1,5 +1,5 @@
-/* Certificates that a member makes for itself: --auto-tls, --peer-auto-tls (tls.md "Auto TLS"). They keep listeners out,
- * not people who can pretend to be somebody else: nobody has signed them. */
+/* Self-signed certificates for --auto-tls and --peer-auto-tls (tls.md "Auto TLS"). They protect against
+ * eavesdropping but not against impersonation, because no CA has signed them. */
 #ifndef SERVER_SECURITY_AUTO_TLS_H
 #define SERVER_SECURITY_AUTO_TLS_H
 

@@ -1,3 +1,4 @@
+/* Monitors the expiry dates of this member's certificates. */
 #include "server/security/cert_expiry.h"
 
 #include <time.h>
@@ -16,9 +17,8 @@ static void warn(struct expiry_side *side, int64_t now)
     }
     side->told = now;
     side->told_ends = side->ends;
-    log_warn(left > 0 ? "a certificate expires soon; put a new one in its place, which needs no restart"
-                      : "a certificate has expired, and is refused by whoever verifies it; put a new one in its place, "
-                        "which needs no restart",
+    log_warn(left > 0 ? "a certificate expires soon; replace the file (no restart is needed)"
+                      : "a certificate has expired and will fail verification; replace the file (no restart is needed)",
              log_str("cert", side->file), log_int("days-left", left / DAY_S),
              log_time("expires", side->ends * 1000000));
 }

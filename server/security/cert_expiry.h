@@ -1,7 +1,7 @@
-/* How long this member's own certificates are still good: on /metrics, and in the log once a day when it is less than a
- * month. Files are looked at each minute, by another thread, so that the figure is right on a server that nobody calls.
+/* Reports when this member's certificates expire: on /metrics, and in the log once a day during the last month.
+ * Another thread reads the files every minute, so that the value is current on an idle server too.
  *
- * Thread: the loop's. */
+ * Thread: the event loop. */
 #ifndef SERVER_SECURITY_CERT_EXPIRY_H
 #define SERVER_SECURITY_CERT_EXPIRY_H
 

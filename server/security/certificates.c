@@ -1,3 +1,4 @@
+/* Builds the member's TLS contexts from its configuration, and logs rejected connections. */
 #include "server/security/certificates.h"
 
 #include "server/security/auto_tls.h"
@@ -14,7 +15,7 @@ static void tell(enum log_level level, const char *text, const struct tls_reject
     }
 }
 
-/* Whoever connects and says nothing was a probe of a port. */
+/* A connection that closes without sending anything is a port probe, not worth a warning. */
 static enum log_level level_of(const struct tls_rejection *rejection)
 {
     return strcmp(rejection->error, "EOF") == 0 ? LOG_DEBUG : LOG_WARN;

@@ -1,4 +1,4 @@
-/* What this member speaks at its ports and to other members, made of its certificates. */
+/* The TLS contexts for this member's listeners and for its connections to peers. */
 #ifndef SERVER_SECURITY_CERTIFICATES_H
 #define SERVER_SECURITY_CERTIFICATES_H
 

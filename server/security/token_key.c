@@ -1,3 +1,4 @@
+/* Loads JWT keys, and signs and verifies with OpenSSL. */
 #include "server/security/token_key.h"
 
 #include "base/check.h"
@@ -74,7 +75,7 @@ static const char *read_file(const char *path, struct buffer *out, struct arena 
     bool failed = ferror(file) != 0;
     fclose(file);
     return failed                        ? arena_printf(arena, "read %s: %s", path, strerror(errno))
-           : out->len > SECRET_BYTES_MAX ? arena_printf(arena, "%s is too long for a key", path)
+           : out->len > SECRET_BYTES_MAX ? arena_printf(arena, "%s is too large to be a key", path)
            : out->len == 0               ? arena_printf(arena, "%s is empty", path)
                                          : NULL;
 }
@@ -123,10 +124,10 @@ static const char *read_pair(const struct method *method, const char *path, EVP_
     if (reason == NULL) {
         *out = parse(buffer_bytes(&text));
         if (*out == NULL || !EVP_PKEY_is_a(*out, method->key_type)) {
-            reason = arena_printf(arena, "%s has no %s key of the type %s, which %s needs, in PEM", path,
+            reason = arena_printf(arena, "%s contains no %s key of type %s in PEM format, which %s requires", path,
                                   parse == private_of ? "private" : "public", method->key_type, method->name);
         } else if (method->bits != 0 && EVP_PKEY_get_bits(*out) != method->bits) {
-            reason = arena_printf(arena, "%s has a key on a curve of %d bits, and %s needs %d", path,
+            reason = arena_printf(arena, "%s contains a key on a %d-bit curve, but %s requires %d bits", path,
                                   EVP_PKEY_get_bits(*out), method->name, method->bits);
         }
     }
@@ -152,7 +153,7 @@ static const char *open_pair(struct token_key *key, const char *public_file, con
         reason = read_pair(key->method, public_file, public_of, &shown, arena);
     }
     if (reason == NULL && key->pair != NULL && shown != NULL && EVP_PKEY_eq(key->pair, shown) != 1) {
-        reason = arena_printf(arena, "%s and %s are not of one pair", public_file, private_file);
+        reason = arena_printf(arena, "%s and %s are not a key pair", public_file, private_file);
     }
     if (key->pair == NULL) {
         key->pair = shown;
@@ -179,10 +180,12 @@ struct token_key *token_key_open(const char *method, const char *public_file, co
     key->method = find(method);
     if (key->method == NULL) {
         *reason = arena_printf(
-            arena, "sign-method is \"%s\": take HS256, RS256, PS256, ES256 (or with 384 or 512), or EdDSA", method);
+            arena,
+            "unsupported sign-method \"%s\": use HS256, RS256, PS256, ES256 (or their 384 and 512 variants), or EdDSA",
+            method);
     } else if (*private_file == '\0' && (*public_file == '\0' || key->method->family == HS)) {
-        *reason = key->method->family == HS ? "HS needs its secret as priv-key=FILE"
-                                            : "it needs a key: priv-key=FILE, or pub-key=FILE to only check tokens";
+        *reason = key->method->family == HS ? "HS methods need the secret in priv-key=FILE"
+                                            : "a key is required: priv-key=FILE, or pub-key=FILE to only verify tokens";
     } else if (key->method->family == HS) {
         *reason = read_file(private_file, &key->secret, arena);
         key->can_sign = true;
@@ -262,7 +265,7 @@ void token_key_sign(const struct token_key *key, struct bytes text, struct buffe
     size_t len = sizeof out;
     CHECK(EVP_DigestSignInit_ex(signing, &settings, key->method->digest, NULL, NULL, key->pair, NULL) == 1);
     set_padding(key, settings, RSA_PSS_SALTLEN_DIGEST);
-    CHECK(EVP_DigestSign(signing, out, &len, text.data, text.len) == 1, "a key of %d bits does not sign",
+    CHECK(EVP_DigestSign(signing, out, &len, text.data, text.len) == 1, "failed to sign with a %d-bit key",
           EVP_PKEY_get_bits(key->pair));
     EVP_MD_CTX_free(signing);
     if (key->method->family == ES) {

@@ -1,4 +1,4 @@
-/* What signed tokens are signed and checked with (RFC 7518): HS, RS, PS and ES with 256, 384 and 512 bits, EdDSA. */
+/* Keys that sign and verify JWTs (RFC 7518): HS, RS, PS and ES with 256, 384 or 512 bits, and EdDSA. */
 #ifndef SERVER_SECURITY_TOKEN_KEY_H
 #define SERVER_SECURITY_TOKEN_KEY_H
 

@@ -1,3 +1,4 @@
+/* Parses --auth-token, and issues and verifies JWTs. */
 #include "server/security/token_signer.h"
 
 #include "base/error.h"
@@ -201,7 +202,7 @@ static const char *read_options(char *text, struct arena *arena, const char *val
     for (char *next = text, *name; (name = strsep(&next, ",")) != NULL;) {
         char *value = strchr(name, '=');
         if (value == NULL || strchr(value + 1, '=') != NULL) {
-            return arena_printf(arena, "\"%s\" is no option: write name=value", name);
+            return arena_printf(arena, "invalid option \"%s\": expected name=value", name);
         }
         *value++ = '\0';
         size_t i = 0;
@@ -211,7 +212,7 @@ static const char *read_options(char *text, struct arena *arena, const char *val
         if (i == OPTIONS) {
             log_warn("unknown JWT options", log_str("key", name));
         } else if (values[i] != NULL) {
-            return arena_printf(arena, "%s is there twice", name);
+            return arena_printf(arena, "duplicate option %s", name);
         } else {
             values[i] = value;
         }
@@ -246,7 +247,7 @@ const char *token_signer_open(const char *option, struct arena *arena, struct au
         return options == NULL ? NULL : read_options(options, arena, unused);
     }
     if (*kind != '\0' && strcmp(kind, "jwt") != 0) {
-        return arena_printf(arena, "there are no tokens of the kind \"%s\": take simple or jwt", kind);
+        return arena_printf(arena, "unknown token type \"%s\": use simple or jwt", kind);
     }
     struct token_signer *signer = mem_zalloc(sizeof *signer);
     signer->face = (struct auth_signer){.read = read_face, .sign = sign_face};

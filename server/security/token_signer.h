@@ -1,9 +1,9 @@
-/* --auth-token: tokens that are signed (JWT, RFC 7519), so that each member knows by itself whose they are:
+/* Signed auth tokens (JWT, RFC 7519), which every member can verify locally. --auth-token configures them:
  *
  *     jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=5m
  *
- * They say a user's name and the revision of users and permissions that they were made at; when that has changed, a
- * client needs a new one. */
+ * A token contains the user name and the auth revision at which it was issued. After the auth revision changes, the
+ * client needs a new token. */
 #ifndef SERVER_SECURITY_TOKEN_SIGNER_H
 #define SERVER_SECURITY_TOKEN_SIGNER_H
 

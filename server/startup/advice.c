@@ -1,3 +1,4 @@
+/* Builds the recovery instructions that startup errors include. */
 #include "server/startup/advice.h"
 
 #include "server/migrate/convert.h"
@@ -25,9 +26,8 @@ const char *advice_rejoin(struct arena *arena, const struct config *c, uint64_t 
     const char *forget = id == 0 ? "" : arena_printf(arena, "`kedgectl member remove %" PRIx64 "` and ", id);
     return arena_printf(
         arena,
-        "run %s`kedgectl member add %s --peer-urls=%s` through another member, then start this one with "
-        "an empty data directory, `--initial-cluster-state=existing`, and the --initial-cluster that "
-        "was printed",
+        "run %s`kedgectl member add %s --peer-urls=%s` against another member, then start this one with an empty data "
+        "directory, `--initial-cluster-state=existing`, and the --initial-cluster that was printed",
         forget, advice_word(arena, c->name), advice_word(arena, url_list_text(arena, &c->initial_advertise_peer_urls)));
 }
 
@@ -51,12 +51,13 @@ const char *advice_lost(struct arena *arena, const struct config *c, uint64_t id
 {
     const char *data_dir = arena_printf(arena, "%s.restored", c->data_dir), *join = "";
     if (others) {
-        join = arena_printf(arena, "if the other members run, they have all data: %s; if they are lost too, ",
-                            advice_rejoin(arena, c, id));
+        join =
+            arena_printf(arena, "if the other members are running, they have all the data: %s; if they are lost too, ",
+                         advice_rejoin(arena, c, id));
     }
     return arena_printf(arena, "%s%s `%s`%s, then start with `--data-dir=%s`%s", join,
-                        file == NULL ? "restore a backup with" : "make a whole data directory of this store with",
+                        file == NULL ? "restore a backup with" : "rebuild the data directory from this database with",
                         restore_command(arena, c, file, data_dir),
-                        c->initial_member_count > 1 ? ", and the same on each other member with the same file" : "",
+                        c->initial_member_count > 1 ? ", do the same on every other member with the same file" : "",
                         advice_word(arena, data_dir), *c->wal_dir != '\0' ? " and without --wal-dir" : "");
 }

@@ -1,5 +1,5 @@
-/* What a user can do about data with which this member does not start: sentences with the commands to be typed, in
- * backticks and with this member's own names and addresses. tests/e2e/advice_test.py follows them. */
+/* Recovery instructions for a member that cannot start on its data. Commands are in backticks and contain this
+ * member's names and addresses. tests/e2e/advice_test.py runs them. */
 #ifndef SERVER_STARTUP_ADVICE_H
 #define SERVER_STARTUP_ADVICE_H
 

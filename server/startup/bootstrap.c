@@ -1,3 +1,4 @@
+/* Initializes a member whose data directory is empty. */
 #include "server/startup/bootstrap.h"
 
 #include "kv/kv.h"
@@ -93,8 +94,8 @@ static const char *find_others(struct config *c)
         return NULL;
     }
     if (strcmp(c->initial_cluster_state, "new") != 0) {
-        return "discovery URL should not be set when joining existing initial cluster: --initial-cluster names its "
-               "members, in place of --discovery-endpoints";
+        return "discovery URL should not be set when joining existing initial cluster: list the members in "
+               "--initial-cluster instead of using --discovery-endpoints";
     }
     const struct config_member self = {.name = c->name, .peer_urls = c->initial_advertise_peer_urls};
     c->initial_cluster = config_members_text(&c->arena, &self, 1);

@@ -1,5 +1,5 @@
-/* How a member without data begins: as one of a new cluster, or joining one that runs (peer.md "Bootstrap with peers",
- * wal.md "Start-up order"). */
+/* Bootstraps a member that has no data, either as part of a new cluster or by joining a running one (peer.md
+ * "Bootstrap with peers", wal.md "Start-up order"). */
 #ifndef SERVER_STARTUP_BOOTSTRAP_H
 #define SERVER_STARTUP_BOOTSTRAP_H
 

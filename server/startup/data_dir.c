@@ -1,3 +1,4 @@
+/* Creates the data directory and checks its permissions. */
 #include "server/startup/data_dir.h"
 
 #include "base/os/dir.h"
@@ -21,7 +22,7 @@ static const char *remedy(struct arena *arena, const struct permission *lacking,
     unsigned user = getuid(), group = getgid();
     bool above = strncmp(lacking->path, top, strlen(top)) != 0;
     if (lacking->read_only) {
-        return "mount it for writing";
+        return "mount it read-write";
     }
     if (lacking->own) {
         return arena_printf(arena, "run `chmod -R u+rwX %s`", above ? refusing : folder);
@@ -39,8 +40,9 @@ static void check_path(struct member *member, const char *path, int mode, const 
     struct permission lacking;
     struct arena *arena = &member->arena;
     if (!permission_given(arena, path, mode, &lacking)) {
-        refuse_start("no permission for the member's data", path, lacking.text,
-                     arena_printf(arena, "%s, or name another folder with --%s", remedy(arena, &lacking, top), flag));
+        refuse_start(
+            "cannot access the member's data", path, lacking.text,
+            arena_printf(arena, "%s, or choose another directory with --%s", remedy(arena, &lacking, top), flag));
     }
 }
 
@@ -76,7 +78,7 @@ static void check_permissions(struct member *member)
 static void make_above(const char *path)
 {
     if (dir_make_parents(path) != 0) {
-        refuse_start("cannot create the folders above", path, strerror(errno), NULL);
+        refuse_start("cannot create the parent directories", path, strerror(errno), NULL);
     }
 }
 
@@ -90,12 +92,12 @@ static void make_dir(const char *path)
         refuse_start("cannot create directory", path, strerror(errno), NULL);
     }
     if (!S_ISDIR(info.st_mode)) {
-        refuse_start("cannot create directory", path, "there is something else of that name", NULL);
+        refuse_start("cannot create directory", path, "the path exists and is not a directory", NULL);
     }
     if ((info.st_mode & 0777) != 0700) {
         log_warn("check file permission",
-                 log_str("error", "directory exists, but others than its owner may use it; 0700 is"
-                                  " recommended to prevent possible unprivileged access"),
+                 log_str("error", "directory exists, but is accessible to other users; 0700 is recommended to prevent "
+                                  "possible unprivileged access"),
                  log_str("path", path));
     }
 }
@@ -110,8 +112,8 @@ static void check_level(const struct member *member)
         const char *store = arena_printf(arena, "%s/%s", dir, stores[i][0]);
         char *above = access(store, F_OK) == 0 ? realpath(arena_printf(arena, "%s/%s", dir, stores[i][1]), NULL) : NULL;
         if (above != NULL) {
-            refuse_start("the data directory is inside of another one", dir,
-                         arena_printf(arena, "there is a member's store in it: %s", store),
+            refuse_start("the data directory is inside another data directory", dir,
+                         arena_printf(arena, "it contains a member's database: %s", store),
                          arena_printf(arena, "start it with `--data-dir=%s`", advice_word(arena, above)));
         }
     }

@@ -1,5 +1,5 @@
-/* The folders of a member: made if they are missing, and looked at before anything of them is opened, so that whoever
- * may not use one of them is told which, whose it is and what helps. All ends the process if it fails. */
+/* Creates a member's directories if they are missing, and checks their permissions before any file is opened. An
+ * error names the path, its owner and the fix. Every failure exits the process. */
 #ifndef SERVER_STARTUP_DATA_DIR_H
 #define SERVER_STARTUP_DATA_DIR_H
 

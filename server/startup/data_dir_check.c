@@ -1,3 +1,4 @@
+/* Startup checks that the database and the WAL belong together. */
 #include "server/startup/data_dir_check.h"
 
 #include "base/check.h"
@@ -62,18 +63,18 @@ static const char *where_log_may_be(struct member *member)
     bool there = false;
     const char *usual = arena_printf(&member->arena, "%s/wal", member->member_dir);
     if (*member->config->wal_dir != '\0' && wal_exists(wal_fs_posix(), usual, &there, NULL) == 0 && there) {
-        return arena_printf(&member->arena, "a log is in %s: to use it, leave --wal-dir out", usual);
+        return arena_printf(&member->arena, "there is a WAL in %s: to use it, omit --wal-dir", usual);
     }
-    return *member->config->wal_dir != '\0' ? "if the log is elsewhere, name its folder with --wal-dir"
-                                            : "if the log was given a folder of its own, name that with --wal-dir";
+    return *member->config->wal_dir != '\0' ? "if the WAL is elsewhere, set --wal-dir to its directory"
+                                            : "if the WAL has a dedicated directory, set --wal-dir to it";
 }
 
 void data_dir_refuse_etcds_store(struct member *member)
 {
     const struct config *config = member->config;
     refuse_start(
-        "cannot convert the store of etcd", member->db_path,
-        arena_printf(&member->arena, "there is no write-ahead log beside it: its log is not in %s", member->wal_dir),
+        "cannot convert the etcd database", member->db_path,
+        arena_printf(&member->arena, "it has no write-ahead log: no WAL found in %s", member->wal_dir),
         arena_printf(&member->arena, "%s; otherwise, %s", where_log_may_be(member),
                      advice_lost(&member->arena, config, 0, config->initial_member_count > 1, member->db_path)));
 }
@@ -81,8 +82,8 @@ void data_dir_refuse_etcds_store(struct member *member)
 void data_dir_check_unused(struct member *member)
 {
     if (is_used(member)) {
-        refuse_start("there is a store but no write-ahead log", member->store_path,
-                     arena_printf(&member->arena, "its log is not in %s", member->wal_dir),
+        refuse_start("there is a database but no write-ahead log", member->store_path,
+                     arena_printf(&member->arena, "no WAL found in %s", member->wal_dir),
                      without_log(member, where_log_may_be(member)));
     }
 }
@@ -90,10 +91,10 @@ void data_dir_check_unused(struct member *member)
 void data_dir_refuse_without_store(struct member *member)
 {
     const struct config *config = member->config;
-    refuse_start("there is a write-ahead log but no store", member->db_path,
-                 "the log does not begin at the first entry any more, so the store cannot be made from it",
+    refuse_start("there is a write-ahead log but no database", member->db_path,
+                 "the WAL no longer starts at the first entry, so the database cannot be rebuilt from it",
                  arena_printf(&member->arena,
-                              "if the store is elsewhere, name its folder with --data-dir; if it is lost, %s",
+                              "if the database is elsewhere, set --data-dir to its data directory; if it is lost, %s",
                               advice_lost(&member->arena, config, member->id, config->initial_member_count > 1, NULL)));
 }
 
@@ -101,8 +102,7 @@ static const char *in_use(struct member *member, const char *path)
 {
     return arena_printf(
         &member->arena,
-        "stop the process that uses it (`fuser -v %s` tells which), or give this member a --data-dir of "
-        "its own",
+        "stop the process that uses it (`fuser -v %s` shows which), or give this member a --data-dir of its own",
         advice_word(&member->arena, path));
 }
 
@@ -110,12 +110,12 @@ const char *data_dir_advice_corrupt(struct member *member, bool log_is_whole, ui
 {
     bool has_image = convert_is_needed(member->db_path);
     if (log_is_whole || has_image) {
-        return arena_printf(&member->arena,
-                            "the log has every entry since %s: run `mv %s %s`, and the next start makes "
-                            "the store again from it",
-                            has_image ? "the store that etcd reads" : "the first",
-                            advice_word(&member->arena, member->store_path),
-                            advice_word(&member->arena, arena_printf(&member->arena, "%s.damaged", member->db_path)));
+        return arena_printf(
+            &member->arena,
+            "the WAL has every entry since %s: run `mv %s %s`, and the next start rebuilds the database from the WAL",
+            has_image ? "the etcd-readable database was written" : "the first",
+            advice_word(&member->arena, member->store_path),
+            advice_word(&member->arena, arena_printf(&member->arena, "%s.damaged", member->db_path)));
     }
     return advice_lost(&member->arena, member->config, id, member->config->initial_member_count > 1, NULL);
 }
@@ -144,7 +144,7 @@ const char *data_dir_advice_without_log(struct member *member, int error)
         return error == ERR_LOCKED ? in_use(member, member->wal_dir) : NULL;
     }
     return member->backend != NULL && is_used(member)
-               ? without_log(member, "if there is an undamaged copy of this log, put it back")
+               ? without_log(member, "if you have an intact copy of this WAL, restore it")
                : advice_lost(&member->arena, config, 0, config->initial_member_count > 1, NULL);
 }
 
@@ -155,12 +155,13 @@ void data_dir_check_ids(struct member *member)
     uint64_t id = stored_number(member->backend, MARK_MEMBER_ID);
     uint64_t cluster = stored_number(member->backend, MARK_CLUSTER_ID);
     if ((id != 0 || cluster != 0) && (id != member->id || cluster != member->cluster_id)) {
-        refuse_start("the store is another member's", member->store_path,
+        refuse_start("the database belongs to another member", member->store_path,
                      arena_printf(&member->arena,
-                                  "store: member %" PRIx64 " of cluster %" PRIx64 ", write-ahead log: member %" PRIx64
-                                  " of cluster %" PRIx64 "; were directories swapped?",
+                                  "database: member %" PRIx64 " of cluster %" PRIx64
+                                  ", write-ahead log: member %" PRIx64 " of cluster %" PRIx64
+                                  "; were directories swapped?",
                                   id, cluster, member->id, member->cluster_id),
-                     without_log(member, "put the store and the log of one member together"));
+                     without_log(member, "use the database and the WAL of the same member"));
     }
 }
 
@@ -179,7 +180,7 @@ void data_dir_check_claim(struct member *member)
     const struct backend_batch batch = {.ops = ops, .count = sizeof ops / sizeof ops[0], .bytes = 64};
     int error = settled ? 0 : backend_commit(member->backend, &batch);
     if (error != 0) {
-        refuse_start("failed to write to the store", member->store_path, error_text(error), NULL);
+        refuse_start("failed to write to the database", member->store_path, error_text(error), NULL);
     }
 }
 
@@ -190,18 +191,20 @@ void data_dir_check_positions(struct member *member)
     static const struct {
         const char *wrong, *right;
     } texts[] = {
-        [HISTORY_LOG_BEGINS_ABOVE] = {"the write-ahead log starts above what the store has applied",
-                                      "the store is an older copy: put the newest back"},
-        [HISTORY_LOG_ENDS_BELOW] = {"the write-ahead log ends below what the store has applied",
-                                    "the log is an older copy, or of a member that was lost: put the newest back"},
-        [HISTORY_OTHER_RESTORE] = {"the store was restored from a backup, and the write-ahead log beside it is not the "
-                                   "one that was made with it",
-                                   "use the whole directory that the restore made, with its log"},
-        [HISTORY_OTHER_TERM] = {"the write-ahead log and the store disagree about the term of the last applied entry",
-                                "put together the store and the log of one moment"},
-        [HISTORY_OTHER_ENTRY] = {"the write-ahead log and the store disagree about an entry: they are of two lives of "
-                                 "this member",
-                                 "put together the store and the log of one moment"},
+        [HISTORY_LOG_BEGINS_ABOVE] = {"the write-ahead log starts after the database's last applied entry",
+                                      "the database is an older copy: restore the most recent one"},
+        [HISTORY_LOG_ENDS_BELOW] =
+            {"the write-ahead log ends before the database's last applied entry",
+             "the WAL is an older copy, or belongs to a member that was lost: restore the most recent one"},
+        [HISTORY_OTHER_RESTORE] =
+            {"the database was restored from a backup, but the write-ahead log is not from the same restore",
+             "use the whole directory that the restore created, including its WAL"},
+        [HISTORY_OTHER_TERM] =
+            {"the write-ahead log and the database disagree about the term of the last applied entry",
+             "use a database and a WAL from the same point in time"},
+        [HISTORY_OTHER_ENTRY] = {"the write-ahead log and the database disagree about an entry: they come from "
+                                 "different histories of this member",
+                                 "use a database and a WAL from the same point in time"},
     };
     const struct wal_contents *log = &member->contents;
     enum history history = history_check(member->kv, log, member->wal);

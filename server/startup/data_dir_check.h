@@ -1,7 +1,6 @@
-/* Do a member's store and its log belong together? Files get mixed by hand: directories are swapped, one of the two is
- * restored or copied without the other. The store knows whose it is (rows of the table `kedge`) and how far it has
- * come, the log knows the same of itself. What does not belong together is refused with what is wrong and what is
- * right, and left as it is. */
+/* Checks that a member's database and WAL belong together. They can get mixed up when directories are swapped, or
+ * when one is restored or copied without the other. Both record their member and their position (the database in the
+ * table `kedge`). On a mismatch, the member exits with the cause and the fix, and changes nothing. */
 #ifndef SERVER_STARTUP_DATA_DIR_CHECK_H
 #define SERVER_STARTUP_DATA_DIR_CHECK_H
 

@@ -1,6 +1,6 @@
-/* Who begins the cluster, where --initial-cluster doesn't say so (beside.md "Discovery"): DNS knows it, or the members find one
- * another in a cluster that runs already. What is found becomes the config's initial cluster. Both block, and are of
- * meaning for a member without data only. */
+/* Finds the initial members when --initial-cluster is not set (beside.md "Discovery"), through DNS SRV records or a
+ * discovery service. The result becomes the config's initial cluster. Both methods block, and apply only to a member
+ * that has no data. */
 #ifndef SERVER_STARTUP_DISCOVER_H
 #define SERVER_STARTUP_DISCOVER_H
 

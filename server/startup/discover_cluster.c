@@ -1,6 +1,6 @@
-/* The protocol of etcd 3.7.1 (etcdserver/api/v3discovery), so that members of both kinds find one another: below
- * /_etcd/registry/TOKEN stands how many are to come, and each enters itself. The first so many begin the cluster, in the order in
- * which they came, and all of them see the same. */
+/* The discovery protocol of etcd 3.7.1 (etcdserver/api/v3discovery), so that etcd and kedge members can find each
+ * other. The expected cluster size is stored under /_etcd/registry/TOKEN, and each member registers there. The first
+ * members to register, up to that size, form the cluster. All of them see the same list in the same order. */
 #include "base/net/tls/tls.h"
 #include "grpc/client/client.h"
 #include "grpc/client/client_login.h"
@@ -95,9 +95,8 @@ static const char *read_size(struct registry *r)
         r->size = (size_t)size;
         return NULL;
     }
-    return arena_printf(&r->c->arena,
-                        "discovery: size key %s: first tell it how many members are to come: etcdctl put %s 3",
-                        found->n_kvs == 0 ? "not found" : "is bad", r->size_key);
+    return arena_printf(&r->c->arena, "discovery: size key %s: set the expected cluster size first: etcdctl put %s 3",
+                        found->n_kvs == 0 ? "not found" : "is invalid", r->size_key);
 }
 
 static void tell_members(struct registry *r)
@@ -138,10 +137,9 @@ static const char *look(struct registry *r)
             return NULL;
         }
     }
-    return r->count < r->size
-               ? NULL
-               : "discovery: cluster is full: as many members as were to come have used this token, which "
-                 "serves once: a new cluster needs a new one, and who joins this one needs none";
+    return r->count < r->size ? NULL
+                              : "discovery: cluster is full: the expected number of members have already registered "
+                                "with this token; use a new token for a new cluster, and no token to join this one";
 }
 
 static void enter(struct registry *r)
@@ -221,8 +219,8 @@ static const char *settle(struct registry *r)
     c->initial_cluster = text;
     const char *error = config_parse_members(c);
     if (error == NULL && c->initial_member_count < r->size) {
-        error = arena_printf(&c->arena, "two members have the same --name: %s: give each its own, and use a new token",
-                             text);
+        error = arena_printf(
+            &c->arena, "two members have the same --name: %s: give each a unique name, and use a new token", text);
     }
     return error;
 }
@@ -236,7 +234,7 @@ static const char *log_in(struct registry *r)
     struct client_status status;
     request.key = binary(r->size_key);
     if (*r->login.user != '\0' && *r->login.password == '\0') {
-        return "--discovery-user has no password: give it by --discovery-password, or as NAME:PASSWORD";
+        return "--discovery-user has no password: set --discovery-password, or use NAME:PASSWORD";
     }
     return *r->login.user == '\0' ||
                    client_unary(r->client, "/etcdserverpb.KV/Range", r->timeout_ms, &request.base,

@@ -1,5 +1,5 @@
-/* As etcd 3.7.1 does it (client/pkg/srv: GetCluster), but for one thing: names that are made up for the others are counted on
- * from one kind of record to the other, so that no two members get the same. */
+/* DNS SRV discovery as in etcd 3.7.1 (client/pkg/srv: GetCluster), with one difference: the generated names of the
+ * other members are numbered across both record types, so that no two members get the same name. */
 #include "base/check.h"
 #include "base/net/address.h"
 #include "base/net/srv.h"
@@ -99,7 +99,7 @@ static const char *find(struct finding *f)
     }
     const char *secure = look_up(f, "https", "etcd-server-ssl"), *plain = look_up(f, "http", "etcd-server");
     if (f->count == 0) {
-        return secure == NULL || plain == NULL ? "no member's address is known"
+        return secure == NULL || plain == NULL ? "no member address could be resolved"
                                                : arena_printf(&c->arena, "%s\n%s", secure, plain);
     }
     c->initial_cluster = arena_printf(&c->arena, "%.*s", (int)f->cluster.len, (const char *)f->cluster.data);
@@ -115,11 +115,10 @@ const char *discover_by_dns(struct config *c)
         return arena_printf(&c->arena, "error setting up initial cluster: %s", error);
     }
     if (config_self(c) == NULL) {
-        return arena_printf(
-            &c->arena,
-            "error setting up initial cluster: cannot find local etcd member \"%s\" in SRV records: none "
-            "leads to %s, which is --initial-advertise-peer-urls (found: %s)",
-            c->name, url_list_text(&c->arena, &c->initial_advertise_peer_urls), c->initial_cluster);
+        return arena_printf(&c->arena,
+                            "error setting up initial cluster: cannot find local etcd member \"%s\" in SRV records: "
+                            "none resolves to --initial-advertise-peer-urls %s (found: %s)",
+                            c->name, url_list_text(&c->arena, &c->initial_advertise_peer_urls), c->initial_cluster);
     }
     return NULL;
 }

@@ -1,3 +1,4 @@
+/* Detects and removes the data of a failed bootstrap. */
 #include "server/startup/failed_bootstrap.h"
 
 #include "base/check.h"
@@ -69,7 +70,8 @@ static void remove_log(const struct member *member)
     for (struct dirent *entry; stream != NULL && (entry = readdir(stream)) != NULL;) {
         size_t len = strlen(entry->d_name);
         if (len > 4 && strcmp(entry->d_name + len - 4, ".wal") == 0 && unlinkat(dirfd(stream), entry->d_name, 0) != 0) {
-            refuse_start("cannot remove a write-ahead log that is of no use", member->wal_dir, strerror(errno), NULL);
+            refuse_start("cannot remove the write-ahead log of a failed bootstrap", member->wal_dir, strerror(errno),
+                         NULL);
         }
     }
     if (stream != NULL) {
@@ -86,7 +88,8 @@ bool failed_bootstrap_remove(struct member *member)
         !only_founded(member, &id) || !join_awaits_other_id(member->config, id)) {
         return false;
     }
-    log_warn("this data directory is of a start with --initial-cluster-state=new that came to nothing; it begins anew",
+    log_warn("discarding the data directory of a failed bootstrap (--initial-cluster-state=new); joining the existing "
+             "cluster",
              log_str("data-dir", member->config->data_dir), log_hex("useless-member-id", id));
     unlink(member->db_path);
     unlink(member->store_path);

@@ -1,5 +1,6 @@
-/* A member that is to join a running cluster, and was started as one that begins a new one first: nobody has spoken to
- * it, and what it left can never be of use. It must not stand in the way when the mistake is mended. */
+/* Handles a member that should have joined a running cluster but was first started with --initial-cluster-state=new.
+ * No peer has talked to it, so its data is useless. That data must not block the next start once the flag is
+ * corrected. */
 #ifndef SERVER_STARTUP_FAILED_BOOTSTRAP_H
 #define SERVER_STARTUP_FAILED_BOOTSTRAP_H
 

@@ -1,3 +1,4 @@
+/* Implements --force-new-cluster by appending configuration changes to the WAL. */
 #include "server/startup/force_new.h"
 
 #include "base/check.h"
@@ -104,7 +105,7 @@ static void save(struct member *member, uint64_t last, struct raft_entry *entrie
 
 static __attribute__((noreturn)) void refuse_removed(struct member *member)
 {
-    log_fatal("this member was removed from its cluster and cannot begin a new one under its old id",
+    log_fatal("this member was removed from its cluster and cannot start a new cluster with its old ID",
               log_hex("local-member-id", member->id),
               log_str("advice", advice_lost(&member->arena, member->config, 0, false, member->store_path)));
 }
@@ -156,7 +157,7 @@ void force_new_cluster(struct member *member, uint64_t lineage_id, int64_t wall_
     uint64_t last = find_standing(member, &standing);
     struct raft_entry *entries = mem_zalloc((standing.ids.count + 2) * sizeof *entries);
     size_t count = changes(member, &standing, entries);
-    log_warn("forcing a new cluster of this member alone", log_hex("local-member-id", member->id),
+    log_warn("forcing a new cluster with only this member", log_hex("local-member-id", member->id),
              log_hex("cluster-id", member->cluster_id), log_uint("commit-index", member->contents.hard_state.commit),
              log_uint("last-index", last), log_uint("dropped-entries", member->contents.last_index - last),
              log_uint("changes-of-members", count), log_hex("lineage", lineage_id));

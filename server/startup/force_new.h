@@ -1,10 +1,10 @@
-/* --force-new-cluster: a member whose cluster has lost its quorum for good goes on alone, with all that it has (wal.md,
- * "Start-up order"). Its log gets the entries that remove all others (and, if need be, add it), and all of it is
- * committed by decree.
+/* --force-new-cluster: a member whose cluster has permanently lost quorum continues alone, with all of its data
+ * (wal.md, "Start-up order"). Entries that remove all other members (and add this one, if needed) are appended to
+ * the WAL, and the whole log is marked as committed.
  *
- * etcd drops what is above the commit index that this member knew of. kedge keeps it: the members that are lost may
- * have committed and acknowledged it. Only before an entry that removes this member the log ends, if it isn't known to
- * be committed. */
+ * etcd drops the entries after the last commit index that this member knew. kedge keeps them, because the lost
+ * members may have committed and acknowledged them. The exception is an entry that removes this member and is not
+ * known to be committed: the log is truncated before it. */
 #ifndef SERVER_STARTUP_FORCE_NEW_H
 #define SERVER_STARTUP_FORCE_NEW_H
 

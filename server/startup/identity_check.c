@@ -1,3 +1,4 @@
+/* Detects a data directory that belongs to a different member than the flags describe. */
 #include "server/startup/identity_check.h"
 
 #include "base/check.h"
@@ -62,12 +63,12 @@ void identity_check(struct member *member)
         return;
     }
     struct arena *arena = &member->arena;
-    refuse_start("the data directory is another member's", member->config->data_dir,
+    refuse_start("the data directory belongs to another member", member->config->data_dir,
                  arena_printf(arena,
-                              "its data are of member %" PRIx64
-                              ", and name and peer URLs of this start are member %" PRIx64
-                              "'s; were directories swapped or copied?",
+                              "it holds the data of member %" PRIx64
+                              ", but the configured name and peer URLs are those of member %" PRIx64
+                              "; were directories swapped or copied?",
                               member->id, meant),
-                 arena_printf(arena, "give each member its own directory; if this one's is lost, %s",
+                 arena_printf(arena, "give each member its own directory; if this member's is lost, %s",
                               advice_rejoin(arena, member->config, meant)));
 }

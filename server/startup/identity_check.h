@@ -1,6 +1,6 @@
-/* Which member of the cluster do this start's flags mean? Data say who a member is, flags only where it runs. A copy of
- * another member's data has that one's id: what is done to the id would be done to a member that is well, and started
- * it would be a second process with one vote. */
+/* Finds the member that the flags describe. The data determines a member's ID; the flags only say where it runs. A
+ * copy of another member's data has that member's ID. Removing that ID would remove a healthy member, and starting
+ * on the copy would create two processes that share one vote. */
 #ifndef SERVER_STARTUP_IDENTITY_CHECK_H
 #define SERVER_STARTUP_IDENTITY_CHECK_H
 

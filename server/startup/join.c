@@ -1,6 +1,7 @@
-/* As etcd 3.7.1 does it (etcdserver/bootstrap.go, cluster_util.go; membership: ValidateClusterAndAssignIDs), but for
- * one thing more: a member whose id has published itself before and whose data is gone is told so. In etcd it would
- * begin with an empty log under its old id, having forgotten its votes and what it had acknowledged. */
+/* Joins a running cluster as etcd 3.7.1 does (etcdserver/bootstrap.go, cluster_util.go; membership:
+ * ValidateClusterAndAssignIDs), with one more check: a member that has run before and has lost its data gets an
+ * error. etcd would start it with an empty log under its old ID, without its votes and the entries that it had
+ * acknowledged. */
 #include "server/startup/join.h"
 
 #include "base/check.h"
@@ -36,7 +37,7 @@ static void more(struct http1_client *client, struct bytes data)
     if (question->text.len + data.len <= MAX_BODY_BYTES) {
         buffer_append(&question->text, data.data, data.len);
     } else {
-        question->failure = "the answer is too long";
+        question->failure = "the response is too large";
     }
 }
 
@@ -157,11 +158,11 @@ static const char *read_cluster(const struct question *question, struct join_clu
         return question->failure;
     }
     if (members_json_read_list(question->body, question->arena, &members, &out->count) != 0) {
-        return "the answer is no list of members";
+        return "the response is not a member list";
     }
     out->cluster_id = question->cluster_id;
     out->members = members;
-    return question->cluster_id == 0 ? "the answer does not name its cluster" : NULL;
+    return question->cluster_id == 0 ? "the response has no cluster ID" : NULL;
 }
 
 static bool is_cluster(const struct question *question)
@@ -213,12 +214,11 @@ static const char *check_wiped(struct config *c, const struct join_cluster *clus
     if (self == NULL || self->client_url_count == 0) {
         return NULL;
     }
-    return arena_printf(
-        &c->arena,
-        "member %" PRIx64 " has already been bootstrapped: it was part of cluster %" PRIx64
-        " before, and its data directory %s is empty now. If that is the wrong directory, name the right one. "
-        "If the data is lost, let the cluster forget the member and join as a new one: %s",
-        self->id, cluster->cluster_id, c->data_dir, advice_rejoin(&c->arena, c, self->id));
+    return arena_printf(&c->arena,
+                        "member %" PRIx64 " has already been bootstrapped: it was part of cluster %" PRIx64
+                        " before, but its data directory %s is now empty. If that is the wrong directory, correct "
+                        "--data-dir. If the data is lost, remove the member and add it again: %s",
+                        self->id, cluster->cluster_id, c->data_dir, advice_rejoin(&c->arena, c, self->id));
 }
 
 /* The value of --initial-cluster with which this member can join. One that never started has no name to be known by. */
@@ -258,18 +258,17 @@ static const char *check_founder(struct config *c, const struct join_cluster *cl
         return NULL;
     }
     if (self != NULL) {
-        return arena_printf(
-            &c->arena,
-            "this member was added to cluster %" PRIx64 ", which runs already, and --initial-cluster-state=new is "
-            "for one that does not: start it with `--initial-cluster-state=existing --initial-cluster=%s`",
-            cluster->cluster_id, initial_cluster(c, cluster));
+        return arena_printf(&c->arena,
+                            "this member was added to cluster %" PRIx64
+                            ", which is already running, but --initial-cluster-state=new bootstraps a new cluster: "
+                            "start it with `--initial-cluster-state=existing --initial-cluster=%s`",
+                            cluster->cluster_id, initial_cluster(c, cluster));
     }
-    return arena_printf(
-        &c->arena,
-        "the other members of --initial-cluster run already as cluster %" PRIx64
-        ", and this one is not a member of it (any more). To join them: %s. To begin a new cluster of them all, "
-        "stop the others and empty their data directories",
-        cluster->cluster_id, advice_rejoin(&c->arena, c, 0));
+    return arena_printf(&c->arena,
+                        "the other members of --initial-cluster are already running as cluster %" PRIx64
+                        ", and this member is not (or no longer) part of it. To join them: %s. To bootstrap a new "
+                        "cluster instead, stop the others and empty their data directories",
+                        cluster->cluster_id, advice_rejoin(&c->arena, c, 0));
 }
 
 const char *join_check_new(struct config *c, uint64_t member_id)
@@ -368,11 +367,11 @@ static const char *right_flags(struct config *c, const struct join_cluster *clus
         return arena_printf(&c->arena, "Start this member with `--initial-cluster=%s`", initial_cluster(c, cluster));
     }
     if (other != NULL) {
-        return arena_printf(
-            &c->arena,
-            "The member that was added and has not started has the peer URL %s, this one has %s: correct its "
-            "--initial-advertise-peer-urls, or run `kedgectl member update %" PRIx64 " --peer-urls=%s`",
-            other->peer_urls[0], urls, other->id, urls);
+        return arena_printf(&c->arena,
+                            "The member that was added but has not started has the peer URL %s, but this member has "
+                            "%s: correct its --initial-advertise-peer-urls, or run `kedgectl member update %" PRIx64
+                            " --peer-urls=%s`",
+                            other->peer_urls[0], urls, other->id, urls);
     }
     return arena_printf(&c->arena, "This member was not added to the cluster, or was removed: %s",
                         advice_rejoin(&c->arena, c, 0));
@@ -457,10 +456,10 @@ const char *join_existing(struct config *c, struct join_cluster *out)
         return arena_printf(
             &c->arena,
             "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs. %s",
-            twin != NULL ? twin
-                         : "None of the other members in --initial-cluster answers (see the warnings above): start "
-                           "them first, or correct their addresses; for a cluster that never ran, use "
-                           "--initial-cluster-state=new");
+            twin != NULL
+                ? twin
+                : "None of the other members in --initial-cluster responds (see the warnings above): start them first, "
+                  "or correct their addresses; to bootstrap a new cluster, use --initial-cluster-state=new");
     }
     const char *error = assign_id(c, out);
     if (error != NULL) {
@@ -468,16 +467,14 @@ const char *join_existing(struct config *c, struct join_cluster *out)
                             right_flags(c, out));
     }
     if (!compatible(c, out)) {
-        return "incompatible with current running cluster: none of its members was reached that this version can join "
-               "(see "
-               "the warnings above)";
+        return "incompatible with current running cluster: no reachable member has a compatible version (see the "
+               "warnings above)";
     }
     if (too_many_learners(c, out)) {
-        return arena_printf(
-            &c->arena,
-            "membership: too many learner members in cluster: start this member with the --max-learners that the "
-            "others have, here it is %lld",
-            (long long)c->max_learners);
+        return arena_printf(&c->arena,
+                            "membership: too many learner members in cluster: start this member with the same "
+                            "--max-learners as the others (this member has %lld)",
+                            (long long)c->max_learners);
     }
     return check_wiped(c, out, out->member_id);
 }

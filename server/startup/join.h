@@ -1,5 +1,5 @@
-/* What a member without data asks the others before it begins (peer.md "Bootstrap with peers"). Blocks: nothing is
- * served yet. */
+/* The requests that a member without data sends to its peers before it starts (peer.md "Bootstrap with peers"). They
+ * block, because nothing is being served yet. */
 #ifndef SERVER_STARTUP_JOIN_H
 #define SERVER_STARTUP_JOIN_H
 

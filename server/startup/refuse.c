@@ -1,3 +1,4 @@
+/* Logs a fatal startup error. */
 #include "server/startup/refuse.h"
 
 #include "base/log.h"

@@ -1,4 +1,4 @@
-/* A start that can't go on. */
+/* Exits with a fatal error when the member cannot start. */
 #ifndef SERVER_STARTUP_REFUSE_H
 #define SERVER_STARTUP_REFUSE_H
 

@@ -1,3 +1,4 @@
+/* The steps of online defragmentation (see defragment.h). */
 #include "server/storage/defragment.h"
 
 #include "base/error.h"

@@ -1,10 +1,13 @@
-/* The store without its free space, in a file of its own that takes its name. The store goes on meanwhile:
+/* Online defragmentation. The database is copied without its free pages to a new file, which then replaces it. The
+ * member keeps serving meanwhile.
  *
- * 1. the store's thread begins, and notes from then on what it commits (kv/backend/backend_follow.h);
- * 2. the builder's thread copies the pages in use and walks all of the copy: what is not to be believed after a crash
- * is not begun with;
- * 3. the store's thread brings the copy up to date, a piece between any two of its other jobs, each piece larger than
- * the one before, so that there is an end; then the copy is the store. */
+ * 1. The backend thread starts to record what it commits (kv/backend/backend_follow.h).
+ *
+ * 2. The builder thread copies the pages in use and verifies the whole copy, so that a copy that would fail
+ * verification after a crash is never used.
+ *
+ * 3. The backend thread applies the recorded changes to the copy in batches between its other jobs. Each batch is
+ * larger than the previous one, so that it finishes. The copy then becomes the database. */
 #ifndef SERVER_STORAGE_DEFRAGMENT_H
 #define SERVER_STORAGE_DEFRAGMENT_H
 

@@ -1,3 +1,4 @@
+/* Runs the core's jobs on the WAL, backend, worker and builder threads. */
 #include "server/storage/engine.h"
 
 #include "base/check.h"
@@ -71,7 +72,7 @@ static void carry_out(struct engine *engine, struct list *jobs)
         return;
     }
     struct wal *wal = engine->log_jobs.wal;
-    log_warn("no space left for the write-ahead log; writes wait", log_str("error", wal_reason(wal)));
+    log_warn("no space left for the write-ahead log; writes are paused", log_str("error", wal_reason(wal)));
     do {
         mailbox_wait_ms(&engine->log.box, jobs, FULL_DISK_RETRY_MS);
         wal_prepare(wal);
@@ -86,7 +87,7 @@ static bool prepare(struct wal *wal, bool failing)
 {
     int error = wal_prepare(wal);
     if (error != 0 && !failing) {
-        log_warn("failed to prepare the next segment", log_str("error", wal_reason(wal)));
+        log_warn("failed to preallocate the next WAL segment", log_str("error", wal_reason(wal)));
     }
     return error != 0;
 }
@@ -186,7 +187,7 @@ static void *store_thread(void *arg)
                 continue;
             }
             if (job->error != 0 && job->error != ERR_DISK_FULL) {
-                log_fatal("the store failed", log_str("error", error_text(job->error)));
+                log_fatal("a database operation failed", log_str("error", error_text(job->error)));
             }
             finish(engine, job);
         }

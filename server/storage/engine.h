@@ -1,9 +1,7 @@
-/* The threads around the core: the log's, the store's, a worker and one that builds generations, each with a queue of
- * the core's jobs (core/job.h). How a job is carried out is in core/member/, which the simulator runs too. What they finish comes back to the
- * core's loop through a mailbox.
- *
- * A job that fails for good ends the process here, with a log line that names file and offset (architecture.md, law
- * 6). */
+/* The threads that do the core's blocking work: the WAL thread, the backend thread, a worker, and a builder for new
+ * generations of the database. Each has a queue of jobs (core/job.h). The jobs are implemented in core/member/,
+ * which the simulator also runs. Results return to the core's event loop through a mailbox. If a job fails
+ * permanently, the process exits with a log line that names the file and the offset. */
 #ifndef SERVER_STORAGE_ENGINE_H
 #define SERVER_STORAGE_ENGINE_H
 

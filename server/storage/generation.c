@@ -1,3 +1,4 @@
+/* Builds a new database file from a Raft snapshot and installs it. */
 #include "server/storage/generation.h"
 
 #include "base/check.h"

@@ -1,7 +1,7 @@
-/* Generations of a member's store (architecture.md "generation"): an image that has arrived becomes an LMDB file beside
- * the one in use, checked while it is built and again when it is opened, and a state machine over it. Taking the old
- * one's name is the last step. At start the same is done for an image that the log says was taken over but whose store
- * did not get its name any more. */
+/* A generation is one instance of a member's database with its state machine. A received snapshot is converted to a
+ * new LMDB file next to the one in use. The file is verified while it is built and again when it is opened. The last
+ * step renames it over the old file. Startup repeats this for a snapshot that the WAL records as installed but whose
+ * file was not yet renamed. */
 #ifndef SERVER_STORAGE_GENERATION_H
 #define SERVER_STORAGE_GENERATION_H
 

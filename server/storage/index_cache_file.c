@@ -1,3 +1,4 @@
+/* Reads and writes the index cache file. */
 #include "server/storage/index_cache_file.h"
 
 #include "base/check.h"
@@ -94,7 +95,7 @@ void index_cache_file_trim(const char *snap_dir, const struct kv *kv)
 {
     char *path = path_of(snap_dir, "");
     if (!kv_index_cache_exists(kv) && deferred_unlink(path) == 0) {
-        log_info("the index that was left is not this store's; it is built anew");
+        log_info("the index cache does not match the database; rebuilding the index");
     }
     free(path);
 }
@@ -176,7 +177,7 @@ int index_cache_file_append(struct index_cache_file *file, const struct kv_cache
 {
     int error = keep(file, piece);
     if (error != 0) {
-        log_info("the index could not be saved for the next start, which takes longer", log_str("path", file->snap_dir),
+        log_info("failed to save the index cache; the next start will be slower", log_str("path", file->snap_dir),
                  log_str("error", strerror(error)));
         index_cache_file_close(file);
     }

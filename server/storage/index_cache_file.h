@@ -1,10 +1,10 @@
-/* The index on its way from one life of a member to the next start, in a file beside the store: made while it runs
- * (core/index_cache.c), and when it stops. Building it from the rows is most of a start's work; reading it in another thread,
- * while the rows are checked as ever, is a third of that.
+/* The index cache file, which is stored next to the database and speeds up the next start. It is written while the
+ * member runs (core/index_cache.c) and at shutdown. Rebuilding the index from the records takes most of the startup
+ * time. Loading the cache in another thread, while the records are verified as usual, takes a third of that.
  *
- * The file only saves time. It is used if, brought up to what the store has, it is what the rows make (kv/recovery/index_cache_load.h),
- * whatever happened to either meanwhile; so nobody has to keep the two together, and it is never synced. An older kedge
- * removes it, for its name begins like those of leftovers; an etcd removes it or passes over it. */
+ * The file is only an optimization. It is used only if, after catching up with the database, it matches the records
+ * (kv/recovery/index_cache_load.h). It therefore never has to be kept consistent with the database, and it is never
+ * synced. Its name has the prefix of temporary files: an older kedge removes it, and etcd removes or ignores it. */
 #ifndef SERVER_STORAGE_INDEX_CACHE_FILE_H
 #define SERVER_STORAGE_INDEX_CACHE_FILE_H
 

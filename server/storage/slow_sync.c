@@ -1,3 +1,4 @@
+/* Measures WAL syncs and warns about slow ones. */
 #include "server/storage/slow_sync.h"
 
 #include "base/log.h"
@@ -28,7 +29,7 @@ static void look(struct loop_timer *timer)
         return;
     }
     if (now - begun > SLOW_NS) {
-        log_warn("fdatasync has not come back; writes wait for this member's disk",
+        log_warn("fdatasync has not returned; writes are waiting for this member's disk",
                  log_duration("waits-for", now - begun));
     }
     slow_sync_expected(sync);

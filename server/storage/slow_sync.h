@@ -1,4 +1,4 @@
-/* Syncs of the write-ahead log that take long, told in etcd's words; and one that does not end, while it lasts. */
+/* Logs slow WAL syncs with etcd's message, and warns while a sync is hanging. */
 #ifndef SERVER_STORAGE_SLOW_SYNC_H
 #define SERVER_STORAGE_SLOW_SYNC_H
 

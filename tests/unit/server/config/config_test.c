@@ -118,16 +118,16 @@ static void test_bad_flags_are_refused_with_status_2_and_their_name(void **state
     (void)state;
     static char *const cases[][2] = {
         {"--nosuch=1", "flag provided but not defined: -nosuch\n"},
-        {"--max-wals=x", "invalid value \"x\" for flag -max-wals: parse error: it takes a whole number from 0\n"},
-        {"--max-wals=-1", "invalid value \"-1\" for flag -max-wals: parse error: it takes a whole number from 0\n"},
+        {"--max-wals=x", "invalid value \"x\" for flag -max-wals: parse error: expected a non-negative integer\n"},
+        {"--max-wals=-1", "invalid value \"-1\" for flag -max-wals: parse error: expected a non-negative integer\n"},
         {"--max-wals=99999999999999999999", "invalid value \"99999999999999999999\" for flag -max-wals: value out of"},
         {"--backend-batch-interval=5",
-         "invalid value \"5\" for flag -backend-batch-interval: parse error: it takes a time with its unit"},
-        {"--pre-vote=maybe", "invalid boolean value \"maybe\" for -pre-vote: parse error: it takes true or false\n"},
+         "invalid value \"5\" for flag -backend-batch-interval: parse error: expected a duration with a unit"},
+        {"--pre-vote=maybe", "invalid boolean value \"maybe\" for -pre-vote: parse error: expected true or false\n"},
         {"--listen-client-urls=foo", "invalid value \"foo\" for flag -listen-client-urls: URL scheme must be"},
-        {"--listen-client-urls=10.0.0.1:2379", "cannot contain colon: a URL begins with http://\n"},
+        {"--listen-client-urls=10.0.0.1:2379", "cannot contain colon: a URL needs a scheme such as http://\n"},
         {"--initial-cluster-state=x",
-         "invalid value \"x\" for flag -initial-cluster-state: invalid value: it takes new/existing\n"},
+         "invalid value \"x\" for flag -initial-cluster-state: invalid value: expected new/existing\n"},
         {"--max-concurrent-streams=4294967296", "for flag -max-concurrent-streams: strconv.ParseUint: parsing"},
         {"--feature-gates=x", "invalid value \"x\" for flag -feature-gates: missing bool value for x\n"},
         {"--feature-gates=No=true", "unrecognized feature gate: No\n"},
@@ -146,6 +146,7 @@ static void test_bad_flags_are_refused_with_status_2_and_their_name(void **state
 static void test_what_does_not_work_yet_is_refused_by_name(void **state)
 {
     (void)state;
+    assert_int_equal(LOAD("--io-threads=0"), CONFIG_SERVE);
     assert_int_equal(LOAD("--io-threads=2"), 1);
     assert_says("--io-threads 2: not supported by kedge yet");
     assert_int_equal(LOAD("--listen-client-urls=https://127.0.0.1:1", "--advertise-client-urls=https://a:1"), 1);
@@ -164,7 +165,7 @@ static void test_a_pair_may_be_made_by_the_member(void **state)
     assert_int_equal(LOAD("--peer-auto-tls", listen, advertise), 1);
     assert_says("TLS key/cert (--cert-file, --key-file) must be provided for client url https://127.0.0.1:1");
     assert_int_equal(LOAD("--listen-peer-urls=unixs://x"), 1);
-    assert_says("TLS over a socket file is for clients");
+    assert_says("TLS over a Unix socket is supported for clients only");
 }
 
 static void test_retention_is_hours_a_time_or_revisions(void **state)
@@ -382,9 +383,9 @@ static void test_mistakes_in_a_configuration_file_are_named(void **state)
         {"feature-gates: X=true", "unrecognized feature gate: X"},
         {"x: 1\na: b: c",
          "error converting YAML to JSON: yaml: line 2: mapping values are not allowed in this context"},
-        {"x: 1\na:\n\tb: 1", "\"advice\":\"line 3 begins with a tab: YAML takes blanks\""},
-        {"x: 1\na:\u00a02\nb: 1", "line 2 has a no-break space in place of a blank"},
-        {"```yaml\nname: a\n```", "line 1 is none of the configuration"},
+        {"x: 1\na:\n\tb: 1", "\"advice\":\"line 3 begins with a tab: indent YAML with spaces\""},
+        {"x: 1\na:\u00a02\nb: 1", "line 2 has a no-break space instead of a normal space"},
+        {"```yaml\nname: a\n```", "line 1 is a Markdown code fence"},
         {"x: 1\na: [", "yaml: line 2: did not find expected node content"},
         {"- a", "json: cannot unmarshal array into Go value of type embed.configYAML"},
         {"peer-transport-security:", "invalid peer-transport-security"},
@@ -461,7 +462,7 @@ static void test_bad_settings_are_refused_with_status_1(void **state)
         assert_says(cases[i][2]);
     }
     assert_int_equal(LOAD("--name", "=", "a"), 1);
-    assert_says("\\\"a\\\" is not a valid flag (no blank may stand around the = of a flag)");
+    assert_says("\\\"a\\\" is not a valid flag (do not put spaces around the = of a flag)");
 }
 
 static void test_variables_set_what_flags_leave_open(void **state)
@@ -505,6 +506,7 @@ static void test_version_and_help_end_the_program(void **state)
     assert_int_equal(LOAD("--version", "--nosuch"), 2);
     assert_int_equal(LOAD("-h"), 0);
     assert_int_equal(LOAD("--help"), 0);
+    assert_null(flags_find("io-threads", strlen("io-threads"))->section);
     for (size_t i = 0; i < flag_count; i++) {
         if (flag_table[i].section != NULL) {
             char line[128];

@@ -185,19 +185,19 @@ static void test_bad_options_are_told_with_what_would_be_right(void **state)
     static const struct {
         const char *options, *reason;
     } cases[] = {
-        {"wrong", "take simple or jwt"},
-        {"jwt", "take HS256"},
-        {"jwt,sign-method=none", "take HS256"},
-        {"jwt,sign-method", "write name=value"},
-        {"jwt,sign-method=RS256=x", "write name=value"},
-        {"jwt,sign-method=RS256,sign-method=RS256", "twice"},
-        {"jwt,sign-method=RS256", "it needs a key"},
+        {"wrong", "use simple or jwt"},
+        {"jwt", "use HS256"},
+        {"jwt,sign-method=none", "use HS256"},
+        {"jwt,sign-method", "expected name=value"},
+        {"jwt,sign-method=RS256=x", "expected name=value"},
+        {"jwt,sign-method=RS256,sign-method=RS256", "duplicate option"},
+        {"jwt,sign-method=RS256", "a key is required"},
         {"jwt,sign-method=HS256,pub-key=@/ed.pub", "priv-key=FILE"},
         {"jwt,sign-method=RS256,priv-key=@/absent", "No such file"},
-        {"jwt,sign-method=RS256,priv-key=@/ed.key", "no private key of the type RSA"},
-        {"jwt,sign-method=EdDSA,priv-key=@/ed.pub", "no private key of the type ED25519"},
-        {"jwt,sign-method=ES256,priv-key=@/p521.key", "curve of 521 bits"},
-        {"jwt,sign-method=EdDSA,priv-key=@/ed.key,pub-key=@/other.pub", "not of one pair"},
+        {"jwt,sign-method=RS256,priv-key=@/ed.key", "no private key of type RSA"},
+        {"jwt,sign-method=EdDSA,priv-key=@/ed.pub", "no private key of type ED25519"},
+        {"jwt,sign-method=ES256,priv-key=@/p521.key", "521-bit curve"},
+        {"jwt,sign-method=EdDSA,priv-key=@/ed.key,pub-key=@/other.pub", "not a key pair"},
         {"jwt,sign-method=EdDSA,priv-key=@/ed.key,ttl=soon", "invalid duration"},
     };
     struct bed bed;
