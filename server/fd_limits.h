@@ -4,17 +4,18 @@
 
 #include <stddef.h>
 
-/* The soft limit becomes the hard one, as Go's runtime does it for etcd: systemd gives 1,024 and 524,288. The soft one
- * is for programs that use select(), which this one does not. Whoever starts other programs gives it back to them. */
+/* Raises the soft limit to the hard limit, as Go's runtime does for etcd (systemd sets 1,024 and 524,288). The soft
+ * limit protects programs that use select(), which kedge does not. Restore it before starting another program. */
 void fd_limits_raise(void);
 
-/* Of all ports together. The rest is kept for the member's own files and the connections that it dials: without them
- * the next segment or checkpoint would end it, so whoever reaches a port could. Ends the process if there are too
- * few. */
+/* The connection limit of all listeners together. The remaining descriptors are reserved for the member's files and
+ * outgoing connections. Otherwise any client could crash the member by making the next WAL segment or checkpoint
+ * fail. Exits if the limit is too low. */
 size_t fd_limits_for_connections(void);
-/* Of one port for clients, as many as etcd lets in (limits.tsv). */
+/* The connection limit of one client listener, the same as etcd's (limits.tsv). */
 size_t fd_limits_for_clients(void);
-/* Of one of so many ports for members and metrics: enough for any cluster, and together too few to lock clients out. */
+/* The connection limit of one of `ports` peer and metrics listeners: enough for any cluster, but too low to lock
+ * clients out. */
 size_t fd_limits_for_http(size_t ports);
 
 #endif

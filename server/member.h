@@ -12,19 +12,18 @@ struct member {
     struct config *config;
     struct arena arena; /* paths */
     const char *member_dir, *snap_dir, *wal_dir, *db_path;
-    const char
-        *store_path; /* of the store in use: db_path, unless etcd is to read that (server/migrate/etcd_readable.h) */
+    const char *store_path; /* the live database: db_path, except with --etcd-readable */
     uint64_t id, cluster_id;
     struct engine engine;
     struct generation_config generation;
     struct kv_rows *rows; /* between the opening of the store and that of kv */
     struct kv *kv;
     struct watch_hub *hub;
-    struct traffic *traffic; /* outlives the generations that count in it */
+    struct traffic *traffic; /* shared by all generations, and outlives them */
     struct core *core;
     struct loop *loop;
     struct auth_signer *signer; /* --auth-token; NULL = tokens are simple ones */
-    /* A member that joins at this start: who is there already (peer_add_remote); otherwise none. */
+    /* The existing members, if this member joins at this start (peer_add_remote); otherwise none. */
     const struct kv_member *remotes;
     size_t remote_count;
     /* while it starts */
@@ -33,20 +32,19 @@ struct member {
     struct wal_contents contents;
 };
 
-/* Opens or creates the directory and starts the member on the loop. Whatever is wrong ends the process with a log line
- * that says what and where; nothing is overwritten then. */
+/* Opens or creates the data directory and starts the member on the loop. On any error, logs the cause and the path
+ * and exits without overwriting anything. */
 void member_start(struct member *member, struct config *config, struct loop *loop);
 /* After core_stopped. */
 void member_stop(struct member *member);
 
-/* Opens the store, or makes an empty one; from then on the directory is this process's alone. */
+/* Opens the database, or creates an empty one. This locks the data directory. */
 void member_open_store(struct member *member);
 
-/* Ends the process if this program cannot be a member of the cluster that the store belongs to, which is of a later
- * version. */
+/* Exits if the database belongs to a cluster whose version is too new for this binary. */
 void member_check_serves(const struct kv *kv);
 
-/* The wall clock in milliseconds since 1970: the core only takes request ids from it. */
+/* The wall clock in milliseconds since the Unix epoch. The core uses it only for request IDs. */
 int64_t member_wall_ms(void);
 
 #endif

@@ -5,15 +5,15 @@
 
 #include <stdbool.h>
 
-/* The start begins. systemd ends a unit that isn't ready after 90 s, and a large store takes longer to convert: while
- * the start goes on, it is asked for more time each second. */
+/* Call when startup begins. systemd stops a unit that is not ready after 90 s, and converting a large database takes
+ * longer, so the timeout is extended every second during startup. */
 void notify_begin(void);
-/* Does the start still go on (true, as after notify_begin), or does it wait for others to form a quorum? That is not
- * extended: etcd's would be ended too, and started again. */
+/* True while startup is making progress (as after notify_begin), false while it waits for a quorum. The timeout is
+ * not extended during that wait: systemd would restart etcd too. */
 void notify_busy(bool busy);
 void notify_ready(void);
 void notify_stopping(void);
-/* Before the process ends: what was told is out, or nobody has taken it for a second. */
+/* Call before exiting. Waits up to a second for pending notifications to be sent. */
 void notify_end(void);
 
 #endif

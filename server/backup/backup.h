@@ -21,7 +21,7 @@ struct backup_thread {
 
 void backup_thread_start(struct backup_thread *thread, struct loop *loop);
 void backup_thread_post(struct backup_thread *thread, struct backup_job *job);
-/* False if the thread hangs: it is left alone then, and ends with the process. */
+/* Returns false if the thread hangs. It is then abandoned until the process exits. */
 bool backup_thread_stop(struct backup_thread *thread);
 
 struct backup {
@@ -36,14 +36,14 @@ struct backup {
 
     struct loop_timer room_timer;
     struct loop_work room_work;
-    bool has_room; /* the pool thread's while the work is out */
+    bool has_room; /* owned by the pool thread while the job runs */
 
     struct metrics_source metrics;
 };
 
 /* After peers_start and services_register. */
 void backup_start(struct backup *backup, struct member *member, struct services *services);
-/* The loop continues, but no backup starts any more and the current one is aborted. */
+/* Aborts the current backup and starts no more. The event loop continues. */
 void backup_give_up(struct backup *backup);
 /* The loop has ended. */
 void backup_stop(struct backup *backup);

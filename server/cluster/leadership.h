@@ -19,10 +19,11 @@ struct leadership {
 };
 
 void leadership_init(struct leadership *leadership, struct peers *peers);
-/* After a turn of the core: says what has changed. */
+/* Logs what changed in the last iteration of the core. */
 void leadership_log(struct leadership *leadership);
-/* A leader of several voters hands over to the one it has reached for the longest, and waits for that, at most the
- * request timeout (limits.tsv "leader transfer timeout at shutdown"). left comes in any case, maybe at once. */
+/* If this member leads several voters, transfers leadership to the one that has been connected longest. Waits at
+ * most the request timeout (limits.tsv "leader transfer timeout at shutdown"). left is always called, possibly at
+ * once. */
 void leadership_leave(struct leadership *leadership, void (*left)(void *owner), void *owner);
 
 #endif

@@ -13,26 +13,26 @@ struct peers {
     struct peer_transport *transport;
     uint64_t *known; /* members that the transport was given, ascending */
     size_t known_count;
-    uint64_t *leaving; /* members that were removed and are still spoken to */
+    uint64_t *leaving; /* removed members that still get messages */
     size_t leaving_count;
     struct loop_timer farewell; /* their end */
-    struct loop_timer advance;  /* looks whether others are reached, soon after the start */
+    struct loop_timer advance;  /* checks soon after startup whether peers are reachable */
     unsigned advance_tries;
     void (*removed)(void *owner);
     void *owner;
     bool removal_told;
-    struct list images;                              /* of image_out.node: on their way to others */
-    struct histogram image_syncs, snapshot_receives; /* of images that came: synced; from the first byte to the name */
-    uint64_t lacking_since_ms; /* the leader speaks of entries that the log lacks; 0 = it does not */
+    struct list images;                              /* of image_out.node: snapshots being sent */
+    struct histogram image_syncs, snapshot_receives; /* received snapshots: sync time; total time */
+    uint64_t lacking_since_ms; /* the leader refers to entries that the log lacks; 0 = it does not */
 };
 
-/* After member_start. removed: this member is no member any more, it stops for good (once). */
+/* Call after member_start. removed is called once if this member is removed from the cluster. */
 void peers_start(struct peers *peers, struct member *member, void (*removed)(void *owner), void *owner);
-/* After core_stopped. One more turn of the loop frees the connections. */
+/* Call after core_stopped. The next event loop iteration frees the connections. */
 void peers_stop(struct peers *peers);
 
-/* The member that this one reaches without interruption for the longest, among voters; 0 = none (limits.tsv "leader
- * transfer timeout at shutdown"). */
+/* The voter that has been connected longest without interruption; 0 = none (limits.tsv "leader transfer timeout at
+ * shutdown"). */
 uint64_t peers_longest_connected(const struct peers *peers);
 
 #endif

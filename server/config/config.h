@@ -21,21 +21,21 @@ struct config_member {
     struct url_list peer_urls;
 };
 
-/* Certificates of one side, clients' or members'. File names: "" = none. */
+/* TLS settings for clients or for peers. An empty file name means none. */
 struct config_tls {
     const char *cert_file, *key_file;               /* the server's pair */
-    const char *client_cert_file, *client_key_file; /* shown when this member calls; "" = the server's */
+    const char *client_cert_file, *client_key_file; /* for outgoing connections; "" = the server's */
     const char *trusted_ca_file, *crl_file;
     bool cert_auth;
     struct string_list allowed_hostname, allowed_cn; /* count 0 = all */
     bool skip_san_verification;
-    bool automatic; /* the member makes its pair, and believes whoever calls or is called */
+    bool automatic; /* auto TLS: self-signed, and the other side is not verified */
 };
 
-/* Where a member without data finds out who the others are, if not in --initial-cluster: flags --discovery-NAME. */
+/* The --discovery-* flags: how a new member finds its peers without --initial-cluster. */
 struct config_discovery {
-    const char *srv, *srv_name; /* the domain of DNS, and what distinguishes several clusters in it; "" = not asked */
-    const char *token;          /* names the new cluster in another one, that of these endpoints */
+    const char *srv, *srv_name; /* DNS domain and service name suffix; "" = no DNS discovery */
+    const char *token;          /* identifies the new cluster in the discovery service */
     struct string_list endpoints;
     int64_t dial_timeout_ns, request_timeout_ns, keepalive_time_ns, keepalive_timeout_ns;
     bool insecure_transport, skip_verify;
@@ -54,7 +54,7 @@ struct config {
     uint64_t snapshot_count, snapshot_catchup_entries;
     uint64_t heartbeat_interval_ms, election_timeout_ms;
     struct url_list listen_peer_urls, listen_client_urls, listen_metrics_urls; /* http or https, host is an address */
-    struct url_list listen_client_http_urls; /* none: those of clients serve HTTP too */
+    struct url_list listen_client_http_urls; /* empty: the client URLs also serve HTTP */
     uint64_t max_snapshots, max_wals;        /* files kept, 0 = all */
     int64_t quota_backend_bytes;             /* > 0, or negative: no quota */
     int64_t backend_batch_interval_ns;
@@ -67,7 +67,7 @@ struct config {
     const char *initial_cluster;           /* the text, for logs */
     struct config_member *initial_members; /* the same, parsed; sorted by name */
     size_t initial_member_count;
-    const char *initial_cluster_state; /* "new" or "existing": of interest only where no data is there yet */
+    const char *initial_cluster_state; /* "new" or "existing"; ignored once there is data */
     const char *initial_cluster_token;
     struct config_discovery discovery;
     bool strict_reconfig_check, pre_vote, initial_election_tick_advance;
@@ -114,15 +114,15 @@ struct config {
     } tracing;
 
     /* kedge's own */
-    uint64_t io_threads; /* 0 = all connections on the core's loop */
+    uint64_t io_threads; /* only 0 is supported */
     const char *etcd_readable_when;
-    bool etcd_readable;                 /* what follows from it (server/migrate/etcd_readable.h) */
-    bool migrate_disable_auth;          /* at the conversion of etcd's store (server/migrate/convert.h) */
+    bool etcd_readable;                 /* the effective value (server/migrate/etcd_readable.h) */
+    bool migrate_disable_auth;          /* see server/migrate/convert.h */
     uint64_t backend_map_bytes;         /* address space for LMDB's map; 0 = as much as is useful */
-    uint64_t backend_check_first_bytes; /* a larger store may be checked behind the start */
+    uint64_t backend_check_first_bytes; /* a larger database may be verified after startup */
 
     const char *backup_schedule, *backup_dir, *backup_keep, *backup_compress,
-        *backup_encrypt; /* checked: snapshot/backup_*.h */
+        *backup_encrypt; /* validated by snapshot/backup/ */
     const char *backup_credentials;
     int64_t backup_log_ns; /* 0 = the log is not archived */
     const char *backup_log_hold;
@@ -137,15 +137,14 @@ struct config {
     bool print_version;
 };
 
-/* Reads argv and the environment (variables ETCD_<FLAG>, for kedge's own flags KEDGE_<FLAG>), checks everything, and
- * sets up the log. Returns CONFIG_SERVE, or the exit status that the program should end with: what there was to say
- * (usage, version, an error that names the flag) has then been said. etcd's statuses: 2 for a bad flag, 1 for a bad
- * setting. */
+/* Reads argv and the environment (ETCD_<FLAG>, or KEDGE_<FLAG> for kedge's own flags), validates everything and sets
+ * up logging. Returns CONFIG_SERVE, or the exit status after printing the usage, the version or an error. As in
+ * etcd, the status is 2 for a bad flag and 1 for a bad setting. */
 #define CONFIG_SERVE (-1)
 int config_load(struct config *c, int argc, char **argv, char **env);
 void config_free(struct config *c);
 
-/* config_tls.c: NULL, or what is wrong with certificates' flags. Warns of those that have no effect. */
+/* config_tls.c: validates the TLS flags and warns about those that have no effect. Returns NULL or the error. */
 const char *config_check_tls(struct config *c);
 
 /* --- the initial cluster: of meaning only for a member without data ----------------------------------------------- */
@@ -153,23 +152,25 @@ const char *config_check_tls(struct config *c);
 /* --initial-cluster's text into initial_members (config_load does it). NULL, or the error. */
 const char *config_parse_members(struct config *c);
 
-/* NULL, or why --discovery-NAME can't be as they are. With them there is no default of --initial-cluster. */
+/* Validates the --discovery-* flags. With them, --initial-cluster has no default. Returns NULL or the error. */
 const char *config_check_discovery(struct config *c);
 
-/* NULL, or why a member cannot begin with this configuration (etcd's words, in the config's arena): the own name is not
- * in --initial-cluster, a URL is there twice, or (state "new") the own URLs are not those advertised. Names may be
- * resolved, for up to 30 s. */
+/* Returns NULL, or etcd's error (in the config's arena) if the member cannot bootstrap: its name is not in
+ * --initial-cluster, a URL is duplicated, or (state "new") its URLs differ from the advertised ones. May spend up to
+ * 30 s resolving host names. */
 const char *config_check_bootstrap(struct config *c);
 
-/* The peer URLs of the own name in --initial-cluster, or NULL. */
+/* This member's entry in --initial-cluster, or NULL. */
 const struct config_member *config_self(const struct config *c);
-/* Did two members get the same name? NULL, or advice: this one's has addresses that it doesn't advertise. */
+/* Detects two members with the same name: this member's name has URLs that it does not advertise. Returns NULL or
+ * advice. */
 const char *config_twin(struct config *c);
 
-/* "m1=http://a:1,m2=http://b:1": what etcd prints of these members. */
+/* Formats the members as etcd does: "m1=http://a:1,m2=http://b:1". */
 const char *config_members_text(struct arena *arena, const struct config_member *members, size_t count);
 
-/* Are the two the same URLs, if need be after resolving their hosts (tried for timeout_s seconds)? NULL, or why not. */
+/* Compares two URL lists, resolving their hosts for up to timeout_s seconds if needed. Returns NULL if they are
+ * equal, otherwise the error. */
 const char *config_same_urls(struct arena *arena, const struct url_list *a, const struct url_list *b,
                              unsigned timeout_s);
 

@@ -6,7 +6,7 @@
 #include "base/arena.h"
 
 enum gate {
-    GATE_ALL_ALPHA, /* these two switch the gates of their stage that nobody has named */
+    GATE_ALL_ALPHA, /* these two set all gates of their stage that are not set explicitly */
     GATE_ALL_BETA,
     GATE_COMPACT_HASH_CHECK,
     GATE_FAST_LEASE_KEEP_ALIVE,
@@ -29,11 +29,11 @@ struct gate_info {
 extern const struct gate_info gates_table[GATE_COUNT];
 
 struct gates {
-    bool named[GATE_COUNT]; /* by somebody, or by a stage's switch */
+    bool named[GATE_COUNT]; /* set explicitly, or by AllAlpha or AllBeta */
     bool on[GATE_COUNT];
 };
 
-/* Adds what a text says ("Name=bool,..."; the last of a name wins) to what was said before. NULL, or etcd's error. */
+/* Applies "Name=bool,..." on top of the earlier settings. The last value wins. Returns NULL or etcd's error. */
 const char *gates_add(struct arena *arena, struct gates *gates, const char *text);
 bool gates_on(const struct gates *gates, enum gate gate);
 

@@ -16,17 +16,17 @@ enum flag_type {
     FLAG_DURATION,
     FLAG_URLS,    /* URLs separated by commas; empty = none */
     FLAG_ORIGINS, /* the same, "*" allowed */
-    FLAG_STRINGS, /* texts separated by commas */
+    FLAG_STRINGS, /* strings separated by commas */
     FLAG_ENUM,    /* one of `allowed` */
     FLAG_ENUMS,   /* some of `allowed` */
     FLAG_GATES,   /* Name=bool,... */
-    FLAG_IGNORED, /* takes anything, like a bool without meaning */
+    FLAG_IGNORED, /* parsed like a bool, but accepts and ignores any value */
 };
 
 enum flag_state {
     FLAG_WORKS,
     FLAG_MUTE, /* accepted without effect, as in etcd */
-    FLAG_MOOT, /* the same, and etcd's has one: help says why there is none here */
+    FLAG_MOOT, /* has an effect in etcd but not in kedge; the help says why */
     FLAG_OWN,  /* not etcd's: its variable begins with KEDGE_ */
 };
 
@@ -48,32 +48,32 @@ extern const size_t flag_count;
 const struct flag_info *flags_find(const char *name, size_t len);
 /* The part of a flag's value that is a password; NULL = none of it. */
 char *flags_secret(const char *name, size_t len, char *value);
-/* In place of passwords stand stars: whoever lists processes, or asks for /debug/vars, reads the arguments. */
+/* Overwrites passwords with asterisks, because the arguments are visible in the process list and in /debug/vars. */
 void flags_hide_secrets(int argc, char **argv);
 /* "ETCD_LISTEN_CLIENT_URLS" */
 const char *flags_variable(struct arena *arena, const struct flag_info *flag);
 
-extern const char FLAG_UNSUPPORTED[]; /* what is wrong with a good value that does not work yet */
+extern const char FLAG_UNSUPPORTED[]; /* the error for a valid value that is not supported yet */
 
 /* Stores the flag's value in the config. NULL, or what is wrong with it (package flag's or etcd's text). */
 const char *flags_set(struct config *c, const struct flag_info *flag, const char *text);
-/* Gives every field its flag's default; own false = but for those of kedge's own flags. */
+/* Resets every field to its flag's default. If own is false, kedge's own flags are skipped. */
 void flags_set_defaults(struct config *c, bool own);
 
 /* Which flags argv set, by their place in the table. */
 struct flags_given {
     bool *set; /* flag_count long, in the config's arena */
     bool help;
-    bool file;                    /* a configuration file counts in place of etcd's flags and variables */
+    bool file;                    /* a configuration file replaces etcd's flags and variables */
     struct string_list old;       /* warnings about former names */
     const char *maybe_encryption; /* the first setting that must not be ignored if backups are in plain text */
     bool empty_encryption;        /* --backup-encrypt was set to "" somewhere */
 };
 
-/* "experimental-NAME", as flags were called until etcd 3.6: the flag that it is now, and in *prefix what its value has
- * before it ("CompactHashCheck=" of --feature-gates). NULL = there was none such. */
+/* Looks up an "experimental-NAME" flag of etcd 3.6. Returns the current flag, or NULL. *prefix is set to the text to
+ * put before its value (such as "CompactHashCheck=" for --feature-gates). */
 const struct flag_info *flags_find_old(const char *name, size_t len, const char **prefix);
-/* Gives it a value and notes the warning. NULL, or the error as flags_set has it. */
+/* Sets a flag by its old name and records a warning. Returns NULL or the error, like flags_set. */
 const char *flags_set_old(struct config *c, struct flags_given *given, const char *name, const char *value);
 
 /* Go's flag syntax: -name value, --name=value, a bool needs "=". 0; 2 after a message on stderr; 1 for an argument that
@@ -91,7 +91,7 @@ const char *flags_from_environment(struct config *c, char **env, struct flags_gi
 /* Takes a configuration file (YAML or JSON, as etcd 3.7.1 reads it) in place of etcd's flags and variables. kedge's own
  * flags count as they were given, or else as the file has them. NULL, or the error. */
 const char *flags_from_file(struct config *c, const char *path, struct flags_given *given);
-/* The same of a file's text; path is for the log, which names it and the line of a mistake. */
+/* Like flags_from_file, for the file's contents. path is used only in log messages. */
 const char *flags_from_text(struct config *c, const char *path, struct bytes text, struct flags_given *given);
 /* --config-file, or its variable; "" = neither. */
 const char *flags_file(const struct config *c, char **env);

@@ -21,11 +21,11 @@ struct yaml_file {
     struct yaml_value root; /* YAML_NULL of an empty file */
 };
 
-/* NULL, or the error, which names the line. yaml_close after success alone. */
+/* Returns NULL, or an error with the line number. Call yaml_close only after success. */
 const char *yaml_parse(struct yaml_file *file, struct arena *arena, struct bytes text);
 void yaml_close(struct yaml_file *file);
 
-/* The places of a map or a list, from 0; false = there are no more. key NULL for a list. */
+/* Gets an item of a map or a list by its index, from 0. Returns false past the end. key is NULL for a list. */
 bool yaml_item(struct yaml_file *file, const struct yaml_value *of, size_t place, const char **key,
                struct yaml_value *out);
 

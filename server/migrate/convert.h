@@ -28,18 +28,18 @@
 
 struct convert_config {
     const char *snap_dir, *db_path; /* DIR/member/snap, and db in it */
-    const char *store_path; /* what step 7 names the new store: db_path, but for server/migrate/etcd_readable.h */
+    const char *store_path;         /* the target of step 7: db_path, except with --etcd-readable */
     const char *wal_dir;
-    /* --migrate-disable-auth: if authentication is enabled, it is switched off in the new store, as `auth disable` does;
-     * for a member alone that was stopped in order. */
+    /* --migrate-disable-auth: disables authentication in the new database, as `auth disable` does. Only for a
+     * one-member cluster that was shut down cleanly. */
     bool disable_auth;
 };
 
-/* Is there a database of etcd's under this path? Absent and unreadable ones are not: whoever opens them says why. */
+/* Is the file an etcd database? False if it is missing or unreadable; the code that opens it reports that. */
 bool convert_is_needed(const char *db_path);
 
-/* Converts; progress goes to the log. `log` is what the write-ahead log holds. 0, or an error with a heap text in
- * *reason that says what is wrong and what would be right; then the directory is as it was. */
+/* Converts the database and logs progress. `log` is the contents of the WAL. Returns 0, or an error with the cause
+ * and the fix in *reason (heap-allocated). On error, the directory is unchanged. */
 int convert_store(const struct convert_config *config, const struct wal_contents *log, char **reason);
 
 #endif

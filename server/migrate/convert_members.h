@@ -7,8 +7,8 @@
 #include "kv/backend/backend.h"
 #include "raft/wal/wal.h"
 
-/* `index`: the last entry that the store has. `log`: what stands in wal_dir; it reaches to that entry, and its
- * checkpoint is not above. 0, or ERR_INVALID, or what reading failed with, and then a heap text in *reason. */
+/* `index` is the database's last applied entry. `log` is the contents of wal_dir; it must include that entry, and
+ * its checkpoint must not be later. Returns 0, or ERR_INVALID or a read error with a heap-allocated *reason. */
 int convert_members_check(struct backend_read *store, uint64_t index, const struct wal_contents *log,
                           const char *wal_dir, char **reason);
 

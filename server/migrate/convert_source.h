@@ -7,7 +7,7 @@
 struct convert_source {
     bool auth_enabled;
     char cluster_version[32]; /* "" = none decided yet */
-    /* An etcd that ended before its first commit: no rows, no position. Its log has everything. */
+    /* etcd exited before its first commit: there are no records and no position. The WAL has everything. */
     bool is_fresh;
 };
 

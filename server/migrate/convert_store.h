@@ -15,14 +15,14 @@ struct convert_store_config {
 struct convert_position {
     uint64_t index, term;
     uint64_t rows;    /* of table key */
-    char version[32]; /* of the storage: "3.5.0" where none is said, as etcd takes it */
+    char version[32]; /* storage version; "3.5.0" if absent, as etcd assumes */
 };
 
-/* Opens the store, which walks all of it, checks it against the log, changes what is to be changed, durably, and closes
- * it. 0, or an error with a heap text in *reason. */
+/* Opens and verifies the database, checks it against the WAL, commits the requested changes durably and closes it.
+ * Returns 0, or an error with a heap-allocated *reason. */
 int convert_store_finish(const struct convert_store_config *config, struct convert_position *out, char **reason);
 
-/* A store without anything but these rows, durable: for an etcd that had committed nothing yet. */
+/* Durably creates a database that has only these records, for an etcd that had not committed anything. */
 int convert_store_make_empty(const struct convert_store_config *config, struct backend_op *rows, size_t count,
                              char **reason);
 

@@ -21,17 +21,17 @@ struct readable {
     struct loop_timer timer;
     struct core_view view;
     struct etcd_readable_file file;
-    uint64_t log_bytes; /* the log had written so many when the last image was made */
+    uint64_t log_bytes; /* WAL bytes written when the last snapshot was made */
     uint64_t rest_ms;   /* until the next look */
 };
 
-/* Before the store is opened: one that has the name `db` gets its other name too. Ends the process if that fails. */
+/* Call before opening the database. If `db` is in kedge's format, links it to the live name. Exits on failure. */
 void etcd_readable_adopt(const struct member *member);
 
 void etcd_readable_init(struct readable *r, struct member *member);
-/* The member has published itself. The first image is made at once: nobody knows how old the one is that is there. */
+/* Call once the member has published itself. Refreshes `db` immediately, because its age is unknown. */
 void etcd_readable_begin(struct readable *r);
-/* After core_stopped: `db` gets all that the store has, as it has when an etcd stopped in order. */
+/* Call after core_stopped. Brings `db` fully up to date, as after a clean shutdown of etcd. */
 void etcd_readable_end(struct readable *r);
 
 #endif

@@ -11,13 +11,13 @@
 #define READABLE_STORE "tmp.store"
 
 struct etcd_readable_file {
-    uint64_t index, bytes; /* of the last image that this process has made; 0 = none */
+    uint64_t index, bytes; /* of the last snapshot that this process wrote; 0 = none */
     int failed;            /* after ERR_IO: the errno */
-    bool ending;           /* the owner's to set: no log waits for the disk any more */
+    bool ending;           /* set by the owner: no WAL write is waiting for the disk any more */
 
     /* private */
     const struct generation_config *config;
-    int held; /* that image, locked as etcd locks it, until the process ends */
+    int held; /* that snapshot, locked as etcd locks it until the process exits */
     struct {
         struct snapshot_export *export;
         struct buffer piece;
@@ -32,7 +32,7 @@ void etcd_readable_file_init(struct etcd_readable_file *file, const struct gener
 void etcd_readable_file_begin(struct etcd_readable_file *file, struct backend_read *view, uint64_t index);
 /* SNAPSHOT_MORE, SNAPSHOT_DONE, ERR_IO or ERR_CORRUPT_DATA. */
 int etcd_readable_file_step(struct etcd_readable_file *file);
-/* However it ended; half an image goes. Harmless if none was begun. */
+/* Cleans up, and removes an incomplete snapshot. Safe to call if none was started. */
 void etcd_readable_file_end(struct etcd_readable_file *file);
 
 #endif

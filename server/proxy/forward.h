@@ -15,7 +15,7 @@
 struct forward {
     struct members *members;
     struct bytes prefix;             /* --namespace; empty = none */
-    const struct registry *registry; /* whom MemberList tells of in place of the members */
+    const struct registry *registry; /* supplies the MemberList response instead of the cluster */
     struct ordering ordering;
     size_t max_send_bytes;     /* longest request */
     struct call_route *routes; /* the proxy's own */

@@ -7,7 +7,7 @@
 #include "grpc/client/client.h"
 
 struct members {
-    struct client *client; /* for new calls: another one when the cluster has other members */
+    struct client *client; /* for new calls; replaced when the membership changes */
     struct loop *loop;
     struct client_options options; /* what it points to lives as long */
     uint64_t interval_ms;
@@ -16,7 +16,7 @@ struct members {
 };
 
 void members_open(struct members *members, struct loop *loop, const struct client_options *options);
-/* Asks the cluster for its members now and then. */
+/* Refreshes the endpoints periodically from the cluster's member list. */
 void members_follow(struct members *members, uint64_t interval_ms);
 
 #endif

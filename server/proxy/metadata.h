@@ -6,7 +6,7 @@
 #include "grpc/client/client.h"
 
 #define METADATA_MAX 8
-/* All that members ask for; of these, what they judge by who may do it. Return how many. */
+/* All metadata that the members use, or only the part that identifies the client. Both return the count. */
 size_t metadata_of(const struct call *call, struct client_metadata out[METADATA_MAX]);
 size_t metadata_identity(const struct call *call, struct client_metadata out[METADATA_MAX]);
 

@@ -10,13 +10,13 @@
 /* Zeroed = it is off. */
 struct ordering {
     bool on;
-    int64_t newest; /* revision that an answer had */
+    int64_t newest; /* highest revision seen in a response */
 };
 
-/* Notes the answer to a range or a txn. False: it is older than one before, and the request was changed so that another answer to
- * it will not be. */
+/* Records the response to a range or a txn. Returns false if it is older than an earlier response; the request has
+ * then been made linearizable and must be retried. */
 bool ordering_take(struct ordering *ordering, const struct call *call, ProtobufCMessage *request, struct bytes answer);
-/* A stream of rows can't be taken back: it is a linearizable one from the beginning. */
+/* A streamed range cannot be retried, so it is linearizable from the start. */
 void ordering_prepare(const struct ordering *ordering, const struct call *call, ProtobufCMessage *request);
 
 #endif

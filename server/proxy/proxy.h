@@ -8,15 +8,15 @@
 
 extern const struct cli_program proxy_commands;
 
-/* Is this command line one of theirs, and not a member's? */
+/* Is this a gateway or grpc-proxy command line? */
 bool proxy_is_meant(int argc, char **argv);
 
 cli_run proxy_run_gateway, proxy_run_grpc;
 
-/* Of a flag with several texts, NULL-terminated, also where there is none. */
+/* The values of a list flag, NULL-terminated even if there are none. */
 const char *const *proxy_texts(const struct cli_call *call, const char *flag);
-/* The servers of --discovery-srv and its like, or of --endpoints. ca_file: with one, only members with TLS are taken from DNS. 0, or the
- * exit status after a message. */
+/* Finds the servers through --discovery-srv or --endpoints. If ca_file is set, only TLS endpoints are accepted from
+ * DNS. Returns 0, or the exit status after logging an error. */
 int proxy_find_servers(struct cli_call *call, const char *ca_file, struct srv_clients *out);
 /* "http://10.0.0.1:2379", "[::1]:2379", "host:2379": false if there is no port. */
 bool proxy_read_address(struct arena *arena, const char *text, const char **host, uint16_t *port);

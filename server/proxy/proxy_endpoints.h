@@ -16,7 +16,7 @@ struct tls;
 struct proxy_pages {
     struct members *members;
     struct srv_record measured; /* whose metrics */
-    struct tls *tls;            /* what it is asked over; NULL = plain text */
+    struct tls *tls;            /* TLS for the request to the member; NULL = plain text */
     struct metrics_endpoint own;
 };
 

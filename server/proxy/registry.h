@@ -11,7 +11,7 @@
 /* Zeroed, then filled in down to ttl_s. */
 struct registry {
     struct members *members;
-    const char *advertised; /* "" = clients are told of the members themselves */
+    const char *advertised; /* "" = clients get the cluster's member list */
     const char *prefix;     /* with --namespace before it; "" = none */
     int64_t ttl_s;
     int step;
@@ -22,7 +22,7 @@ struct registry {
 
 /* Registers, if there is a prefix, and stays registered. */
 void registry_begin(struct registry *registry);
-/* Answers MemberList, if the proxies are to be told of. */
+/* Responds to MemberList with the registered proxies, if so configured. */
 void registry_list(const struct registry *registry, struct call *call);
 
 #endif

@@ -34,7 +34,7 @@ struct relay {
 /* As listener_open. */
 int relay_open(struct relay *relay, const char *host, int port, char *reason, size_t reason_size);
 
-/* Whose turn it is; NULL = all are down. dice: any random number. */
+/* Picks the next server; NULL = all are down. dice is any random number. */
 struct relay_server *relay_pick(struct relay *relay, uint64_t dice);
 
 #endif

@@ -19,9 +19,9 @@
 struct watches {
     struct members *members;
     struct bytes prefix; /* --namespace; empty = none */
-    struct keymap kinds; /* of struct kind: what is equal */
+    struct keymap kinds; /* of struct kind: groups of identical watches */
     size_t watchers, upstreams;
-    uint64_t shared; /* events' messages that a member did not have to send */
+    uint64_t shared; /* event messages that coalescing saved the members */
     struct metrics_source source;
 };
 

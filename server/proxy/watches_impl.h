@@ -7,7 +7,7 @@
 #include "kv/rpc.pb-c.h"
 #include "server/proxy/watches.h"
 
-/* What a member is asked for, short of where it begins and of previous pairs; and who asks. */
+/* What makes watches identical: the request, without its start revision and prev_kv, and the client's identity. */
 struct kind {
     struct keymap_node node;
     struct arena arena;
@@ -26,11 +26,11 @@ struct upstream {
     struct loop_timer timer; /* until it is asked for */
     struct loop_later freeing;
     Etcdserverpb__ResponseHeader header; /* the last one */
-    int64_t next;                        /* all events of lower revisions were told here */
+    int64_t next;                        /* all events before this revision have been delivered */
     bool prev_kv;
     bool begun;  /* the member has taken it */
     bool inside; /* more fragments of the last message follow */
-    bool held;   /* its only client has no room */
+    bool held;   /* paused: its only client's buffer is full */
     bool closing;
 };
 
@@ -41,7 +41,7 @@ struct viewer {
     struct list watchers; /* of watcher.mine */
     int64_t next_id;
     bool numbered;                         /* the client has chosen an id itself */
-    Etcdserverpb__ResponseHeader header;   /* the last one that the client was told */
+    Etcdserverpb__ResponseHeader header;   /* the last header sent to the client */
     size_t asked;                          /* watchers whose progress is awaited */
     Etcdserverpb__ResponseHeader progress; /* the lowest so far */
 };
@@ -50,21 +50,21 @@ struct viewer {
 struct watcher {
     struct list mine, among;
     struct viewer *viewer;
-    struct upstream *upstream; /* NULL: the member has ended it */
+    struct upstream *upstream; /* NULL: the member has cancelled the watch */
     int64_t id;
-    int64_t next; /* where it goes on; before it has begun as the client asked: 0 = from now on */
+    int64_t next; /* next revision; until created, as the client requested (0 = now) */
     bool begun, progress, prev_kv;
     bool asked; /* how far it is */
 };
 
 /* --- watches.c ---------------------------------------------------------------------------------------------------- */
-/* The answer with this watcher's id; events: encoded ones in place of the answer's own, or NULL. */
+/* Sends the response with this watcher's ID. events, if not NULL, are encoded events that replace the response's. */
 void viewer_tell(struct watcher *w, const Etcdserverpb__WatchResponse *answer, struct shared *events);
-/* The member has taken it, or refused it. */
+/* The member has created or rejected the watch. */
 void viewer_begun(struct watcher *w, const Etcdserverpb__WatchResponse *answer);
-/* Nothing more comes. Its id is its client's until that cancels it, as a member has it. */
+/* No more events will come. As on a member, the ID stays in use until the client cancels the watch. */
 void viewer_end(struct watcher *w);
-/* Its upstream has told everything up to the header's revision. */
+/* The upstream watch has delivered everything up to the header's revision. */
 void viewer_progressed(struct watcher *w, const Etcdserverpb__ResponseHeader *header);
 void viewer_fail(struct viewer *viewer, enum grpc_code code, const char *text);
 

@@ -22,11 +22,11 @@ struct audit_log {
     struct loop *loop;
     struct loop_timer due;
     struct loop_hook hook;         /* with --audit-strict */
-    struct audit_target target;    /* the thread's, once it runs */
-    uint64_t written, told_ms;     /* lines; when losses were last told */
+    struct audit_target target;    /* owned by the writer thread once it runs */
+    uint64_t written, told_ms;     /* lines written; when dropped lines were last logged */
     uint64_t safe_before, safe_ms; /* what was safe at the last look, and since when no more came */
     _Atomic uint64_t lost, lost_untold, safe;
-    _Atomic int error; /* why the target does not take what it was given last; 0 = it does */
+    _Atomic int error; /* error of the last write to the destination; 0 = none */
 
     pthread_t thread;
     pthread_mutex_t lock;
@@ -35,9 +35,9 @@ struct audit_log {
     bool anew, ending;
 };
 
-/* Whatever is wrong with the target ends the process, and the log says what. No effect without --audit-log. */
+/* Logs the error and exits if the destination cannot be used. Does nothing without --audit-log. */
 void audit_log_start(struct audit_log *log, struct loop *loop, const struct config *config);
-/* The file may have been renamed: it is opened anew. False: there is no file, and the signal means what it always does. */
+/* Is the destination a file? If so, SIGHUP reopens it. Otherwise the signal keeps its usual meaning. */
 bool audit_log_is_file(const struct audit_log *log);
 void audit_log_anew(struct audit_log *log);
 /* Before the process ends: waits for the thread, a second at most. */

@@ -9,8 +9,8 @@
 
 struct audit_target {
     const char *name;   /* --audit-log; NULL = there is none */
-    uint64_t max_bytes; /* of a file and the one before it, NAME.1, together; 0 = any */
-    bool durable;       /* what a file has taken is on the disk */
+    uint64_t max_bytes; /* limit for the file and NAME.1 together; 0 = unlimited */
+    bool durable;       /* sync the file after writing */
 
     /* private */
     int fd; /* -1: not open */
@@ -21,10 +21,11 @@ struct audit_target {
 bool audit_target_is_file(const struct audit_target *target);
 /* 0 or an errno. */
 int audit_target_open(struct audit_target *target);
-/* Opened again when something is written: the file may have been renamed, or whoever listens started anew. */
+/* The next write reopens the destination: the file may have been renamed, or the listener restarted. */
 void audit_target_close(struct audit_target *target);
 
-/* Returns how much it has taken, always whole lines. Less than all: *error says why, and the rest may be tried again. */
+/* Returns the number of bytes written, always whole lines. After a short write, *error has the cause, and the rest
+ * can be retried. */
 size_t audit_target_write(struct audit_target *target, struct bytes lines, int *error);
 
 #endif

@@ -5,7 +5,7 @@
 
 #include "kv/auth/auth.h"
 
-/* All that entries have changed since the last call. */
+/* Logs the auth changes applied since the last call. */
 void log_auth_change(struct auth *auth);
 
 #endif

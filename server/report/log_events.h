@@ -15,9 +15,9 @@ struct log_events {
     } * alarms;
     size_t alarm_count;
     char cluster_version[32];
-    int64_t compacted, compacting; /* told, or finished before this start; the newest one that was asked for */
+    int64_t compacted, compacting; /* last one logged or done before startup; last one requested */
     uint64_t compacting_since_ns;
-    bool crowded; /* it was told that most descriptors are in use */
+    bool crowded; /* the warning about file descriptors was logged */
     uint64_t reads_repeated, reads_told_ms;
     uint64_t due_ms, late_told_ms; /* of the core's next turn; 0 = before the first */
     /* For the metrics. */
@@ -28,9 +28,9 @@ struct log_events {
 
 /* member has started. */
 void log_events_init(struct log_events *news, const struct member *member);
-/* Before a turn of the core: does it come late? */
+/* Call before an iteration of the core. Warns if the iteration is late. */
 void log_events_late(struct log_events *news, uint64_t now_ms);
-/* After it. due_ms: when the next one is due at the latest, UINT64_MAX = never. */
+/* Call after the iteration. due_ms is the deadline of the next one; UINT64_MAX = none. */
 void log_events_write(struct log_events *news, uint64_t now_ms, uint64_t due_ms);
 
 #endif

@@ -25,7 +25,7 @@ struct log_file {
 
 /* Appends to what is there. 0, or an errno. */
 int log_file_open(struct log_file *file);
-/* Whole lines. Never fails for the caller: what the disk refuses is lost. */
+/* Writes whole lines. Never reports an error: lines that cannot be written are lost. */
 void log_file_write(struct log_file *file, struct bytes lines);
 
 #endif

@@ -6,7 +6,7 @@
 
 /* Once, after member_start. */
 void log_maintenance_begin(const struct member *member);
-/* After a turn of the core. */
+/* Call after each iteration of the core. */
 void log_maintenance_write(const struct member *member);
 
 #endif

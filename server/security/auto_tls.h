@@ -5,18 +5,18 @@
 
 #include "server/config/config.h"
 
-/* Is so long a time possible? NULL, or what is wrong. */
+/* Validates --self-signed-cert-validity. Returns NULL or the error. */
 const char *auto_tls_check_years(uint64_t years);
 
-/* FOLDER/cert.pem and key.pem for who listens at these URLs, made if they are not there. Ends the process if that can't be done. */
+/* DIR/cert.pem and key.pem for a listener on these URLs. They are generated if missing. Exits on failure. */
 struct auto_tls_pair {
     const char *cert_file, *key_file;
 };
 struct auto_tls_pair auto_tls_pair(struct arena *arena, const char *folder, const struct url_list *urls,
                                    const struct url_list *more, uint64_t years);
 
-/* Makes the pairs that are asked for and not there yet in <data_dir>/fixtures/, and settings of such a side that consist
- * of nothing but its pair. Ends the process if that can't be done. */
+/* Generates the requested key pairs in <data_dir>/fixtures/ if they are missing, and replaces the TLS settings of
+ * each such side with just that pair. Exits on failure. */
 void auto_tls_prepare(struct config *config);
 
 #endif

@@ -12,8 +12,8 @@ struct expiry_side {
     const char *name, *file; /* name: as its label on /metrics */
     struct tls *tls;         /* NULL = it has no certificate */
     int64_t found;           /* by the other thread */
-    int64_t ends;            /* the same when the loop last heard of it; seconds since 1970 */
-    int64_t told;            /* when the log was told, and of which end */
+    int64_t ends;            /* the loop's copy of the expiry, in Unix seconds */
+    int64_t told;            /* when the last warning was logged, and for which expiry */
     int64_t told_ends;
 };
 

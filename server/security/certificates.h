@@ -6,18 +6,18 @@
 #include "server/config/config.h"
 
 struct certificates {
-    struct tls *clients, *metrics, *members; /* at its ports; NULL = none of them is https */
-    struct tls *clients_or_plain;            /* at addresses of clients that have an http URL too */
+    struct tls *clients, *metrics, *members; /* for the listeners; NULL = none uses https */
+    struct tls *clients_or_plain;            /* for client addresses that also have an http URL */
 };
 
-/* Makes those that the member is to make itself. Ends the process if a file can't be used. */
+/* Generates the auto TLS certificates, if any, and loads all certificates. Exits if a file cannot be used. */
 void certificates_open(struct certificates *certificates, struct config *config);
-/* What is spoken at a URL of clients'; *tls NULL = plain text. False: an https URL of the same address serves this http
- * one too. */
+/* The TLS context for a client URL; *tls is NULL for plain text. Returns false if an https URL with the same address
+ * also serves this http URL. */
 bool certificates_for_clients(const struct certificates *certificates, const struct url_list *urls,
                               const struct url *url, struct tls **tls);
-/* For calls to other members' https URLs. Ends the process if a file can't be used. NULL: nothing of the settings says
- * that members speak TLS. */
+/* The TLS context for connections to peers' https URLs, or NULL if no setting enables peer TLS. Exits if a file
+ * cannot be used. */
 struct tls *certificates_to_members(const struct config *config);
 
 #endif

@@ -7,8 +7,9 @@
 
 struct token_key;
 
-/* method: "RS256". The files are PEM, but for HS, whose private one is the secret as it is; "" = not given. Without a
- * private one tokens are only checked. NULL: *reason (in the arena) says what is wrong and what would be right. */
+/* method is a name such as "RS256". The files are PEM, except for HS, whose private file is the raw secret; "" = not
+ * given. Without a private key, tokens can only be verified. On error, returns NULL with the cause and the fix in
+ * *reason (in the arena). */
 struct token_key *token_key_open(const char *method, const char *public_file, const char *private_file,
                                  struct arena *arena, const char **reason);
 void token_key_free(struct token_key *key); /* NULL is allowed */

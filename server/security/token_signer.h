@@ -9,8 +9,7 @@
 
 #include "kv/auth/auth.h"
 
-/* *out: NULL for "simple"; token_signer_free. Returns NULL, or what is wrong with the text and what would be right, in
- * the arena. */
+/* Sets *out, which is NULL for "simple"; free it with token_signer_free. Returns NULL, or an error in the arena. */
 const char *token_signer_open(const char *option, struct arena *arena, struct auth_signer **out);
 void token_signer_free(struct auth_signer *face); /* NULL is allowed */
 

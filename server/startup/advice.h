@@ -5,15 +5,15 @@
 
 #include "server/config/config.h"
 
-/* A path or value as a shell takes it: in quotes if it has blanks and the like. */
+/* Quotes a path or value for the shell, if it needs quoting. */
 const char *advice_word(struct arena *arena, const char *text);
 
-/* The others have all data: this member begins anew as one of them. id: its old one, still in the cluster; 0 = it is
- * forgotten already. Begins with a verb. */
+/* How to rejoin the cluster with an empty data directory. id is this member's old ID, or 0 if it has already been
+ * removed. The text starts with a verb. */
 const char *advice_rejoin(struct arena *arena, const struct config *c, uint64_t id);
 
-/* Some of the data is lost, or does not belong to the rest. others: there are more members, and with them the likeliest
- * way. file: a store that is whole; NULL = there is none, a backup has to be found. Begins with a small letter. */
+/* How to recover when data is lost or mismatched. If others is true, rejoining the other members is suggested first.
+ * file is an intact database, or NULL if a backup is needed. The text starts with a lowercase letter. */
 const char *advice_lost(struct arena *arena, const struct config *c, uint64_t id, bool others, const char *file);
 
 #endif

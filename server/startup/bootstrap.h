@@ -8,17 +8,17 @@
 
 struct bootstrap {
     uint64_t member_id, cluster_id;
-    /* What its log begins with: the members of a new cluster, committed; nothing for one that joins. */
+    /* The first log entries: the committed membership of a new cluster, or none when joining. */
     struct raft_entry *entries;
     size_t entry_count;
     struct raft_hard_state state;
-    /* Joining: who is there; these are spoken to before the leader's log or image has come. */
+    /* When joining: the existing members, used until the leader's log or snapshot arrives. */
     const struct kv_member *remotes;
     size_t remote_count;
 };
 
-/* NULL, or why it cannot begin. May ask other members, and block. All in the config's arena but for the entries' data,
- * of which bootstrap_free drops the references. */
+/* Returns NULL or the error. May block on requests to peers. Everything is in the config's arena except the entries'
+ * data, which bootstrap_free releases. */
 const char *bootstrap_begin(struct config *c, struct bootstrap *out);
 void bootstrap_free(struct bootstrap *b);
 

@@ -5,9 +5,9 @@
 
 #include "server/member.h"
 
-/* Sets the member's paths and makes its folders, but for that of the log, which comes with the log. */
+/* Sets the member's paths and creates its directories. The WAL directory is created later, with the WAL. */
 void data_dir_prepare(struct member *member);
-/* Leftovers of interrupted work (wal.md "Data dir"). Only when the store is locked. */
+/* Removes the temporary files of interrupted work (wal.md "Data dir"). The database must be locked. */
 void data_dir_remove_leftovers(const struct member *member);
 
 #endif

@@ -6,30 +6,30 @@
 
 #include "server/member.h"
 
-/* A store without a log: did a member ever write to it? A first start that ended between making the store and making
- * the log leaves one that is not used, and the next start goes on from there. One that is used is refused. */
+/* For a database without a WAL: exits if a member has ever written to it. An unused one is left by a first start
+ * that was interrupted before it created the WAL, and startup continues from there. */
 void data_dir_check_unused(struct member *member);
 __attribute__((noreturn)) void data_dir_refuse_etcds_store(struct member *member); /* the same of etcd's */
 
-/* The store, or the log, cannot be read or is in use: what can be done without it. error: of base/error.h; NULL: the
- * reason says it all. */
+/* Recovery advice for a database, or a WAL, that is unreadable or in use. error is from base/error.h. Returns NULL
+ * if the error needs no advice. */
 const char *data_dir_advice_without_store(struct member *member, int error);
-/* The same of a damaged store whose log is known, with the member's id in it. */
+/* Recovery advice for a corrupt database whose WAL has been read. id is the member ID in the WAL. */
 const char *data_dir_advice_corrupt(struct member *member, bool log_is_whole, uint64_t id);
 const char *data_dir_advice_without_log(struct member *member, int error);
 
-/* Refuses a store with the ids of another member. One that has none yet passes: a start ended before they were written,
- * or it was imported. */
+/* Exits if the database has another member's IDs. A database without IDs passes: it was imported, or a start was
+ * interrupted before they were written. */
 void data_dir_check_ids(struct member *member);
 
-/* Refuses a store and a log that are not of one history (storage.md "Startup"). With the store's
- * state open, and once more when the log is. */
+/* Exits if the database and the WAL are from different histories. Called after the state machine is opened, and
+ * again after the WAL is opened. */
 void data_dir_check_positions(struct member *member);
 
-/* From now on the store is this log's. Before anything is added to the log. */
+/* Records in the database that it belongs to this WAL. Call before appending to the WAL. */
 void data_dir_check_claim(struct member *member);
 
-/* A store that was lost can only be made again from a whole log. Said before an empty one is made in its place. */
+/* Exits because a lost database can only be rebuilt from a complete WAL. Call before creating an empty database. */
 __attribute__((noreturn)) void data_dir_refuse_without_store(struct member *member);
 
 #endif

@@ -6,11 +6,11 @@
 
 #include "server/config/config.h"
 
-/* --discovery-srv. NULL, or why not: this member is not among them, for one. */
+/* --discovery-srv. Returns NULL or the error, for example that this member is not in the records. */
 const char *discover_by_dns(struct config *c);
 
-/* --discovery-endpoints: enters this member there and waits, as long as it takes, until as many are there as whoever
- * chose the token has asked for. */
+/* --discovery-endpoints: registers this member and waits, without a timeout, until the expected number of members
+ * have registered. */
 const char *discover_by_cluster(struct config *c, uint64_t member_id);
 
 #endif

@@ -6,9 +6,9 @@
 
 #include "server/member.h"
 
-/* With --initial-cluster-state=existing, a log and an open store. True: the log held nothing but who was to begin the
- * cluster, or what a cluster of this member alone writes without clients, and the one that runs awaits this member
- * under another id. Both are removed, there is a new empty store. */
+/* Applies with --initial-cluster-state=existing, a WAL and an open database. Returns true if the WAL held only the
+ * initial membership (or what a one-member cluster writes without clients) and the running cluster expects this
+ * member under another ID. The WAL and the database are then removed, and a new empty database is opened. */
 bool failed_bootstrap_remove(struct member *member);
 
 #endif

@@ -6,12 +6,12 @@
 
 #include "server/member.h"
 
-/* The id under which the store's list of members has the name and the peer URLs of the flags. id: the one that the data
- * have, which is the answer if nobody fits better. */
+/* The ID of the member in the database's member list whose name and peer URLs match the flags. id is the ID in the
+ * data, and is returned if no member matches better. */
 uint64_t identity_from_flags(struct member *member, uint64_t id);
 
-/* Refuses a data directory if both name and peer URLs of the flags are another member's, and neither is its own. With
- * --force-new-cluster, which leaves no others, all data will do. */
+/* Exits if both the name and the peer URLs in the flags belong to another member, and neither to this one.
+ * --force-new-cluster accepts any member's data, because it removes the others. */
 void identity_check(struct member *member);
 
 #endif

@@ -6,22 +6,21 @@
 #include "kv/kv.h"
 #include "server/config/config.h"
 
-/* Who was found, for an existing cluster. */
+/* The existing cluster, as its members describe it. */
 struct join_cluster {
     uint64_t cluster_id, member_id;  /* member_id: this member's, as the cluster has it */
     const struct kv_member *members; /* all of them, this one too; in the config's arena */
     size_t count;
 };
 
-/* --initial-cluster-state=new: NULL, or why this member must not begin as a new one: the others know it already. The
- * ones that cannot be reached say nothing against it. */
+/* --initial-cluster-state=new: returns NULL, or an error if the peers already know this member. Unreachable peers
+ * are ignored. */
 const char *join_check_new(struct config *c, uint64_t member_id);
 
 /* --initial-cluster-state=existing: NULL, or why it cannot join (etcd's words, in the config's arena). */
 const char *join_existing(struct config *c, struct join_cluster *out);
 
-/* Does a cluster that runs wait for this member's first start, under another id than this one, which it does not know
- * (any more)? */
+/* Is a running cluster waiting for this member's first start under a different ID, while it does not know `id`? */
 bool join_awaits_other_id(struct config *c, uint64_t id);
 
 #endif

@@ -2,8 +2,7 @@
 #ifndef SERVER_STARTUP_REFUSE_H
 #define SERVER_STARTUP_REFUSE_H
 
-/* Ends the process with what is wrong, with which file or folder, and why; advice: what would be right, NULL = it is
- * plain. */
+/* Logs what failed, the path and the cause, then exits. advice is the fix, or NULL if it is obvious. */
 __attribute__((noreturn)) void refuse_start(const char *what, const char *path, const char *reason, const char *advice);
 
 #endif

@@ -32,8 +32,8 @@ void defragment_committed(struct defragment *d, const struct backend_batch *batc
 /* The builder's part. Stops early when *give_up becomes true. */
 void defragment_copy(struct defragment *d, const atomic_bool *give_up);
 
-/* A piece of the third part. False: there is more to do. True: it is over, and *out says how; an error is returned only
- * when it is not known what a crash would leave. */
+/* Runs one batch of step 3. Returns false if there is more to do, and true with the result in *out when finished. An
+ * error is returned only if the state after a crash would be unknown. */
 bool defragment_piece(struct defragment *d, struct core_defragment *out, int *error);
 
 #endif

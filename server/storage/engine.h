@@ -25,35 +25,36 @@ struct peers;
 
 struct engine {
     struct core_env env; /* first: the core's world */
-    struct peers *peers; /* server/cluster/peers.h: the env's half that speaks to others; NULL until it starts */
+    struct peers *peers; /* implements the env's peer callbacks; NULL until started */
     struct core *core;   /* set by engine_attach */
     struct loop *loop;
     struct log_jobs log_jobs; /* the log's thread has it */
-    struct backend *backend;  /* the store's thread has it */
+    struct backend *backend;  /* owned by the backend thread */
     struct engine_thread log, store, worker, builder;
-    struct list for_log; /* jobs for the log's thread, until the turn ends */
+    struct list for_log; /* jobs for the WAL thread, queued until the iteration ends */
     struct loop_flush log_flush;
     struct slow_sync slow_sync;
     struct histogram commits;                   /* how long each took */
     struct histogram log_works[LOG_WORKS];      /* the same; syncs have slow_sync.took */
     uint64_t log_began_ns;                      /* the log's thread has it */
-    const struct generation_config *generation; /* NULL: no image can be installed */
+    const struct generation_config *generation; /* NULL: snapshots cannot be installed */
     struct defragment defragment;
-    struct background_verify background_verify;  /* the store's thread has it */
+    struct background_verify background_verify;  /* owned by the backend thread */
     struct index_cache_file index_cache_reading; /* the worker's */
-    atomic_bool giving_up; /* the log's thread stops waiting for space, and what takes long is not finished */
+    atomic_bool giving_up;                       /* stop waiting for disk space, and abort long jobs */
     struct mailbox finished;
     struct loop_hook hook;
 };
 
-/* log: the open log, where its checkpoints go and how much of both is kept. It and backend become the engine's (closed
- * by engine_close); the texts must outlive it. background_verify: what is left to check of the backend. */
+/* log is the open WAL, with its checkpoint directory and retention settings. The engine takes ownership of it and of
+ * backend (engine_close closes them); the strings must outlive the engine. background_verify is the remaining
+ * verification of the backend. */
 void engine_start(struct engine *engine, struct loop *loop, const struct log_jobs *log, struct backend *backend,
                   const struct background_verify *background_verify);
-/* Images can be installed from now on. config is the caller's and outlives the engine. */
+/* Enables installing snapshots. config belongs to the caller and must outlive the engine. */
 void engine_installs(struct engine *engine, const struct generation_config *config);
 void engine_attach(struct engine *engine, struct core *core);
-/* Before core_stop: what waits for space in the log comes back with ERR_STOPPED (core/job.h) instead of waiting on. */
+/* Call before core_stop. Jobs that are waiting for WAL space fail with ERR_STOPPED (core/job.h). */
 void engine_give_up(struct engine *engine);
 /* After core_stopped: ends the threads. Then the core may be freed, and log and store be closed. */
 void engine_stop_threads(struct engine *engine);

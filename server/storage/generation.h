@@ -11,11 +11,11 @@
 #include <stdatomic.h>
 
 struct generation_config {
-    const char *snap_dir;             /* DIR/member/snap: images are here, as %016x.snap.db */
+    const char *snap_dir;             /* DIR/member/snap, which holds snapshots as %016x.snap.db */
     struct backend_lmdb_config store; /* path: where the store in use is */
     struct kv_config kv;
     uint64_t member_id, cluster_id;
-    bool keeps_snapshots; /* those that were taken over stay: server/migrate/etcd_readable.h */
+    bool keeps_snapshots; /* keep installed snapshots: server/migrate/etcd_readable.h */
 };
 
 struct generation {
@@ -23,27 +23,29 @@ struct generation {
     struct kv *kv;
 };
 
-/* The image's file for a position: heap text. */
+/* The path of the snapshot at this position, heap-allocated. */
 char *generation_snapshot(const struct generation_config *config, uint64_t index);
 
-/* Builds from the image at this position, under a name that a next start removes. Stops early when *give_up becomes
- * true (NULL = never). 0, or an error with a heap text in *reason; then nothing is left behind. Any thread. */
+/* Builds a database from the snapshot at this position, under a temporary name that the next start removes. Stops
+ * early when *give_up becomes true (NULL = never). Returns 0, or an error with a heap-allocated *reason and no files
+ * left behind. Any thread. */
 int generation_build(const struct generation_config *config, struct raft_position at, const atomic_bool *give_up,
                      struct generation *out, char **reason);
-/* The store gets its name, durably; the image is removed. The one that had it before stays open where it is. */
+/* Durably renames the new database into place and removes the snapshot. The old database stays open. */
 int generation_place(const struct generation_config *config, struct generation *generation, uint64_t index);
-/* The rows of a store in a file of their own without free space, checked and open, under a name that a next start
- * removes. As generation_build. */
+/* Copies a database's records, without free pages, to a temporary file, which is verified and left open. Otherwise
+ * like generation_build. */
 int generation_copy(const struct generation_config *config, struct backend *from, const atomic_bool *give_up,
                     struct backend **out, char **reason);
-/* It is not needed after all. NULL is allowed. */
+/* Discards the copy. NULL is allowed. */
 void generation_drop_copy(const struct generation_config *config, struct backend *copy);
 /* Closes both. */
 void generation_close(struct generation *generation);
 
-/* The image at this position is not needed. */
+/* Discards the snapshot at this position. */
 void generation_drop_snapshot(const struct generation_config *config, uint64_t index);
-/* Removes all images up to this position. At a start that may be all: each is taken over, or the leader sends it again. */
+/* Removes all snapshots up to this position. At startup, all can be removed: each has been installed, or the leader
+ * sends it again. */
 void generation_remove_snapshots(const struct generation_config *config, uint64_t index);
 
 #endif

@@ -16,31 +16,31 @@
 
 struct index_cache_reading;
 
-/* Begins to read the one in this folder. NULL: there is none. */
+/* Starts to read the index cache in this directory. Returns NULL if there is none. */
 struct index_cache_reading *index_cache_file_begin(const char *snap_dir);
-/* For the opening of the store meanwhile. saved: may be NULL. */
+/* The kv_rows to use for opening the database while the cache is read. saved may be NULL. */
 struct kv_rows *index_cache_file_rows(const struct index_cache_reading *saved);
-/* Waits for the end of it and gives these rows what was read. NULL: does nothing. */
+/* Waits for the read to finish and passes the result to these rows. Does nothing if saved is NULL. */
 void index_cache_file_end(struct index_cache_reading *saved, struct kv_rows *rows);
-/* After kv_open: one that was of no use goes. */
+/* Call after kv_open. Removes the cache if it could not be used. */
 void index_cache_file_trim(const char *snap_dir, const struct kv *kv);
 
 /* --- writing ------------------------------------------------------------------------------------------------------ */
 
-/* Zeroed at first, but for the folder. One thread at a time. */
+/* Zero it and set the directory. One thread at a time. */
 struct index_cache_file {
     const char *snap_dir;
     int fd; /* of the one that is being written, if `open` */
     bool open;
-    bool ending; /* no log waits for the disk any more */
+    bool ending; /* no WAL write is waiting for the disk any more */
     int64_t written, settled;
 };
 
-/* Keeps a piece. An error (said in the log) leaves what there was before, or none if the piece belonged to that. */
+/* Writes a chunk. An error is logged and leaves the previous cache, or no cache if the chunk belonged to that one. */
 int index_cache_file_append(struct index_cache_file *file, const struct kv_cache_chunk *piece);
-void index_cache_file_close(struct index_cache_file *file); /* half an image goes; harmless if there is none */
+void index_cache_file_close(struct index_cache_file *file); /* removes an incomplete cache, if any */
 
-/* Of a member that stops. Leaves none where the store lacks something that was applied. */
+/* Writes the cache at shutdown. Leaves no cache if the database lacks applied changes. */
 void index_cache_file_write(const char *snap_dir, struct kv *kv);
 void index_cache_file_remove(const char *snap_dir);
 

@@ -12,13 +12,13 @@ struct slow_sync {
     struct histogram took;
 };
 
-/* On the log's thread, around each sync. */
+/* Called on the WAL thread before and after each sync. */
 void slow_sync_begin(struct slow_sync *sync);
 void slow_sync_end(struct slow_sync *sync);
 
 /* On the loop. */
 void slow_sync_init(struct slow_sync *sync, struct loop *loop);
-void slow_sync_expected(struct slow_sync *sync); /* something was given to the log's thread */
+void slow_sync_expected(struct slow_sync *sync); /* a job was queued for the WAL thread */
 void slow_sync_close(struct slow_sync *sync);
 
 #endif
