@@ -210,7 +210,7 @@ static void test_an_image_beyond_its_position_is_refused(void **state)
     struct snapshot_install_config config = settings(&bed);
     config.index = 3;
     assert_int_equal(run(&config, reason, sizeof reason), ERR_CORRUPT_DATA);
-    assert_non_null(strstr(reason, "beyond 3"));
+    assert_non_null(strstr(reason, "higher than the expected 3"));
     assert_int_equal(files(&bed), 1);
     buffer_free(&image);
     bed_close(&bed);
