@@ -28,7 +28,7 @@ const char *canary_text(enum canary canary)
 {
     static const char *const texts[] = {
 #define CANARY_STRING(name, text) text,
-        "nothing is wrong", CANARIES(CANARY_STRING)
+        "no planted bug", CANARIES(CANARY_STRING)
 #undef CANARY_STRING
     };
     return texts[canary];

@@ -112,11 +112,11 @@ enum grpc_code {
     X(ERR_STREAM_FILTERED, GRPC_UNIMPLEMENTED, "RangeStream does not support revision filters") \
     X(ERR_IO, GRPC_INTERNAL, "input/output error") \
     X(ERR_DISK_FULL, GRPC_INTERNAL, "no space left on device") \
-    X(ERR_CORRUPT_DATA, GRPC_DATA_LOSS, "damaged data") \
+    X(ERR_CORRUPT_DATA, GRPC_DATA_LOSS, "corrupt data") \
     X(ERR_LOCKED, GRPC_INTERNAL, "locked by another process") \
-    X(ERR_ABSENT, GRPC_INTERNAL, "not there") \
+    X(ERR_ABSENT, GRPC_INTERNAL, "not found") \
     X(ERR_INVALID, GRPC_INVALID_ARGUMENT, "invalid argument") \
-    X(ERR_AGAIN, GRPC_UNAVAILABLE, "not now")
+    X(ERR_AGAIN, GRPC_UNAVAILABLE, "temporarily unavailable")
 
 /* clang-format on */
 

@@ -334,7 +334,7 @@ static void tell_lost(void)
 {
     uint_least64_t count = atomic_exchange(&lost_lines, 0);
     if (count > 0) {
-        log_warn("lines of this log were lost: nobody read them", log_uint("count", count));
+        log_warn("dropped log lines because the log output was not being read", log_uint("count", count));
     }
 }
 

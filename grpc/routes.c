@@ -53,7 +53,7 @@ static void grow(struct routes *r)
 void routes_add(struct routes *r, const struct call_route *route, void *service)
 {
     struct bytes path = bytes_str(route->path);
-    CHECK(routes_find(r, path) == NULL, "route %s is there twice", route->path);
+    CHECK(routes_find(r, path) == NULL, "route %s is registered twice", route->path);
     if (r->count * 4 >= r->capacity) {
         grow(r);
     }

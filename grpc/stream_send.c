@@ -331,7 +331,7 @@ static void reply_encoded(struct call *call, struct bytes encoded, bool copied)
 static void reply_stream(struct call *call, uint64_t length, struct call_source *source)
 {
     struct stream *s = of(call);
-    CHECK(length <= INT32_MAX, "an answer of %llu bytes", (unsigned long long)length);
+    CHECK(length <= INT32_MAX, "a response of %llu bytes", (unsigned long long)length);
     frame_put_head(outgoing_room(&s->out, FRAME_HEAD), false, (uint32_t)length);
     count_message(s, FRAME_HEAD + length);
     s->source = source;

@@ -295,7 +295,7 @@ static bool set_value(struct cli_call *call, struct cli_value *value, const char
     c->error =
         arena_printf(&call->arena, "invalid argument %s for \"%s--%s\" flag: %s%s", gotext_quoted(&call->arena, text),
                      short_name, value->flag->name, error,
-                     value->flag->type == CLI_DURATION ? cli_advice(" (it takes a time as 90s, 15m or 36h)") : "");
+                     value->flag->type == CLI_DURATION ? cli_advice(" (expected a duration such as 90s, 15m or 36h)") : "");
     return false;
 }
 
@@ -482,7 +482,7 @@ static int dispatch(struct cli_call *call, int argc, char **argv)
         const char *torn = torn_flag(argc, argv);
         return torn == NULL
                    ? cli_fail_unknown(call->program, command, unknown)
-                   : cli_fail(CLI_ERROR, "%s = %s: no blank may stand around the \"=\" of a flag", torn, unknown);
+                   : cli_fail(CLI_ERROR, "%s = %s: remove the spaces around the \"=\" of the flag", torn, unknown);
     }
     bool good = cli_parse(call, command, argc, argv, &error);
     if (command != NULL && command->later && !(good && cli_bool(call, "help"))) {

@@ -21,7 +21,7 @@ struct completion {
     const struct cli_flag *pending; /* the word is its value */
 };
 
-static const struct cli_flag help_flag[] = {{"help", 'h', CLI_BOOL, "false", NULL, false, "what the command does"},
+static const struct cli_flag help_flag[] = {{"help", 'h', CLI_BOOL, "false", NULL, false, "show help for the command"},
                                             {0}};
 
 /* --- flags -------------------------------------------------------------------------------------------------------- */

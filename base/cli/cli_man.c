@@ -27,12 +27,12 @@ static void print_flag(struct buffer *out, const struct cli_flag *flag)
     buffer_append(&term, "", 1);
     buffer_printf(&text, "%c%s.", toupper((unsigned char)flag->help[0]), flag->help + 1);
     if (flag->allowed != NULL) {
-        buffer_printf(&text, " One of %s.", flag->allowed);
+        buffer_printf(&text, " Allowed values: %s.", flag->allowed);
     }
     if (*flag->preset != '\0' && flag->type != CLI_BOOL) {
         buffer_printf(&text, " Default: %s.", flag->preset);
     } else if (flag->type == CLI_BOOL && strcmp(flag->preset, "true") == 0) {
-        buffer_printf(&text, " On unless =false is given.");
+        buffer_printf(&text, " Enabled unless set to false.");
     }
     buffer_printf(&text, "%s", flag->later ? " Not supported by kedge yet." : "");
     buffer_append(&text, "", 1);
@@ -88,13 +88,13 @@ static void print_exits(struct buffer *out)
     static const struct {
         const char *status, *meaning;
     } exits[] = {
-        {"0", "It worked."},
-        {"1", "It failed; the reason is on standard error."},
-        {"2", "No connection."},
-        {"3", "The input cannot be used."},
-        {"4", "A flag's value that is not known, or what is not supported."},
-        {"5", "The command was ended before it was done."},
-        {"128", "Wrong arguments."},
+        {"0", "Success."},
+        {"1", "The command failed. The reason is printed to standard error."},
+        {"2", "The connection failed."},
+        {"3", "The input is invalid."},
+        {"4", "A flag has an unknown value, or a feature is not supported."},
+        {"5", "The command was interrupted."},
+        {"128", "The arguments are invalid."},
     };
     roff_section(out, "exit status");
     for (size_t i = 0; i < sizeof exits / sizeof exits[0]; i++) {
@@ -106,14 +106,14 @@ static void print_environment(struct buffer *out, const struct cli_program *prog
 {
     roff_section(out, "environment");
     if (program->variables != NULL) {
-        char name[64], text[160];
+        char name[64], text[256];
         snprintf(name, sizeof name, "%s_*", program->variables);
         snprintf(text, sizeof text,
-                 "A flag of all commands that is not given is taken from its variable: --write-out from %s_WRITE_OUT.",
+                 "A global flag that is not on the command line is read from its environment variable: --write-out from %s_WRITE_OUT.",
                  program->variables);
         roff_entry(out, name, NULL, text);
     }
-    roff_entry(out, "NO_COLOR", NULL, "If it is set, nothing is coloured, on a terminal either.");
+    roff_entry(out, "NO_COLOR", NULL, "If set, output is not colored, even on a terminal.");
 }
 
 void cli_print_man(const struct cli_program *program, struct buffer *out)
@@ -128,10 +128,9 @@ void cli_print_man(const struct cli_program *program, struct buffer *out)
     roff_section(out, "synopsis");
     buffer_printf(out, "\\fB%s\\fR \\fIcommand\\fR [\\fIargument\\fR ...] [\\fIflag\\fR ...]\n", program->name);
     roff_section(out, "description");
-    roff_text(out, "Flags may stand anywhere, as --name value or --name=value; \"--\" ends them. A beginning of a "
-                   "command's name that no other begins with is enough.\n");
+    roff_text(out, "Flags may appear anywhere, as --name value or --name=value; \"--\" ends flag parsing. A command name may be shortened to any unique prefix.\n");
     cli_print_man_commands(program, out);
-    roff_section(out, "flags of all commands");
+    roff_section(out, "global flags");
     print_flags(out, &globals);
     print_environment(out, program);
     print_exits(out);

@@ -3,11 +3,36 @@
 #include "base/cli/cli_list.h"
 #include <stdio.h>
 
-/* In a table cell "|" would begin the next cell, and "<" a tag. */
+/* Outside code spans, Markdown would drop a word like <value> as an HTML tag. In a table, "|" would end the cell. */
+static void print_escaped(struct buffer *out, const char *text, size_t len, bool in_table)
+{
+    bool in_code = false;
+    for (size_t i = 0; i < len; i++) {
+        if (text[i] == '`') {
+            in_code = !in_code && memchr(text + i + 1, '`', len - i - 1) != NULL;
+        }
+        bool escape = (text[i] == '<' && !in_code) || (text[i] == '|' && in_table);
+        buffer_printf(out, escape ? "\\%c" : "%c", text[i]);
+    }
+}
+
 static void print_cell(struct buffer *out, const char *text)
 {
-    for (; *text != '\0'; text++) {
-        buffer_printf(out, *text == '|' || *text == '<' ? "\\%c" : "%c", *text);
+    print_escaped(out, text, strlen(text), true);
+}
+
+/* A paragraph that is indented by four spaces is a code block, where a backslash would be shown as it is. */
+static void print_paragraphs(struct buffer *out, const char *text)
+{
+    while (*text != '\0') {
+        const char *end = strstr(text, "\n\n");
+        size_t len = end == NULL ? strlen(text) : (size_t)(end - text) + 2;
+        if (strncmp(text, "    ", 4) == 0) {
+            buffer_append(out, text, len);
+        } else {
+            print_escaped(out, text, len, false);
+        }
+        text += len;
     }
 }
 
@@ -33,7 +58,7 @@ static void print_flag_table(struct buffer *out, const struct cli_flag_list *lis
     if (list->count == 0) {
         return;
     }
-    buffer_printf(out, "\n| flag | type | default | |\n|---|---|---|---|\n");
+    buffer_printf(out, "\n| flag | type | default | description |\n|---|---|---|---|\n");
     for (size_t i = 0; i < list->count; i++) {
         print_flag_row(out, list->flags[i]);
     }
@@ -43,15 +68,19 @@ static void print_command_section(struct buffer *out, const struct cli_program *
                                   const struct cli_command *command)
 {
     struct cli_flag_list list = cli_flags_of(program, command);
-    buffer_printf(out, "\n## %s\n\n    %s %s%s%s\n\n%s.\n", command->path, program->name, command->path,
-                  *command->args == '\0' ? "" : " ", command->args, command->brief);
+    buffer_printf(out, "\n## %s\n\n    %s %s%s%s\n\n", command->path, program->name, command->path,
+                  *command->args == '\0' ? "" : " ", command->args);
+    print_paragraphs(out, command->brief);
+    buffer_printf(out, ".\n");
     if (command->about != NULL) {
-        buffer_printf(out, "\n%s\n", command->about);
+        buffer_printf(out, "\n");
+        print_paragraphs(out, command->about);
+        buffer_printf(out, "\n");
     }
     print_flag_table(out, &list);
 }
 
-/* Commands with the same reason stand one after another. */
+/* Commands that are unsupported for the same reason are adjacent in the table. */
 static void print_later(struct buffer *out, const struct cli_program *program)
 {
     const char *reason = "";
@@ -65,7 +94,8 @@ static void print_later(struct buffer *out, const struct cli_program *program)
         any = true;
         if (c->about != NULL && strcmp(c->about, reason) != 0) {
             reason = c->about;
-            buffer_printf(out, "%s\n\n", reason);
+            print_paragraphs(out, reason);
+            buffer_printf(out, "\n\n");
         }
         buffer_printf(out, "- `%s`\n", c->path);
     }
@@ -85,14 +115,13 @@ void cli_print_markdown(const struct cli_program *program, struct buffer *out)
 {
     struct cli_flag_list globals = {0};
     cli_list_add(&globals, program->globals);
-    buffer_printf(out, "# %s\n\n%s\n\nThis page is made from the program's table of commands (`%s __markdown`).\n",
+    buffer_printf(out, "# %s\n\n%s\n\nThis page is generated from the program's command table (`%s __markdown`).\n",
                   program->name, program->brief, program->name);
     if (globals.count > 0) {
-        buffer_printf(out, "\n## Flags of all commands\n");
+        buffer_printf(out, "\n## Global flags\n");
         if (program->variables != NULL) {
             buffer_printf(out,
-                          "\nEach may also be given as a variable: `--write-out` as `%s_WRITE_OUT`. What is on the "
-                          "command line goes before.\n",
+                          "\nEach global flag can also be set with an environment variable: `--write-out` with `%s_WRITE_OUT`. The command line takes precedence.\n",
                           program->variables);
         }
         print_flag_table(out, &globals);

@@ -7,7 +7,7 @@
  * last part is replaced. */
 static const char bash_script[] =
     "# bash completion for %1$s:  source <(%1$s completion bash)\n"
-    "# or put it into /usr/share/bash-completion/completions/%1$s\n"
+    "# or save it as /usr/share/bash-completion/completions/%1$s\n"
     "_%1$s() {\n"
     "    local line word directive=0 joined= words=()\n"
     "    for word in \"${COMP_WORDS[@]:1:COMP_CWORD}\"; do\n"
@@ -36,7 +36,7 @@ static const char bash_script[] =
 static const char zsh_script[] =
     "#compdef %1$s\n"
     "# zsh completion for %1$s:  source <(%1$s completion zsh)\n"
-    "# or put it as _%1$s into a folder of $fpath\n"
+    "# or save it as _%1$s in a directory of $fpath\n"
     "_%1$s() {\n"
     "    local line directive=0\n"
     "    local -a lines candidates\n"
@@ -64,7 +64,7 @@ static const char zsh_script[] =
     "fi\n";
 
 static const char fish_script[] = "# fish completion for %1$s:  %1$s completion fish | source\n"
-                                  "# or put it as %1$s.fish into ~/.config/fish/completions/\n"
+                                  "# or save it as %1$s.fish in ~/.config/fish/completions/\n"
                                   "function __%1$s_complete\n"
                                   "    set -l words (commandline -opc)\n"
                                   "    set -l current (commandline -ct)\n"

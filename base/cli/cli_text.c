@@ -151,11 +151,11 @@ void cli_print_usage(const struct cli_program *program, const struct cli_command
     if (program->globals != NULL && cli_find(program, "options") == NULL) {
         struct cli_flag_list globals = {0};
         cli_list_add(&globals, program->globals);
-        buffer_printf(out, "\nFlags of all commands:\n");
+        buffer_printf(out, "\nGlobal Flags:\n");
         print_flags(out, &globals);
     }
     if (has_children(program, command)) {
-        buffer_printf(out, "\nUse \"%s%s%s [command] --help\" for more about a command.\n", program->name,
+        buffer_printf(out, "\nUse \"%s%s%s [command] --help\" for more information about a command.\n", program->name,
                       command == NULL ? "" : " ", command == NULL ? "" : command->path);
     }
 }
@@ -175,7 +175,7 @@ void cli_print_help(const struct cli_program *program, const struct cli_command 
     buffer_append(out, "\n", 1);
     cli_print_usage(program, command, out);
     if (options) {
-        buffer_printf(out, "%sUse \"%s options\" for the flags that all commands have.\n",
+        buffer_printf(out, "%sUse \"%s options\" for a list of global flags.\n",
                       has_children(program, command) ? "" : "\n", program->name);
     }
 }
@@ -183,7 +183,7 @@ void cli_print_help(const struct cli_program *program, const struct cli_command 
 void cli_print_globals(const struct cli_program *program, struct buffer *out)
 {
     struct cli_flag_list list = cli_flags_of(program, NULL);
-    buffer_printf(out, "Flags that can be given to any command:\n\n");
+    buffer_printf(out, "The following flags can be passed to any command:\n\n");
     cli_list_add(&list, program->globals);
     print_flags(out, &list);
 }

@@ -41,11 +41,10 @@ static void mend(char *text, const char *ends, bool quotes, const char *what, co
     char *right = mem_printf("%.*s", (int)len, text + from);
     if (is_a_name(text, right)) {
         log_warn(
-            "there is a folder or file with a carriage return, blank or quote in its name, and it is used: rename it, "
-            "then correct what names it",
+            "using a directory or file whose name contains a carriage return, space or quote; rename it, then correct the setting",
             log_str(what, name));
     } else {
-        log_warn("cut off what an editor or a shell left around a value: a carriage return, blanks or quotes",
+        log_warn("removed a stray carriage return, spaces or quotes around a value",
                  log_str(what, name));
         memcpy(text, right, len + 1);
     }
@@ -65,7 +64,7 @@ void env_sanitize_environment(char **env)
             char *name = mem_printf("%.*s", (int)(value - entry), entry);
             bool server = i < 2;
             if (mark > 0) {
-                log_warn("the first variable of a file was read with the file's byte-order mark before its name",
+                log_warn("the name of the first variable in an environment file starts with a byte-order mark",
                          log_str("environment-variable", name));
                 *env = entry;
             }

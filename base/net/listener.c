@@ -57,12 +57,12 @@ static void on_look(struct loop_timer *timer)
         l->waited_ms = now;
         if (l->told_ms == 0) {
             l->told_ms = now;
-            log_warn("no room for more connections; new ones wait until others end", log_str("address", l->address),
+            log_warn("connection limit reached; new connections wait until others close", log_str("address", l->address),
                      log_uint("connections", l->count), log_uint("connections-of-all-ports", l->loop->connections),
-                     log_str("advice", "raise the limit of open files (LimitNOFILE=, ulimit -Hn)"));
+                     log_str("advice", "raise the open file limit (LimitNOFILE=, ulimit -Hn)"));
         }
     } else if (l->told_ms != 0 && now - l->waited_ms >= CALM_MS) {
-        log_info("connections have room again", log_str("address", l->address), log_uint("connections", l->count),
+        log_info("accepting new connections again", log_str("address", l->address), log_uint("connections", l->count),
                  log_duration("took", (l->waited_ms - l->told_ms) * 1000000));
         l->told_ms = 0;
     }

@@ -77,7 +77,7 @@ const char *srv_lookup(struct arena *arena, const char *service, const char *dom
     uint8_t *answer = arena_alloc(arena, UINT16_MAX);
     *out = (struct srv_list){0};
     if (res_ninit(&resolver) != 0) {
-        return arena_printf(arena, "lookup %s: the resolver's settings cannot be read", name);
+        return arena_printf(arena, "lookup %s: cannot read the resolver configuration", name);
     }
     int len = res_nsearch(&resolver, name, ns_c_in, ns_t_srv, answer, UINT16_MAX);
     if (len < 0) {

@@ -18,7 +18,7 @@ static bool given(struct arena *arena, const char *path, int mode, struct permis
     int failed = lacks(path, mode);
     *lacking = (struct permission){.path = path, .read_only = failed == EROFS};
     if (failed == EROFS) {
-        lacking->text = arena_printf(arena, "%s is on a file system that is mounted read-only", path);
+        lacking->text = arena_printf(arena, "%s is on a read-only file system", path);
         return false;
     }
     if ((failed != EACCES && failed != EPERM) || stat(path, &info) != 0 ||
@@ -27,7 +27,7 @@ static bool given(struct arena *arena, const char *path, int mode, struct permis
     }
     lacking->own = info.st_uid == getuid();
     lacking->text =
-        arena_printf(arena, "%s belongs to user %u and group %u (mode %04o), this process is user %u and group %u",
+        arena_printf(arena, "%s is owned by user %u and group %u (mode %04o), but this process runs as user %u and group %u",
                      path, info.st_uid, info.st_gid, info.st_mode & 07777, getuid(), getgid());
     return false;
 }

@@ -115,20 +115,20 @@ void client_diagnose(struct client_link *link)
     bool lasting = false;
     if (link->tls || (link->first_len > 1 && link->first[0] == ALERT && link->first[1] == 3)) {
         lasting = true;
-        snprintf(text, sizeof text, "%.160s speaks TLS: use https:// and --cacert", where);
+        snprintf(text, sizeof text, "%.160s requires TLS: use https:// and --cacert", where);
     } else if (link->settled || link->draining) {
         snprintf(text, sizeof text, "%.160s is stopping", where);
     } else if (is_for_members(link)) {
         lasting = true;
-        snprintf(text, sizeof text, "%.160s speaks HTTP/1.1 only: is it a peer URL? Clients need a client URL", where);
+        snprintf(text, sizeof text, "%.160s supports only HTTP/1.1: is it a peer URL? Clients need a client URL", where);
     } else if (link->first_len > 0) {
         lasting = !may_pass(link);
-        snprintf(text, sizeof text, "%.160s %s \"%s\"", where, lasting ? "is no gRPC server, it answers" : "answers",
+        snprintf(text, sizeof text, "%.160s %s \"%s\"", where, lasting ? "is not a gRPC server; it responded with" : "responded with",
                  first_line(link, line));
     } else if (link->silent) {
-        snprintf(text, sizeof text, "%.160s takes the connection, but says nothing", where);
+        snprintf(text, sizeof text, "%.160s accepted the connection but sent no response", where);
     } else {
-        snprintf(text, sizeof text, "%.160s closes the connection without a word", where);
+        snprintf(text, sizeof text, "%.160s closed the connection without a response", where);
     }
     client_link_failed(link, "error reading server preface: ", text, lasting);
 }

@@ -5,6 +5,7 @@
 #include "kv/rpc.pb-c.h"
 #include <stdlib.h>
 
+/* The status code is shared with other errors, so only etcd's exact text identifies these. etcd's client compares it too. */
 static bool refused(enum grpc_code code, const char *text)
 {
     (void)code;
@@ -50,6 +51,7 @@ static void on_token(struct client_call *call, struct bytes message)
         &etcdserverpb__authenticate_response__descriptor, message, &f->arena, NULL);
 }
 
+/* FailedPrecondition has many causes; etcd's exact text is the only signal on the wire. */
 bool login_auth_is_off(const char *text)
 {
     return strcmp(text, error_text(ERR_AUTH_NOT_ENABLED)) == 0;
@@ -59,7 +61,7 @@ static void on_fetched(struct client_call *call, enum grpc_code code, const char
 {
     struct fetching *f = client_call_state(call);
     if (code == GRPC_OK && f->response == NULL) {
-        client_lack_token(f->client, GRPC_INTERNAL, "the server sent what is no token");
+        client_lack_token(f->client, GRPC_INTERNAL, "the server sent an invalid Authenticate response");
     } else if (code == GRPC_OK || login_auth_is_off(text)) {
         client_take_token(f->client, code == GRPC_OK ? f->response->token : "");
     } else {
@@ -84,6 +86,7 @@ static void fetch(void *owner, struct client *client)
     client_half_close(call);
 }
 
+/* A canceled watch carries no status code, only etcd's error text in cancel_reason. */
 bool login_renew(const char *cancel_reason, struct client *client)
 {
     bool stale = strstr(cancel_reason, error_text(ERR_INVALID_AUTH_TOKEN)) != NULL ||

@@ -187,7 +187,7 @@ static void reply_encoded(struct call *call, struct bytes encoded, bool copied)
     }
     const ProtobufCMessage *message = pb_unpack(call->route->response, encoded, &call->message_arena, NULL);
     call_count_sent(call, 1, encoded.len);
-    CHECK(message != NULL, "an answer of %s cannot be read", call->route->path);
+    CHECK(message != NULL, "failed to decode the response of %s", call->route->path);
     respond(end(call), message);
 }
 
@@ -448,7 +448,7 @@ static void start_socket(struct gateway *gateway, struct http1_request *request,
     void *service;
     const struct call_route *route = server_find(gateway->server, bytes_str(found->method), &service);
     if (route == NULL || route->kind != CALL_STREAM) {
-        respond_error(request, 501, GRPC_UNIMPLEMENTED, "this method takes one request: a POST, not a websocket");
+        respond_error(request, 501, GRPC_UNIMPLEMENTED, "this method takes a single request: use a POST, not a websocket");
     } else if (gateway_socket_accept(request)) {
         start_stream(gateway, request, route, service, UINT64_MAX);
     }

@@ -33,7 +33,7 @@ void gateway_messages_write(struct http1_request *request, const ProtobufCMessag
         buffer_append(&encoded, parts[i].bytes.data, parts[i].bytes.len);
     }
     const ProtobufCMessage *message = pb_unpack(type, buffer_bytes(&encoded), &arena, NULL);
-    CHECK(message != NULL, "an answer of type %s cannot be read", type->name);
+    CHECK(message != NULL, "failed to decode a response of type %s", type->name);
     buffer_printf(&line, "{\"result\":");
     json_print_message(message, &line);
     buffer_append(&line, "}\n", 2);

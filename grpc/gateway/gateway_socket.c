@@ -26,7 +26,7 @@ bool gateway_socket_accept(struct http1_request *request)
     char accepted[WEBSOCKET_ACCEPT_BYTES];
     struct bytes key = http1_header(request, "sec-websocket-key");
     if (key.len != 24 || !http1_same_text(http1_header(request, "sec-websocket-version"), "13")) {
-        http1_error(request, 400, "a websocket of version 13 begins with a key of 16 bytes in base64");
+        http1_error(request, 400, "a websocket handshake requires version 13 and a base64 key of 16 bytes");
         return false;
     }
     websocket_accept(key, accepted);

@@ -60,7 +60,7 @@ static bool cors(struct pages *pages, struct http1_request *request)
     }
     if (!all && origin.data != NULL && gateway_socket_asked(request) &&
         !listed(pages->cors, pages->cors_count, origin)) { /* no browser keeps its answers from the page */
-        http1_error(request, 403, "websockets of pages from this origin are not served: --cors lists those that are");
+        http1_error(request, 403, "websocket connections from this origin are not allowed: add the origin to --cors");
         return true;
     }
     return false;
@@ -85,9 +85,9 @@ static bool host_allowed(struct pages *pages, struct http1_request *request)
     http1_error(
         request, 421,
         arena_printf(&request->arena,
-                     "This request names the host \"%.*s\", which is not one that this server answers to.\n"
-                     "A web page that a browser was lured to can reach local servers in this way (DNS Rebinding).\n"
-                     "If the name is right, add it to --host-whitelist, or use TLS.",
+                     "This request is for the host \"%.*s\", which this server does not recognize.\n"
+"The request was rejected because a malicious web page can reach local servers in this way (DNS Rebinding).\n"
+"If the host name is correct, add it to --host-whitelist, or use TLS.",
                      (int)host.len, (const char *)host.data));
     return false;
 }

@@ -167,7 +167,7 @@ static const char *check_failure(struct health *health, enum check check, int re
     case SERIALIZABLE_READ:
         return NULL; /* this very turn could read */
     case LINEARIZABLE_READ:
-        return core_disk_hangs(health->core) ? "the disk of this member hangs"
+        return core_disk_hangs(health->core) ? "this member's disk is not responding"
                : read_error != 0             ? error_text(read_error)
                                              : NULL;
     case NON_LEARNER:
@@ -254,11 +254,11 @@ static void print_checks(struct buffer *out, bool totals)
 static void print_metrics(struct metrics_source *source, struct buffer *out)
 {
     (void)source;
-    metrics_counter(out, "etcd_server_health_success", "How often /health said that all is well.", counts.successes);
-    metrics_counter(out, "etcd_server_health_failures", "How often it did not.", counts.failures);
-    metrics_head(out, "etcd_server_healthcheck", "gauge", "1 if the check held when it was last asked for.");
+    metrics_counter(out, "etcd_server_health_success", "Total number of successful /health checks.", counts.successes);
+    metrics_counter(out, "etcd_server_health_failures", "Total number of failed /health checks.", counts.failures);
+    metrics_head(out, "etcd_server_healthcheck", "gauge", "Result of the most recent run of each health check (1 is success).");
     print_checks(out, false);
-    metrics_head(out, "etcd_server_healthchecks_total", "counter", "Checks by /livez and /readyz.");
+    metrics_head(out, "etcd_server_healthchecks_total", "counter", "Total number of checks run by /livez and /readyz, by result.");
     print_checks(out, true);
 }
 

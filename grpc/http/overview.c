@@ -176,7 +176,7 @@ static const char *role_of(const Kedgepb__MemberOverview *m, uint64_t leader)
     return m->said == NULL        ? "no answer"
            : m->id == leader      ? "leader"
            : m->learner           ? "learner"
-           : m->said->id == 0     ? "answers"
+           : m->said->id == 0     ? "reachable"
            : m->said->leader == 0 ? "no leader"
                                   : "follower";
 }
@@ -225,7 +225,7 @@ static void print_stages(struct paper *p, const Kedgepb__Overview *o)
         cells[1] = number(p, o->stages[i]->half_ms);
         cells[2] = number(p, o->stages[i]->most_ms);
     }
-    end_table(p, "Where the time of a write goes");
+    end_table(p, "Write latency by stage");
 }
 
 static void print_groups(struct paper *p, const Kedgepb__Overview *o)
@@ -324,7 +324,7 @@ static void print_line(struct paper *p, const Kedgepb__Vitals *said, unsigned wh
         most = value > most ? value : most;
     }
     buffer_printf(p->out,
-                  "<figure><figcaption>%s, at most %" PRIu32 "</figcaption>"
+                  "<figure><figcaption>%s, peak %" PRIu32 "</figcaption>"
                   "<svg viewBox=\"0 0 %d %d\" preserveAspectRatio=\"none\"><polyline points=\"",
                   name, most, WIDTH, HEIGHT);
     for (size_t i = 0; i < said->n_seconds; i++) {
@@ -339,10 +339,10 @@ static void print_lines(struct paper *p, const Kedgepb__Overview *o)
     for (size_t i = 0; i < o->n_members && p->html; i++) {
         const Kedgepb__Vitals *said = o->members[i]->said;
         if (o->members[i]->name == o->asked && said != NULL && said->n_seconds > 1) {
-            heading(p, "The last ten minutes here");
-            print_line(p, said, 0, "changes a second");
-            print_line(p, said, 1, "milliseconds of a write");
-            print_line(p, said, 2, "milliseconds of a sync");
+            heading(p, "Last ten minutes on this member");
+            print_line(p, said, 0, "changes per second");
+            print_line(p, said, 1, "write latency in ms");
+            print_line(p, said, 2, "sync latency in ms");
         }
     }
 }
@@ -360,7 +360,7 @@ static void print_evidence(struct paper *p, const Kedgepb__Overview *o)
     print_events(p, o);
     if (o->restricted) {
         put(p, p->html ? "<p>" : "\n");
-        put(p, "Authentication is on: which keys there are, and which clients, kedgectl top tells root.\n");
+        put(p, "Authentication is enabled, so keys and clients are hidden. To see them, run kedgectl top as root.\n");
     }
 }
 
@@ -376,7 +376,7 @@ void overview_text(const Kedgepb__Overview *o, struct buffer *out)
     arena_free(&p.arena);
 }
 
-/* The page looks anew each two seconds by itself; when nobody answers any more it says since when. */
+/* The page refreshes itself every two seconds. If the member stops responding, the footer shows since when. */
 static const char head[] =
     "<!doctype html><html lang=en><meta charset=utf-8><meta name=viewport content=\"width=device-width\">\n"
     "<title>kedge</title><style>\n"
@@ -395,12 +395,12 @@ static const char head[] =
     "</style><main>\n";
 
 static const char tail[] =
-    "</main><footer>Each two seconds. <a href=\"?format=text\">text</a> <a href=\"?format=json\">json</a>"
+    "</main><footer>Refreshes every two seconds. <a href=\"?format=text\">text</a> <a href=\"?format=json\">json</a>"
     " <span id=lost></span></footer>\n"
     "<script>let since;setInterval(async()=>{try{const r=await fetch('?format=html',{cache:'no-store'}),\n"
     "d=new DOMParser().parseFromString(await r.text(),'text/html');document.querySelector('main').replaceWith(\n"
     "d.querySelector('main'));since=lost.textContent=''}catch{since=since||new Date().toLocaleTimeString();\n"
-    "lost.textContent='This member does not answer since '+since+'.'}},2000)</script></html>\n";
+    "lost.textContent='This member has not responded since '+since+'.'}},2000)</script></html>\n";
 
 void overview_html(const Kedgepb__Overview *o, struct buffer *out)
 {
@@ -414,9 +414,9 @@ void overview_html(const Kedgepb__Overview *o, struct buffer *out)
         put_text(&p, o->next);
         put(&p, "\n");
     }
-    buffer_printf(out, "<p class=next>As ");
+    buffer_printf(out, "<p class=next>As seen by ");
     put_text(&p, o->asked);
-    put(&p, " sees it.\n");
+    put(&p, ".\n");
     print_evidence(&p, o);
     put(&p, tail);
     arena_free(&p.arena);

@@ -78,11 +78,11 @@ static void print(struct metrics_source *source, struct buffer *out)
         const char *name, *type, *help;
         void (*print)(struct pass *pass, const char *labels, const struct call_counts *counts);
     } metrics[] = {
-        {"grpc_server_started_total", "counter", "Calls that began.", print_started},
-        {"grpc_server_handled_total", "counter", "Calls that are over, by their status.", print_handled},
-        {"grpc_server_msg_received_total", "counter", "Messages that clients sent.", print_received},
-        {"grpc_server_msg_sent_total", "counter", "Messages that clients were sent.", print_sent},
-        {"grpc_server_handling_seconds", "histogram", "Time from a call's beginning to its end.", print_took},
+        {"grpc_server_started_total", "counter", "Total number of RPCs started.", print_started},
+        {"grpc_server_handled_total", "counter", "Total number of RPCs completed, by status code.", print_handled},
+        {"grpc_server_msg_received_total", "counter", "Total number of messages received from clients.", print_received},
+        {"grpc_server_msg_sent_total", "counter", "Total number of messages sent to clients.", print_sent},
+        {"grpc_server_handling_seconds", "histogram", "RPC handling time in seconds.", print_took},
     };
     const struct metrics_calls *calls = container_of(source, struct metrics_calls, source);
     size_t count = sizeof metrics / sizeof metrics[0] - !calls->extensive;
@@ -93,9 +93,9 @@ static void print(struct metrics_source *source, struct buffer *out)
     }
     struct pass sums = {0};
     server_each_route(calls->server, visit, &sums);
-    metrics_counter(out, "etcd_network_client_grpc_received_bytes_total", "Bytes of clients' messages.",
+    metrics_counter(out, "etcd_network_client_grpc_received_bytes_total", "Total bytes received from gRPC clients.",
                     sums.received_bytes);
-    metrics_counter(out, "etcd_network_client_grpc_sent_bytes_total", "Bytes of messages to clients.", sums.sent_bytes);
+    metrics_counter(out, "etcd_network_client_grpc_sent_bytes_total", "Total bytes sent to gRPC clients.", sums.sent_bytes);
 }
 
 void metrics_calls_add(struct metrics_calls *calls, struct metrics_endpoint *page)

@@ -382,7 +382,7 @@ void access_route(struct services *services, struct server *server, const struct
                               .rule = access_find(routes[i].path),
                               .services = services,
                               .service = service};
-        CHECK(door->rule != NULL, "nothing says who may call %s", routes[i].path);
+        CHECK(door->rule != NULL, "no access rule for %s", routes[i].path);
         door->route.unary = routes[i].unary == NULL ? NULL : arrive_unary;
         door->route.open = routes[i].open == NULL ? NULL : arrive_stream;
         server_route(server, &door->route, 1, door);

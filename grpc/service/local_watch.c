@@ -37,7 +37,7 @@ static void deliver(struct local_watch *watch, struct bytes whole, const bool *g
         struct arena arena = {0};
         const ProtobufCMessage *message = pb_unpack(&etcdserverpb__watch_response__descriptor,
                                                     bytes_of(whole.data + PREFIX_BYTES, len), &arena, NULL);
-        CHECK(message != NULL, "a response of a watch cannot be read");
+        CHECK(message != NULL, "failed to decode a watch response");
         watch->on_response(watch, (const Etcdserverpb__WatchResponse *)message);
         arena_free(&arena);
         whole = bytes_skip(whole, PREFIX_BYTES + len);

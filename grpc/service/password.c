@@ -71,7 +71,7 @@ struct passwords *passwords_new(struct loop *loop, unsigned cost, size_t *work_c
     p->cost = cost < PASSWORD_COST_MIN || cost > PASSWORD_COST_MAX ? PASSWORD_COST : cost;
     p->running_max = pool < 2 ? 1 : pool / 2;
     list_init(&p->waiting);
-    CHECK(RAND_bytes(p->key, sizeof p->key) == 1, "the system has no random bytes");
+    CHECK(RAND_bytes(p->key, sizeof p->key) == 1, "failed to get random bytes from the system");
     return p;
 }
 
@@ -303,7 +303,7 @@ int password_hash(struct passwords *p, const char *password, password_done *done
         return error;
     }
     struct password_job *job = *out;
-    CHECK(RAND_bytes((uint8_t *)salt, sizeof salt) == 1, "the system has no random bytes");
+    CHECK(RAND_bytes((uint8_t *)salt, sizeof salt) == 1, "failed to get random bytes from the system");
     CHECK(crypt_gensalt_rn("$2b$", p->cost, salt, sizeof salt, job->setting, sizeof job->setting) != NULL);
     loop_timer_set(p->loop, &job->timer, loop_now_ms(p->loop)); /* done never comes from inside */
     return 0;

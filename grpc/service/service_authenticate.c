@@ -134,7 +134,7 @@ static void make_prefix(char out[TOKEN_PREFIX_LETTERS + 1])
     const unsigned fair = 256 / 52 * 52;
     for (size_t i = 0; i < TOKEN_PREFIX_LETTERS;) {
         uint8_t byte;
-        CHECK(RAND_bytes(&byte, 1) == 1, "the system has no random bytes");
+        CHECK(RAND_bytes(&byte, 1) == 1, "failed to get random bytes from the system");
         if (byte < fair) {
             out[i++] = letters[byte % 52];
         }

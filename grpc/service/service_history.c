@@ -152,7 +152,7 @@ void service_history(void *service, struct call *call, const ProtobufCMessage *m
     static const struct call_handler handler = {.on_cancel = cancelled};
     const Kedgepb__HistoryRequest *request = (const Kedgepb__HistoryRequest *)message;
     if (request->key.len == 0 || request->limit > LIMIT_MAX) {
-        call_fail_text(call, GRPC_INVALID_ARGUMENT, "a key is needed, and a limit of %d at most", LIMIT_MAX);
+        call_fail_text(call, GRPC_INVALID_ARGUMENT, "a key is required, and the limit must be at most %d", LIMIT_MAX);
         return;
     }
     struct history_call *h = arena_zalloc(&call->arena, sizeof *h);

@@ -25,7 +25,7 @@ static void answer(struct usage *usage, bool too_many)
     size_t limit = u->request->limit == 0 ? DEFAULT_LIMIT : u->request->limit;
     if (too_many) {
         call_fail_text(u->call, GRPC_OUT_OF_RANGE,
-                       "more than %d groups of keys: ask for a longer prefix, or for less depth", USAGE_GROUPS_MAX);
+                       "more than %d key groups: use a longer prefix or a smaller depth", USAGE_GROUPS_MAX);
         return;
     }
     usage_sort(usage, u->request->order);
@@ -77,7 +77,7 @@ static void vitals(void *service, struct call *call, const ProtobufCMessage *req
     const struct services *services = service;
     (void)request;
     if (services->vitals == NULL) {
-        call_fail_text(call, GRPC_UNIMPLEMENTED, "this server keeps no figures of itself");
+        call_fail_text(call, GRPC_UNIMPLEMENTED, "this server does not collect health statistics");
         return;
     }
     Kedgepb__Vitals *said = vitals_tell(services->vitals, &call->arena);

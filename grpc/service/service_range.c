@@ -73,7 +73,7 @@ static ssize_t source_read(struct call_source *source, uint8_t *out, size_t cap)
     while (n < cap && !range->kvs_done && range->fetch == NULL) {
         size_t got = 0;
         int progress = kv_range_read(&range->range.range, out + n, cap - n, &got);
-        CHECK(progress >= 0, "a row of the store is damaged");
+        CHECK(progress >= 0, "a record in the database is corrupt");
         n += got;
         range->kvs_done = progress == KV_DONE;
         if (progress == KV_COLD) {

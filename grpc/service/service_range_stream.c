@@ -113,7 +113,7 @@ static void fill(struct stream_call *stream)
     int progress = stream->chunk_bytes == 0 ? KV_DONE
                                             : kv_range_read(&stream->range.range, stream->chunk->data + stream->filled,
                                                             stream->chunk_bytes - stream->filled, &got);
-    CHECK(progress >= 0, "a row of the store is damaged");
+    CHECK(progress >= 0, "a record in the database is corrupt");
     stream->filled += got;
     if (progress == KV_COLD) {
         service_task_remove(&stream->task);
@@ -149,7 +149,7 @@ static void stalled(struct loop_timer *timer)
     }
     struct call *call = stream->call;
     finish(stream);
-    call_fail_text(call, GRPC_CANCELLED, "the client took nothing of the answer for %d s", STALL_MS / 1000);
+    call_fail_text(call, GRPC_CANCELLED, "the client did not read the response for %d s", STALL_MS / 1000);
 }
 
 static void run(struct service_task *task)

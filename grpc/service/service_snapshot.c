@@ -122,7 +122,7 @@ static void failed(struct snapshot_stream *feed, int error)
         const char *why = "the member's disk does not respond: take the snapshot from another member";
         call_fail_text(break_off(of_feed(feed), why), GRPC_UNAVAILABLE, "%s", why);
     } else if (error == ERR_TIMEOUT) {
-        const char *why = "the client took nothing of the snapshot for 30 s";
+        const char *why = "the client did not read the snapshot for 30 s";
         call_fail_text(break_off(of_feed(feed), why), GRPC_CANCELLED, "%s", why);
     } else {
         call_fail(break_off(of_feed(feed), error_text(error)), error);

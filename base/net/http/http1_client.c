@@ -118,7 +118,7 @@ static size_t end_of_stream(struct http1_client *c, uint8_t *out)
 {
     if (c->ask.length_known) {
         if (c->streamed_bytes != c->ask.length) {
-            broken(c, "the body is shorter than its length");
+            broken(c, "the body is shorter than its declared length");
             return 0;
         }
         body_sent(c);
@@ -140,7 +140,7 @@ static size_t put_streamed(struct http1_client *c, uint8_t *out, size_t cap)
         return end_of_stream(c, out);
     }
     if (n < 0 || (c->ask.length_known && (uint64_t)n > c->ask.length - c->streamed_bytes)) {
-        broken(c, n < 0 ? "the body cannot be had" : "the body is longer than its length");
+        broken(c, n < 0 ? "failed to read the request body" : "the body is longer than its declared length");
         return 0;
     }
     c->streamed_bytes += (uint64_t)n;
@@ -190,7 +190,7 @@ static bool read_head(struct http1_client *c)
 {
     size_t len = http1_head_length(buffer_bytes(&c->in));
     if (len > HTTP1_HEAD_BYTES || (len == 0 && c->in.len > HTTP1_HEAD_BYTES)) {
-        finish(c, "the answer's head is too long");
+        finish(c, "the response headers are too long");
         return false;
     }
     if (len == 0) {
@@ -425,13 +425,13 @@ static void put_request(struct http1_client *c)
 
 void http1_client_use(struct http1_client *c, int fd)
 {
-    CHECK(c->connection == NULL, "it has a connection");
+    CHECK(c->connection == NULL, "the client still has a connection");
     c->connection = connection_new(c->loop, fd, &protocol, c);
 }
 
 void http1_client_start(struct http1_client *c, const struct http1_ask *ask)
 {
-    CHECK(c->phase == HTTP1_CLIENT_IDLE, "asked twice");
+    CHECK(c->phase == HTTP1_CLIENT_IDLE, "a request is already in progress");
     c->ask = *ask;
     put_request(c);
     put_connect(c);

@@ -261,7 +261,7 @@ int http1_parse_answer(struct bytes in, struct arena *arena, struct http1_head *
         status = header_lines(in, head, reason);
     }
     if (status == 0 && head->chunked && head->has_length) {
-        status = refuse(400, "both kinds of length", reason);
+        status = refuse(400, "both Content-Length and Transfer-Encoding are set", reason);
     }
     return status == 0 ? 0 : 400;
 }

@@ -122,7 +122,7 @@ static void answered(struct http1 *h)
 void http1_respond(struct http1_request *request, int status, const char *content_type, struct bytes body)
 {
     struct http1 *h = http1_of(request);
-    CHECK((h->phase == HTTP1_HANDLER || h->phase == HTTP1_TAKEN) && !h->streaming, "answered twice");
+    CHECK((h->phase == HTTP1_HANDLER || h->phase == HTTP1_TAKEN) && !h->streaming, "the response was already sent");
     h->keep_alive = h->keep_alive && (h->phase == HTTP1_HANDLER || body_is_here(h));
     put_head(h, status, content_type);
     if (status != 204 && status >= 200) {
@@ -164,7 +164,7 @@ void http1_not_found(struct http1_request *request)
 void http1_stream_begin(struct http1_request *request, int status, const char *content_type)
 {
     struct http1 *h = http1_of(request);
-    CHECK((h->phase == HTTP1_HANDLER || h->phase == HTTP1_TAKEN) && !h->streaming, "answered twice");
+    CHECK((h->phase == HTTP1_HANDLER || h->phase == HTTP1_TAKEN) && !h->streaming, "the response was already sent");
     h->keep_alive = h->keep_alive && (h->phase == HTTP1_HANDLER || body_is_here(h));
     if (h->head.minor == 0) {
         h->keep_alive = false;
@@ -178,7 +178,7 @@ void http1_stream_begin(struct http1_request *request, int status, const char *c
 void http1_upgrade(struct http1_request *request, const char *protocol)
 {
     struct http1 *h = http1_of(request);
-    CHECK(h->phase == HTTP1_HANDLER && !h->streaming && h->head.minor == 1, "an upgrade in the middle");
+    CHECK(h->phase == HTTP1_HANDLER && !h->streaming && h->head.minor == 1, "upgrade after the response has started");
     http1_set(request, "Upgrade", protocol);
     http1_set(request, "Connection", "Upgrade");
     h->keep_alive = true; /* or the head would say that the connection ends */

@@ -43,7 +43,7 @@ static void judge(struct tunnel *t, size_t head_len)
     if (bad != 0 || head.status / 100 != 2) {
         fail(t, bad != 0 ? reason : why);
     } else if (t->answer.len > head_len) {
-        fail(t, "it spoke before it was spoken to");
+        fail(t, "unexpected data after the CONNECT response");
     } else {
         t->on_done(t, release(t), NULL);
     }
@@ -65,7 +65,7 @@ static void hear(struct tunnel *t)
     if (head_len > 0) {
         judge(t, head_len);
     } else if (t->answer.len > HTTP1_HEAD_BYTES) {
-        fail(t, "its answer is too long");
+        fail(t, "the CONNECT response is too long");
     }
 }
 

@@ -139,7 +139,7 @@ static bool read_authorities(SSL_CTX *context, const struct tls_options *o, char
     size_t count = file == NULL ? 0 : add_authorities(context, file, o->server);
     BIO_free(file);
     return count > 0 ||
-           refuse(reason, "x509: malformed certificate (%s: it must hold certificates, and no other blocks)",
+           refuse(reason, "x509: malformed certificate (%s: the file must contain certificates and no other PEM blocks)",
                   o->ca_file);
 }
 
@@ -227,7 +227,7 @@ static void renew(struct tls *tls)
     SSL_CTX *context = make_context(tls, &reason);
     bool still = context == NULL && memcmp(tls->unfit, fresh, sizeof fresh) == 0;
     if (still) {
-        log_error("changed certificates cannot be used; those from before go on", log_str("error", reason));
+        log_error("failed to reload certificates; keeping the previous ones", log_str("error", reason));
     }
     memcpy(context != NULL || still ? tls->stamps : tls->unfit, fresh, sizeof fresh);
     free(reason);
@@ -236,7 +236,7 @@ static void renew(struct tls *tls)
     }
     SSL_CTX_free(tls->context);
     tls->context = context;
-    log_info("read changed certificates", log_str("cert", tls->options.cert_file),
+    log_info("reloaded certificates", log_str("cert", tls->options.cert_file),
              log_str("trusted-ca", tls->options.ca_file));
 }
 

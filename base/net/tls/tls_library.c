@@ -36,7 +36,7 @@ static void choose(OSSL_ALGORITHM *out, int operation, const char *const *names,
             out[count++] = *all;
         }
     }
-    CHECK(count > 0, "OpenSSL knows no keys");
+    CHECK(count > 0, "OpenSSL provides no key types");
 }
 
 static const OSSL_ALGORITHM *query(void *context, int operation, int *transient)

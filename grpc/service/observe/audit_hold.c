@@ -53,7 +53,7 @@ bool audit_admit(const struct services *services, struct call *call, const Proto
     }
     if (audit->broken != NULL) {
         call_fail_text(call, GRPC_UNAVAILABLE,
-                       "nothing is changed while the audit log of this member takes no lines (--audit-strict): %s",
+                       "changes are rejected while this member cannot write its audit log (--audit-strict): %s",
                        audit->broken);
         return false;
     }
@@ -81,7 +81,7 @@ void audit_settle(struct audit *audit, uint64_t safe, const char *broken)
             call_reply_encoded(held->call, held->answer, false);
         } else {
             call_fail_text(held->call, GRPC_UNAVAILABLE,
-                           "the change was made, but its line is not in the audit log yet (--audit-strict): %s",
+                           "the change was applied, but it is not recorded in the audit log yet (--audit-strict): %s",
                            broken);
         }
     }

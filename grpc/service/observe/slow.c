@@ -86,7 +86,7 @@ static const char *name_in_log(const ProtobufCMessage *message)
 static char *request_text(const ProtobufCMessage *message)
 {
     if (protobuf_c_message_descriptor_get_field_by_name(message->descriptor, "password") != NULL) {
-        return mem_strdup("(with a password)");
+        return mem_strdup("(redacted: contains a password)");
     }
     struct buffer out = {0};
     pb_text(message, &out, TEXT_BYTES);

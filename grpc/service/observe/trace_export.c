@@ -105,7 +105,7 @@ static void tell_failure(struct trace_export *e, const char *text)
     uint64_t now = loop_now_ms(e->loop);
     if (e->told_ms == 0 || now >= e->told_ms + QUIET_MS) {
         e->told_ms = now;
-        log_warn("spans could not be sent to the collector", log_str("address", e->address), log_str("error", text),
+        log_warn("failed to send spans to the collector", log_str("address", e->address), log_str("error", text),
                  log_uint("dropped", e->counts.dropped));
     }
 }

@@ -157,7 +157,7 @@ static void test_a_log_that_nobody_reads_loses_lines_and_says_so(void **state)
     all[n < 0 ? 0 : n] = '\0';
     assert_in_range(first, 3000, 8192);
     assert_non_null(strstr(all, "\"msg\":\"again\"}\n"));
-    assert_non_null(strstr(all, "nobody read them\",\"count\":8}\n"));
+    assert_non_null(strstr(all, "was not being read\",\"count\":8}\n"));
 }
 
 int main(void)

@@ -169,7 +169,7 @@ static void test_commands_are_known_by_a_unique_beginning(void **state)
     expect_output("Error: unknown command \"od\" for \"prog sub\"\n\nDid you mean this?\n\tdo\n\nRun 'prog sub --help' "
                   "for usage.\n");
     assert_int_equal(RUN("--text", "=", "a", "do"), CLI_ERROR);
-    expect_output("Error: --text = a: no blank may stand around the \"=\" of a flag\n");
+    expect_output("Error: --text = a: remove the spaces around the \"=\" of the flag\n");
 }
 
 /* As etcdutl does it: cobra tells the error, and the program tells it again. */

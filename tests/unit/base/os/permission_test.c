@@ -46,7 +46,7 @@ static void expect_lacking(const char *folder, const char *path, int mode, const
     struct permission found;
     bool given = permission_given(&arena, arena_printf(&arena, "%s%s", folder, path), mode, &found);
     const char *lacking = given ? NULL : found.text;
-    const char *refusing = arena_printf(&arena, "%s%s belongs to user 0 ", folder, expected);
+    const char *refusing = arena_printf(&arena, "%s%s is owned by user 0 ", folder, expected);
     CHECK(*expected == '\0' ? lacking == NULL : lacking != NULL && strncmp(lacking, refusing, strlen(refusing)) == 0,
           "%s: %s", path, lacking == NULL ? "nothing" : lacking);
     arena_free(&arena);

@@ -282,7 +282,7 @@ static void test_a_head_without_end_is_bounded(void **state)
         run(f, 2);
     }
     assert_int_equal(f->done, 1);
-    assert_string_equal(f->failure, "the answer's head is too long");
+    assert_string_equal(f->failure, "the response headers are too long");
 }
 
 static void test_silence_ends_a_request(void **state)
@@ -431,7 +431,7 @@ static void test_a_proxy_that_refuses_is_a_failure(void **state)
     static const char *const answers[][2] = {
         {"HTTP/1.1 407 Proxy Authentication Required\r\nContent-Length: 2\r\n\r\nno",
          "proxy: HTTP/1.1 407 Proxy Authentication Required"},
-        {"HTTP/1.1 200 OK\r\n\r\nwords", "proxy: it spoke before it was spoken to"},
+        {"HTTP/1.1 200 OK\r\n\r\nwords", "proxy: unexpected data after the CONNECT response"},
         {"nonsense\r\n\r\n", "proxy: "},
     };
     struct fixture *f = *state;
