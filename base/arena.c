@@ -1,5 +1,6 @@
-/* Blocks are chained newest first; allocation is a bump of `next` in the newest one. A request that is larger than what
- * a block would hold gets a block of its own, put behind the newest one so that the newest block's room is not lost. */
+/* Arena allocator. Blocks are chained newest first, and an allocation advances `next` in the newest block. An
+ * allocation that is too large for a block gets its own block, linked after the newest one so that the newest
+ * block's free space is not wasted. */
 #include "base/arena.h"
 #include "base/check.h"
 

@@ -1,5 +1,5 @@
-/* An arena: memory that is freed all at once. One for each call: what a request unpacks into and its answer is built
- * in lives exactly as long as the call. Not thread-safe; handed from thread to thread with its call. */
+/* An arena: memory that is freed all at once. Each call has one, so a decoded request and its response live exactly
+ * as long as the call. Not thread-safe; an arena moves between threads with its call. */
 #ifndef BASE_ARENA_H
 #define BASE_ARENA_H
 

@@ -1,4 +1,4 @@
-/* What a slice of a long work may still do, and when the next thing is due: sums that may not run below zero. */
+/* Helpers for incremental tasks: the work budget of one slice, which never drops below zero, and the next deadline. */
 #ifndef BASE_BUDGET_H
 #define BASE_BUDGET_H
 
@@ -10,7 +10,7 @@ static inline void budget_spend(size_t *budget, size_t cost)
     *budget -= *budget < cost ? *budget : cost;
 }
 
-/* Of two times; UINT64_MAX is never. */
+/* The earlier of two times. UINT64_MAX means never. */
 static inline uint64_t earlier(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;

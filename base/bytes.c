@@ -1,3 +1,4 @@
+/* Byte strings, growable buffers, reference-counted buffers, and allocators that abort when memory runs out. */
 #include "base/bytes.h"
 #include "base/check.h"
 

@@ -1,7 +1,7 @@
-/* Byte strings: views that own nothing, and shared buffers with a reference count.
+/* Byte strings: non-owning views and reference-counted shared buffers.
  *
- * A view (`struct bytes`) is valid as long as its owner says. A `struct shared` may be referenced from several threads:
- * the count is atomic, the content never changes after it was published. */
+ * A view (`struct bytes`) is valid as long as its owner says. Several threads may reference a `struct shared`: the
+ * count is atomic, and the content is immutable once published. */
 #ifndef BASE_BYTES_H
 #define BASE_BYTES_H
 

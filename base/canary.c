@@ -1,4 +1,4 @@
-/* Only a build for canaries has anything here. */
+/* Selects the active planted bug. Empty except in a canary build. */
 #include "base/canary.h"
 
 #ifdef KEDGE_CANARIES

@@ -1,9 +1,9 @@
-/* Planted bugs, which the simulator must find: they prove that its checkers can fail. CANARY(NAME) stands where a bug
- * would be, and is the constant false except in a build of its own (make canaries: -DKEDGE_CANARIES), whose objects
- * have their own folder and go into nothing but a simulator and the servers of tests/interop/canaries. There one of
- * them at a time is switched on.
+/* Planted bugs (canaries) that the simulator must find. They prove that its checkers can fail. CANARY(NAME) marks
+ * the place of a bug and is the constant false, except in the canary build (make canaries: -DKEDGE_CANARIES). That
+ * build has its own object directory and is linked only into a simulator and the servers of tests/interop/canaries.
+ * One canary is enabled at a time.
  *
- * tests/run-canaries shows that each is found, and that no shipped program has a trace of them. */
+ * tests/run-canaries verifies that each bug is found and that no shipped binary contains any of them. */
 #ifndef BASE_CANARY_H
 #define BASE_CANARY_H
 

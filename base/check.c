@@ -1,3 +1,4 @@
+/* Reports a failed CHECK and aborts the process. */
 #include "base/check.h"
 
 #include <stdarg.h>

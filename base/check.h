@@ -1,6 +1,6 @@
-/* Always-on invariants. A broken invariant ends the process, in release builds too (a member that goes on with a state
- * that it knows to be wrong would spread it through the log). Faults of the environment are never checked with these:
- * they are handled or reported as errors. */
+/* Invariant checks that are always enabled. A violated invariant aborts the process, also in release builds: a
+ * member that continued with a wrong state would replicate it through the Raft log. Never use these for failures of
+ * the environment; handle those or return an error. */
 #ifndef BASE_CHECK_H
 #define BASE_CHECK_H
 

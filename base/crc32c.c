@@ -1,5 +1,5 @@
-/* Two ways to the same number: the processor's instruction (SSE4.2; CRC of ARMv8), looked for once, and eight tables of
- * 256 words ("slicing by 8") that take eight bytes a step everywhere else. */
+/* Two implementations of CRC-32C: the CPU instruction (SSE4.2 or ARMv8 CRC), detected once, and a portable
+ * table-driven fallback ("slicing by 8"). */
 #include "base/crc32c.h"
 
 #include <stdbool.h>

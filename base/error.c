@@ -1,3 +1,4 @@
+/* Looks up the gRPC code and the text of an error. */
 #include "base/error.h"
 #include "base/check.h"
 

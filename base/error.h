@@ -1,7 +1,6 @@
-/* The one list of errors: what functions return is 0 or one of these, all negative. Each has the gRPC code and the
- * exact text that etcd's clients know (errors.tsv, kinds server and server-unmapped); those that never reach a client
- * have a text for the log. It has all of etcd's, also the few that only an etcd returns: kedgectl shows them as they
- * are. */
+/* All error codes. Functions return 0 or one of these negative values. Each has a gRPC code and the exact text that
+ * etcd clients expect (errors.tsv, kinds server and server-unmapped); errors that never reach a client have a text
+ * for the log. The list includes the few errors that only etcd returns, which kedgectl prints unchanged. */
 #ifndef BASE_ERROR_H
 #define BASE_ERROR_H
 

@@ -1,4 +1,4 @@
-/* Only a chaos build (make CHAOS=1) has anything here. */
+/* Evaluates failpoints. Empty except in a chaos build (make CHAOS=1). */
 #include "base/failpoint.h"
 
 #ifdef KEDGE_CHAOS

@@ -1,5 +1,6 @@
-/* Named places where a chaos build can crash, sleep or fail. Empty in the shipped program. Names are etcd's where it
- * has one at the same place. Set by KEDGE_FAILPOINTS="name=panic;other=sleep(100)" (milliseconds). */
+/* Failpoints: named places where a chaos build can crash, sleep or fail. Shipped binaries contain none. A failpoint
+ * has etcd's name if etcd has one at the same place. Enable them with KEDGE_FAILPOINTS="name=panic;other=sleep(100)"
+ * (milliseconds). */
 #ifndef BASE_FAILPOINT_H
 #define BASE_FAILPOINT_H
 

@@ -1,3 +1,4 @@
+/* A 128-bit hash of a key. */
 #include "base/hash128.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
-/* A key in 128 bits, for tables that keep the hash instead of the key: two of a billion keys meet once in some 10^20
- * stores. Not against somebody who looks for such keys. */
+/* A 128-bit hash for tables that store the hash instead of the key. With a billion keys, the chance of a collision
+ * is about 1 in 10^20. It does not resist deliberately constructed collisions. */
 #ifndef BASE_HASH128_H
 #define BASE_HASH128_H
 

@@ -1,5 +1,5 @@
-/* A line is built in a buffer of its thread and written with one write, so that lines of several threads and processes
- * never mix. The form is zap's as etcd sets it up (logs.tsv, the format rows):
+/* Each line is built in a thread-local buffer and written with one write, so lines from different threads and
+ * processes never interleave. The format is zap's, as etcd configures it (logs.tsv, the format rows):
  *
  *   {"level":"info","ts":"2026-01-02T15:04:05.000000Z","caller":"raft/raft.c:10","msg":"…","field":…}
  *   2026-01-02T15:04:05.000000Z<TAB>info<TAB>raft/raft.c:10<TAB>…<TAB>{"field": …} */

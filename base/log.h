@@ -1,5 +1,5 @@
-/* The log of a program: one JSON object a line on stderr with etcd's field names, or text (logs.tsv, format rows).
- * Thread-safe: a line is one write. */
+/* Structured logging to stderr: one JSON object per line with etcd's field names, or console text (logs.tsv, format
+ * rows). Thread-safe: each line is a single write. */
 #ifndef BASE_LOG_H
 #define BASE_LOG_H
 

@@ -1,3 +1,4 @@
+/* A multi-producer, single-consumer message queue. */
 #include "base/mailbox.h"
 #include "base/check.h"
 #include <errno.h>

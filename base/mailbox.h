@@ -1,5 +1,5 @@
-/* A mailbox: many threads put messages in, one takes them out. Detached under the lock, delivered outside of it.
- * The message's node stands inside the message, so posting allocates nothing. */
+/* A multi-producer, single-consumer message queue between threads. Messages are detached under the lock and
+ * delivered outside it. The node is embedded in the message, so posting does not allocate. */
 #ifndef BASE_MAILBOX_H
 #define BASE_MAILBOX_H
 

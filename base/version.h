@@ -1,4 +1,4 @@
-/* The one place for versions: etcd's, which programs look for and members agree on, and kedge's own. */
+/* Version numbers: the etcd version that clients check and members negotiate, and kedge's own version. */
 #ifndef BASE_VERSION_H
 #define BASE_VERSION_H
 

@@ -1,3 +1,4 @@
+/* The transport-independent operations on a call: replying, streaming and failing. */
 #include "grpc/call.h"
 #include "base/check.h"
 #include "base/pb/pb.h"

@@ -1,5 +1,5 @@
-/* A call: what a service sees of a request, whoever made it. gRPC streams, the JSON gateway and callers inside the
- * process all make calls; a service never sees an HTTP/2 stream.
+/* A call is a request as a service sees it, independent of the transport. gRPC streams, the JSON gateway and
+ * in-process callers all create calls; a service never sees an HTTP/2 stream.
  *
  * Thread: everything here belongs to the loop's thread (with --io-threads=0 that is the core).
  *

@@ -1,3 +1,4 @@
+/* Updates the per-method call counters. */
 #include "grpc/call_counts.h"
 
 void call_count_started(struct call *call, struct call_counts *counts)

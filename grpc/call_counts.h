@@ -1,6 +1,7 @@
-/* What the calls of one method came to. Kept beside its route (grpc/routes.h); transports count, /metrics reads.
+/* Per-method call counters, stored with the method's route (grpc/routes.h). Transports update them, and /metrics
+ * reads them.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_CALL_COUNTS_H
 #define GRPC_CALL_COUNTS_H
 

@@ -1,3 +1,4 @@
+/* Splits a byte stream into gRPC messages. */
 #include "grpc/frame.h"
 
 /* A body buffer larger than this is given back after its message. */

@@ -1,6 +1,6 @@
-/* gRPC's message framing (grpc.md, "Messages"): u8 compressed flag, u32 BE length, bytes. Bytes in, messages out; no
- * I/O. A message that lies whole in the input is given without a copy; nothing is allocated on the word of the prefix
- * alone: memory grows with the bytes that have really come. */
+/* gRPC message framing (grpc.md, "Messages"): u8 compressed flag, u32 big-endian length, payload. No I/O. A message
+ * that is complete in the input is returned without a copy. The length prefix alone never causes an allocation:
+ * memory grows only with the bytes received. */
 #ifndef GRPC_FRAME_H
 #define GRPC_FRAME_H
 

@@ -1,3 +1,4 @@
+/* gzip for gRPC messages, with Go's error texts. */
 #include "grpc/gzip.h"
 #include "base/check.h"
 #include <zlib.h>

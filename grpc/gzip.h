@@ -1,4 +1,4 @@
-/* Whole messages through gzip (RFC 1952), with a bound on what comes out. */
+/* gzip (RFC 1952) for complete messages, with a limit on the decompressed size. */
 #ifndef GRPC_GZIP_H
 #define GRPC_GZIP_H
 

@@ -1,7 +1,7 @@
-/* A connection that speaks HTTP/2: nghttp2's session on it, its floods and limits, keepalive, and the way down.
+/* An HTTP/2 server connection: its nghttp2 session, flood protection, limits, keepalive and shutdown.
  *
- * nghttp2 parses frames, HPACK and flow control. HTTP's own rules about headers are checked in stream_head.c instead
- * (option no_http_messaging), because grpc-go answers some of what nghttp2 would reset. */
+ * nghttp2 handles frames, HPACK and flow control. HTTP's header rules are checked in stream_head.c instead (option
+ * no_http_messaging), because grpc-go responds to some requests that nghttp2 would reset. */
 #include "base/check.h"
 #include "grpc/server_impl.h"
 #include <stdlib.h>

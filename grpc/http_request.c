@@ -1,3 +1,4 @@
+/* Forwards non-gRPC HTTP/2 requests to the HTTP/1.1 handlers. */
 #include "grpc/http_request.h"
 #include "base/net/http/http1_client.h"
 #include <nghttp2/nghttp2.h>

@@ -1,10 +1,10 @@
-/* A request over HTTP/2 that is no gRPC call: /health, /metrics, the JSON gateway. net/http serves these over TLS to whoever
- * offers "h2", as curl, browsers and Prometheus do.
+/* Serves HTTP/2 requests that are not gRPC calls: /health, /metrics, the JSON gateway. etcd serves these over TLS to
+ * any client that offers "h2", as curl, browsers and Prometheus do.
  *
- * Pages are written for HTTP/1.1. So the request becomes one, to this process itself over a pair of sockets, and the
- * answer's pieces go back into the stream as its window lets them.
+ * The handlers are written for HTTP/1.1. So the request is translated and sent to this same process over a socket
+ * pair, and the response is copied to the stream as flow control allows.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_HTTP_REQUEST_H
 #define GRPC_HTTP_REQUEST_H
 

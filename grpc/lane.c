@@ -1,5 +1,6 @@
-/* Credit of the lanes: taken when a call goes to its service, given back when its answer is out (architecture.md, law
- * 5). Streams that stay open (Watch, LeaseKeepAlive) take none: they have credit of their own, a message at a time. */
+/* Admission control per priority class (lane). A call takes credit when it is passed to its service and returns it
+ * when its response is sent (architecture.md, law 5). Long-lived streams (Watch, LeaseKeepAlive) take none; they
+ * have their own per-message backpressure. */
 #include "grpc/server_impl.h"
 
 static bool fits(const struct lane *lane, size_t bytes)

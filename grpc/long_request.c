@@ -1,3 +1,4 @@
+/* Decodes large requests on a worker thread. */
 #include "grpc/long_request.h"
 
 #include <stdlib.h>

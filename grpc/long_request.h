@@ -1,8 +1,10 @@
-/* Requests that would take too long to unpack and check in a turn: another thread does it (loop_work). A request of up
- * to LONG_REQUEST_BYTES never is one; a longer one is not either, if its first fields are all of it (a big value).
+/* Requests that would block the event loop are decoded and validated on a worker thread (loop_work). This never
+ * applies to a request of up to LONG_REQUEST_BYTES, nor to a larger one with only a few fields (one large value).
  *
- * The request lives as long as the longer of its call and the thread's work; its memory, tens of megabytes at worst, is
- * given back by such a thread too. Loop thread. */
+ * The request lives until both its call and the worker are done. Its memory, tens of megabytes at worst, is also
+ * freed on a worker thread.
+ *
+ * Thread: event loop only. */
 #ifndef GRPC_LONG_REQUEST_H
 #define GRPC_LONG_REQUEST_H
 

@@ -1,3 +1,4 @@
+/* The send queue of a stream. */
 #include "grpc/outgoing.h"
 #include "base/check.h"
 #include <stdlib.h>

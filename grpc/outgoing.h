@@ -1,4 +1,4 @@
-/* What a stream has to send: a queue of bytes, small ones copied together, large shared ones by reference. */
+/* The send queue of a stream. Small writes are copied together; large shared buffers are queued by reference. */
 #ifndef GRPC_OUTGOING_H
 #define GRPC_OUTGOING_H
 

@@ -1,3 +1,4 @@
+/* Copies nghttp2's output to a connection's write buffer. */
 #include "grpc/pump.h"
 #include "base/check.h"
 

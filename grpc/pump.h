@@ -1,5 +1,6 @@
-/* nghttp2's output into a connection's write buffer. Payload of DATA is written where it goes out, behind the room for
- * its frame head: nghttp2 makes only the nine bytes of the head (NGHTTP2_DATA_FLAG_NO_COPY). For both sides. */
+/* Moves nghttp2's output into a connection's write buffer, for both server and client. A DATA payload is written
+ * directly into the buffer, after the space for its frame header; nghttp2 produces only those nine bytes
+ * (NGHTTP2_DATA_FLAG_NO_COPY). */
 #ifndef GRPC_PUMP_H
 #define GRPC_PUMP_H
 

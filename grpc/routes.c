@@ -1,3 +1,4 @@
+/* Registers gRPC methods and looks them up by path. */
 #include "grpc/routes.h"
 #include "base/check.h"
 #include <stdlib.h>

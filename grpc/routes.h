@@ -1,4 +1,4 @@
-/* The table of methods, by path. */
+/* The routing table: maps a request path to its gRPC method. */
 #ifndef GRPC_ROUTES_H
 #define GRPC_ROUTES_H
 

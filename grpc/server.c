@@ -1,4 +1,4 @@
-/* Addresses, the choice of protocol by the first bytes, the way down. */
+/* The client-facing server: listening addresses, protocol detection from the first bytes, and shutdown. */
 #include "grpc/server.h"
 #include "base/check.h"
 #include "grpc/server_impl.h"

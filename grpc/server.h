@@ -1,5 +1,6 @@
-/* The client port: one listener for HTTP/2 gRPC and HTTP/1.1 alike (grpc.md, "Ports and protocol choice"), over TLS also for
- * pages over HTTP/2, the table of routes, and the limits that hold for all connections.
+/* The server on the client port: one listener for both gRPC over HTTP/2 and HTTP/1.1 (grpc.md, "Ports and protocol
+ * choice"), the routing table, and the limits that apply to all connections. With TLS, the plain HTTP endpoints are
+ * also served over HTTP/2.
  *
  *     struct server *server = server_new(loop, &options);
  *     server_route(server, kv_routes, kv_route_count, kv_service);

@@ -1,4 +1,5 @@
-/* What must hold between two turns: credit that was taken is somebody's, and sums are the sums of their parts. */
+/* Invariants that hold between loop iterations: all admission credit belongs to a call, and totals match their
+ * parts. */
 #include "base/check.h"
 #include "grpc/server_impl.h"
 

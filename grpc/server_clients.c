@@ -1,4 +1,4 @@
-/* Who is connected, and who calls most. */
+/* Lists the connected clients and their request rates. */
 #include "grpc/server_impl.h"
 
 void server_look_at_clients(struct server *server)

@@ -1,5 +1,5 @@
-/* What the files of the server side share: server.c (addresses, start, stop), http2.c (a connection's session),
- * stream.c and stream_send.c (a call over a stream), lane.c (credit). */
+/* Declarations that are private to the gRPC server: server.c (addresses, start, stop), http2.c (a connection's
+ * session), stream.c and stream_send.c (a call over a stream), and lane.c (admission control). */
 #ifndef GRPC_SERVER_IMPL_H
 #define GRPC_SERVER_IMPL_H
 

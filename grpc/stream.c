@@ -1,4 +1,4 @@
-/* A call over an HTTP/2 stream: its life, and the receiving side. */
+/* A gRPC call over an HTTP/2 stream: its lifecycle and the receiving side. */
 #include "base/check.h"
 #include "base/pb/pb.h"
 #include "grpc/gzip.h"

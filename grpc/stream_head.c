@@ -1,5 +1,5 @@
-/* The head of a request: what its headers say, and the refusals that need no more than them, in grpc-go's order and
- * words (grpc.md, table of faults). */
+/* Parses the headers of a request and rejects invalid ones, in grpc-go's order and with its texts (grpc.md, table of
+ * faults). */
 #include "grpc/http_request.h"
 #include "grpc/text.h"
 #include <stdio.h>

@@ -1,6 +1,6 @@
-/* The sending side of a call over an HTTP/2 stream: what a service does with its call.
+/* The sending side of a gRPC call over an HTTP/2 stream.
  *
- * A unary answer is HEADERS, DATA, HEADERS (trailers); all but the DATA's payload is by reference to constants. */
+ * A unary response is HEADERS, DATA, HEADERS (trailers). Everything except the DATA payload refers to constants. */
 #include "base/check.h"
 #include "base/os/clock.h"
 #include "base/pb/pb.h"

@@ -1,3 +1,4 @@
+/* Parses and formats gRPC header values. */
 #include "grpc/text.h"
 #include "base/error.h"
 #include "base/text/gotext.h"

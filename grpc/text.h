@@ -1,4 +1,4 @@
-/* gRPC's small notations in headers: timeouts, percent-encoded messages, numbers. */
+/* The formats of gRPC header values: timeouts, percent-encoded messages and numbers. */
 #ifndef GRPC_TEXT_H
 #define GRPC_TEXT_H
 

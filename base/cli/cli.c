@@ -1,4 +1,5 @@
-/* Finding the command, parsing its flags, running it: the rules of cobra and pflag, whose texts users know. */
+/* Finds the command, parses its flags and runs it. The rules and error texts are those of cobra and pflag, which
+ * etcdctl uses. */
 #include "base/cli/cli.h"
 #include "base/check.h"
 #include "base/cli/wrap.h"

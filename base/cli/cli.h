@@ -1,8 +1,8 @@
-/* Command line tools as data: one table of commands and flags from which parsing, usage, shell completion and
- * documentation come. The syntax is that of etcdctl (pflag and cobra): "--name value", "--name=value", "-n value",
- * flags anywhere, "--" ends them, a unique beginning of a command's name is enough.
+/* A table-driven command-line framework. One table of commands and flags drives parsing, help, shell completion and
+ * documentation. The syntax is etcdctl's (pflag and cobra): "--name value", "--name=value", "-n value", flags
+ * anywhere, "--" ends the flags, and a command name may be shortened to a unique prefix.
  *
- * A command or flag that the program knows from etcd but does not have yet is refused by its name. */
+ * An etcd command or flag that is not implemented yet is rejected by name. */
 #ifndef BASE_CLI_CLI_H
 #define BASE_CLI_CLI_H
 

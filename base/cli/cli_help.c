@@ -1,4 +1,4 @@
-/* The commands help and options. */
+/* The `help` and `options` commands. */
 #include "base/cli/cli.h"
 #include "base/cli/wrap.h"
 #include <stdio.h>

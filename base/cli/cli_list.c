@@ -1,3 +1,4 @@
+/* Sorted flag lists and flag type names for help and documentation. */
 #include "base/cli/cli_list.h"
 #include "base/check.h"
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* What the texts made from a table of commands share: lists of flags, and their words. */
+/* Helpers shared by the help, manual page and Markdown generators: sorted flag lists and flag type names. */
 #ifndef BASE_CLI_CLI_LIST_H
 #define BASE_CLI_CLI_LIST_H
 

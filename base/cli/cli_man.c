@@ -1,4 +1,4 @@
-/* The manual page of a program, from the table of commands. */
+/* Generates a program's manual page from its command table. */
 #include "base/cli/cli.h"
 #include "base/cli/cli_list.h"
 #include "base/cli/roff.h"

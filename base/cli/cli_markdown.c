@@ -1,4 +1,4 @@
-/* The documentation page of a program, from the table of commands. */
+/* Generates a program's Markdown reference page from its command table. */
 #include "base/cli/cli.h"
 #include "base/cli/cli_list.h"
 #include <stdio.h>

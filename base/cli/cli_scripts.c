@@ -1,5 +1,5 @@
-/* Scripts that complete command lines in shells. Each asks the program itself (__complete), so that it never is older
- * than the program. %1$s is the program's name. */
+/* Shell completion scripts. Each script asks the program for candidates (__complete), so it cannot get out of date.
+ * %1$s is the program's name. */
 #include "base/cli/cli.h"
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-/* Usage and help from the table of commands, in 80 columns. */
+/* Generates usage and help text, 80 columns wide, from the command table. */
 #include "base/cli/cli.h"
 #include "base/cli/cli_list.h"
 #include "base/cli/wrap.h"

@@ -1,4 +1,4 @@
-/* The tree of commands: who is whose child, and what an unknown word may have meant. */
+/* The command tree: finds subcommands and suggests corrections for an unknown command. */
 #include "base/cli/cli.h"
 #include <ctype.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* Inherited flags from variables, as etcd's pkg/flags takes them. */
+/* Sets global flags from environment variables, as etcd's pkg/flags does. */
 #include "base/cli/cli.h"
 #include "base/log.h"
 #include <ctype.h>

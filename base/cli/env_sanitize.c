@@ -1,3 +1,4 @@
+/* Removes stray characters from environment variables and arguments. */
 #include "base/cli/env_sanitize.h"
 
 #include "base/arena.h"

@@ -1,14 +1,13 @@
-/* Settings as people save them. Files with variables (systemd's EnvironmentFile, docker's --env-file) and scripts are
- * edited on Windows, where each line ends with a carriage return, and whoever reads them may leave it at the end of the
- * last value.
- * "/data\r" is another folder than "/data": a member would begin there anew, beside its data. Nobody wishes for such a
- * value, so what doesn't belong to it goes, once, before anything reads it, and a warning names the variable.
+/* Removes stray characters from settings. Environment files (systemd's EnvironmentFile, docker's --env-file) and
+ * scripts that were edited on Windows can leave a carriage return at the end of a value. "/data\r" is a different
+ * directory from "/data", so a member would bootstrap again next to its real data. The character is removed once,
+ * before anything reads the value, and a warning names the variable.
  *
- * Also mended, of the server's variables: blanks at the end and quotes around a value, which docker keeps. And the mark
- * at the beginning of a file (U+FEFF), which becomes a part of the first variable's name.
+ * In the server's variables, trailing spaces and surrounding quotes (which docker keeps) are removed too. So is a
+ * byte-order mark (U+FEFF) at the start of the first variable's name.
  *
- * One exception: where a folder has just that name, and none has the right one, its data was made by somebody who read
- * the same value as it stands. */
+ * Exception: if a directory with the uncorrected name exists and none with the corrected name does, the value is
+ * kept, because an earlier process stored its data there. */
 #ifndef BASE_CLI_ENV_SANITIZE_H
 #define BASE_CLI_ENV_SANITIZE_H
 

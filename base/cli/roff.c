@@ -1,3 +1,4 @@
+/* Writes man(7) macros and escapes text for them. */
 #include "base/cli/roff.h"
 #include "base/version.h"
 #include <ctype.h>

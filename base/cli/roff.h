@@ -1,4 +1,4 @@
-/* Manual pages: man(7)'s macros, written safely (a text never becomes a request or an escape). */
+/* Writes manual pages with man(7) macros. Text is escaped so that it never becomes a roff request or escape. */
 #ifndef BASE_CLI_ROFF_H
 #define BASE_CLI_ROFF_H
 

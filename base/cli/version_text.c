@@ -1,3 +1,4 @@
+/* Formats the version output of the server and the command-line tools. */
 #include "base/cli/version_text.h"
 #include "base/version.h"
 #include <stdio.h>

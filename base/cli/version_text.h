@@ -1,4 +1,4 @@
-/* What --version prints. */
+/* The output of --version. */
 #ifndef BASE_CLI_VERSION_TEXT_H
 #define BASE_CLI_VERSION_TEXT_H
 

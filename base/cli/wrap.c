@@ -1,3 +1,4 @@
+/* Line wrapping and color for terminal output. */
 #include "base/cli/wrap.h"
 #include <stdlib.h>
 #include <unistd.h>

@@ -1,4 +1,4 @@
-/* Text for terminals: lines of at most 80 columns, and colours where they are wanted. */
+/* Terminal output: wraps lines at 80 columns and adds color if the terminal and the user allow it. */
 #ifndef BASE_CLI_WRAP_H
 #define BASE_CLI_WRAP_H
 

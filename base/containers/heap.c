@@ -1,3 +1,4 @@
+/* An intrusive binary min-heap. */
 #include "base/containers/heap.h"
 #include "base/bytes.h"
 #include "base/check.h"

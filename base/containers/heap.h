@@ -1,4 +1,5 @@
-/* An intrusive binary min-heap over 64-bit keys (deadlines, expiries). The node stands inside the object. */
+/* An intrusive binary min-heap with 64-bit keys, used for deadlines and expiry times. The node is embedded in the
+ * object. */
 #ifndef BASE_CONTAINERS_HEAP_H
 #define BASE_CONTAINERS_HEAP_H
 

@@ -1,3 +1,4 @@
+/* Prometheus-style latency histograms. */
 #include "base/containers/histogram.h"
 
 #define MS ((uint64_t)1000000)

@@ -1,4 +1,4 @@
-/* How long things took, counted in buckets as Prometheus wants them. One thread or several may observe, any may read. */
+/* Latency histograms with Prometheus-style buckets. Any thread may record or read. */
 #ifndef BASE_CONTAINERS_HISTOGRAM_H
 #define BASE_CONTAINERS_HISTOGRAM_H
 

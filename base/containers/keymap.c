@@ -1,3 +1,4 @@
+/* An intrusive hash table with incremental rehashing. */
 #include "base/containers/keymap.h"
 
 #include "base/check.h"

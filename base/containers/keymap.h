@@ -1,10 +1,9 @@
-/* A hash table over byte strings, intrusive: the node stands inside the object, the key's bytes are the object's own
- * and must not change while it is in. It grows in small steps (a few buckets moved by each insertion), so that no
- * single call takes long however many objects there are. Core thread. Leases find the lease of a key with it, watches
- * their watchers.
+/* An intrusive hash table keyed by byte strings. The node is embedded in the object, which owns the key; the key
+ * must not change while it is in the table. Rehashing is incremental (each insertion moves a few buckets), so no
+ * call is slow however large the table is. Used on the core thread to find a key's lease and its watchers.
  *
- * Keys come from clients: the seed keeps them from choosing collisions when it is random, and the order of iteration is
- * never used, so that it stays deterministic with any seed. */
+ * Keys come from clients, and a random seed keeps them from choosing collisions. Nothing depends on iteration order,
+ * so behavior is deterministic with any seed. */
 #ifndef BASE_CONTAINERS_KEYMAP_H
 #define BASE_CONTAINERS_KEYMAP_H
 

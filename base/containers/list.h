@@ -1,4 +1,4 @@
-/* Intrusive doubly linked lists: the node stands inside the object, so queueing allocates nothing. */
+/* Intrusive doubly linked lists. The node is embedded in the object, so queueing does not allocate. */
 #ifndef BASE_CONTAINERS_LIST_H
 #define BASE_CONTAINERS_LIST_H
 

@@ -1,3 +1,4 @@
+/* A resumable merge sort. */
 #include "base/containers/sort.h"
 
 #include "base/bytes.h"

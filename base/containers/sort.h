@@ -1,6 +1,5 @@
-/* A merge sort that can stop between any two elements: what is long must not take longer than a slice of a turn.
- * Stable. The array stays whole all the time: what sort_end gives holds every element, also when it was not
- * finished. */
+/* A stable merge sort that can pause between any two elements, so that a large sort does not block the event loop.
+ * No element is ever lost: sort_end returns all of them, even if the sort is unfinished. */
 #ifndef BASE_CONTAINERS_SORT_H
 #define BASE_CONTAINERS_SORT_H
 

@@ -1,3 +1,4 @@
+/* Resolves and formats socket addresses, and translates errno to Go's error texts. */
 #include "base/net/address.h"
 #include <arpa/inet.h>
 #include <ctype.h>

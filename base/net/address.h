@@ -1,4 +1,5 @@
-/* Addresses as text, and the operating system's errors in Go's words, because clients' scripts and logs know those. */
+/* Socket addresses as text, and system errors in Go's wording, which scripts and log filters written for etcd
+ * expect. */
 #ifndef BASE_NET_ADDRESS_H
 #define BASE_NET_ADDRESS_H
 

@@ -1,5 +1,5 @@
-/* Plain read and write rather than libuv's streams: no request object and no buffer for each write, and the order of
- * system calls is ours: one read and one write for a call and its answer. */
+/* Socket I/O with plain read and write instead of libuv streams. This avoids a request object and a buffer per
+ * write, and lets a request and its response cost one read and one write. */
 #include "base/net/connection.h"
 #include "base/check.h"
 #include <errno.h>

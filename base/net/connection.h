@@ -1,14 +1,13 @@
-/* A stream socket on the loop, between the operating system and a protocol (HTTP/2, HTTP/1, the choice between them).
+/* A stream socket on the event loop, below a protocol (HTTP/2, HTTP/1, or the detection of which one is in use).
  *
- * Reading: level-triggered; one read of the loop's shared buffer an event, given to the protocol as it is.
- * Writing: the protocol asks for a flush (connection_flush), and once at the end of the turn its `produce` fills the
- * loop's shared write buffer; what the socket does not take at once is kept (at most LOOP_WRITE_BYTES) and `produce` is
- * not asked again until that is gone. So a peer that does not read costs one buffer, and the protocol sees it as
- * produce not being called.
+ * Reading is level-triggered: each event causes one read into the loop's shared buffer, which is passed to the
+ * protocol. To write, the protocol calls connection_flush. At the end of the loop iteration its `produce` callback
+ * fills the loop's shared write buffer. Whatever the socket does not accept is buffered (at most LOOP_WRITE_BYTES),
+ * and `produce` is not called again until that is sent. A peer that does not read therefore costs one buffer.
  *
- * Between socket and protocol stands `transport`: plain read(2)/write(2) here, or TLS (base/net/tls/tls.h).
+ * `transport` sits between socket and protocol: plain read(2)/write(2), or TLS (base/net/tls/tls.h).
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef BASE_NET_CONNECTION_H
 #define BASE_NET_CONNECTION_H
 

@@ -1,3 +1,4 @@
+/* Opens an outgoing connection without blocking the event loop. */
 #include "base/net/dial.h"
 #include "base/bytes.h"
 #include "base/os/clock.h"

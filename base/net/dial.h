@@ -1,8 +1,8 @@
-/* One attempt to connect. A name is resolved by libuv's threads, so nothing blocks here.
+/* One attempt to connect. Names are resolved on libuv's thread pool, so nothing blocks.
  *
- * A name may have several addresses, and some of them may be dead: they are tried in turn, IPv4 first, then one of each
- * family after the other. Each has a head start of 250 ms before the next is tried beside it (RFC 8305); one that is
- * refused gives way at once. The first that connects is taken. */
+ * If a name has several addresses, they are tried in turn: IPv4 first, then alternating between the families. Each
+ * attempt gets a head start of 250 ms before the next one starts in parallel (RFC 8305), unless it is refused
+ * earlier. The first to connect wins. */
 #ifndef BASE_NET_DIAL_H
 #define BASE_NET_DIAL_H
 

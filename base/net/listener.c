@@ -1,3 +1,4 @@
+/* Opens listening sockets and accepts connections up to the connection limit. */
 #include "base/net/listener.h"
 #include "base/log.h"
 #include "base/net/address.h"

@@ -1,8 +1,9 @@
-/* A listening socket: TCP (IPv4, IPv6) or Unix. Accepts in batches, sets TCP_NODELAY, and stops accepting while the
- * process is out of descriptors, or over its own limit of connections or its loop's. Who comes then waits in the
- * system's queue; the log says so once, and again when nobody has waited for a while.
+/* A listening socket: TCP (IPv4, IPv6) or Unix. It accepts in batches and sets TCP_NODELAY. It pauses while the
+ * process is out of file descriptors, or the listener or its loop is at the connection limit. New connections then
+ * wait in the kernel's backlog. This is logged once when it starts and once when no connection has had to wait for a
+ * while.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef BASE_NET_LISTENER_H
 #define BASE_NET_LISTENER_H
 

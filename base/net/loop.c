@@ -1,3 +1,4 @@
+/* The event loop: epoll, timers, hooks and flushing. */
 #include "base/net/loop.h"
 #include "base/bytes.h"
 #include "base/check.h"

@@ -1,15 +1,16 @@
 /* The event loop of a thread.
  *
- * A turn = what one poll found (sockets, wake-ups by other threads), timers that are due, then the hooks (the core's
- * turn), then the flush: each connection that has something to say writes once. So whatever many requests of a turn
- * caused goes out in few system calls. Reading and flushing stop by the clock, the rest comes in the next turn.
+ * One iteration, called a turn, handles the events of one poll (sockets, wake-ups from other threads), then the
+ * timers that are due, then the hooks (where the core runs), and then flushes: each connection with pending output
+ * writes once. The responses to many requests thus need few system calls. Reading and flushing have a time limit;
+ * the rest waits for the next turn.
  *
- * Sockets are polled by an epoll set of the loop's own; libuv's loop stands in that set and runs when something of its
- * is ready (signals, the thread pool, whatever handles an owner starts on loop->uv). libuv could poll the sockets too,
- * but takes a thousand of them through their callbacks before it lets go, and that is more than a turn may last.
+ * The loop polls sockets with its own epoll set. libuv's loop is a member of that set and runs when it has work
+ * (signals, the thread pool, handles started on loop->uv). libuv could poll the sockets too, but it runs a thousand
+ * callbacks before it returns, which is too long for one turn.
  *
- * Thread: a loop and everything on it belongs to the thread that runs it; only loop_wake and loop_stop may be called
- * from others. */
+ * Thread: a loop and everything on it belong to the thread that runs it. Other threads may call only loop_wake and
+ * loop_stop. */
 #ifndef BASE_NET_LOOP_H
 #define BASE_NET_LOOP_H
 

@@ -1,3 +1,4 @@
+/* DNS SRV lookups. */
 #include "base/net/srv.h"
 #include "base/net/address.h"
 #include <arpa/nameser.h>

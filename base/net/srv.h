@@ -1,5 +1,4 @@
-/* Services that DNS names (SRV records, RFC 2782), asked for through the system's resolver library and its settings in
- * /etc/resolv.conf. */
+/* Looks up DNS SRV records (RFC 2782) with the system resolver, as configured in /etc/resolv.conf. */
 #ifndef BASE_NET_SRV_H
 #define BASE_NET_SRV_H
 

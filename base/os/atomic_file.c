@@ -1,3 +1,4 @@
+/* Replaces a file or directory atomically and durably. */
 #include "base/os/atomic_file.h"
 
 #include "base/failpoint.h"

@@ -1,5 +1,5 @@
-/* The clocks of the machine, in nanoseconds. Only for what is outside of the core: the core is told the time with its
- * events (docs/internals/architecture.md, law 3). */
+/* System clocks, in nanoseconds. The core must not use them: it receives the time with its events
+ * (docs/internals/architecture.md, law 3). */
 #ifndef BASE_OS_CLOCK_H
 #define BASE_OS_CLOCK_H
 

@@ -1,3 +1,4 @@
+/* Directory operations that survive a crash. */
 #include "base/os/dir.h"
 
 #include "base/arena.h"

@@ -1,5 +1,5 @@
-/* What is in a folder, made durable: names that were given, changed or removed in it (fsync(2), "Calling fsync() does
- * not necessarily ensure that the entry in the directory containing the file has also reached disk"). */
+/* Makes changes to a directory durable: entries that were created, renamed or removed (fsync(2), "Calling fsync()
+ * does not necessarily ensure that the entry in the directory containing the file has also reached disk"). */
 #ifndef BASE_OS_DIR_H
 #define BASE_OS_DIR_H
 

@@ -1,3 +1,4 @@
+/* Determines the memory limit of the process from the machine and its cgroups. */
 #include "base/os/memory.h"
 
 #include "base/check.h"

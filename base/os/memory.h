@@ -1,5 +1,5 @@
-/* How much memory this process may use: the machine's, or less where a control group has a limit (a container, a unit
- * of systemd with MemoryMax=). */
+/* How much memory this process may use: the machine's memory, or a lower cgroup limit (a container, or a systemd
+ * unit with MemoryMax=). */
 #ifndef BASE_OS_MEMORY_H
 #define BASE_OS_MEMORY_H
 

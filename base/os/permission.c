@@ -1,3 +1,4 @@
+/* Finds the component of a path that denies access. */
 #include "base/os/permission.h"
 
 #include <errno.h>

@@ -1,5 +1,4 @@
-/* Why a process may not use a path: whose it is and who asks. "Permission denied" alone sends people to look for
- * both. */
+/* Explains a "permission denied" error: who owns the path, and which user the process runs as. */
 #ifndef BASE_OS_PERMISSION_H
 #define BASE_OS_PERMISSION_H
 

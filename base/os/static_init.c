@@ -1,3 +1,4 @@
+/* Keeps a statically linked binary from loading the host's shared libraries. */
 #include "base/os/static_init.h"
 #include <nss.h>
 #include <openssl/crypto.h>

@@ -1,8 +1,9 @@
-/* What a static program does before main, so that it needs no library of the system that it finds itself in.
+/* Initialization that keeps a statically linked binary from loading the host's shared libraries. It runs before
+ * main.
  *
- * glibc looks names up by modules that it loads as /etc/nsswitch.conf says, and OpenSSL loads providers that openssl.cnf
- * names. In a foreign container both belong to other versions of these libraries, and would end the process. What is
- * built in is enough: /etc/hosts and DNS, and OpenSSL's own algorithms. */
+ * glibc loads the name service modules listed in /etc/nsswitch.conf, and OpenSSL loads the providers listed in
+ * openssl.cnf. In another container these belong to other library versions and would crash the process. The built-in
+ * ones are sufficient: /etc/hosts, DNS, and OpenSSL's own algorithms. */
 #ifndef BASE_OS_STATIC_INIT_H
 #define BASE_OS_STATIC_INIT_H
 

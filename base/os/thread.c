@@ -1,3 +1,4 @@
+/* Starts a named thread. */
 #include "base/os/thread.h"
 
 #include "base/log.h"

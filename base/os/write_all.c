@@ -1,3 +1,4 @@
+/* Writes a whole buffer to a file descriptor. */
 #include "base/os/write_all.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* A write that goes on until all of it is written: what a signal interrupts, or what the kernel takes in pieces, is no error. */
+/* Writes a whole buffer, retrying after short writes and interruptions by signals. */
 #ifndef BASE_OS_WRITE_ALL_H
 #define BASE_OS_WRITE_ALL_H
 

@@ -1,3 +1,4 @@
+/* Paced writeback of large files. */
 #include "base/os/writeback.h"
 
 #include "base/check.h"

@@ -1,5 +1,5 @@
-/* Large files that are written while a log on the same disk waits for its syncs. What a kernel gathers and then writes all
- * at once would hold them up for as long as it takes. */
+/* Paced writeback for large files that share a disk with the WAL. Otherwise the kernel accumulates dirty pages and
+ * writes them all at once, which stalls WAL syncs until it is done. */
 #ifndef BASE_OS_WRITEBACK_H
 #define BASE_OS_WRITEBACK_H
 

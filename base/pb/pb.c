@@ -1,6 +1,7 @@
-/* A decoder of our own into protobuf-c's structs. protobuf-c's own recurses without limit, checks no UTF-8, refuses a
- * known field of a wrong wire type and replaces a repeated oneof message where Go merges it; a member that read an
- * entry of the log otherwise than the others would hold other data. So what counts here is what Go's protobuf does:
+/* A protobuf decoder that fills protobuf-c's structs. protobuf-c's own decoder recurses without limit, does not
+ * check UTF-8, rejects a known field with the wrong wire type, and replaces a repeated oneof message where Go merges
+ * it. A member that decoded a Raft entry differently from the others would diverge, so this decoder follows Go's
+ * protobuf:
  *
  * - a known number with a wire type that doesn't fit is an unknown field, and skipped;
  * - repeated scalars are taken packed and unpacked, whatever the declaration says;

@@ -1,9 +1,9 @@
-/* Protobuf from outside. protobuf-c has no limit of depth and checks no UTF-8, so nothing is unpacked before an
- * iterative scan, driven by the descriptor, has checked depth, lengths, counts, wire types and UTF-8
- * (architecture.md, law 7). Unpacking allocates from the call's arena and is never freed piece by piece.
+/* Decodes untrusted protobuf, and encodes messages. protobuf-c has no depth limit and does not check UTF-8, so an
+ * iterative, descriptor-driven scan checks depth, lengths, counts, wire types and UTF-8 before anything is unpacked
+ * (architecture.md, law 7). Unpacked messages are allocated from the call's arena and freed with it.
  *
- * Memory is bounded by the input, whose length its receiver bounds: a server's answer may have millions of rows, and so
- * may the events of one deletion. */
+ * Memory use is proportional to the input, whose size the receiver limits. There is no fixed limit because a
+ * response, or the events of one deletion, may contain millions of keys. */
 #ifndef BASE_PB_PB_H
 #define BASE_PB_PB_H
 

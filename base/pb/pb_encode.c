@@ -1,7 +1,7 @@
-/* Packing, driven by protobuf-c's descriptors. protobuf-c's own functions go through every field by a chain of calls,
- * twice for each message and again for each message it is nested in; a raft request has forty fields of which two are
- * set. Here one walk finds the length, and a second writes from the end to the start: a nested message's length is
- * known by the time its head is written. */
+/* A protobuf encoder driven by protobuf-c's descriptors. protobuf-c's own encoder visits every field through a chain
+ * of calls, twice per message and again for each level of nesting; a Raft request has forty fields, of which two are
+ * set. Here one pass computes the length and a second writes backwards, so the length of a nested message is known
+ * when its prefix is written. */
 #include "base/budget.h"
 #include "base/check.h"
 #include "base/pb/pb.h"

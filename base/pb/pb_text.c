@@ -1,3 +1,4 @@
+/* Formats a protobuf message for the log. */
 #include "base/pb/pb_text.h"
 
 #include "base/pb/pb.h"

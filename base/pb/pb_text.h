@@ -1,4 +1,4 @@
-/* A request as etcd's log lines show it: Go's compact text of a protobuf message, with sizes in place of values. */
+/* Formats a request as etcd logs it: Go's compact protobuf text, with sizes in place of values. */
 #ifndef BASE_PB_PB_TEXT_H
 #define BASE_PB_PB_TEXT_H
 

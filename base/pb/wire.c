@@ -1,3 +1,4 @@
+/* Reads protobuf fields one at a time. */
 #include "base/pb/wire.h"
 
 static void skip(struct bytes *in, size_t n)

@@ -1,6 +1,6 @@
-/* A reader of flat protobuf messages, for the few that stand in log and peer messages: one field at a time, no
- * recursion, no allocation. What fits no known field (a known number with another wire type included) is handed on like
- * any other field and the caller skips it, as Go's decoder does. Groups are refused. */
+/* A reader for the flat protobuf messages in the WAL and in peer messages: one field at a time, without recursion or
+ * allocation. Unknown fields (including a known number with the wrong wire type) are returned like any other, and
+ * the caller skips them, as Go's decoder does. Groups are rejected. */
 #ifndef BASE_PB_WIRE_H
 #define BASE_PB_WIRE_H
 

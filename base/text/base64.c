@@ -1,3 +1,4 @@
+/* Base64, compatible with Go. */
 #include "base/text/base64.h"
 
 static int digit_of(uint8_t c, enum base64_signs signs)

@@ -1,4 +1,4 @@
-/* base64 as Go's encoding/base64 reads it: etcd's clients and members were made for that. */
+/* Base64 that accepts the same input as Go's encoding/base64, which etcd and its clients use. */
 #ifndef BASE_TEXT_BASE64_H
 #define BASE_TEXT_BASE64_H
 

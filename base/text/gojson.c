@@ -1,3 +1,4 @@
+/* Writes JSON strings as Go does. */
 #include "base/text/gojson.h"
 #include "base/text/gotext.h"
 

@@ -1,4 +1,4 @@
-/* JSON's strings as Go's encoding/json writes them, with quotes: characters that HTML could misread are escaped too. */
+/* Writes quoted JSON strings as Go's encoding/json does, which also escapes characters that are special in HTML. */
 #ifndef BASE_TEXT_GOJSON_H
 #define BASE_TEXT_GOJSON_H
 

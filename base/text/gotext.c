@@ -1,3 +1,4 @@
+/* Parses and formats numbers, booleans, durations and quoted strings as Go does. */
 #include "base/text/gotext.h"
 #include "base/text/unicode_print.h"
 #include <stdlib.h>

@@ -1,6 +1,7 @@
-/* Values as Go's standard library reads and writes them: what etcd's flags and tools accept and print is defined by it.
+/* Parses and formats values as Go's standard library does, which defines what etcd's flags and tools accept and
+ * print.
  *
- * The parsers return NULL, or Go's error text for this input: allocated in the arena, and valid as long as that is. */
+ * The parsers return NULL on success, or Go's error text, which stays valid as long as the arena. */
 #ifndef BASE_TEXT_GOTEXT_H
 #define BASE_TEXT_GOTEXT_H
 

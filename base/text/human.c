@@ -1,3 +1,4 @@
+/* Formats numbers, sizes and times for display. */
 #include "base/text/human.h"
 
 #include <time.h>

@@ -1,4 +1,4 @@
-/* Figures for people. */
+/* Human-readable numbers, sizes, durations and times. */
 #ifndef BASE_TEXT_HUMAN_H
 #define BASE_TEXT_HUMAN_H
 

@@ -1,3 +1,4 @@
+/* Iterates over JSON objects and arrays, and decodes JSON strings. */
 #include "base/text/json_field.h"
 
 #include "base/text/gotext.h"

@@ -1,3 +1,4 @@
+/* Validates JSON syntax. */
 #include "base/text/json_scan.h"
 
 #include "base/error.h"

@@ -1,5 +1,5 @@
-/* Where does a JSON value end, and is it one? With the words of Go's encoding/json for what is wrong, which the gateway
- * reads a body with before anything else looks at it. */
+/* Validates a JSON value and finds its end. The error texts are those of Go's encoding/json, because etcd's gateway
+ * reads a request body with that package first. */
 #ifndef BASE_TEXT_JSON_SCAN_H
 #define BASE_TEXT_JSON_SCAN_H
 

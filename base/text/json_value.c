@@ -1,3 +1,4 @@
+/* Converts JSON scalars to protobuf field values. */
 #include "base/text/json_value.h"
 
 #include "base/pb/pb.h"

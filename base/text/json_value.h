@@ -1,4 +1,4 @@
-/* JSON's scalars as protobuf reads them. */
+/* Parses JSON scalars by the rules of protobuf's JSON mapping. */
 #ifndef BASE_TEXT_JSON_VALUE_H
 #define BASE_TEXT_JSON_VALUE_H
 

@@ -1,3 +1,4 @@
+/* RFC 3339 timestamps. */
 #include "base/text/rfc3339.h"
 
 #include <stdbool.h>

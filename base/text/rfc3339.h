@@ -1,4 +1,4 @@
-/* Times as JSON has them and people write them (RFC 3339): "2026-11-23T03:14:05Z", "2026-11-23T04:14:05.123456789+01:00". */
+/* RFC 3339 timestamps, such as "2026-11-23T03:14:05Z" or "2026-11-23T04:14:05.123456789+01:00". */
 #ifndef BASE_TEXT_RFC3339_H
 #define BASE_TEXT_RFC3339_H
 

@@ -1,3 +1,4 @@
+/* Parses byte sizes with units. */
 #include "base/text/size.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Sizes as people write them. */
+/* Byte sizes with an optional unit, as users write them. */
 #ifndef BASE_TEXT_SIZE_H
 #define BASE_TEXT_SIZE_H
 

@@ -1,3 +1,4 @@
+/* The table of printable Unicode ranges. */
 #include "base/text/unicode_print.h"
 
 /* clang-format off */

@@ -1,5 +1,5 @@
-/* The code points above ASCII that count as printable (general categories L, M, N, P and S of Unicode 15), as sorted
- * ranges: what decides which of them Go's %q prints as they are. */
+/* Sorted ranges of the printable code points above ASCII (general categories L, M, N, P and S of Unicode 15). Go's
+ * %q prints these without escaping. */
 #ifndef BASE_TEXT_UNICODE_PRINT_H
 #define BASE_TEXT_UNICODE_PRINT_H
 

@@ -1,3 +1,4 @@
+/* Parses, sorts and compares lists of URLs. */
 #include "base/text/url.h"
 #include "base/text/gotext.h"
 #include <arpa/inet.h>

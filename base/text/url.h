@@ -1,5 +1,6 @@
-/* URLs of members and listeners, checked and written as etcd does it (client/pkg/types: http, https, unix, unixs; with
- * http a host and a port and no path). The text decides member ids, so it is kept exactly as etcd's would be. */
+/* Member and listener URLs, validated and formatted as in etcd's client/pkg/types: http, https, unix or unixs; an
+ * HTTP URL has a host and a port, and no path. Member IDs are derived from the text, so it must match etcd's
+ * exactly. */
 #ifndef BASE_TEXT_URL_H
 #define BASE_TEXT_URL_H
 

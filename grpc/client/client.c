@@ -1,4 +1,4 @@
-/* Calls, endpoints, and who waits for what. */
+/* The gRPC client's endpoints and calls, and the queueing of calls until a connection is ready. */
 #include "grpc/client/client.h"
 #include "base/check.h"
 #include "base/net/tls/tls.h"

@@ -1,4 +1,4 @@
-/* The project's own gRPC client: kedgectl, the load program, tests. HTTP/2 in plain text or over TLS.
+/* kedge's gRPC client, used by kedgectl, the load generator and tests. It uses HTTP/2 in plaintext or over TLS.
  *
  * Asynchronous on a loop, many calls at a time over one or several connections; with blocking functions at the end for
  * programs that do one thing after another.

@@ -1,4 +1,4 @@
-/* The client for programs that do one thing after another: the loop runs inside the function. */
+/* The blocking client API for sequential programs. Each function runs the event loop until it has its result. */
 #include "base/check.h"
 #include "base/os/clock.h"
 #include "base/pb/pb.h"

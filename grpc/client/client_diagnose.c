@@ -1,6 +1,6 @@
-/* Who is there, if not a gRPC server? Most often a server that waits for TLS. Such a one says nothing to plain text (a
- * Go server hangs up), so it is asked in its own language: whoever answers a ClientHello with a record of TLS speaks
- * it. */
+/* Explains why an endpoint did not respond as a gRPC server. Most often the server expects TLS. Such a server sends
+ * nothing in response to plaintext (a Go server closes the connection), so the client probes with a ClientHello: a
+ * TLS record in response confirms it. */
 #include "base/os/clock.h"
 #include "grpc/client/client_impl.h"
 #include <ctype.h>

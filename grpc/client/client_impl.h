@@ -1,6 +1,6 @@
-/* What the files of the client share: client.c (calls, endpoints, who waits for what), client_link.c (a connection),
- * client_diagnose.c (what else may be there), client_tokens.c (who calls), client_wire.c (calls on a connection),
- * client_blocking.c. Nothing else includes this. */
+/* Declarations that are private to the gRPC client: client.c (calls and endpoints), client_link.c (connections),
+ * client_diagnose.c (non-gRPC endpoints), client_tokens.c (auth tokens), client_wire.c (HTTP/2 streams) and
+ * client_blocking.c. */
 #ifndef GRPC_CLIENT_CLIENT_IMPL_H
 #define GRPC_CLIENT_CLIENT_IMPL_H
 

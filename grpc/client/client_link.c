@@ -1,6 +1,6 @@
-/* A client's connection: dialing, greeting, pings, the end. A call is given to it only when the server's SETTINGS have
- * come. Before that nobody knows whether a gRPC server is there, and a request that was sent could not be sent
- * again. */
+/* One client connection: dialing, handshake, keepalive pings and closing. Calls are sent only after the server's
+ * SETTINGS frame arrives. Until then the endpoint might not be a gRPC server, and a request that has been sent
+ * cannot be retried. */
 #include "base/check.h"
 #include "base/net/tls/tls.h"
 #include "base/os/clock.h"

@@ -1,3 +1,4 @@
+/* Gets and renews auth tokens with Auth.Authenticate. */
 #include "grpc/client/client_login.h"
 
 #include "base/error.h"

@@ -1,5 +1,5 @@
-/* A client's user and password, or its JWT. The client gets a token when it first needs one, and a new one when the server
- * no longer accepts it, as etcd's own client does. */
+/* Client credentials: a user name and password, or a JWT. Like etcd's client, the client gets a token when it first
+ * needs one, and a new one when the server rejects it. */
 #ifndef GRPC_CLIENT_CLIENT_LOGIN_H
 #define GRPC_CLIENT_CLIENT_LOGIN_H
 

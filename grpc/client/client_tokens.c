@@ -1,4 +1,4 @@
-/* Who calls: the token that goes with each call, and what happens when the server does not know it any more. */
+/* Attaches the auth token to each call, and handles a token that the server no longer accepts. */
 #include "grpc/client/client_impl.h"
 #include <stdlib.h>
 

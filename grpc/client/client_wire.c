@@ -1,4 +1,4 @@
-/* The calls on a client's connection: what HTTP/2 carries of them, both ways. */
+/* Sends and receives the client's calls as HTTP/2 streams. */
 #include "base/check.h"
 #include "base/os/clock.h"
 #include "grpc/client/client_impl.h"

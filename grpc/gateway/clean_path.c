@@ -1,3 +1,4 @@
+/* Normalizes request paths and redirects to the result. */
 #include "grpc/gateway/clean_path.h"
 
 /* The path without parts that mean nothing, into `out` (as large as the path and one byte); ".." takes the part before

@@ -1,5 +1,5 @@
-/* Paths that only nearly name a page: "//health", "/v3/./kv/range", "/v3". Go's server, and so etcd, sends the caller
- * on to where it should have asked, with 307. */
+/* Redirects non-canonical paths such as "//health", "/v3/./kv/range" and "/v3" with status 307, as Go's HTTP server,
+ * and therefore etcd, does. */
 #ifndef GRPC_GATEWAY_CLEAN_PATH_H
 #define GRPC_GATEWAY_CLEAN_PATH_H
 

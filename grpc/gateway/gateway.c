@@ -1,3 +1,4 @@
+/* The JSON gateway: turns an HTTP request into a call, and the call's result into a JSON response. */
 #include "grpc/gateway/gateway.h"
 
 #include "base/check.h"

@@ -1,4 +1,4 @@
-/* The JSON gateway: POST /v3/… as calls of the same services (grpc.md "JSON gateway"). */
+/* The JSON gateway (etcd's grpc-gateway): serves POST /v3/... by calling the gRPC services (grpc.md "JSON gateway"). */
 #ifndef GRPC_GATEWAY_GATEWAY_H
 #define GRPC_GATEWAY_GATEWAY_H
 

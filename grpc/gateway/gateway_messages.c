@@ -1,3 +1,4 @@
+/* Formats the messages of a server-streaming method as JSON lines. */
 #include "grpc/gateway/gateway_messages.h"
 
 #include "base/check.h"

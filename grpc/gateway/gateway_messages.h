@@ -1,5 +1,5 @@
-/* The answer of a method that sends many messages, as the gateway writes it: a line of JSON for each (http.tsv:
- * {"result":…}, and {"error":…} for what ends it otherwise than well). */
+/* The gateway's response for a server-streaming method: one JSON line per message (http.tsv: {"result":...}, and
+ * {"error":...} if the call fails). */
 #ifndef GRPC_GATEWAY_GATEWAY_MESSAGES_H
 #define GRPC_GATEWAY_GATEWAY_MESSAGES_H
 

@@ -1,3 +1,4 @@
+/* Feeds the JSON requests of a client-streaming method to its service. */
 #include "grpc/gateway/gateway_requests.h"
 
 #include "base/pb/pb.h"

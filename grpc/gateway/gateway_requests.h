@@ -1,7 +1,7 @@
-/* What a caller of the gateway sends to a method that takes many messages: JSON values one after another in the body
- * (http.tsv), given to the service one a turn, as long as it takes them. What is no JSON ends them, as the body's end
- * does. A body has to be there as a whole: who wants to say more later opens a websocket, whose messages are read as they
- * come. */
+/* The gateway's requests for a client-streaming method: consecutive JSON values in the body (http.tsv). The service
+ * gets one per loop iteration, as long as it accepts them. Invalid JSON ends the stream, as the end of the body
+ * does. The body must be complete; to send more requests later, a client opens a WebSocket, whose messages are read
+ * as they arrive. */
 #ifndef GRPC_GATEWAY_GATEWAY_REQUESTS_H
 #define GRPC_GATEWAY_GATEWAY_REQUESTS_H
 

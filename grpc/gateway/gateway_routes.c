@@ -1,3 +1,4 @@
+/* The gateway's tables of paths and HTTP status codes. */
 #include "grpc/gateway/gateway_routes.h"
 
 #include "grpc/v3election.pb-c.h"

@@ -1,4 +1,4 @@
-/* Which path of the gateway is which method, and which HTTP status is which code. A method of a service gets its path here. */
+/* Maps gateway paths to gRPC methods, and gRPC codes to HTTP status codes. A new method gets its path here. */
 #ifndef GRPC_GATEWAY_GATEWAY_ROUTES_H
 #define GRPC_GATEWAY_GATEWAY_ROUTES_H
 

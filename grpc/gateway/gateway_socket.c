@@ -1,3 +1,4 @@
+/* The WebSocket handshake and transport of the JSON gateway. */
 #include "grpc/gateway/gateway_socket.h"
 
 #include "base/net/http/http1_parse.h"

@@ -1,5 +1,5 @@
-/* Websockets at the gateway's streams, for browsers: each message is a request, each line of the answer a message
- * (docs/internals/etcd/grpc.md "Streams"). */
+/* WebSocket access to the gateway's streaming methods, for browsers. Each incoming message is a request, and each
+ * line of the response is sent as a message (docs/internals/etcd/grpc.md "Streams"). */
 #ifndef GRPC_GATEWAY_GATEWAY_SOCKET_H
 #define GRPC_GATEWAY_GATEWAY_SOCKET_H
 

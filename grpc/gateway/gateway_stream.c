@@ -1,3 +1,4 @@
+/* Converts a large protobuf response to JSON incrementally. */
 #include "grpc/gateway/gateway_stream.h"
 
 #include "base/check.h"

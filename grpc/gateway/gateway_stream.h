@@ -1,6 +1,6 @@
-/* A large answer on its way from protobuf to JSON, a slice a turn: the gateway neither holds the whole of it nor keeps
- * the core from other work. The answer's fields come in ascending order, as all of ours do; its elements are read one
- * by one, so that only one element must fit in memory. */
+/* Converts a large response from protobuf to JSON, one slice per loop iteration, so that the gateway neither buffers
+ * all of it nor blocks the core. Fields must be in ascending order, as in all of kedge's responses. Elements are
+ * read one by one, so only one has to fit in memory. */
 #ifndef GRPC_GATEWAY_GATEWAY_STREAM_H
 #define GRPC_GATEWAY_GATEWAY_STREAM_H
 

@@ -1,3 +1,4 @@
+/* Parses the gateway's Grpc-Timeout header. */
 #include "grpc/gateway/gateway_timeout.h"
 
 #include <errno.h>

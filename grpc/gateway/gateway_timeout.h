@@ -1,4 +1,4 @@
-/* Grpc-Timeout as grpc-gateway reads it: unlike gRPC itself with a sign and any number of digits. */
+/* Parses Grpc-Timeout as grpc-gateway does: unlike gRPC, it allows a sign and any number of digits. */
 #ifndef GRPC_GATEWAY_GATEWAY_TIMEOUT_H
 #define GRPC_GATEWAY_GATEWAY_TIMEOUT_H
 

@@ -1,5 +1,4 @@
-/* Protobuf messages as JSON and back, driven by their descriptors (grpc.md "JSON gateway"): what the gateway's callers
- * write and read. */
+/* Descriptor-driven conversion between protobuf messages and the gateway's JSON (grpc.md "JSON gateway"). */
 #ifndef GRPC_GATEWAY_JSON_H
 #define GRPC_GATEWAY_JSON_H
 

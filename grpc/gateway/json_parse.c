@@ -1,7 +1,6 @@
-/* JSON text straight into protobuf encoding: a nested message is encoded behind its parent and moved by the length of
- * its prefix, so that nothing but the output is allocated. The text is untrusted: json_scan goes over it first, so that
- * here brackets match, names have values and strings end. What is wrong then is the meaning, and is told in the words
- * of Go's protojson, which programs have in their logs. */
+/* Converts JSON directly to the protobuf wire format. A nested message is encoded after its parent and then shifted
+ * by the size of its length prefix, so only the output is allocated. The input is untrusted: json_scan validates the
+ * syntax first. The remaining errors are semantic and use the texts of Go's protojson, as etcd's do. */
 #include "grpc/gateway/json.h"
 
 #include "base/check.h"

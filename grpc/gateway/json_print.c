@@ -1,3 +1,4 @@
+/* Prints a protobuf message as the gateway's JSON. */
 #include "grpc/gateway/json.h"
 
 #include "base/pb/pb.h"

@@ -1,3 +1,4 @@
+/* Serves /debug/vars. */
 #include "grpc/http/debug_endpoint.h"
 
 #include "base/text/gojson.h"

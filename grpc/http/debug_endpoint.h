@@ -1,4 +1,4 @@
-/* /debug/vars on the client port: what consensus thinks, as etcd tells it (beside.md "Listeners and process"). */
+/* /debug/vars on the client port: the Raft status in etcd's format (beside.md "Listeners and process"). */
 #ifndef GRPC_HTTP_DEBUG_ENDPOINT_H
 #define GRPC_HTTP_DEBUG_ENDPOINT_H
 

@@ -1,3 +1,4 @@
+/* Routes plain HTTP requests, and applies CORS and the host whitelist. */
 #include "grpc/http/endpoints.h"
 
 #include "base/version.h"

@@ -1,5 +1,5 @@
-/* The plain HTTP pages beside gRPC: /health, /livez, /readyz, /version, /metrics (http.tsv), /status, CORS, and the
- * whitelist of hosts. For the client port, the metrics port and the peer port (with grpc/http/peer_endpoints.h). */
+/* The plain HTTP endpoints: /health, /livez, /readyz, /version, /metrics (http.tsv) and /status, with CORS and the
+ * host whitelist. Used on the client port, the metrics port and the peer port (with grpc/http/peer_endpoints.h). */
 #ifndef GRPC_HTTP_ENDPOINTS_H
 #define GRPC_HTTP_ENDPOINTS_H
 

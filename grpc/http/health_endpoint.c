@@ -1,3 +1,4 @@
+/* Runs the health checks behind /health, /livez and /readyz, and counts their results. */
 #include "grpc/http/health_endpoint.h"
 
 #include "base/error.h"

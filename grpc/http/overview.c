@@ -1,3 +1,4 @@
+/* Renders the cluster status as text or HTML. */
 #include "grpc/http/overview.h"
 
 #include "base/text/gotext.h"

@@ -1,5 +1,5 @@
-/* An overview for people: as text for a terminal of 80 columns and more, and as a page for a browser or a telephone, whole
- * in one answer. Both are made of the same tables. */
+/* Renders the cluster status for people: as text for a terminal of at least 80 columns, or as a self-contained HTML
+ * page that also fits a phone. Both show the same tables. */
 #ifndef GRPC_HTTP_OVERVIEW_H
 #define GRPC_HTTP_OVERVIEW_H
 

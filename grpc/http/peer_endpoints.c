@@ -1,3 +1,4 @@
+/* Routes HTTP requests on the peer port, and serves those about membership and versions. */
 #include "grpc/http/peer_endpoints.h"
 
 #include "base/error.h"

@@ -1,7 +1,7 @@
-/* The pages of the peer port (peer.md "Endpoints", http.tsv port "peer"), as far as a cluster of one member can answer
- * them: all but raft's own, which are raft/peer/peer.h's.
+/* The HTTP endpoints of the peer port (peer.md "Endpoints", http.tsv port "peer"), except the Raft transport, which
+ * is in raft/peer/peer.h.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_HTTP_PEER_ENDPOINTS_H
 #define GRPC_HTTP_PEER_ENDPOINTS_H
 

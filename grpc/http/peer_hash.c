@@ -1,4 +1,4 @@
-/* GET /members/hashkv: a member asks another for its hash at a revision, as JSON in the request's body. */
+/* GET /members/hashkv: returns this member's KV hash to a peer. The revision is given as JSON in the request body. */
 #include "grpc/http/peer_endpoints.h"
 
 #include "base/error.h"

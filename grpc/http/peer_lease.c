@@ -1,5 +1,5 @@
-/* POST /leases and /leases/internal: a follower passes a keepalive, or a question for the time to live, on to the
- * leader, who alone has the lease clock (mvcc.md "Leases"). */
+/* POST /leases and /leases/internal: keepalive and time-to-live requests that a follower forwards to the leader,
+ * because only the leader tracks lease expiry (mvcc.md "Leases"). */
 #include "grpc/http/peer_endpoints.h"
 
 #include "base/error.h"

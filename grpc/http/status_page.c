@@ -1,3 +1,4 @@
+/* Collects the status of all members and serves /status. */
 #include "grpc/http/status_page.h"
 
 #include "base/check.h"

@@ -1,10 +1,10 @@
-/* /status on the client and the metrics ports: how the cluster is, in one sentence, then the evidence. For browsers as
- * HTML, for curl as text, ?format=json as data. It needs no leader, no log and no disk: each member tells what it has in
- * memory, and the others are asked for that on their peer ports, for a second at most.
+/* /status on the client and metrics ports: a one-sentence health summary of the cluster, followed by details.
+ * Browsers get HTML, curl gets text, and ?format=json returns JSON. It needs no leader, Raft log or disk: each
+ * member reports from memory, and the others are queried on their peer ports with a timeout of one second.
  *
- * However many ask: the members are asked once a second.
+ * The members are queried at most once per second, however many requests arrive.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_HTTP_STATUS_PAGE_H
 #define GRPC_HTTP_STATUS_PAGE_H
 

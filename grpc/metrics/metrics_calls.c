@@ -1,3 +1,4 @@
+/* Prints the gRPC server metrics. */
 #include "grpc/metrics/metrics_calls.h"
 
 #include "grpc/call_counts.h"

@@ -1,6 +1,6 @@
-/* grpc_server_…: the calls of each method, and what they carried (metrics.tsv, beside.md "gRPC rows").
+/* The grpc_server_* metrics: calls and messages per method (metrics.tsv, beside.md "gRPC rows").
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_METRICS_METRICS_CALLS_H
 #define GRPC_METRICS_METRICS_CALLS_H
 

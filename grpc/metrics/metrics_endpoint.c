@@ -1,3 +1,4 @@
+/* Serves /metrics from the registered sources. */
 #include "grpc/metrics/metrics_endpoint.h"
 
 #include "grpc/gzip.h"

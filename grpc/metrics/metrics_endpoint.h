@@ -1,7 +1,7 @@
-/* /metrics on the client and the metrics ports: rows (metrics_format.h) from whoever has some. A source is
- * registered once, before the ports open, and prints its rows at each request, in a turn of their own.
+/* /metrics on the client and metrics ports. Each source of metrics is registered once, before the ports open. On
+ * every scrape it prints its metrics (metrics_format.h) in a loop iteration of its own.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_METRICS_METRICS_ENDPOINT_H
 #define GRPC_METRICS_METRICS_ENDPOINT_H
 

@@ -1,3 +1,4 @@
+/* Prints counters, gauges and histograms for Prometheus. */
 #include "grpc/metrics/metrics_format.h"
 
 #include <inttypes.h>

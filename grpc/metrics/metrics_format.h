@@ -1,4 +1,4 @@
-/* Rows in Prometheus' text format. */
+/* Prints metrics in the Prometheus text format. */
 #ifndef GRPC_METRICS_METRICS_FORMAT_H
 #define GRPC_METRICS_METRICS_FORMAT_H
 

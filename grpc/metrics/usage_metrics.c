@@ -1,3 +1,4 @@
+/* Collects and prints the per-prefix usage metrics. */
 #include "grpc/metrics/usage_metrics.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
-/* kedge_prefix_*: the groups of keys that take most, for graphs and alerts. The rows of a scrape are those that were
- * gathered after the one before it, so that no scrape waits and nothing is done where nobody scrapes. */
+/* The kedge_prefix_* metrics: usage of the largest key prefixes. A scrape returns the values collected after the
+ * previous scrape, so a scrape never waits, and nothing is collected without scrapes. */
 #ifndef GRPC_METRICS_USAGE_METRICS_H
 #define GRPC_METRICS_USAGE_METRICS_H
 

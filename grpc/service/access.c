@@ -1,3 +1,4 @@
+/* The table of permissions that each method requires, and the wrapper that enforces it. */
 #include "grpc/service/access.h"
 
 #include "base/check.h"

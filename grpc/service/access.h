@@ -1,10 +1,10 @@
-/* Who may call what (mvcc.md "Auth"): one list (access.c) says what each method needs, and stands between the transport
- * and all services: service_route wraps each method, so that none is called by somebody who may not.
+/* Authorization of calls (mvcc.md "Auth"). One table in access.c lists what each method requires. service_route
+ * wraps every method with that check, so no service sees an unauthorized call.
  *
- * Who asks is found out from the call: a token in its metadata, or the name in the client's certificate. What is
- * permitted on keys is judged where it counts: writes when their entry is applied, reads when they are let through.
+ * The user comes from a token in the call's metadata or from the client certificate's Common Name. Key permissions
+ * are checked when they take effect: for writes when the entry is applied, for reads when they are released to run.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_SERVICE_ACCESS_H
 #define GRPC_SERVICE_ACCESS_H
 

@@ -1,5 +1,5 @@
-/* What holds for every call, whichever service it is for: a learner answers few, and who asked for a leader (metadata
- * hasleader) is not served without one. */
+/* Checks that apply to every call, like etcd's interceptors: a learner serves only a few methods, and a call that
+ * requires a leader (metadata hasleader) fails without one. */
 #include "grpc/service/services.h"
 
 #include "base/pb/pb.h"

@@ -1,6 +1,5 @@
-/* A long answer goes through these: the question in slices (kv/lease/lease_query.h), the length of what was found in
- * slices, then the bytes as the client takes them; and at last what was copied is freed in slices, when the call is
- * over. */
+/* Builds a large Lease response in four incremental phases: run the query (kv/lease/lease_query.h), compute the
+ * length, send the bytes as the client reads them, and free the copied data after the call ends. */
 #include "grpc/service/lease_list.h"
 
 #include "base/check.h"

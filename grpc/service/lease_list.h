@@ -1,5 +1,6 @@
-/* The long answers of Lease: LeaseLeases and the keys of LeaseTimeToLive. Found in slices, sent while the client takes
- * them. Called when the call's barrier is passed; from then on it is theirs to end. */
+/* The potentially large Lease responses: LeaseLeases, and the keys of LeaseTimeToLive. They are collected
+ * incrementally and sent as the client reads. Call these after the call's read barrier; they then own the call and
+ * end it. */
 #ifndef GRPC_SERVICE_LEASE_LIST_H
 #define GRPC_SERVICE_LEASE_LIST_H
 

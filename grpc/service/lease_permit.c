@@ -1,3 +1,4 @@
+/* Checks a user's permission on all keys of a lease. */
 #include "grpc/service/lease_permit.h"
 
 #define KEYS_AT_ONCE ((size_t)1000)

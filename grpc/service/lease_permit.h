@@ -1,5 +1,5 @@
-/* May whoever calls do this with all keys of a lease? Asked when this member knows all that the cluster had decided
- * before, in slices: a lease may have very many keys. */
+/* Checks whether the caller has permission on all keys attached to a lease. The check runs once this member has
+ * applied everything committed before the request. It is incremental because a lease can have very many keys. */
 #ifndef GRPC_SERVICE_LEASE_PERMIT_H
 #define GRPC_SERVICE_LEASE_PERMIT_H
 

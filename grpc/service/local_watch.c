@@ -1,3 +1,4 @@
+/* An in-process watch. */
 #include "grpc/service/local_watch.h"
 
 #include "base/check.h"

@@ -1,8 +1,7 @@
-/* A watch of this process's own: what a client would do with a Watch stream, for services that wait for changes of keys
- * (locks, elections). It takes part in the hub as any stream does: in order, nothing lost, and one that is slow catches
- * up out of history.
+/* An in-process watch for services that wait for key changes (locks and elections). It has the same guarantees as a
+ * client's Watch stream: events arrive in order, none is lost, and a slow watcher catches up from history.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_SERVICE_LOCAL_WATCH_H
 #define GRPC_SERVICE_LOCAL_WATCH_H
 

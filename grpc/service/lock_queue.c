@@ -1,3 +1,4 @@
+/* The queue of waiters that locks and elections share. */
 #include "grpc/service/lock_queue.h"
 
 #include "base/check.h"

@@ -1,15 +1,14 @@
-/* What locks and elections have in common (the recipe of etcd's concurrency package, which other clients follow too):
- * each contender has a key PREFIX/LEASE, attached to its lease, and whoever's key was created first holds the place.
- * The others wait, each for the deletion of the key created before its own.
+/* The algorithm that locks and elections share, as in etcd's concurrency package and other clients. Each contender
+ * creates a key PREFIX/LEASE attached to its lease. The key with the lowest create revision holds the lock. Every
+ * other contender waits for the deletion of the key created just before its own.
  *
- * A contest is one call's part in it: a few requests to this member's own KV and Lease services one after another, then
- * the wait. It ends its call, with the code Unknown for every error, as etcd's services do, which are clients of their
- * own server.
+ * One call makes a few consecutive requests to this member's KV and Lease services, and then waits. Every error ends
+ * the call with the code Unknown, as in etcd, where these services are clients of their own server.
  *
- * A call that is gone while it waits, or that fails then, takes its key back; one that is gone earlier leaves it to the
- * lease.
+ * A call that is canceled or fails while waiting deletes its key. If it is canceled earlier, the key expires with
+ * the lease.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_SERVICE_LOCK_QUEUE_H
 #define GRPC_SERVICE_LOCK_QUEUE_H
 

@@ -1,3 +1,4 @@
+/* Encodes a large unary response incrementally. */
 #include "grpc/service/long_reply.h"
 
 #include "base/pb/pb.h"

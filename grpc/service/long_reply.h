@@ -1,5 +1,5 @@
-/* The answer of a unary call when it may be long in parts: packed in slices, so that no turn is long, and its memory
- * given back in slices. A short one is packed at once. */
+/* Sends a unary response that may be large. A large one is encoded and freed incrementally so that it does not block
+ * the event loop. A small one is encoded at once. */
 #ifndef GRPC_SERVICE_LONG_REPLY_H
 #define GRPC_SERVICE_LONG_REPLY_H
 

@@ -1,3 +1,4 @@
+/* Runs bcrypt on the thread pool, caches verified passwords, and delays repeated failures. */
 #include "grpc/service/password.h"
 
 #include "base/check.h"

@@ -1,11 +1,11 @@
-/* Passwords, hashed and checked by bcrypt, which is slow on purpose: the pool's threads do it, at most half of them, and
- * those that wait are bounded.
+/* Hashes and verifies passwords with bcrypt. bcrypt is deliberately slow, so it runs on at most half of the thread
+ * pool, with a bounded queue.
  *
- * A password that was right is remembered as long as its user's hash is the same, by a keyed digest that is worth nothing
- * outside of this process: clients that authenticate for each request cost a digest each. Who tries one unknown password
- * after another for one user from one address waits longer and longer, two seconds at most, and nobody else does.
+ * A verified password is cached while the user's hash is unchanged, as a keyed digest that is useless outside this
+ * process. A client that authenticates for every request then costs only a digest. Repeated wrong passwords for one
+ * user from one address get a growing delay of up to two seconds; other clients are not delayed.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_SERVICE_PASSWORD_H
 #define GRPC_SERVICE_PASSWORD_H
 

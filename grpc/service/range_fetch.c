@@ -1,3 +1,4 @@
+/* Prefetches the records of a range from disk. */
 #include "grpc/service/range_fetch.h"
 
 #include <stdatomic.h>

@@ -1,5 +1,5 @@
-/* Rows of a range that are not in memory, on their way there: one of libuv's threads waits for the disk, and the loop
- * doesn't. */
+/* Loads the records of a range that are not in memory. A libuv worker thread waits for the disk, so the event loop
+ * does not. */
 #ifndef GRPC_SERVICE_RANGE_FETCH_H
 #define GRPC_SERVICE_RANGE_FETCH_H
 

@@ -1,5 +1,5 @@
-/* etcdserverpb.Auth (mvcc.md "Auth"). Changes go through the log, which judges them; what is read is read from the
- * store's tables. Authenticate is in service_authenticate.c. */
+/* The etcdserverpb.Auth service (mvcc.md "Auth"). Changes go through the Raft log and are validated when applied.
+ * Reads come from the auth store. Authenticate is in service_authenticate.c. */
 #include "grpc/service/services.h"
 
 #include "grpc/service/password.h"

@@ -1,6 +1,6 @@
-/* Auth.Authenticate: a password for a token. The password is checked here and goes no further; the log then gives the
- * token to all members, or a thread of the pool signs one that needs no member to know it. When users or roles have
- * changed in between, the password is checked again. */
+/* Auth.Authenticate: exchanges a password for a token. The password is verified here and never leaves this member. A
+ * simple token is then replicated through the Raft log; a JWT is signed on the thread pool and needs no replication.
+ * If users or roles changed in the meantime, the password is verified again. */
 #include "grpc/service/services.h"
 
 #include "base/check.h"

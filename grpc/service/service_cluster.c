@@ -1,5 +1,5 @@
-/* etcdserverpb.Cluster: who is in the cluster, and changes of that. Each answer lists the members as they are after it;
- * none carries a revision (grpc.md). */
+/* The etcdserverpb.Cluster service: lists and changes the membership. Each response lists the members after the
+ * change, and carries no revision (grpc.md). */
 #include "base/check.h"
 #include "base/text/url.h"
 #include "grpc/service/services.h"

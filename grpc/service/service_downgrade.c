@@ -1,6 +1,6 @@
-/* Maintenance.Downgrade (mvcc.md "Cluster version and downgrade"): may the cluster go one minor version down, do it, or
- * don't any more. To allow it is an entry of the log; the leader then lowers the cluster's version
- * (core/cluster_version.c), and members of the lower version may join. */
+/* Maintenance.Downgrade (mvcc.md "Cluster version and downgrade"): validates, enables or cancels a downgrade by one
+ * minor version. Enabling it is a Raft entry. The leader then lowers the cluster version (core/cluster_version.c),
+ * and members of the lower version may join. */
 #include "grpc/service/services.h"
 
 #include "kv/cluster/version.h"

@@ -1,5 +1,5 @@
-/* v3electionpb.Election: an election is a contest (grpc/service/lock_queue.h) whose keys have a value, the contender's
- * proposal. */
+/* The v3electionpb.Election service: a lock queue (grpc/service/lock_queue.h) whose keys hold the candidates'
+ * values. */
 #include "grpc/service/lock_queue.h"
 #include "grpc/v3election.pb-c.h"
 

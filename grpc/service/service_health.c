@@ -1,6 +1,7 @@
-/* grpc.health.v1.Health: load balancers and clients that ask go elsewhere while a member does not serve: for long without a
- * leader, or with a disk that hangs or is full. No restart mends that. So who ends processes by this answer asks for the service
- * "liveness", which is well as long as it answers at all. (etcd's "" always is.) */
+/* The grpc.health.v1.Health service. A member reports that it is not serving when it has had no leader for a long
+ * time, or when its disk is stalled or full, so that load balancers and clients go elsewhere. A restart fixes none
+ * of these. Liveness probes should therefore check the service "liveness", which is healthy whenever the member
+ * responds (as "" always is in etcd). */
 #include "grpc/service/services.h"
 
 #include "grpc/health.pb-c.h"

@@ -1,5 +1,6 @@
-/* kedgepb.Insight/History: what happened to keys, who did it, and when. The changes are the store's; who made them is
- * known to the member that answered it (grpc/service/observe/write_attribution.h), so a client asks all of them. */
+/* kedgepb.Insight/History: how keys changed, who changed them, and when. The changes come from the MVCC store. Only
+ * the member that served a write knows its author (grpc/service/observe/write_attribution.h), so clients ask all
+ * members. */
 #include "grpc/insight.pb-c.h"
 #include "grpc/service/observe/write_attribution.h"
 #include "grpc/service/services.h"

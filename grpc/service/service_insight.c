@@ -1,4 +1,4 @@
-/* kedgepb.Insight: who fills the store, who floods it. */
+/* The kedgepb.Insight service: storage usage by prefix, client activity and member health. */
 #include "core/health/vitals.h"
 #include "grpc/service/observe/activity.h"
 #include "grpc/service/observe/usage.h"

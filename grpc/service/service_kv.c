@@ -1,4 +1,4 @@
-/* etcdserverpb.KV: ranges are in service_range.c and service_range_stream.c. */
+/* The etcdserverpb.KV service. Range is in service_range.c and RangeStream in service_range_stream.c. */
 #include "grpc/service/long_reply.h"
 #include "grpc/service/service_range.h"
 

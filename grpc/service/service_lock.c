@@ -1,4 +1,4 @@
-/* v3lockpb.Lock: a lock is a contest (grpc/service/lock_queue.h) whose keys have no value. */
+/* The v3lockpb.Lock service: a lock queue (grpc/service/lock_queue.h) whose keys have no value. */
 #include "grpc/service/lock_queue.h"
 #include "grpc/v3lock.pb-c.h"
 

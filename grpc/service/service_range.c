@@ -1,5 +1,5 @@
-/* KV.Range. A get of one key is answered at once. Everything else is resolved first, so that the answer's length is
- * known; then small answers are built whole, and large ones are pulled row by row while the client takes them. */
+/* KV.Range. A single-key get is served at once. Any other range is resolved first, so that the response length is
+ * known. A small response is then built in full; a large one is encoded key by key as the client reads it. */
 #include "grpc/service/service_range.h"
 
 #include "base/check.h"

@@ -1,7 +1,7 @@
-/* KV.RangeStream: a range as a stream of chunks at one revision (mvcc.md "RangeStream"). A chunk begins with 10 keys;
- * the number doubles while a chunk's answer is less than half of --max-request-bytes, and halves above twice that; a
- * chunk ends there besides, so that large values behind small ones take no more memory. Only the last chunk carries
- * header, more and count. */
+/* KV.RangeStream: a range as a stream of chunks at one revision (mvcc.md "RangeStream"). The first chunk has 10
+ * keys. That number doubles while a chunk is smaller than half of --max-request-bytes, and halves when a chunk
+ * exceeds twice that limit. A chunk is also cut off at that size, so that large values after small ones need no
+ * extra memory. Only the last chunk carries header, more and count. */
 #include "grpc/service/service_range.h"
 
 #include "base/check.h"

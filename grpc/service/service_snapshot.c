@@ -1,5 +1,5 @@
-/* Maintenance.Snapshot: the store as a bbolt file, in messages of 32 KiB, and its SHA-256 in a last one (bbolt.md
- * "Snapshot stream and file"). It is made while it goes out (core/member/snapshot_stream.h). */
+/* Maintenance.Snapshot: streams the database as a bbolt file in messages of 32 KiB, followed by its SHA-256
+ * (bbolt.md "Snapshot stream and file"). The file is generated while it is sent (core/member/snapshot_stream.h). */
 #include "base/os/clock.h"
 #include "grpc/service/services.h"
 

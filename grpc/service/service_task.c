@@ -1,4 +1,4 @@
-/* Work of the services that goes on in slices. */
+/* Runs long service tasks incrementally, one slice per loop iteration. */
 #include "grpc/service/services.h"
 
 void service_task_add(struct services *services, struct service_task *task)

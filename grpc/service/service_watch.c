@@ -1,5 +1,5 @@
-/* etcdserverpb.Watch: one bidirectional stream, many watchers. Requests go to the hub (kv/watch/watch.h); what the hub
- * has for the stream is pulled while flow control lets it. */
+/* The etcdserverpb.Watch service: one bidirectional stream with many watchers. Requests go to the watch hub
+ * (kv/watch/watch.h), and responses are pulled from it as flow control allows. */
 #include "grpc/service/services.h"
 
 #include "grpc/call_counts.h"

@@ -1,4 +1,4 @@
-/* A call that writes: proposed, and answered with what comes of it. */
+/* The common path of write calls: proposes the request to Raft and responds with the result of applying it. */
 #include "grpc/service/long_reply.h"
 #include "grpc/service/observe/write_attribution.h"
 #include "grpc/service/service_range.h"

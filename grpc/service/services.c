@@ -1,3 +1,4 @@
+/* State and helpers that the gRPC services share. */
 #include "grpc/service/services.h"
 
 #include "grpc/service/lock_queue.h"

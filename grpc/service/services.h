@@ -1,7 +1,7 @@
-/* The services of the client API, over the core. Each file grpc/service_*.c offers the methods of one service; a method
- * checks its request as etcd does, hands it to the core, and answers its call when the core is done.
+/* The gRPC services of the client API, on top of the core. Each file grpc/service/service_*.c implements one
+ * service. A method validates its request as etcd does, passes it to the core, and responds when the core is done.
  *
- * Thread: the core's, which is the loop's (--io-threads=0). */
+ * Thread: the core thread, which is also the event loop thread (--io-threads=0). */
 #ifndef GRPC_SERVICE_SERVICES_H
 #define GRPC_SERVICE_SERVICES_H
 

@@ -1,5 +1,5 @@
-/* One HTTP/1 connection: head, body, handler, answer, and again. Input goes on being read (up to a bound) while a
- * handler works, so that a client that goes away is noticed. */
+/* The state machine of one HTTP/1 server connection: headers, body, handler, response, repeat. Reading continues (up
+ * to a limit) while a handler runs, so that a client disconnect is noticed. */
 #include "base/check.h"
 #include "base/net/http/http1_impl.h"
 #include <stdlib.h>

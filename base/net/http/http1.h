@@ -1,10 +1,10 @@
-/* An HTTP/1.1 server on a connection, for the routes beside gRPC: /health, /version, /metrics, the JSON gateway; for
- * the peer port too. Behaves as Go's net/http does where a client can tell (http.tsv).
+/* An HTTP/1.1 server for the non-gRPC endpoints (/health, /version, /metrics, the JSON gateway) and the peer port.
+ * It behaves like Go's net/http wherever a client can observe it (http.tsv).
  *
- * Limits: request line and headers 32 KiB together and 10 s; body as options say; one request at a time on a
- * connection (pipelined ones wait); an idle connection is closed after 180 s.
+ * Limits: the request line and headers must fit in 32 KiB and arrive within 10 s. The options limit the body. A
+ * connection handles one request at a time (pipelined requests wait) and is closed after 180 s of idleness.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef BASE_NET_HTTP_HTTP1_H
 #define BASE_NET_HTTP_HTTP1_H
 

@@ -1,3 +1,4 @@
+/* An HTTP/1.1 client with keep-alive and streamed bodies. */
 #include "base/net/http/http1_client.h"
 #include "base/check.h"
 #include "base/net/tls/tls.h"

@@ -1,10 +1,12 @@
-/* An HTTP/1.1 client: one connection, one request at a time on it, kept open for the next. Bodies may be streamed both
- * ways: the request's is pulled when the socket has room, the answer's is given out as it comes.
+/* An HTTP/1.1 client with one keep-alive connection and one request at a time. Bodies can be streamed: the request
+ * body is pulled when the socket is writable, and the response body is delivered as it arrives.
  *
- * A request on a kept connection that breaks before a byte of the answer came is sent once more on a new connection,
- * unless its body is streamed (the other side may have closed the connection meanwhile, and nobody can know).
+ * The server may close an idle connection at any time. So if a reused connection fails before the first byte of the
+ * response, the request is retried once on a new connection, unless its body is streamed.
  *
- * Limits: the answer's head 32 KiB; its body is the owner's to bound. Thread: the loop's. */
+ * Response headers are limited to 32 KiB. The caller must limit the response body.
+ *
+ * Thread: event loop only. */
 #ifndef BASE_NET_HTTP_HTTP1_CLIENT_H
 #define BASE_NET_HTTP_HTTP1_CLIENT_H
 

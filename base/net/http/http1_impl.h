@@ -1,4 +1,4 @@
-/* One HTTP/1 connection, between the files that make it up: http1.c (input, the phases), http1_response.c. */
+/* The state of an HTTP/1 server connection, private to http1.c (input and phases) and http1_response.c. */
 #ifndef BASE_NET_HTTP_HTTP1_IMPL_H
 #define BASE_NET_HTTP_HTTP1_IMPL_H
 

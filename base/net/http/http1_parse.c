@@ -1,3 +1,4 @@
+/* Parses HTTP/1.x headers and chunked bodies. */
 #include "base/net/http/http1_parse.h"
 #include "base/check.h"
 #include <strings.h>

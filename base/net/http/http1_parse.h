@@ -1,5 +1,6 @@
-/* The bytes of HTTP/1.x requests and answers (RFC 9112): heads and chunked bodies. No I/O. Strict where leniency lets a
- * request be read in two ways (lengths given twice, both kinds of length, folded lines, blanks before a colon). */
+/* A parser for HTTP/1.x requests and responses (RFC 9112): headers and chunked bodies, without I/O. It is strict
+ * where leniency would allow request smuggling: duplicate lengths, Content-Length together with chunked encoding,
+ * folded lines, and spaces before a colon. */
 #ifndef BASE_NET_HTTP_HTTP1_PARSE_H
 #define BASE_NET_HTTP_HTTP1_PARSE_H
 

@@ -1,4 +1,4 @@
-/* Answers of the HTTP/1 server: whole, in pieces that are queued, or made in the place where they go out. */
+/* Responses of the HTTP/1 server: complete, in queued chunks, or produced directly into the write buffer. */
 #include "base/check.h"
 #include "base/net/http/http1_impl.h"
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* The client side of HTTP CONNECT. */
 #include "base/net/http/tunnel.h"
 #include "base/net/address.h"
 #include "base/net/http/http1_parse.h"

@@ -1,5 +1,7 @@
-/* A connection to a proxy becomes one to somebody behind it: CONNECT (RFC 9110, section 9.3.6). What is spoken through
- * it, TLS say, begins when this is over. Thread: the loop's. */
+/* Opens a tunnel through an HTTP proxy with CONNECT (RFC 9110, section 9.3.6). The tunneled protocol, such as TLS,
+ * starts once the tunnel is established.
+ *
+ * Thread: event loop only. */
 #ifndef BASE_NET_HTTP_TUNNEL_H
 #define BASE_NET_HTTP_TUNNEL_H
 

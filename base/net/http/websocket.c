@@ -1,3 +1,4 @@
+/* Parses and writes WebSocket frames. */
 #include "base/net/http/websocket.h"
 
 #include "base/check.h"

@@ -1,4 +1,4 @@
-/* A websocket's frames (RFC 6455) as a server reads and writes them; bytes in, bytes out. */
+/* Server-side WebSocket framing (RFC 6455), without I/O. */
 #ifndef BASE_NET_HTTP_WEBSOCKET_H
 #define BASE_NET_HTTP_WEBSOCKET_H
 

@@ -1,4 +1,4 @@
-/* Contexts: files, versions, ciphers; and their renewal. */
+/* Builds TLS contexts from certificate files, versions and cipher suites, and reloads them when the files change. */
 #include "base/check.h"
 #include "base/log.h"
 #include "base/net/tls/tls_impl.h"

@@ -1,12 +1,11 @@
-/* TLS under the protocols of a loop's connections, by OpenSSL, as strict and as compatible as etcd's (tls.md).
+/* TLS for the connections of an event loop, based on OpenSSL, as strict and as compatible as etcd's (tls.md).
  *
- * A handshake takes half a millisecond of arithmetic, and after a restart all clients come at once: so its steps are
- * done by other threads, a few at a time, in the order in which they became due. The connection stays on the loop
- * meanwhile, and its protocol is not asked for anything until the handshake is through. Records are sealed and opened
- * on the loop.
+ * A handshake costs half a millisecond of CPU, and after a restart all clients connect at once. So handshake steps
+ * run on other threads, a few at a time, in the order in which they became ready. The connection stays on the loop,
+ * and its protocol is not called until the handshake completes. Records are encrypted and decrypted on the loop.
  *
- * Certificate, key, authorities and revoked serials are read again when a file of them has changed, at the next
- * handshake. As long as they don't fit together the old ones go on being used, and the log has a line.
+ * When the certificate, key, CA or CRL file changes, the files are reloaded at the next handshake. If they are
+ * inconsistent, the previous ones stay in use and a warning is logged.
  *
  * Thread: a struct tls belongs to one loop. */
 #ifndef BASE_NET_TLS_TLS_H

@@ -1,5 +1,5 @@
-/* May who shows this certificate call from where it does? For members, and for metrics over https: their certificates
- * name machines (tls.md "SANs against the address"). Names are asked for, which takes time: for other threads. */
+/* Checks that a client certificate's SANs match the address that the client connects from. This applies to peers and
+ * to metrics over HTTPS (tls.md "SANs against the address"). It needs DNS lookups, so it runs off the event loop. */
 #include "base/net/tls/tls_impl.h"
 #include "base/text/gotext.h"
 #include <arpa/inet.h>

@@ -1,7 +1,6 @@
-/* A connection's transport that speaks TLS. Until the handshake is through the connection is held: its protocol is
- * neither read to nor asked. What comes from the socket is given to a step of the handshake, which another thread does;
- * what the step has to say is sent when it is back. Afterwards records pass on the loop: one read of the socket for all
- * that has come, one write for a record. */
+/* The TLS transport of a connection. The protocol above is not called until the handshake completes. During the
+ * handshake, input is passed to a step that runs on another thread, and the step's output is sent when it returns.
+ * Afterwards records are processed on the loop: one read for all available input, one write per record. */
 #include "base/check.h"
 #include "base/net/address.h"
 #include "base/net/tls/tls_impl.h"

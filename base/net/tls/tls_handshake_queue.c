@@ -1,6 +1,7 @@
-/* Who of those that shake hands is served next. After a restart thousands greet at once. A handshake needs three times the
- * memory of an idle session, so those that have begun go first, and only so many are under way. One whose client takes long to
- * answer is not counted any more; and the more of them stall, the less the others are waited for. */
+/* Schedules TLS handshakes. After a restart, thousands of clients connect at once. A handshake needs three times the
+ * memory of an idle session, so the number in progress is limited and those already started go first. A handshake
+ * whose client is slow to respond stops counting against the limit; the more of them stall, the shorter that timeout
+ * gets. */
 #include "base/net/tls/tls_impl.h"
 
 #define UNDER_WAY 64

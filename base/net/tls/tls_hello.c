@@ -1,4 +1,4 @@
-/* What a client offers, in the words that Go has for it when none of it is known here. */
+/* Inspects the ClientHello and reports unsupported versions, cipher suites and protocols with Go's error texts. */
 #include "base/net/tls/tls_impl.h"
 #include "base/text/gotext.h"
 

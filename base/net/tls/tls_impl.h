@@ -1,4 +1,4 @@
-/* The inside of base/net/tls*.c; nobody else includes it. */
+/* Declarations that are private to the files in base/net/tls. */
 #ifndef BASE_NET_TLS_TLS_IMPL_H
 #define BASE_NET_TLS_TLS_IMPL_H
 

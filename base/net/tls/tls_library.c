@@ -1,7 +1,7 @@
-/* What of OpenSSL the sessions use. Versions before 3.2 go through all kinds of keys and through all of their decoders, some
- * eighty, for the key of each certificate that is shown: that takes a third as long as an RSA signature, and threads wait for
- * one another. So there they get a library context of their own. Its provider is the default one, with no other keys than TLS
- * needs and Go's TLS takes. Later versions remember what they have found. */
+/* Selects the OpenSSL library context for TLS sessions. Before version 3.2, OpenSSL tries about eighty key decoders
+ * for each certificate it receives. That costs a third of an RSA signature and makes threads contend. On those
+ * versions, sessions use their own library context, with the default provider restricted to the key types that TLS
+ * needs and Go accepts. Later versions cache the lookup. */
 #include "base/check.h"
 #include "base/net/tls/tls_impl.h"
 #include <openssl/core_dispatch.h>

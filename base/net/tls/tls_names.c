@@ -1,4 +1,4 @@
-/* Whom a certificate is for. */
+/* The names in a certificate (Common Name and SANs), and host name verification. */
 #include "base/net/tls/tls_impl.h"
 #include <arpa/inet.h>
 #include <strings.h>

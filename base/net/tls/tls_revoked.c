@@ -1,4 +1,5 @@
-/* Lists of revoked certificates, read as etcd reads them: only the serial numbers count, whoever signed the list. */
+/* Certificate revocation lists (CRLs). As in etcd, only the serial numbers matter; the list's signature is not
+ * checked. */
 #include "base/net/tls/tls_impl.h"
 #include <errno.h>
 #include <stdio.h>

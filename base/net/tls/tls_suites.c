@@ -1,4 +1,4 @@
-/* Cipher suites by the names that Go has for them. */
+/* Maps Go's cipher suite names to OpenSSL's. */
 #include "base/net/tls/tls_impl.h"
 #include <string.h>
 

@@ -1,4 +1,4 @@
-/* What went wrong in a handshake, in the words that etcd's logs and clients have (tls.md "What is logged"). */
+/* Describes handshake failures with the texts that etcd and its clients use (tls.md "What is logged"). */
 #include "base/check.h"
 #include "base/net/tls/tls_impl.h"
 #include <openssl/err.h>

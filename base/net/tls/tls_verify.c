@@ -1,5 +1,5 @@
-/* Who is believed. OpenSSL looks for a chain; what it sees otherwise than Go is evened out here, and each refusal gets
- * the alert and the words that etcd has for it (tls.md "What is checked, in this order"). */
+/* Certificate verification. OpenSSL builds the chain, and this file corrects the cases where its result differs from
+ * Go's. Each rejection gets etcd's alert and error text (tls.md "What is checked, in this order"). */
 #include "base/net/tls/tls_impl.h"
 #include "base/text/gotext.h"
 #include <openssl/err.h>

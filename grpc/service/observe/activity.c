@@ -1,3 +1,4 @@
+/* Ranks this member's clients and watch streams by activity. */
 #include "grpc/service/observe/activity.h"
 
 #include "core/health/vitals.h"

@@ -1,7 +1,7 @@
-/* Who is connected to this member, and who watches there: those that do most. Nothing is kept for it but two numbers a
- * connection (grpc/server.h), so it costs something only when somebody asks.
+/* Reports the busiest clients and watch streams of this member. Only two counters per connection are kept
+ * (grpc/server.h), so the cost arises only on request.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_SERVICE_OBSERVE_ACTIVITY_H
 #define GRPC_SERVICE_OBSERVE_ACTIVITY_H
 

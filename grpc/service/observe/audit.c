@@ -1,5 +1,5 @@
-/* A line costs less than its call's answer does: what repeats (the time, the client) is kept as text, and numbers are
- * put together without printf. */
+/* Formats audit records. To keep a record cheaper than the call's response, repeated parts (the time, the client)
+ * are cached as text and numbers are formatted without printf. */
 #include "grpc/service/observe/audit.h"
 
 #include "base/text/gojson.h"

@@ -1,7 +1,7 @@
-/* What clients have done, as lines of JSON: who asked for which keys, and how it ended. Never a value, a password or a
- * token. The lines are only made here; server/report/audit_log.h has the thread that writes them.
+/* Audit records as JSON lines: which client accessed which keys, and with what result. They never contain a value, a
+ * password or a token. This module only formats them; the thread in server/report/audit_log.h writes them.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_SERVICE_OBSERVE_AUDIT_H
 #define GRPC_SERVICE_OBSERVE_AUDIT_H
 

@@ -1,3 +1,4 @@
+/* Delays the response to a change until its audit record is written. */
 #include "grpc/service/observe/audit_hold.h"
 
 #include "base/os/clock.h"

@@ -1,11 +1,10 @@
-/* --audit-strict: a change is answered when its line is where it belongs. One whose line would not get there is refused
- * before it is made; one that was under way already ends with an error that says that it was made, and its line is kept
- * until it can be written.
+/* --audit-strict: a change is acknowledged only after its audit record is written. While the audit log is not
+ * writable, new changes are rejected. A change already in progress fails with an error that says it was applied, and
+ * its record is kept until it can be written.
  *
- * The call's transport is told the answer later, whatever service gives it: what a change has in the place of its
- * call_ops keeps the answer until then.
+ * This works for every service: the call's call_ops are replaced by a wrapper that holds the response back.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_SERVICE_OBSERVE_AUDIT_HOLD_H
 #define GRPC_SERVICE_OBSERVE_AUDIT_HOLD_H
 

@@ -1,3 +1,4 @@
+/* Counts client requests for etcd's metrics. */
 #include "grpc/service/observe/client_counts.h"
 
 #include "base/net/loop.h"

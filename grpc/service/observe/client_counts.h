@@ -1,6 +1,7 @@
-/* What clients ask and how it ends, as far as etcd's metrics tell it beside gRPC's own (grpc/call_counts.h).
+/* Counters of client requests and their results, for the metrics that etcd has in addition to gRPC's
+ * (grpc/call_counts.h).
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_SERVICE_OBSERVE_CLIENT_COUNTS_H
 #define GRPC_SERVICE_OBSERVE_CLIENT_COUNTS_H
 

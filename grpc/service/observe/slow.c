@@ -1,3 +1,4 @@
+/* Formats and rate-limits the log lines for slow requests. */
 #include "grpc/service/observe/slow.h"
 
 #include "base/log.h"

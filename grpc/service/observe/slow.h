@@ -1,8 +1,8 @@
-/* Requests that took too long, in etcd's words and fields. One line of each kind a second at most: the first at once,
- * then the slowest of those that followed, with their number. A disk that hangs makes thousands of them, which would
- * say no more and fill another disk.
+/* Logs slow requests with etcd's messages and fields, at most one line of each kind per second. The first is logged
+ * at once, then the slowest of those that followed, with their count. Without that limit, a stalled disk would cause
+ * thousands of redundant lines.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_SERVICE_OBSERVE_SLOW_H
 #define GRPC_SERVICE_OBSERVE_SLOW_H
 

@@ -1,3 +1,4 @@
+/* Samples writes and computes latency percentiles per stage. */
 #include "grpc/service/observe/stages.h"
 
 #include "kv/kv.h"

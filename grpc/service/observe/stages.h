@@ -1,6 +1,6 @@
-/* Where the time of a write goes: each sixteenth is looked at, and the last ones are remembered.
+/* Write latency by stage. Every sixteenth write is sampled, and the most recent samples are kept.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_SERVICE_OBSERVE_STAGES_H
 #define GRPC_SERVICE_OBSERVE_STAGES_H
 

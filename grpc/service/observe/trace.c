@@ -1,3 +1,4 @@
+/* Decides which calls are traced, and builds their spans. */
 #include "grpc/service/observe/trace.h"
 
 #include "base/log.h"

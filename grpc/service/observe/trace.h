@@ -1,8 +1,8 @@
-/* Distributed tracing (beside.md "Tracing"): a call that its client traces, or that is drawn by lot, becomes spans when it
- * is over: the call, in it what etcd names ("put", with the key), and in that its stages (enum call_stage). Until then
- * nothing is done for it, and for a call that is not sampled nothing but to find that out.
+/* Distributed tracing (beside.md "Tracing"). When a call that the client traces or that is randomly sampled ends, it
+ * produces nested spans: the call, etcd's operation span ("put", with the key), and its stages (enum call_stage). No
+ * work is done before the call ends, and an unsampled call costs only the sampling decision.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_SERVICE_OBSERVE_TRACE_H
 #define GRPC_SERVICE_OBSERVE_TRACE_H
 

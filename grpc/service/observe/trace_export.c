@@ -1,3 +1,4 @@
+/* Batches spans and sends them with OTLP. */
 #include "grpc/service/observe/trace_export.h"
 
 #include "base/log.h"

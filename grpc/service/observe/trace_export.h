@@ -1,7 +1,7 @@
-/* Spans on their way to a collector of OpenTelemetry: OTLP over gRPC, on the loop's own client. Nobody waits for it. What
- * the collector does not take in time, or finds no room in the queue, is dropped and counted.
+/* Exports spans to an OpenTelemetry collector with OTLP over gRPC, using a client on the same loop. No request waits
+ * for the export. Spans that time out or do not fit in the queue are dropped and counted.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_SERVICE_OBSERVE_TRACE_EXPORT_H
 #define GRPC_SERVICE_OBSERVE_TRACE_EXPORT_H
 

@@ -1,3 +1,4 @@
+/* Builds the operation span for each type of request. */
 #include "grpc/service/observe/trace_inside.h"
 
 #include "base/check.h"

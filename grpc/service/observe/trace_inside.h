@@ -1,4 +1,4 @@
-/* The span inside of a call, as etcd names it and with its attributes. Keys are told, values never. */
+/* The operation span within a call, with etcd's name and attributes. It includes keys, but never values. */
 #ifndef GRPC_SERVICE_OBSERVE_TRACE_INSIDE_H
 #define GRPC_SERVICE_OBSERVE_TRACE_INSIDE_H
 

@@ -1,3 +1,4 @@
+/* Collects and sorts usage statistics per key prefix. */
 #include "grpc/service/observe/usage.h"
 
 #include <stdlib.h>

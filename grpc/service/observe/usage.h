@@ -1,5 +1,4 @@
-/* Groups of keys with what they take and who writes and reads them, gathered a slice a turn: for kedgepb.Insight and for
- * the metrics. */
+/* Size, write and read statistics per key prefix, collected incrementally for kedgepb.Insight and the metrics. */
 #ifndef GRPC_SERVICE_OBSERVE_USAGE_H
 #define GRPC_SERVICE_OBSERVE_USAGE_H
 

@@ -1,3 +1,4 @@
+/* Records which client wrote each recent revision. */
 #include "grpc/service/observe/write_attribution.h"
 
 #include "base/containers/keymap.h"

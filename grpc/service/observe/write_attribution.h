@@ -1,5 +1,5 @@
-/* Who wrote which revision: what this member has answered itself, in memory, for kedgectl history. The newest revisions
- * stay; a start forgets all of them. */
+/* Records which client wrote each revision, for kedgectl history. It covers only the newest writes that this member
+ * served. The records are in memory, so a restart loses them. */
 #ifndef GRPC_SERVICE_OBSERVE_WRITE_ATTRIBUTION_H
 #define GRPC_SERVICE_OBSERVE_WRITE_ATTRIBUTION_H
 

@@ -297,6 +297,28 @@ static void test_watch_takes_key_range_flags_and_a_command(void **state)
     arena_free(&call.arena);
 }
 
+static void test_markdown_escapes_angle_brackets_outside_code(void **state)
+{
+    (void)state;
+    static const struct cli_flag flags[] = {{"from", 0, CLI_STRING, "", NULL, false, "<key> or `<a|b>`"}, {0}};
+    static const struct cli_command command = {.path = "put",
+                                               .args = "<key>",
+                                               .brief = "Set <key>",
+                                               .about = "A <value>, `put <k>`.\n\n    put <k> <file\n\nOne ` and <x>",
+                                               .flags = flags,
+                                               .run = run_do};
+    const struct cli_program documented = {.name = "prog", .commands = &command, .command_count = 1};
+    struct buffer text = {0};
+    cli_print_markdown_commands(&documented, &text);
+    buffer_append(&text, "", 1);
+    assert_string_equal((const char *)text.data,
+                        "\n## put\n\n    prog put <key>\n\nSet \\<key>.\n"
+                        "\nA \\<value>, `put <k>`.\n\n    put <k> <file\n\nOne ` and \\<x>\n"
+                        "\n| flag | type | default | description |\n|---|---|---|---|\n"
+                        "| `--from` | string |  | \\<key> or `<a\\|b>` |\n");
+    buffer_free(&text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -308,6 +330,7 @@ int main(void)
         cmocka_unit_test(test_what_is_not_there_yet_is_refused_by_name),
         cmocka_unit_test(test_variables_stand_in_for_inherited_flags_only),
         cmocka_unit_test(test_texts_have_the_name_that_the_program_was_called_by),
+        cmocka_unit_test(test_markdown_escapes_angle_brackets_outside_code),
         cmocka_unit_test(test_help_is_asked_for_in_two_ways),
         cmocka_unit_test(test_watch_takes_key_range_flags_and_a_command),
     };
