@@ -32,7 +32,7 @@ static inline struct bytes bytes_skip(struct bytes b, size_t n)
     return n == 0 ? b : bytes_of(b.data + n, b.len - n);
 }
 
-/* Order of plain unsigned bytes, a prefix before what it begins (the order of bbolt, LMDB and etcd). <0, 0, >0. */
+/* Compares unsigned bytes; a prefix sorts first (the key order of bbolt, LMDB and etcd). Returns <0, 0 or >0. */
 static inline int bytes_compare(struct bytes a, struct bytes b)
 {
     size_t n = a.len < b.len ? a.len : b.len;
@@ -45,7 +45,7 @@ static inline bool bytes_equal(struct bytes a, struct bytes b)
     return a.len == b.len && (a.len == 0 || memcmp(a.data, b.data, a.len) == 0);
 }
 
-/* Every string begins with the empty one, whose data may be NULL. */
+/* Tests for a prefix. The empty prefix, whose data may be NULL, always matches. */
 static inline bool bytes_begins(struct bytes b, struct bytes prefix)
 {
     return b.len >= prefix.len && (prefix.len == 0 || memcmp(b.data, prefix.data, prefix.len) == 0);
@@ -58,8 +58,7 @@ struct shared {
     uint8_t data[];
 };
 
-/* A new buffer of len bytes (uninitialised) with one reference, the caller's. Never NULL: no memory ends the
- * process. */
+/* Allocates len uninitialized bytes with one reference, owned by the caller. Aborts if memory runs out. */
 struct shared *shared_new(size_t len);
 struct shared *shared_copy(struct bytes content);
 struct shared *shared_ref(struct shared *buffer);
@@ -70,7 +69,7 @@ static inline struct bytes shared_bytes(const struct shared *buffer)
     return buffer == NULL ? (struct bytes){0} : bytes_of(buffer->data, buffer->len);
 }
 
-/* A growing byte buffer of one owner. Zero-initialised is empty and valid. */
+/* A growable byte buffer with a single owner. A zero-initialized buffer is empty and valid. */
 struct buffer {
     uint8_t *data;
     size_t len;
@@ -83,8 +82,8 @@ void buffer_append(struct buffer *b, const void *data, size_t len);
 void buffer_printf(struct buffer *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void buffer_consume(struct buffer *b, size_t len); /* drops the first len bytes */
 void buffer_free(struct buffer *b);                /* leaves it empty and valid */
-/* The buffer becomes the first string behind all that begin with the prefix; "\0", which ranges take for the end of
- * everything, if there is none. */
+/* Sets the buffer to the range end of a prefix: the first key after all keys with that prefix. If there is none, it
+ * is set to "\0", which means "to the end of the keyspace". */
 void buffer_prefix_end(struct buffer *b, struct bytes prefix);
 
 static inline struct bytes buffer_bytes(const struct buffer *b)
@@ -92,7 +91,7 @@ static inline struct bytes buffer_bytes(const struct buffer *b)
     return bytes_of(b->data, b->len);
 }
 
-/* Allocation that cannot fail: out of memory ends the process with a message (bounds keep it from happening). */
+/* Allocators that never return NULL: they abort with a message if memory runs out. */
 void *mem_alloc(size_t size);
 void *mem_zalloc(size_t size);
 void *mem_realloc(void *old, size_t size);

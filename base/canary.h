@@ -11,26 +11,26 @@
 
 /* X(name, what is wrong) */
 #define CANARIES(X)                                                                                                    \
-    X(ANSWER_BEFORE_SYNC, "a write counts as durable as soon as it is submitted to the disk")                                     \
-    X(REPORT_BEFORE_SYNC, "a write is reported as durable before it is synced")                                                        \
+    X(ANSWER_BEFORE_SYNC, "a write counts as durable as soon as it is submitted to the disk")                          \
+    X(REPORT_BEFORE_SYNC, "a write is reported as durable before it is synced")                                        \
     X(ACCEPT_BEFORE_SYNC, "a follower accepts entries before they are on its disk")                                    \
-    X(FORGOTTEN_VOTE, "a vote is granted but not persisted")                                                            \
-    X(STALE_CANDIDATE, "a vote is granted to a candidate whose log is behind")                                           \
+    X(FORGOTTEN_VOTE, "a vote is granted but not persisted")                                                           \
+    X(STALE_CANDIDATE, "a vote is granted to a candidate whose log is behind")                                         \
     X(OLD_TERM_BY_COUNTING, "a leader commits entries of an older term by counting")                                   \
     X(LEARNER_IN_QUORUM, "a learner counts in quorums")                                                                \
-    X(READ_WITHOUT_QUORUM, "a leader returns a read index without confirming it with a quorum")                                       \
-    X(READ_BEFORE_OWN_TERM, "a leader returns a read index before it has committed in its own term")                     \
-    X(APPLIED_TWICE, "the last stored entry is applied again after a restart")                                           \
+    X(READ_WITHOUT_QUORUM, "a leader returns a read index without confirming it with a quorum")                        \
+    X(READ_BEFORE_OWN_TERM, "a leader returns a read index before it has committed in its own term")                   \
+    X(APPLIED_TWICE, "the last stored entry is applied again after a restart")                                         \
     X(NO_TAIL_REPAIR, "a torn tail of the log is left in place")                                                       \
     X(WATCH_REPEATS, "a watch that catches up sees a revision again")                                                  \
-    X(PROGRESS_AHEAD, "a progress notification is sent before the events that it covers")                                                 \
-    X(OLD_LEADER_REVOKES, "a deposed leader keeps revoking leases")                                         \
+    X(PROGRESS_AHEAD, "a progress notification is sent before the events that it covers")                              \
+    X(OLD_LEADER_REVOKES, "a deposed leader keeps revoking leases")                                                    \
     X(LEASES_NOT_EXTENDED, "a new leader counts leases from before its term")                                          \
-    X(IMAGE_RESETS_APPLIED, "a snapshot does not advance the applied index")                                                \
-    X(IMAGE_OF_TWO_MOMENTS, "the membership sent with a snapshot is newer than the snapshot")                                      \
-    X(REPLACED_ENTRIES_RETURN, "entries that a snapshot replaced are read back from the log")                            \
-    X(REVOKED_YET_ALLOWED, "a read is authorized against the permissions its member knew on arrival")                     \
-    X(NESTED_UNJUDGED, "operations of a nested txn skip the permission check")                                             \
+    X(IMAGE_RESETS_APPLIED, "a snapshot does not advance the applied index")                                           \
+    X(IMAGE_OF_TWO_MOMENTS, "the membership sent with a snapshot is newer than the snapshot")                          \
+    X(REPLACED_ENTRIES_RETURN, "entries that a snapshot replaced are read back from the log")                          \
+    X(REVOKED_YET_ALLOWED, "a read is authorized against the permissions its member knew on arrival")                  \
+    X(NESTED_UNJUDGED, "operations of a nested txn skip the permission check")                                         \
     X(LINEAGE_IS_CLUSTER_ID, "a history is identified by its cluster id, which repeats after a restore")               \
     X(RESTORES_MIX, "members that were restored from different data form one cluster")                                 \
     X(NEWEST_LINEAGE_WINS, "a restore takes the lineage with the newest timestamp")                                    \

@@ -9,14 +9,13 @@ enum log_level { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR, LOG_PANIC, LOG_FATAL 
 enum log_format { LOG_JSON, LOG_CONSOLE, LOG_CONSOLE_SECONDS /* as etcdutl has it */ };
 
 void log_configure(enum log_level level, enum log_format format);
-/* Where lines go from now on: a file descriptor that stays the caller's. stderr if never called. */
+/* Sets the output file descriptor, which the caller keeps owning. The default is stderr. */
 void log_output(int fd);
-/* What log_finish calls: it waits until lines that were written have got where they go. */
+/* Sets the function that log_finish calls to wait until all written lines have reached their destination. */
 void log_at_end(void (*drain)(void));
-void log_finish(void); /* before a process ends; log_fatal does it by itself */
-/* From now on nobody waits for who reads the log: lines that find no room are lost, and counted in a line of their own
- * once there is some. For servers: a journal that hangs with its disk must not stop them. The last line of a process
- * waits for a second. */
+void log_finish(void); /* call before exiting; log_fatal calls it automatically */
+/* Makes logging non-blocking. Lines that cannot be written are dropped, and their number is logged later. Servers
+ * use this so that a journal on a stalled disk cannot stop them. The last line before exit waits up to one second. */
 void log_never_wait(void);
 /* A fixed clock for the simulator and tests; NULL = the wall clock. Returns microseconds since the epoch. */
 void log_clock(int64_t (*now_us)(void));

@@ -3,17 +3,17 @@
  *
  * Thread: everything here belongs to the loop's thread (with --io-threads=0 that is the core).
  *
- * Life of a call. The transport makes it, finds the route, decodes the request and hands it over. From then on exactly
+ * Lifecycle: the transport creates it, finds the route, decodes the request and hands it over. From then on exactly
  * one of these ends it for the service, and the service must not touch the call afterwards:
  *
  *   - the service ends it: call_reply, call_reply_encoded, call_reply_stream, call_finish, call_fail, call_fail_text;
  *   - the transport ends it: the handler's on_cancel runs once (deadline, RST_STREAM, lost connection, server stop).
  *
  * on_cancel is never called from inside a function that the service calls on the same call, and never after the
- * service has ended the call. Ending functions may be called from inside the service's own callbacks. What the service
- * keeps for a call (call->state) it frees in whichever of the two places comes.
+ * service has ended the call. The service may end a call from inside its own callbacks. It must free its own state
+ * (call->state) on both paths.
  *
- * Unary, in full:
+ * A complete unary method:
  *
  *     static void put(void *service, struct call *call, const ProtobufCMessage *request)
  *     {
@@ -41,13 +41,14 @@ struct call;
  * call that finds its lane full waits before it reaches its service, and its stream is not read meanwhile. */
 enum call_lane { CALL_CONTROL, CALL_NORMAL, CALL_LANES };
 
-/* When a call passed which point, in nanoseconds of the monotonic clock, 0 = not passed. The transport fills all but
- * CALL_LOGGED and CALL_AGREED, which the service does. Times are those of the loop's turn, but for the answer's. */
+/* When a call reached each stage, in nanoseconds of the monotonic clock; 0 = not reached. The service sets
+ * CALL_LOGGED and CALL_AGREED, the transport all others. Except for the response's, the times are those of the loop
+ * iteration. */
 enum call_stage {
     CALL_RECEIVED, /* headers complete */
-    CALL_READ,     /* a unary call's request is there, and waits for room in its lane */
+    CALL_READ,     /* the unary request is complete and waits for admission */
     CALL_STARTED,  /* request decoded and handed to the service */
-    CALL_LOGGED,   /* its entry is durable in this member's own log; 0 if the others were enough */
+    CALL_LOGGED,   /* its entry is durable in the local WAL; 0 if the others formed a quorum first */
     CALL_AGREED,   /* its entry is committed and about to be applied, or its read is linearizable */
     CALL_ANSWERED, /* the service ended it */
     CALL_FLUSHED,  /* the last byte was given to the socket */
@@ -74,13 +75,13 @@ struct call_route {
     void (*open)(void *service, struct call *call);
 };
 
-/* What the transport tells a service about a call that it holds. Every member may be NULL. */
+/* The transport's callbacks to the service that owns a call. Any of them may be NULL. */
 struct call_handler {
-    /* A message of a stream, valid until the function returns (it lies in call->message_arena). */
+    /* Delivers a stream message. It is allocated in call->message_arena and valid until the function returns. */
     void (*on_message)(struct call *call, const ProtobufCMessage *message);
     /* The client sends nothing more (END_STREAM). The service still may, and still has to end the call. */
     void (*on_half_close)(struct call *call);
-    /* After call_writable was false: there is room again. */
+    /* The call is writable again after call_writable returned false. */
     void (*on_writable)(struct call *call);
     /* The call is over and was not ended by the service. reason: ERR_CONTEXT_CANCELED, ERR_CONTEXT_DEADLINE_EXCEEDED
      * or ERR_STOPPED. The call is gone when this returns. */
@@ -98,8 +99,8 @@ struct call {
     struct call_counts *counts; /* grpc/call_counts.h; the transport's */
     void *service;              /* as registered with the route */
     const char *peer; /* "127.0.0.1:53412", "@" for a Unix socket, "" inside the process; lives as long as the call */
-    /* Of the certificate that the client has shown, if it was verified; data NULL = none. It may be empty, and have any
-     * bytes. Whether it is a user's name is the service's to say (tls.md "User name from the CN"). Lives as long as the
+    /* The Common Name of the verified client certificate; data is NULL if there is none. It may be empty or contain
+     * any bytes. The service decides whether it names a user (tls.md "User name from the CN"). Lives as long as the
      * call. */
     struct bytes common_name;
     uint64_t deadline_ms; /* monotonic, CALL_NO_DEADLINE if the client gave none (grpc-timeout) */
@@ -109,37 +110,39 @@ struct call {
     uint64_t stage_ns[CALL_STAGES];
     size_t request_bytes;            /* encoded size of the (first) request message */
     const ProtobufCMessage *request; /* a unary call's, once it was handed over; NULL before */
-    uint64_t answer_count;           /* the service's to fill: keys in the answer to a range */
-    int64_t revision;                /* the service's to fill: of the change that it made; 0 = none */
-    bool audited;                    /* the service's: its line for the audit log was made before it is over */
-    /* The bytes of a unary call's request as they came, until `unary` returns; a long one's live as long as the call. data
-     * NULL: the transport has none. */
+    uint64_t answer_count;           /* set by the service: number of keys in a range response */
+    int64_t revision;                /* set by the service: the revision that it wrote; 0 = none */
+    bool audited;                    /* set by the service: the audit record was written before the call ended */
+    /* The raw bytes of a unary request. Valid until `unary` returns or, for a long request, as long as the call.
+     * data is NULL if the transport does not have them. */
     struct bytes encoded;
 
-    const char *user; /* who asks, as the service found out; NULL = nobody has said. For logs and audits */
-    /* The transport's: calls with the same number came on one connection with the same metadata. 0 says nothing. */
+    const char *user; /* the authenticated user, for logs and audit records; NULL = unknown */
+    /* Set by the transport. Calls with the same number came on the same connection with the same metadata. 0 =
+     * unknown. */
     uint64_t alike;
 
-    /* The service's own: */
+    /* Owned by the service: */
     const struct call_handler *handler;
     void *state;
     struct list node; /* for a queue of the service's; initialised, the transport never touches it */
 };
 
-/* A place among `slots` for what is remembered of the call's client: connections keep theirs, and are spread over all of
- * them by where their address stands in memory. Another one may come to have the same. */
+/* An index below `slots` for caching data about the call's client. It is derived from the memory address of the peer
+ * string, so it is stable for a connection. Different clients may share a slot. */
 static inline size_t call_client_slot(const struct call *call, size_t slots)
 {
     return (size_t)(((uintptr_t)call->peer >> 3) * UINT64_C(0x9e3779b97f4a7c15) >> 40) % slots;
 }
 
-/* The program that its client says it is, as far as anybody wants to read that. */
+/* The client's user agent, shortened for display. */
 struct bytes call_agent(const struct call *call);
-/* The client, in bytes that no other one has; `out` becomes them. An address alone comes to be another client's, and all sockets of
- * Unix have the same. */
+/* Sets `out` to a key that uniquely identifies the client. The address alone is not enough: addresses are reused,
+ * and all Unix socket clients have the same one. */
 void call_client_key(const struct call *call, struct buffer *out);
-/* Is the call surely of the same client as the one that has left this mark? It leaves its own. When a call ends, its metadata are
- * in no cache of the processor any more, and this does not look at them: the same ones name the same user, or none. */
+/* Returns true if the call is certainly from the client that last updated the mark, and updates the mark. It avoids
+ * reading the metadata, which has left the CPU cache by the time a call ends. Identical metadata names the same
+ * user. */
 static inline bool call_client_again(const struct call *call, uint64_t *mark)
 {
     uint64_t before = *mark;
@@ -158,7 +161,7 @@ void call_reply(struct call *call, const ProtobufCMessage *message);
  * function returns when copied is true. */
 void call_reply_encoded(struct call *call, struct bytes encoded, bool copied);
 
-/* An answer whose bytes are made while they are sent. Embed it in a struct of your own. */
+/* A response that is generated while it is sent. Embed it in your own struct. */
 struct call_source {
     /* Fills at most cap bytes and returns how many; cap is 16 KiB or less. 0 = nothing yet, call_source_ready comes
      * later. A negative error breaks the call off: nothing that was sent can be taken back, the client sees the status.
@@ -171,7 +174,7 @@ struct call_source {
 /* Ends a unary call, for the service, with a message of exactly `length` encoded bytes that come from `source`. From
  * here on only the source is used; on_cancel is not called, source->end is. read must give exactly `length` bytes. */
 void call_reply_stream(struct call *call, uint64_t length, struct call_source *source);
-/* After read had returned 0: there is something now. May be called from inside read's own completion, in any turn. */
+/* Signals that data is available after read returned 0. May be called from read's own completion, in any iteration. */
 void call_source_ready(struct call *call);
 
 /* Ends a call: a stream after its last message (GRPC_OK, ""), or any call with an error. Text is copied. Messages that
@@ -200,7 +203,7 @@ void call_send_framed(struct call *call, const struct call_part *parts, size_t c
 /* Sends the response headers now (Watch: clients wait for them). No effect the second time. */
 void call_headers(struct call *call);
 
-/* The call waits for what other calls have to do first: it gives its lane's credit back, or they might never get in. */
+/* Releases the call's admission credit while it waits for other calls, which might otherwise never be admitted. */
 void call_wait(struct call *call);
 
 /* False when as much is queued as the stream may hold (64 KiB): wait for on_writable. */
@@ -231,7 +234,7 @@ struct call_ops {
     void (*wait)(struct call *call); /* NULL: its calls take no credit */
 };
 
-/* Here, so that the length of a constant name is one too: each call is asked for some. */
+/* Inline, so that the length of a constant name is computed at compile time. Every call does several lookups. */
 static inline struct bytes call_metadata(const struct call *call, const char *name)
 {
     return call->ops->metadata(call, bytes_str(name));

@@ -6,7 +6,7 @@
  *     server_route(server, kv_routes, kv_route_count, kv_service);
  *     error = server_listen(server, "127.0.0.1", 2379, SERVER_BOTH, NULL, reason, sizeof reason);
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_SERVER_H
 #define GRPC_SERVER_H
 
@@ -29,30 +29,31 @@ struct server_options {
     uint64_t keepalive_min_time_ms;  /* client pings closer than this are strikes; 0 = 5 s */
     uint64_t keepalive_interval_ms;  /* server PING after this idle time; 0 = 2 h */
     uint64_t keepalive_timeout_ms;   /* connection closed if that is unanswered; 0 = 20 s */
-    uint64_t answer_timeout_ms;      /* a client takes nothing of its answer for so long: given up; 0 = 30 s */
+    uint64_t answer_timeout_ms;      /* abort if the client reads nothing of a response for this long; 0 = 30 s */
     size_t max_connections;          /* 0 = no limit */
     struct server_lane lanes[CALL_LANES];
     struct http1_options http1; /* handle: for everything that is not gRPC; NULL = 404 */
     /* Called with each call before its service (unary: after decoding, as grpc-go's interceptors): 0, or an error that
      * ends the call. For capability, learner, client-api-version, hasleader. May be NULL. */
     int (*intercept)(void *owner, struct call *call);
-    /* Of a unary call, after that: what it fails with, or 0. For checks that take long with a long request: called on
-     * any thread, so it looks at nothing but the request and what never changes. May be NULL. */
+    /* Validates a unary request after `intercept`; returns 0 or an error. It is meant for checks that are expensive
+     * for large requests. It may run on any thread, so it may read only the request and immutable state. May be
+     * NULL. */
     int (*check)(const void *owner, const ProtobufCMessage *request);
-    /* Called when a call is over, its stages complete: metrics, tracing, slow log. code is what the client was told;
-     * with which text; sent_bytes counts messages. May be NULL. */
+    /* Called when a call has ended, for metrics, tracing and the slow log. code and text are the status that the
+     * client received; sent_bytes counts message bytes. May be NULL. */
     void (*observe)(void *owner, const struct call *call, enum grpc_code code, struct bytes text, size_t sent_bytes);
     void *owner;
 };
 
 struct server *server_new(struct loop *loop, const struct server_options *options);
 
-/* Adds methods. The table is kept, not copied. A path that is there already is a CHECK. */
+/* Registers methods. The table is referenced, not copied. A duplicate path fails a CHECK. */
 void server_route(struct server *server, const struct call_route *routes, size_t count, void *service);
 /* The route of a path and its service, for the gateway and callers inside the process. NULL if there is none. */
 const struct call_route *server_find(const struct server *server, struct bytes path, void **service);
 
-/* What the calls of all methods came to. */
+/* Visits the call counters of every method. */
 void server_each_route(const struct server *server,
                        void (*visit)(void *arg, const struct call_route *route, const struct call_counts *counts),
                        void *arg);
@@ -83,22 +84,21 @@ struct server_stats {
 };
 void server_stats(const struct server *server, struct server_stats *out);
 
-/* Who is connected, and what each has done: calls that ended, and the bytes of their answers. */
+/* A connected client, with its number of completed calls and response bytes. */
 struct server_client {
     const char *peer;                /* "127.0.0.1:53412" */
     struct bytes common_name;        /* of its certificate; data NULL = none */
-    uint64_t calls, bytes;           /* ever */
-    double calls_per_s, bytes_per_s; /* since the last look but one */
+    uint64_t calls, bytes;           /* totals */
+    double calls_per_s, bytes_per_s; /* since the second-to-last sample */
     size_t streams;                  /* open now */
 };
 void server_look_at_clients(struct server *server);
 void server_each_client(const struct server *server, void (*visit)(void *arg, const struct server_client *client),
                         void *arg);
 
-/* CHECKs what must hold between two turns, stream by stream: for tests. */
+/* Checks the invariants of every stream between loop iterations. For tests. */
 void server_check(const struct server *server);
-/* How much work (loop_work) other threads do for calls; whoever starts some counts it here, server_free waits for
- * it. */
+/* The number of worker-thread jobs (loop_work) running for calls. Count each job here; server_free waits for zero. */
 size_t *server_work_count(struct server *server);
 
 #endif

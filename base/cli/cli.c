@@ -293,10 +293,10 @@ static bool set_value(struct cli_call *call, struct cli_value *value, const char
     if (value->flag->shorthand != 0) {
         snprintf(short_name, sizeof short_name, "-%c, ", value->flag->shorthand);
     }
-    c->error =
-        arena_printf(&call->arena, "invalid argument %s for \"%s--%s\" flag: %s%s", gotext_quoted(&call->arena, text),
-                     short_name, value->flag->name, error,
-                     value->flag->type == CLI_DURATION ? cli_advice(" (expected a duration such as 90s, 15m or 36h)") : "");
+    c->error = arena_printf(
+        &call->arena, "invalid argument %s for \"%s--%s\" flag: %s%s", gotext_quoted(&call->arena, text), short_name,
+        value->flag->name, error,
+        value->flag->type == CLI_DURATION ? cli_advice(" (expected a duration such as 90s, 15m or 36h)") : "");
     return false;
 }
 

@@ -35,36 +35,36 @@ struct cli_flag {
 struct cli_call;
 typedef int cli_run(struct cli_call *call); /* returns the exit status */
 
-/* A command that is not there yet (`later`) tells in `about` when it comes. */
+/* For a command that is not implemented yet (`later`), `about` says when it will be. */
 struct cli_command {
     const char *path;  /* "lease grant" */
     const char *group; /* heading of commands without a parent */
     const char *args;  /* "<key> [range_end]", "" = none */
     const char *brief;
-    const char *about;            /* more, or NULL */
+    const char *about;            /* long description, or NULL */
     const struct cli_flag *flags; /* or NULL */
     bool pass_flags;              /* the flags also belong to the commands below */
     bool hidden;
-    bool later;   /* known from etcd, refused by its name so far */
-    cli_run *run; /* NULL: a group of commands, or not there yet */
+    bool later;   /* an etcd command that is not implemented yet */
+    cli_run *run; /* NULL: a command group, or not implemented */
 };
 
 struct cli_program {
     const char *name;
-    const char *other_name; /* etcd's: used in all texts when the program is called by it */
+    const char *other_name; /* the etcd tool's name; used in all texts when the program is invoked by it */
     const char *brief;
-    const char *variables; /* prefix of the variables of flags: "ETCDCTL"; NULL = none */
+    const char *variables; /* prefix of environment variables: "ETCDCTL"; NULL = none */
     const struct cli_flag *globals;
     const struct cli_command *commands;
     size_t command_count;
     const char *const
         *unabbreviated;  /* commands that must be spelled out, or an abbreviation of an older one would break */
-    bool repeats_errors; /* what is wrong with the command line is told once more at the end, as etcdutl does */
+    bool repeats_errors; /* print a usage error again at the end, as etcdutl does */
 };
 
 struct cli_value {
     const struct cli_flag *flag;
-    bool inherited; /* a global flag, or one of a command above: may come from a variable */
+    bool inherited; /* a global flag or a parent command's flag; may be set from the environment */
     bool given;     /* on the command line */
     const char *text;
     bool truth;
@@ -80,9 +80,9 @@ struct cli_call {
     const struct cli_command *command;
     struct cli_value *values;
     size_t value_count;
-    char **args; /* what is no flag, after the command's name; NULL-terminated */
+    char **args; /* positional arguments after the command name; NULL-terminated */
     int arg_count;
-    const struct bytes *words; /* what args point into, if some of it may have zeros inside; else NULL */
+    const struct bytes *words; /* backing storage of args if they may contain NUL bytes; otherwise NULL */
     int word_count;
     int all_count; /* the program's own argc and argv */
     char **all;
@@ -101,10 +101,10 @@ const char *const *cli_strings(const struct cli_call *call, const char *name);
 /* args[place], with all its bytes. */
 struct bytes cli_arg(const struct cli_call *call, int place);
 
-/* Takes inherited flags that were not given from their variables (ETCDCTL_WRITE_OUT=json), warns of unknown ones but
- * `known` (NULL-terminated, may be NULL). */
+/* Sets inherited flags that are not on the command line from environment variables (ETCDCTL_WRITE_OUT=json). Warns
+ * about unknown variables, except those in `known` (NULL-terminated, may be NULL). */
 void cli_take_variables(struct cli_call *call, const char *const *known);
-/* Refuses, by name, inherited flags that the program does not have yet. False after a message. */
+/* Rejects inherited flags that are not implemented yet. Returns false after printing an error. */
 bool cli_check_later(const struct cli_call *call);
 
 /* Parses the arguments of one command outside of the program's own (a line of txn or watch). On failure *error has
@@ -114,14 +114,15 @@ const struct cli_command *cli_find(const struct cli_program *program, const char
 
 /* "Error: ..." on stderr; returns the status. */
 int cli_fail(int status, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* What an error says beyond etcdctl's words: for people at a terminal. Elsewhere "": scripts compare these lines. */
+/* Returns advice to append to one of etcdctl's error texts, but only on a terminal. Otherwise it returns "", because
+ * scripts compare these lines. */
 const char *cli_advice(const char *text);
-/* The same for a command line that is wrong, in cobra's form: with the command's usage behind it. Returns CLI_ERROR. */
+/* Like cli_fail, for a usage error: prints the command's usage after the message, as cobra does. Returns CLI_ERROR. */
 int cli_fail_usage(const struct cli_call *call, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Were these flags given (names in the order of the alphabet, NULL-terminated)? 0, or the exit status after a
- * message. */
+/* Checks that these flags are set (names sorted, NULL-terminated). Returns 0, or prints an error and returns the
+ * exit status. */
 int cli_require(const struct cli_call *call, const char *const *names);
-/* Has the command so many arguments? 0, or the exit status after cobra's message. */
+/* Checks the number of arguments. Returns 0, or prints cobra's error and returns the exit status. */
 int cli_expect_args(const struct cli_call *call, int count);
 
 /* --- what else comes from the table ------------------------------------------------------------------------------- */
@@ -131,7 +132,7 @@ void cli_print_help(const struct cli_program *program, const struct cli_command 
 void cli_print_globals(const struct cli_program *program, struct buffer *out); /* "options" */
 void cli_print_markdown(const struct cli_program *program, struct buffer *out);
 void cli_print_man(const struct cli_program *program, struct buffer *out);
-/* Their parts about commands alone. */
+/* Prints only the command sections. */
 void cli_print_markdown_commands(const struct cli_program *program, struct buffer *out);
 void cli_print_man_commands(const struct cli_program *program, struct buffer *out);
 /* The script that completes command lines in "bash", "zsh", "fish" or "powershell". False = no such shell. */
@@ -148,16 +149,16 @@ void cli_complete(const struct cli_program *program, int count, char **words, bo
 /* The commands that every program has: help, options, completion, __complete, __completeNoDesc, __markdown. */
 cli_run cli_run_help, cli_run_options, cli_run_completion, cli_run_complete, cli_run_markdown;
 
-/* For the files of cmd/cli_*.c: the command's parent ("lease" of "lease grant"), NULL for those without; the last word
- * of its path; is b's path directly below a's (a NULL = the program itself)? */
+/* Internal to base/cli: a command's parent ("lease" for "lease grant"; NULL at the top level), the last word of its
+ * path, and whether b is a direct subcommand of a (NULL = the program itself). */
 const struct cli_command *cli_child(const struct cli_program *program, const struct cli_command *parent,
-                                    const char *word); /* by its name, or a beginning that no other has; or NULL */
+                                    const char *word); /* by name or unique prefix; NULL if none */
 const struct cli_command *cli_parent(const struct cli_program *program, const struct cli_command *command);
 const char *cli_name(const struct cli_command *command);
 bool cli_is_child(const struct cli_command *a, const struct cli_command *b);
-/* Tells that there is no such command, and what may have been meant. Returns the exit status. */
+/* Reports an unknown command, with suggestions. Returns the exit status. */
 int cli_fail_unknown(const struct cli_program *program, const struct cli_command *parent, const char *word);
-/* Gives a flag's value its text, parsed. NULL, or Go's text of what is wrong with it. */
+/* Parses the text and assigns it to the flag. Returns NULL, or Go's error text. */
 const char *cli_assign(struct arena *arena, struct cli_value *value, const char *text);
 
 #endif

@@ -109,7 +109,8 @@ static void print_environment(struct buffer *out, const struct cli_program *prog
         char name[64], text[256];
         snprintf(name, sizeof name, "%s_*", program->variables);
         snprintf(text, sizeof text,
-                 "A global flag that is not on the command line is read from its environment variable: --write-out from %s_WRITE_OUT.",
+                 "A global flag that is not on the command line is read from its environment variable: --write-out "
+                 "from %s_WRITE_OUT.",
                  program->variables);
         roff_entry(out, name, NULL, text);
     }
@@ -128,7 +129,8 @@ void cli_print_man(const struct cli_program *program, struct buffer *out)
     roff_section(out, "synopsis");
     buffer_printf(out, "\\fB%s\\fR \\fIcommand\\fR [\\fIargument\\fR ...] [\\fIflag\\fR ...]\n", program->name);
     roff_section(out, "description");
-    roff_text(out, "Flags may appear anywhere, as --name value or --name=value; \"--\" ends flag parsing. A command name may be shortened to any unique prefix.\n");
+    roff_text(out, "Flags may appear anywhere, as --name value or --name=value; \"--\" ends flag parsing. A command "
+                   "name may be shortened to any unique prefix.\n");
     cli_print_man_commands(program, out);
     roff_section(out, "global flags");
     print_flags(out, &globals);

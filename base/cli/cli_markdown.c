@@ -121,7 +121,8 @@ void cli_print_markdown(const struct cli_program *program, struct buffer *out)
         buffer_printf(out, "\n## Global flags\n");
         if (program->variables != NULL) {
             buffer_printf(out,
-                          "\nEach global flag can also be set with an environment variable: `--write-out` with `%s_WRITE_OUT`. The command line takes precedence.\n",
+                          "\nEach global flag can also be set with an environment variable: `--write-out` with "
+                          "`%s_WRITE_OUT`. The command line takes precedence.\n",
                           program->variables);
         }
         print_flag_table(out, &globals);

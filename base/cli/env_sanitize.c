@@ -41,12 +41,11 @@ static void mend(char *text, const char *ends, bool quotes, const char *what, co
     }
     char *right = mem_printf("%.*s", (int)len, text + from);
     if (is_a_name(text, right)) {
-        log_warn(
-            "using a directory or file whose name contains a carriage return, space or quote; rename it, then correct the setting",
-            log_str(what, name));
-    } else {
-        log_warn("removed a stray carriage return, spaces or quotes around a value",
+        log_warn("using a directory or file whose name contains a carriage return, space or quote; rename it, then "
+                 "correct the setting",
                  log_str(what, name));
+    } else {
+        log_warn("removed a stray carriage return, spaces or quotes around a value", log_str(what, name));
         memcpy(text, right, len + 1);
     }
     free(right);

@@ -58,8 +58,9 @@ static void on_look(struct loop_timer *timer)
         l->waited_ms = now;
         if (l->told_ms == 0) {
             l->told_ms = now;
-            log_warn("connection limit reached; new connections wait until others close", log_str("address", l->address),
-                     log_uint("connections", l->count), log_uint("connections-of-all-ports", l->loop->connections),
+            log_warn("connection limit reached; new connections wait until others close",
+                     log_str("address", l->address), log_uint("connections", l->count),
+                     log_uint("connections-of-all-ports", l->loop->connections),
                      log_str("advice", "raise the open file limit (LimitNOFILE=, ulimit -Hn)"));
         }
     } else if (l->told_ms != 0 && now - l->waited_ms >= CALM_MS) {

@@ -7,11 +7,11 @@
 
 /* 0, or -1 with errno. */
 int dir_sync(const char *path);
-/* The folder that this file stands in, whether or not the file is there. */
+/* Syncs the directory that contains this file. The file need not exist. */
 int dir_sync_of(const char *file);
-/* Makes the folders above `path` that are missing, as mkdir -p does, each durably. */
+/* Creates the missing parent directories of `path` durably, like mkdir -p. */
 int dir_make_parents(const char *path);
-/* How many bytes this process may still write to the file system of an open file; UINT64_MAX: it doesn't tell. */
+/* The free bytes available to this process on an open file's file system; UINT64_MAX if unknown. */
 uint64_t dir_free_bytes(int fd);
 
 #endif

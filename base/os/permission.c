@@ -27,9 +27,9 @@ static bool given(struct arena *arena, const char *path, int mode, struct permis
         return true; /* a file in a folder's place has no right to be searched either */
     }
     lacking->own = info.st_uid == getuid();
-    lacking->text =
-        arena_printf(arena, "%s is owned by user %u and group %u (mode %04o), but this process runs as user %u and group %u",
-                     path, info.st_uid, info.st_gid, info.st_mode & 07777, getuid(), getgid());
+    lacking->text = arena_printf(
+        arena, "%s is owned by user %u and group %u (mode %04o), but this process runs as user %u and group %u", path,
+        info.st_uid, info.st_gid, info.st_mode & 07777, getuid(), getgid());
     return false;
 }
 

@@ -114,7 +114,8 @@ static void make_tls(struct client *c)
     for (size_t i = 0; i < c->endpoint_count; i++) {
         wanted = wanted || c->endpoints[i].tls;
     }
-    CHECK(!wanted || c->options.tls != NULL || c->options.shared_tls != NULL, "an endpoint needs TLS, but no TLS options were given");
+    CHECK(!wanted || c->options.tls != NULL || c->options.shared_tls != NULL,
+          "an endpoint needs TLS, but no TLS options were given");
     c->tls = c->options.shared_tls;
     if (wanted && c->tls == NULL) {
         c->tls = tls_new(c->options.tls, &c->tls_reason);

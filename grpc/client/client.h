@@ -1,17 +1,17 @@
 /* kedge's gRPC client, used by kedgectl, the load generator and tests. It uses HTTP/2 in plaintext or over TLS.
  *
- * Asynchronous on a loop, many calls at a time over one or several connections; with blocking functions at the end for
- * programs that do one thing after another.
+ * The API is asynchronous, with many concurrent calls over one or more connections. The blocking functions at the end
+ * are for sequential programs.
  *
- * Failures are told as grpc-go tells them: a code and a text. What a client sees when nothing listens:
+ * Failures are reported as in grpc-go, with a code and a text. If nothing listens on the port:
  *     14  connection error: desc = "transport: Error while dialing: dial tcp 127.0.0.1:1: connect: connection refused"
- * and when the call's time runs out while connecting (calls wait for a connection unless fail_fast, or unless there is
- * something else than a gRPC server at all endpoints: client_hopeless):
+ * If the deadline passes while connecting (calls wait for a connection, unless fail_fast is set or no endpoint is a
+ * gRPC server; see client_hopeless):
  *     4   latest balancer error: connection error: desc = "transport: …"
- * while an answer is awaited:
+ * If it passes while waiting for the response:
  *     4   context deadline exceeded
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef GRPC_CLIENT_CLIENT_H
 #define GRPC_CLIENT_CLIENT_H
 
@@ -30,14 +30,13 @@ struct client_metadata {
     struct bytes value;
 };
 
-/* Who calls, for servers that want to know: a token in each call's metadata, which the program knows to get. Calls wait for
- * the first one. What a server refuses because it doesn't know the token (any more), before it answered anything, is sent
- * once more with a new one. */
+/* Supplies the auth token that is sent in each call's metadata. Calls wait for the first token. If the server
+ * rejects a call's token before it has sent any response, the call is retried once with a new token. */
 struct client_tokens {
-    const char *path; /* of the call that gets one; it goes out without */
-    /* Begins that call. client_take_token or client_lack_token follows, never from inside of it. */
+    const char *path; /* the method that issues tokens; it is called without one */
+    /* Starts that call. client_take_token or client_lack_token follows later, never from inside this function. */
     void (*fetch)(void *owner, struct client *client);
-    /* Does a call end so because of its token? */
+    /* Returns true if this status means that the token was rejected. */
     bool (*refused)(enum grpc_code code, const char *text);
     void *owner;
 };
@@ -48,11 +47,11 @@ struct client_options {
     const char *const *endpoints;
     const char *authority;                  /* NULL = host:port of the endpoint */
     const char *user_agent;                 /* NULL = "kedge" */
-    unsigned connections;                   /* an endpoint; 0 = 1 */
+    unsigned connections;                   /* per endpoint; 0 = 1 */
     const struct client_metadata *metadata; /* sent with every call ("token" after authentication) */
     size_t metadata_count;
     const struct client_tokens *tokens; /* NULL = none; outlives the client */
-    const char *token;                  /* known already, of another client; NULL = not */
+    const char *token;                  /* an existing token from another client, or NULL */
     uint64_t dial_timeout_ms;           /* one attempt to connect; 0 = 20 s */
     uint64_t connect_wait_ms;           /* a call without a timeout ends with 4 after so long unconnected; 0 = never */
     uint64_t keepalive_time_ms;         /* PING after so long without a byte, while there are calls; 0 = never */
@@ -64,13 +63,13 @@ struct client_options {
     struct tls *shared_tls; /* in its place, for several clients of a loop; outlives them */
     bool tls_always;
     bool fail_fast; /* a call fails with 14 when no endpoint can be reached, rather than wait */
-    /* Another attempt to connect has failed, and calls go on waiting since then (monotonic). May be NULL. */
+    /* Called after each failed connection attempt, with the monotonic time since which calls wait. May be NULL. */
     void (*on_waiting)(void *owner, struct client *client, uint64_t since_ms);
     void *owner;
 };
 
-/* For keepalive_time_ms, of what a person asks for: as etcd's client raises it, since servers cut off who pings more often than
- * they allow, etcd's every 5 s. */
+/* Raises a requested keepalive time to the minimum, as etcd's client does. Servers disconnect clients that ping too
+ * often (etcd: more than once in 5 s). */
 static inline uint64_t client_ping_ms(uint64_t wanted_ms)
 {
     enum { LEAST_MS = 10000 };
@@ -85,7 +84,7 @@ void client_free(struct client *client);
 void client_set_metadata(struct client *client, const struct client_metadata *metadata, size_t count);
 /* The token of all calls from now on, those that wait for it included; "" = none is needed. */
 void client_take_token(struct client *client, const char *token);
-/* There is none: who waits for it ends so. */
+/* No token could be obtained: the calls that wait for one fail with this status. */
 void client_lack_token(struct client *client, enum grpc_code code, const char *text);
 /* The next call gets a new one. */
 void client_drop_token(struct client *client);
@@ -95,10 +94,10 @@ void client_outlast_outages(struct client *client);
 
 /* An endpoint that is connected ("127.0.0.1:2379", "unix:///path"); NULL = none. */
 const char *client_connected(const struct client *client);
-/* Why none is: what went wrong with each the last time, for people. NULL: no connection was tried. */
+/* Describes the last connection error of each endpoint. NULL if no connection was attempted. */
 const char *client_trouble(const struct client *client, struct arena *arena);
-/* None ever was, and waiting doesn't help: at each endpoint there is something else than a gRPC server. Calls end with
- * 14 then. */
+/* True if no connection ever succeeded and no endpoint is a gRPC server, so waiting cannot help. Calls then fail
+ * with code 14 (Unavailable). */
 bool client_hopeless(const struct client *client);
 
 /* --- asynchronous ------------------------------------------------------------------------------------------------- */

@@ -120,11 +120,12 @@ void client_diagnose(struct client_link *link)
         snprintf(text, sizeof text, "%.160s is stopping", where);
     } else if (is_for_members(link)) {
         lasting = true;
-        snprintf(text, sizeof text, "%.160s supports only HTTP/1.1: is it a peer URL? Clients need a client URL", where);
+        snprintf(text, sizeof text, "%.160s supports only HTTP/1.1: is it a peer URL? Clients need a client URL",
+                 where);
     } else if (link->first_len > 0) {
         lasting = !may_pass(link);
-        snprintf(text, sizeof text, "%.160s %s \"%s\"", where, lasting ? "is not a gRPC server; it responded with" : "responded with",
-                 first_line(link, line));
+        snprintf(text, sizeof text, "%.160s %s \"%s\"", where,
+                 lasting ? "is not a gRPC server; it responded with" : "responded with", first_line(link, line));
     } else if (link->silent) {
         snprintf(text, sizeof text, "%.160s accepted the connection but sent no response", where);
     } else {

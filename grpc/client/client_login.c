@@ -6,7 +6,7 @@
 #include "kv/rpc.pb-c.h"
 #include <stdlib.h>
 
-/* The status code is shared with other errors, so only etcd's exact text identifies these. etcd's client compares it too. */
+/* Other errors have the same status codes, so etcd's exact text is the only signal on the wire. */
 static bool refused(enum grpc_code code, const char *text)
 {
     (void)code;

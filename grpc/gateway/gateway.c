@@ -449,7 +449,8 @@ static void start_socket(struct gateway *gateway, struct http1_request *request,
     void *service;
     const struct call_route *route = server_find(gateway->server, bytes_str(found->method), &service);
     if (route == NULL || route->kind != CALL_STREAM) {
-        respond_error(request, 501, GRPC_UNIMPLEMENTED, "this method takes a single request: use a POST, not a websocket");
+        respond_error(request, 501, GRPC_UNIMPLEMENTED,
+                      "this method takes a single request: use a POST, not a websocket");
     } else if (gateway_socket_accept(request)) {
         start_stream(gateway, request, route, service, UINT64_MAX);
     }

@@ -83,13 +83,13 @@ static bool host_allowed(struct pages *pages, struct http1_request *request)
     if (listed(pages->hosts, pages->host_count, host)) {
         return true;
     }
-    http1_error(
-        request, 421,
-        arena_printf(&request->arena,
-                     "This request is for the host \"%.*s\", which this server does not recognize.\n"
-"The request was rejected because a malicious web page can reach local servers in this way (DNS Rebinding).\n"
-"If the host name is correct, add it to --host-whitelist, or use TLS.",
-                     (int)host.len, (const char *)host.data));
+    http1_error(request, 421,
+                arena_printf(&request->arena,
+                             "This request is for the host \"%.*s\", which this server does not recognize.\n"
+                             "The request was rejected because a malicious web page can reach local servers in this "
+                             "way (DNS Rebinding).\n"
+                             "If the host name is correct, add it to --host-whitelist, or use TLS.",
+                             (int)host.len, (const char *)host.data));
     return false;
 }
 

@@ -257,9 +257,11 @@ static void print_metrics(struct metrics_source *source, struct buffer *out)
     (void)source;
     metrics_counter(out, "etcd_server_health_success", "Total number of successful /health checks.", counts.successes);
     metrics_counter(out, "etcd_server_health_failures", "Total number of failed /health checks.", counts.failures);
-    metrics_head(out, "etcd_server_healthcheck", "gauge", "Result of the most recent run of each health check (1 is success).");
+    metrics_head(out, "etcd_server_healthcheck", "gauge",
+                 "Result of the most recent run of each health check (1 is success).");
     print_checks(out, false);
-    metrics_head(out, "etcd_server_healthchecks_total", "counter", "Total number of checks run by /livez and /readyz, by result.");
+    metrics_head(out, "etcd_server_healthchecks_total", "counter",
+                 "Total number of checks run by /livez and /readyz, by result.");
     print_checks(out, true);
 }
 

@@ -81,7 +81,8 @@ static void print(struct metrics_source *source, struct buffer *out)
     } metrics[] = {
         {"grpc_server_started_total", "counter", "Total number of RPCs started.", print_started},
         {"grpc_server_handled_total", "counter", "Total number of RPCs completed, by status code.", print_handled},
-        {"grpc_server_msg_received_total", "counter", "Total number of messages received from clients.", print_received},
+        {"grpc_server_msg_received_total", "counter", "Total number of messages received from clients.",
+         print_received},
         {"grpc_server_msg_sent_total", "counter", "Total number of messages sent to clients.", print_sent},
         {"grpc_server_handling_seconds", "histogram", "RPC handling time in seconds.", print_took},
     };
@@ -96,7 +97,8 @@ static void print(struct metrics_source *source, struct buffer *out)
     server_each_route(calls->server, visit, &sums);
     metrics_counter(out, "etcd_network_client_grpc_received_bytes_total", "Total bytes received from gRPC clients.",
                     sums.received_bytes);
-    metrics_counter(out, "etcd_network_client_grpc_sent_bytes_total", "Total bytes sent to gRPC clients.", sums.sent_bytes);
+    metrics_counter(out, "etcd_network_client_grpc_sent_bytes_total", "Total bytes sent to gRPC clients.",
+                    sums.sent_bytes);
 }
 
 void metrics_calls_add(struct metrics_calls *calls, struct metrics_endpoint *page)

@@ -21,7 +21,8 @@ void metrics_endpoint_add(struct metrics_endpoint *page, struct metrics_source *
 static void print_self(const struct metrics_endpoint *page, struct buffer *out)
 {
     metrics_gauge(out, "promhttp_metric_handler_requests_in_flight", "Number of scrapes being served.", 1);
-    metrics_head(out, "promhttp_metric_handler_requests_total", "counter", "Total number of scrapes, by HTTP status code.");
+    metrics_head(out, "promhttp_metric_handler_requests_total", "counter",
+                 "Total number of scrapes, by HTTP status code.");
     metrics_row(out, "promhttp_metric_handler_requests_total", "code=\"200\"", (double)page->served);
     metrics_row(out, "promhttp_metric_handler_requests_total", "code=\"500\"", 0);
     metrics_row(out, "promhttp_metric_handler_requests_total", "code=\"503\"", 0);

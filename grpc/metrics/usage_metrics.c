@@ -18,14 +18,17 @@ static const struct {
     size_t field;
 } families[] = {
     {"kedge_prefix_keys", "Number of live keys with the prefix.", "gauge", offsetof(Kedgepb__UsageGroup, keys)},
-    {"kedge_prefix_bytes", "Size in bytes of the live keys with the prefix and their values.", "gauge", offsetof(Kedgepb__UsageGroup, bytes)},
-    {"kedge_prefix_writes_total", "Total number of writes to keys with the prefix since this member started.", "counter",
-     offsetof(Kedgepb__UsageGroup, writes)},
-    {"kedge_prefix_written_bytes_total", "Total bytes written to keys with the prefix since this member started.", "counter",
-     offsetof(Kedgepb__UsageGroup, written_bytes)},
-    {"kedge_prefix_reads_total", "Total number of reads served by this member whose start key has the prefix.", "counter",
-     offsetof(Kedgepb__UsageGroup, reads)},
-    {"kedge_prefix_read_bytes_total", "Total response bytes of reads served by this member whose start key has the prefix.", "counter", offsetof(Kedgepb__UsageGroup, read_bytes)},
+    {"kedge_prefix_bytes", "Size in bytes of the live keys with the prefix and their values.", "gauge",
+     offsetof(Kedgepb__UsageGroup, bytes)},
+    {"kedge_prefix_writes_total", "Total number of writes to keys with the prefix since this member started.",
+     "counter", offsetof(Kedgepb__UsageGroup, writes)},
+    {"kedge_prefix_written_bytes_total", "Total bytes written to keys with the prefix since this member started.",
+     "counter", offsetof(Kedgepb__UsageGroup, written_bytes)},
+    {"kedge_prefix_reads_total", "Total number of reads served by this member whose start key has the prefix.",
+     "counter", offsetof(Kedgepb__UsageGroup, reads)},
+    {"kedge_prefix_read_bytes_total",
+     "Total response bytes of reads served by this member whose start key has the prefix.", "counter",
+     offsetof(Kedgepb__UsageGroup, read_bytes)},
 };
 
 static void gathered(struct usage *usage, bool too_many)

@@ -24,8 +24,8 @@ static void answer(struct usage *usage, bool too_many)
     Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
     size_t limit = u->request->limit == 0 ? DEFAULT_LIMIT : u->request->limit;
     if (too_many) {
-        call_fail_text(u->call, GRPC_OUT_OF_RANGE,
-                       "more than %d key groups: use a longer prefix or a smaller depth", USAGE_GROUPS_MAX);
+        call_fail_text(u->call, GRPC_OUT_OF_RANGE, "more than %d key groups: use a longer prefix or a smaller depth",
+                       USAGE_GROUPS_MAX);
         return;
     }
     usage_sort(usage, u->request->order);

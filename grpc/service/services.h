@@ -23,13 +23,13 @@ struct services {
     size_t max_request_bytes;     /* --max-request-bytes: RangeStream's chunks are steered to it */
     uint32_t election_ms;         /* --election-timeout; 0 = 1000 */
     unsigned bcrypt_cost;         /* --bcrypt-cost; 0 = PASSWORD_COST */
-    bool certificates_name_users; /* --client-cert-auth: who shows no token is whom its certificate names */
+    bool certificates_name_users; /* --client-cert-auth: without a token, the certificate names the user */
     struct slow slow;             /* its limits: --warning-apply-duration, --warning-unary-request-duration */
 
     struct trace trace;          /* zeroed: nothing is traced */
-    struct client_counts counts; /* for who shows them */
-    const struct vitals *vitals; /* for Insight.Vitals; NULL = nobody keeps them */
-    struct audit *audit;         /* who gets what calls have done; NULL = nobody */
+    struct client_counts counts; /* for the metrics */
+    const struct vitals *vitals; /* for Insight.Vitals; NULL = not collected */
+    struct audit *audit;         /* the audit log; NULL = disabled */
 
     /* private */
     struct server *server;
@@ -41,15 +41,15 @@ struct services {
     struct passwords *passwords;
     struct write_attribution *authors;
     struct loop_hook hook;
-    struct loop_timer no_leader;      /* runs while there is none */
+    struct loop_timer no_leader;      /* runs while there is no leader */
     bool leaderless, long_leaderless; /* there is no leader; and has been none for long */
-    bool serving;                     /* as health has told it */
-    struct list health;               /* who wants to hear of that: of service_health.c */
+    bool serving;                     /* the status that the health service last reported */
+    struct list health;               /* health watchers (service_health.c) */
     struct list tasks;                /* of service_task.node */
     struct list watching;             /* watch streams with something to pull */
-    struct list watches;              /* all of them, but for those */
-    struct list to_reauthorize;       /* … that users and permissions have changed for */
-    uint64_t watches_as_of;           /* the revision of these, 0 = authentication was off */
+    struct list watches;              /* all watch streams, except those in to_reauthorize */
+    struct list to_reauthorize;       /* watch streams to check again after an auth change */
+    uint64_t watches_as_of;           /* the auth revision of that check; 0 = authentication was disabled */
     struct list lock_queues;          /* of contest.node */
     bool stopping;
 };
@@ -63,7 +63,7 @@ void services_free(struct services *services); /* after server_free */
 
 /* For server_options: what etcd's interceptors check, in their order (grpc.md "Metadata and interceptors"). */
 int services_intercept(void *owner, struct call *call);
-/* And the checks of a request that take long when it is long: a txn's. */
+/* Validation that is expensive for a large request, namely a txn's. */
 int services_check(const void *owner, const ProtobufCMessage *request);
 
 /* Is this range one that a learner does not answer (ERR_NOT_SUPPORTED_FOR_LEARNER)? */
@@ -77,18 +77,19 @@ void service_watch_ready(struct watch_stream *stream, void *stream_arg);
 /* For server_options too: a call is over. */
 void services_observe(void *owner, const struct call *call, enum grpc_code code, struct bytes text, size_t sent_bytes);
 
-/* core_env.applied_late, for the authors. */
+/* core_env.applied_late, for write attribution. */
 void services_applied_late(struct services *services, uint64_t request_id, int64_t revision);
 
 /* --- between the files of the services ---------------------------------------------------------------------------- */
 
-/* When the members agreed on what a call asks for (core_request.agreed_ns), for the log. */
+/* Records when the call's request was committed (core_request.agreed_ns), for the log. */
 static inline void service_agreed(struct call *call, uint64_t at_ns)
 {
     call->stage_ns[CALL_AGREED] = at_ns;
 }
 
-/* Work that goes on in slices, one a turn or less, until the task is removed. In run it may be, and be freed. */
+/* An incremental task. It runs at most one slice per loop iteration until it is removed. `run` may remove and free
+ * it. */
 struct service_task {
     struct list node;
     void (*run)(struct service_task *task);
@@ -97,7 +98,7 @@ void service_task_add(struct services *services, struct service_task *task); /* 
 void service_task_remove(struct service_task *task);                         /* no effect if it is not added */
 bool service_tasks_run(struct services *services);                           /* true: there is more */
 
-/* Each turn: streams that asked for a leader are cut when there was none for long. */
+/* Called each iteration. Cancels streams that require a leader once there has been none for a long time. */
 void service_watch_leader(struct services *services);
 
 /* The argument of a watch stream: its owner's, embedded. ready: there is something to pull, not now but soon. */
@@ -105,7 +106,7 @@ struct service_watcher {
     void (*ready)(struct service_watcher *watcher);
 };
 
-/* Proposes and answers the call with what comes of it. `after` (may be NULL) runs instead of the reply on success. */
+/* Proposes the request and responds with its result. On success, `after` (if not NULL) runs instead of the reply. */
 struct service_write {
     struct core_request request;
     struct call *call;
@@ -115,7 +116,7 @@ struct service_write {
 void service_propose(struct services *services, struct call *call, Etcdserverpb__InternalRaftRequest *internal,
                      void (*after)(struct service_write *write, ProtobufCMessage *response));
 
-/* A password or the like that is not needed any more; its text is the call's. */
+/* Overwrites a password or other secret that is no longer needed. The call owns the memory. */
 void service_wipe(char *secret);
 
 /* Auth.Authenticate. */
@@ -138,9 +139,9 @@ void service_election(struct services *services, struct server *server);
 void service_health(struct services *services, struct server *server);
 void service_insight(struct services *services, struct server *server);
 
-void service_health_run(struct services *services); /* tells whether the member serves, when that has changed */
+void service_health_run(struct services *services); /* reports changes of the serving status */
 bool service_watch_run(struct services *services);  /* pulls for streams that have become ready */
-/* All open streams of watches, and whose they are. */
+/* Visits every open watch stream and its call. */
 void service_watch_each(const struct services *services,
                         void (*visit)(void *arg, const char *peer, const struct watch_stream_facts *facts), void *arg);
 

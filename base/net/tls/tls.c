@@ -139,7 +139,8 @@ static bool read_authorities(SSL_CTX *context, const struct tls_options *o, char
     size_t count = file == NULL ? 0 : add_authorities(context, file, o->server);
     BIO_free(file);
     return count > 0 ||
-           refuse(reason, "x509: malformed certificate (%s: the file must contain certificates and no other PEM blocks)",
+           refuse(reason,
+                  "x509: malformed certificate (%s: the file must contain certificates and no other PEM blocks)",
                   o->ca_file);
 }
 

@@ -311,11 +311,10 @@ static void test_markdown_escapes_angle_brackets_outside_code(void **state)
     struct buffer text = {0};
     cli_print_markdown_commands(&documented, &text);
     buffer_append(&text, "", 1);
-    assert_string_equal((const char *)text.data,
-                        "\n## put\n\n    prog put <key>\n\nSet \\<key>.\n"
-                        "\nA \\<value>, `put <k>`.\n\n    put <k> <file\n\nOne ` and \\<x>\n"
-                        "\n| flag | type | default | description |\n|---|---|---|---|\n"
-                        "| `--from` | string |  | \\<key> or `<a\\|b>` |\n");
+    assert_string_equal((const char *)text.data, "\n## put\n\n    prog put <key>\n\nSet \\<key>.\n"
+                                                 "\nA \\<value>, `put <k>`.\n\n    put <k> <file\n\nOne ` and \\<x>\n"
+                                                 "\n| flag | type | default | description |\n|---|---|---|---|\n"
+                                                 "| `--from` | string |  | \\<key> or `<a\\|b>` |\n");
     buffer_free(&text);
 }
 
