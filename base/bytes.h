@@ -46,7 +46,7 @@ static inline bool bytes_equal(struct bytes a, struct bytes b)
 }
 
 /* Tests for a prefix. The empty prefix, whose data may be NULL, always matches. */
-static inline bool bytes_begins(struct bytes b, struct bytes prefix)
+static inline bool bytes_has_prefix(struct bytes b, struct bytes prefix)
 {
     return b.len >= prefix.len && (prefix.len == 0 || memcmp(b.data, prefix.data, prefix.len) == 0);
 }

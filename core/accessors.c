@@ -22,14 +22,14 @@ uint64_t core_clock_ns(const struct core *core)
     return core->env->clock_ns == NULL ? core->now_ms * 1000000 : core->env->clock_ns(core->env);
 }
 
-bool core_late(const struct core *core)
+bool core_turn_overdue(const struct core *core)
 {
     return core->env->late != NULL && core->env->late(core->env);
 }
 
 size_t core_budget(const struct core *core)
 {
-    return core_late(core) ? KV_BUDGET / 4 : KV_BUDGET;
+    return core_turn_overdue(core) ? KV_BUDGET / 4 : KV_BUDGET;
 }
 
 struct core_times *core_times(struct core *core)

@@ -203,7 +203,7 @@ static bool apply_entries(struct core *core)
         int progress = kv_apply_step(core->kv, &core->apply.entry, KV_BUDGET);
         CHECK(progress >= 0, "entry %llu: %s", (unsigned long long)core->apply.entry.index, error_name(progress));
         if (progress == KV_MORE) {
-            if (core_late(core) || ++steps == CORE_TURN_STEPS) {
+            if (core_turn_overdue(core) || ++steps == CORE_TURN_STEPS) {
                 return false;
             }
             continue;
@@ -211,7 +211,7 @@ static bool apply_entries(struct core *core)
         cost += entry_cost(core, pending);
         finish(core);
         if (cost >= looked + CORE_LEAST_ENTRIES) {
-            if (core_late(core)) {
+            if (core_turn_overdue(core)) {
                 break;
             }
             looked = cost;
@@ -233,7 +233,7 @@ bool apply_slice(struct core *core)
         propose_end_lost(core);
         store_applied(core);
     }
-    bool purging = kv_purging(core->kv);
+    bool purging = kv_bulk_deleting(core->kv);
     if (purging && room && kv_bulk_delete_step(core->kv, core_budget(core)) == KV_DONE) {
         store_applied(core);
     }

@@ -92,7 +92,8 @@ static void answered(struct core_peer_call *call)
     struct core_version_round *round = call->owner;
     unsigned major, minor;
     call->path = NULL; /* over */
-    if (call->error != 0 || call->status != 200 || !kv_version_of_page(call->response, "etcdserver", &major, &minor)) {
+    if (call->error != 0 || call->status != 200 ||
+        !kv_parse_version_response(call->response, "etcdserver", &major, &minor)) {
         round->unknown = true;
     } else if (below(major, minor, round->major, round->minor)) {
         round->major = major;

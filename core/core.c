@@ -59,7 +59,7 @@ bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms)
     store_slice(core);
     more |= index_cache_slice(core);
     more |= log_evict_slice(core);
-    more |= kv_tidy(core->kv);
+    more |= kv_free_committed(core->kv);
     updates_carry_out(core); /* what the slices proposed */
     core_check(core);
     return more || raft_update_pending(core->raft);
@@ -204,6 +204,6 @@ void core_stop(struct core *core)
 
 bool core_stopped(const struct core *core)
 {
-    return core->stopping && core->jobs_out == 0 && !core->apply.running && !kv_purging(core->kv) &&
+    return core->stopping && core->jobs_out == 0 && !core->apply.running && !kv_bulk_deleting(core->kv) &&
            core->views.out == 0 && core->install.stage == INSTALL_NONE && store_idle(core);
 }

@@ -89,7 +89,7 @@ struct core {
 /* accessors.c */
 void core_job_start(struct core *core, struct core_job *job);
 uint64_t core_clock_ns(const struct core *core); /* for core/times.h */
-bool core_late(const struct core *core);         /* core_env.late */
+bool core_turn_overdue(const struct core *core); /* core_env.late */
 size_t core_budget(const struct core *core);     /* of a step: KV_BUDGET, or less in a turn that is late */
 
 /* propose.c */

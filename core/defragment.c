@@ -43,7 +43,7 @@ static void close_unread(struct core *core)
     size_t kept = 0;
     for (size_t i = 0; i < core->defragment.old_store_count; i++) {
         struct backend *old = core->defragment.old_stores[i];
-        if (backend_is_read(old)) {
+        if (backend_has_readers(old)) {
             core->defragment.old_stores[kept++] = old;
         } else {
             core->env->close_store(core->env, old);

@@ -18,7 +18,7 @@ bool log_evict_slice(struct core *core)
 {
     struct forget *f = &core->forget;
     if (f->running) {
-        f->running = raft_forget(core->raft, f->index, core_budget(core));
+        f->running = raft_evict_entries(core->raft, f->index, core_budget(core));
         if (!f->running) {
             forgotten(core);
         }

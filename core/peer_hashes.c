@@ -9,7 +9,7 @@ static void answered(struct core_peer_call *call)
     struct peer_hash *peer = call->owner;
     struct peer_hashes *asked = peer->asked;
     call->path = NULL; /* over */
-    peer->answered = call->error == 0 && call->status == 200 && kv_hash_of_page(call->response, &peer->result);
+    peer->answered = call->error == 0 && call->status == 200 && kv_parse_hash_response(call->response, &peer->result);
     if (--asked->open == 0) {
         asked->done(asked);
     }

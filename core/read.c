@@ -417,7 +417,7 @@ static void serve_list(struct core *core, struct list *list,
             list_remove(node);
             list_push_back(list, node);
         }
-        left -= cost < left && !core_late(core) ? cost : left;
+        left -= cost < left && !core_turn_overdue(core) ? cost : left;
     }
 }
 

@@ -143,7 +143,7 @@ void call_client_key(const struct call *call, struct buffer *out);
 /* Returns true if the call is certainly from the client that last updated the mark, and updates the mark. It avoids
  * reading the metadata, which has left the CPU cache by the time a call ends. Identical metadata names the same
  * user. */
-static inline bool call_client_again(const struct call *call, uint64_t *mark)
+static inline bool call_same_client(const struct call *call, uint64_t *mark)
 {
     uint64_t before = *mark;
     *mark = call->alike << 1 | (call->user != NULL);

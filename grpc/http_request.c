@@ -63,13 +63,13 @@ static ssize_t give_body(struct http1_client *client, uint8_t *out, size_t cap)
     return (ssize_t)n;
 }
 
-void page_data(struct page *p, struct bytes in)
+void http_request_data(struct page *p, struct bytes in)
 {
     buffer_append(&p->in, in.data, in.len);
     http1_client_more(&p->client);
 }
 
-void page_data_end(struct page *p)
+void http_request_data_end(struct page *p)
 {
     p->in_complete = true;
     http1_client_more(&p->client);
@@ -234,7 +234,7 @@ void page_begin(struct stream *s)
     ask(p);
 }
 
-void page_free(struct page *p)
+void http_request_free(struct page *p)
 {
     struct loop *loop = p->client.loop;
     loop->connections -= SOCKETS;

@@ -12,9 +12,9 @@
 
 /* The stream's head has come, and it asks for a page. */
 void page_begin(struct stream *stream);
-void page_data(struct page *page, struct bytes in); /* of the request's body */
-void page_data_end(struct page *page);
+void http_request_data(struct page *page, struct bytes in); /* of the request's body */
+void http_request_data_end(struct page *page);
 /* The stream is gone. */
-void page_free(struct page *page);
+void http_request_free(struct page *page);
 
 #endif

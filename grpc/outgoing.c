@@ -19,7 +19,7 @@ static struct outgoing_segment *newest(struct outgoing *out)
     return list_empty(&out->segments) ? NULL : container_of(out->segments.prev, struct outgoing_segment, node);
 }
 
-uint8_t *outgoing_room(struct outgoing *out, size_t len)
+uint8_t *outgoing_reserve(struct outgoing *out, size_t len)
 {
     struct outgoing_segment *s = newest(out);
     if (s == NULL || s->capacity - s->len < len || s->capacity == 0) {
@@ -37,7 +37,7 @@ uint8_t *outgoing_room(struct outgoing *out, size_t len)
 void outgoing_copy(struct outgoing *out, struct bytes bytes)
 {
     if (bytes.len > 0) {
-        memcpy(outgoing_room(out, bytes.len), bytes.data, bytes.len);
+        memcpy(outgoing_reserve(out, bytes.len), bytes.data, bytes.len);
     }
 }
 

@@ -27,7 +27,7 @@ void outgoing_share(struct outgoing *out, struct bytes bytes, struct shared *own
 /* Without copy or reference: the bytes outlive the queue's content. At most one at a time. */
 void outgoing_borrow(struct outgoing *out, struct bytes bytes);
 /* Room for len more bytes, to be filled by the caller before the next call. */
-uint8_t *outgoing_room(struct outgoing *out, size_t len);
+uint8_t *outgoing_reserve(struct outgoing *out, size_t len);
 /* Moves up to cap bytes to `to`; returns how many. */
 size_t outgoing_take(struct outgoing *out, uint8_t *to, size_t cap);
 void outgoing_clear(struct outgoing *out);

@@ -92,7 +92,7 @@ struct server_client {
     double calls_per_s, bytes_per_s; /* since the second-to-last sample */
     size_t streams;                  /* open now */
 };
-void server_look_at_clients(struct server *server);
+void server_sample_clients(struct server *server);
 void server_each_client(const struct server *server, void (*visit)(void *arg, const struct server_client *client),
                         void *arg);
 

@@ -1,7 +1,7 @@
 /* Lists the connected clients and their request rates. */
 #include "grpc/server_impl.h"
 
-void server_look_at_clients(struct server *server)
+void server_sample_clients(struct server *server)
 {
     server->look_before_ms = server->last_look_ms;
     server->last_look_ms = loop_now_ms(server->loop);

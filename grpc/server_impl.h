@@ -96,7 +96,7 @@ struct http2 {
     size_t stream_count;
     struct http2_traffic {
         uint64_t calls, bytes;
-    } traffic, last, before; /* ever; at the last server_look_at_clients, and at the one before */
+    } traffic, last, before; /* ever; at the last server_sample_clients, and at the one before */
     size_t answering;        /* streams whose service has answered and whose answer is not out */
     size_t partial;          /* bytes of requests that are not complete, and of messages held back */
     size_t waiting;          /* bytes of requests in their lane's queue */

@@ -431,7 +431,7 @@ static void tell_end(struct stream *s)
 void stream_data(struct stream *s, struct bytes in)
 {
     if (s->page != NULL) {
-        page_data(s->page, in);
+        http_request_data(s->page, in);
         return;
     }
     if (s->http2->partial + in.len > HTTP2_PARTIAL_BYTES && takes_messages(s)) {
@@ -452,7 +452,7 @@ void stream_end(struct stream *s)
 {
     s->half_closed = true;
     if (s->page != NULL) {
-        page_data_end(s->page);
+        http_request_data_end(s->page);
         return;
     }
     tell_end(s);
@@ -539,7 +539,7 @@ void stream_closed(struct stream *s, int reason)
     struct http2 *h = s->http2;
     struct server *server = h->server;
     if (s->page != NULL) {
-        page_free(s->page);
+        http_request_free(s->page);
     }
     if (s->phase == STREAM_RUNNING) {
         stream_cancel(s, reason);

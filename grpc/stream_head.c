@@ -26,7 +26,8 @@ static void content_type(struct stream *s, struct bytes value)
 {
     const struct bytes base = bytes_str("application/grpc");
     const size_t len = base.len;
-    bool is_grpc = bytes_begins(value, base) && (value.len == len || value.data[len] == '+' || value.data[len] == ';');
+    bool is_grpc =
+        bytes_has_prefix(value, base) && (value.len == len || value.data[len] == '+' || value.data[len] == ';');
     if (!is_grpc) {
         s->bad_type = arena_copy(&s->call.arena, value);
         return;

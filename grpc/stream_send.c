@@ -315,7 +315,7 @@ static void reply_encoded(struct call *call, struct bytes encoded, bool copied)
         memcpy(framed + FRAME_HEAD, encoded.data, encoded.len);
         queue_framed(s, framed, encoded.len);
     } else {
-        frame_put_head(outgoing_room(&s->out, FRAME_HEAD), false, (uint32_t)encoded.len);
+        frame_put_head(outgoing_reserve(&s->out, FRAME_HEAD), false, (uint32_t)encoded.len);
         if (copied) {
             outgoing_copy(&s->out, encoded);
         } else {
@@ -332,7 +332,7 @@ static void reply_stream(struct call *call, uint64_t length, struct call_source 
 {
     struct stream *s = of(call);
     CHECK(length <= INT32_MAX, "a response of %llu bytes", (unsigned long long)length);
-    frame_put_head(outgoing_room(&s->out, FRAME_HEAD), false, (uint32_t)length);
+    frame_put_head(outgoing_reserve(&s->out, FRAME_HEAD), false, (uint32_t)length);
     count_message(s, FRAME_HEAD + length);
     s->source = source;
     s->source_left = length;
@@ -371,7 +371,7 @@ static void send_parts(struct call *call, const struct call_part *parts, size_t 
         queue_packed(s, buffer_bytes(&whole));
         buffer_free(&whole);
     } else {
-        frame_put_head(outgoing_room(&s->out, FRAME_HEAD), false, (uint32_t)length);
+        frame_put_head(outgoing_reserve(&s->out, FRAME_HEAD), false, (uint32_t)length);
         for (size_t i = 0; i < count; i++) {
             outgoing_share(&s->out, parts[i].bytes, parts[i].owner);
         }

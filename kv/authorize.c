@@ -139,7 +139,7 @@ int authorize_step(struct authorization *j, size_t *budget)
     int progress = 0;
     while (progress == 0) {
         if (j->lease != 0) {
-            progress = lease_ask_keys(j->kv->leases, j->lease, &j->lease_left, lease_key, j, budget);
+            progress = lease_authorize_keys(j->kv->leases, j->lease, &j->lease_left, lease_key, j, budget);
             j->lease = progress == 0 ? 0 : j->lease;
         } else if (j->put != NULL) {
             const Etcdserverpb__PutRequest *put = j->put;

@@ -120,8 +120,9 @@ void kv_usage_begin(struct kv_usage *usage, struct bytes prefix, unsigned parts)
 bool kv_usage_next(struct kv *kv, struct kv_usage *usage, struct kv_group *out); /* false: that was all */
 void kv_usage_end(struct kv_usage *usage);
 bool kv_traffic(const struct kv *kv, struct bytes prefix, bool direct, struct traffic_counts *out); /* traffic_of */
-struct bytes kv_busiest(struct kv *kv, uint64_t *writes);          /* traffic_busiest */
-void kv_answered(struct kv *kv, struct bytes key, uint64_t bytes); /* a read from this key on, with so long an answer */
+struct bytes kv_busiest(struct kv *kv, uint64_t *writes); /* traffic_busiest */
+void kv_count_read(struct kv *kv, struct bytes key,
+                   uint64_t bytes); /* a read from this key on, with so long an answer */
 
 /* What is still known of the past of keys: each one's changes, newest first, down to the last compaction. */
 struct kv_change {
@@ -255,7 +256,7 @@ int kv_apply_step(struct kv *kv, struct kv_apply *apply, size_t budget);
 /* Works on what a deletion of very many keys left to be done (kv/mvcc/bulk_delete.h), beside the entries behind it. KV_DONE: there
  * is nothing (more). */
 int kv_bulk_delete_step(struct kv *kv, size_t budget);
-bool kv_purging(const struct kv *kv);
+bool kv_bulk_deleting(const struct kv *kv);
 
 /* The request that raises this member's NOSPACE alarm, for core to propose (header.ID is core's to fill). */
 Etcdserverpb__InternalRaftRequest *kv_no_space_alarm(const struct kv *kv, struct arena *arena);
@@ -272,7 +273,7 @@ bool kv_batch_close(struct kv *kv, struct backend_batch *batch);
  * same batch again. Other errors end the member: they are not for here. */
 void kv_batch_done(struct kv *kv, int error);
 /* Gives memory of what was stored back, a slice a call. True = there is more. */
-bool kv_tidy(struct kv *kv);
+bool kv_free_committed(struct kv *kv);
 
 /* --- range -------------------------------------------------------------------------------------------------------- */
 
@@ -424,7 +425,7 @@ int kv_hash_cached(const struct kv *kv, int64_t revision, struct kv_hash_result 
 /* The hashes that compactions left, newest first, of revisions above `after`. Returns how many. */
 size_t kv_compact_hashes(const struct kv *kv, int64_t after, struct kv_hash_result *out, size_t room);
 /* What another member's /members/hashkv says. False: it is no such answer. */
-bool kv_hash_of_page(struct bytes page, struct kv_hash_result *out);
+bool kv_parse_hash_response(struct bytes page, struct kv_hash_result *out);
 
 /* A job over a view (backend_view_open, after a commit up to the current applied index), on any thread. It reads
  * nothing but the view. revision 0 = current. KV_HASH_COMPACTION: kv_compact_hash. */
@@ -476,7 +477,7 @@ bool kv_downgrade(const struct kv *kv, const char **target_version); /* enabled?
 struct auth *kv_auth(struct kv *kv); /* users, roles, and who may do what; changed by entries alone */
 
 /* "3.7.1" of a field of another member's /version page ("etcdserver", "etcdcluster"): false if it has none such. */
-bool kv_version_of_page(struct bytes page, const char *field, unsigned *major, unsigned *minor);
+bool kv_parse_version_response(struct bytes page, const char *field, unsigned *major, unsigned *minor);
 
 /* What raft starts from: voters and learners as table `members` has them, ascending. Arena arrays. */
 void kv_conf_state(const struct kv *kv, struct arena *arena, uint64_t **voters, size_t *voter_count,

@@ -195,7 +195,7 @@ void raft_applied(struct raft *r, uint64_t index)
     raft_campaign_if_alone(r);
 }
 
-bool raft_forget(struct raft *r, uint64_t index, size_t count)
+bool raft_evict_entries(struct raft *r, uint64_t index, size_t count)
 {
     raft_event(r);
     CHECK(index <= r->applied);

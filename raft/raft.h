@@ -114,7 +114,7 @@ void raft_apply_conf_change_v2(struct raft *r, const struct raft_conf_change_v2 
 
 /* The data of entries up to index, which were applied, leaves memory before there is no room for more: at most `count` of
  * them now. True: there are more. For a member that still needs them they are a log_read. */
-bool raft_forget(struct raft *r, uint64_t index, size_t count);
+bool raft_evict_entries(struct raft *r, uint64_t index, size_t count);
 
 /* Asks for an index that a linearizable read of this moment must wait for. The answer comes in an update's reads under
  * the same context; the caller picks contexts and may ask again under the same one (a request can get lost). A

@@ -169,14 +169,14 @@ static void look_at_log(struct member *member)
 {
     struct wal_config settings = wal_settings(member);
     char *reason = NULL;
-    int error = wal_look(&settings, &member->wal, &member->contents, &reason);
+    int error = wal_open_inspect(&settings, &member->wal, &member->contents, &reason);
     log_must_do(member, error, "failed to read the write-ahead log", reason);
 }
 
 static void take_log(struct member *member)
 {
     char *reason = NULL;
-    int error = wal_take(member->wal, &member->contents, &reason);
+    int error = wal_open_finish(member->wal, &member->contents, &reason);
     log_must_do(member, error, "failed to open the write-ahead log", reason);
     if (member->contents.repaired) {
         log_warn("repaired the end of the write-ahead log", log_str("path", member->contents.repaired_file),
@@ -229,10 +229,10 @@ static void open_state(struct member *member)
                      data_dir_advice_without_store(member, error));
     }
     index_cache_file_trim(member->snap_dir, member->kv);
-    member_check_serves(member->kv);
+    member_check_cluster_version(member->kv);
 }
 
-void member_check_serves(const struct kv *kv)
+void member_check_cluster_version(const struct kv *kv)
 {
     if (kv_cluster_too_new(kv)) {
         log_fatal("invalid downgrade; server version is lower than determined cluster version",
@@ -284,7 +284,7 @@ static int place_image(struct history_snapshots *images, const struct core_insta
 {
     struct received_images *received = container_of(images, struct received_images, images);
     struct member *member = received->member;
-    if (generation_place(&member->generation, &received->built, install->at.index) != 0) {
+    if (generation_install(&member->generation, &received->built, install->at.index) != 0) {
         refuse("cannot recover from a received snapshot", member->store_path, "failed to replace the database");
     }
     return 0;
@@ -374,7 +374,7 @@ static void start_engine(struct member *member)
                                  .catchup_entries = config->snapshot_catchup_entries};
     const struct background_verify background_verify = what_is_left_to_check(member);
     engine_start(&member->engine, member->loop, &log, member->backend, &background_verify);
-    engine_installs(&member->engine, &member->generation);
+    engine_enable_snapshot_install(&member->engine, &member->generation);
     engine_attach(&member->engine, member->core);
 }
 

@@ -42,7 +42,7 @@ void member_stop(struct member *member);
 void member_open_store(struct member *member);
 
 /* Exits if the database belongs to a cluster whose version is too new for this binary. */
-void member_check_serves(const struct kv *kv);
+void member_check_cluster_version(const struct kv *kv);
 
 /* The wall clock in milliseconds since the Unix epoch. The core uses it only for request IDs. */
 int64_t member_wall_ms(void);

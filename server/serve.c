@@ -117,7 +117,7 @@ static bool run_core(struct loop_hook *hook)
     uint64_t now_ms = clock_monotonic_ns() / 1000000;
     log_events_late(&serving->news, now_ms);
     bool more = core_turn(core, now_ms, member_wall_ms());
-    member_check_serves(core_kv(core)); /* before anything of this turn is sent */
+    member_check_cluster_version(core_kv(core)); /* before anything of this turn is sent */
     uint64_t deadline = core_deadline(core);
     if (deadline == UINT64_MAX) {
         loop_timer_stop(&serving->loop, &serving->core_timer);
@@ -161,7 +161,7 @@ static void clients_stopped(void *owner)
         close_port(&serving->ports[i]);
     }
     status_page_stop(&serving->status);
-    engine_give_up(&serving->member.engine);
+    engine_abort_jobs(&serving->member.engine);
     core_stop(serving->member.core);
     serving->clients_gone = true;
     loop_wake(&serving->loop);
@@ -192,8 +192,8 @@ static void stop(struct serving *serving)
         log_info("closing etcd server", log_str("name", serving->config->name),
                  log_str("data-dir", serving->config->data_dir));
         notify_stopping();
-        backup_give_up(&serving->backup);
-        leadership_leave(&serving->leadership, stop_clients, serving);
+        backup_abort(&serving->backup);
+        leadership_transfer_on_stop(&serving->leadership, stop_clients, serving);
     }
 }
 
@@ -217,7 +217,7 @@ static void on_signal(uv_signal_t *handle, int signum)
 {
     struct serving *serving = handle->data;
     if (signum == SIGHUP) {
-        audit_log_anew(&serving->audit);
+        audit_log_reopen(&serving->audit);
         return;
     }
     if (signum == SIGUSR1) {
@@ -272,7 +272,7 @@ static __attribute__((noreturn)) void refuse_port(const struct url *url, int err
 static bool peer_page(void *owner, struct http1_request *request)
 {
     struct serving *serving = owner;
-    return backup_page(&serving->backup, request) || status_peer_page(&serving->status, request) ||
+    return backup_handle_peer_request(&serving->backup, request) || status_peer_endpoint(&serving->status, request) ||
            peer_handle(serving->peers.transport, request);
 }
 
@@ -281,7 +281,7 @@ static void open_http_port(struct serving *serving, const struct url *url, enum 
     struct http_port *port = &serving->ports[serving->port_count++];
     char reason[256];
     port->pages = (struct pages){.core = serving->member.core, .port = kind, .metrics = &serving->metrics};
-    port->options = (struct http1_options){.handle = pages_handle, .owner = &port->pages};
+    port->options = (struct http1_options){.handle = endpoints_handle, .owner = &port->pages};
     if (kind == PAGES_METRICS) {
         port->pages.status = &serving->status;
     }
@@ -331,7 +331,7 @@ static struct server_options server_settings(struct serving *serving)
         .max_connections = fd_limits_for_clients(),
         .lanes = {[CALL_CONTROL] = {.operations = 4096, .bytes = (size_t)64 << 20},
                   [CALL_NORMAL] = {.operations = 0, .bytes = (size_t)256 << 20}},
-        .http1 = {.handle = pages_handle,
+        .http1 = {.handle = endpoints_handle,
                   .owner = &serving->client_pages,
                   .max_body_bytes = gateway_body_bytes(config->max_request_bytes + GRPC_OVERHEAD_BYTES)},
         .intercept = services_intercept,
@@ -445,7 +445,7 @@ static void open_client_ports(struct serving *serving)
                                           .max_request_bytes = config->max_request_bytes,
                                           .election_ms = (uint32_t)config->election_timeout_ms,
                                           .bcrypt_cost = (unsigned)config->bcrypt_cost,
-                                          .certificates_name_users = config->client_tls.cert_auth,
+                                          .client_cert_auth_users = config->client_tls.cert_auth,
                                           .slow = {.apply = {.limit_ns = (uint64_t)config->warning_apply_duration_ns},
                                                    .unary = {.limit_ns = (uint64_t)config->warning_unary_duration_ns}}};
     begin_tracing(serving);

@@ -64,7 +64,7 @@ static int commit(struct snapshot_build *b, uint64_t index, uint64_t term)
 
 static int settle(struct snapshot_build *b)
 {
-    int error = build_commit_settle(&b->commit);
+    int error = build_commit_wait(&b->commit);
     return error == 0 ? 0 : fail_store(b, error, error == ERR_DISK_FULL ? "no space left" : "cannot write");
 }
 

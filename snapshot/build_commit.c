@@ -117,7 +117,7 @@ int build_commit_batch(struct build_commit *c, uint64_t index, uint64_t term)
     return hand_over(c, batch);
 }
 
-int build_commit_settle(struct build_commit *c)
+int build_commit_wait(struct build_commit *c)
 {
     return c->threaded ? hand_over(c, NULL) : 0;
 }

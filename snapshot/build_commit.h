@@ -39,7 +39,7 @@ bool build_commit_is_full(const struct build_commit *c);
 /* Commits the batch, now or soon: 0, or the error of this one or of one before. */
 int build_commit_batch(struct build_commit *c, uint64_t index, uint64_t term);
 /* Waits until nothing is under way. */
-int build_commit_settle(struct build_commit *c);
+int build_commit_wait(struct build_commit *c);
 /* Zero-initialised is allowed. */
 void build_commit_free(struct build_commit *c);
 

@@ -33,7 +33,7 @@ static int note_row(struct work *w, struct bytes key, struct bytes value)
 {
     int error = w->table == BACKEND_TABLES ? 0 : kv_validation_row(w->content, w->table, key, value);
     if (error == 0 && w->in_key && (int64_t)get_be64(key.data) <= w->to) {
-        key_revisions_take(&w->notes, key, value);
+        key_revisions_add(&w->notes, key, value);
     }
     return error;
 }
@@ -107,7 +107,7 @@ int snapshot_hashkv(const char *path, const struct age_keys *keys, int64_t revis
                      .content = kv_validation_new()};
     *out = (struct snapshot_hashkv){0};
     int error = pass(&w, path, keys);
-    key_revisions_settle(&w.notes);
+    key_revisions_finish(&w.notes);
     error = error != 0 ? error : find_revision(&w, revision);
     if (error == 0) {
         w.hashing = true;

@@ -104,7 +104,7 @@ static int fetch(struct snapshot_input *input)
 
 static int open_file(struct snapshot_input *input)
 {
-    if (object_url_is_one(input->path)) {
+    if (object_url_is_remote(input->path)) {
         return fetch(input);
     }
     int failed = -snapshot_file_open(&input->file, input->path);
@@ -138,7 +138,7 @@ int snapshot_input_open(const char *path, struct snapshot_source *source, const 
         input->kind = SNAPSHOT_INPUT_LMDB;
         return open_store(input);
     }
-    if (source == NULL && snapshot_source_begins(input->source, "\x1f\x8b", &ignored) > 0) {
+    if (source == NULL && snapshot_source_starts_with(input->source, "\x1f\x8b", &ignored) > 0) {
         return fail(input, ERR_CORRUPT_DATA, "the file is compressed with gzip: decompress it first (gzip -d)");
     }
     error = unwrap(input, keys);
@@ -251,7 +251,8 @@ int snapshot_input_step(struct snapshot_input *input, struct snapshot_visitor *v
         }
     }
     int result = snapshot_reader_step(input->reader, visitor, rows);
-    const char *reason = snapshot_reader_reason(input->reader), *damage = snapshot_wrapping_damage(&input->wrapping);
+    const char *reason = snapshot_reader_reason(input->reader),
+               *damage = snapshot_wrapping_corruption(&input->wrapping);
     if (result == ERR_IO && damage != NULL) {
         result = fail(input, ERR_CORRUPT_DATA, damage);
     } else if (result < 0 && reason[0] != '\0') {

@@ -86,17 +86,17 @@ static void settle_one(struct key_revisions *notes)
     notes->queued--;
 }
 
-void key_revisions_settle(struct key_revisions *notes)
+void key_revisions_finish(struct key_revisions *notes)
 {
     while (notes->queued > 0) {
         settle_one(notes);
     }
 }
 
-void key_revisions_take(struct key_revisions *notes, struct bytes revision, struct bytes value)
+void key_revisions_add(struct key_revisions *notes, struct bytes revision, struct bytes value)
 {
     if (notes->slots == NULL || (notes->used + KEY_REVISIONS_QUEUE) * 4 > notes->mask * 3) {
-        key_revisions_settle(notes);
+        key_revisions_finish(notes);
         grow(notes);
     }
     if (notes->queued == KEY_REVISIONS_QUEUE) {

@@ -18,7 +18,7 @@ enum { KEY_REVISIONS_QUEUE = 16 };
 struct key_revisions {
     struct key_revision *slots;
     size_t mask, used;
-    size_t live; /* keys that are not deleted; valid after key_revisions_settle */
+    size_t live; /* keys that are not deleted; valid after key_revisions_finish */
     /* Rows whose slot is on its way from memory. */
     struct key_revision queue[KEY_REVISIONS_QUEUE];
     unsigned first, queued;
@@ -26,9 +26,9 @@ struct key_revisions {
 
 /* Adds a record, whose key is a revision of 17 or 18 bytes (kv/mvcc/row.h). A value that is not a KeyValue counts as
  * one with an empty key. */
-void key_revisions_take(struct key_revisions *notes, struct bytes revision, struct bytes value);
+void key_revisions_add(struct key_revisions *notes, struct bytes revision, struct bytes value);
 /* After the last row. */
-void key_revisions_settle(struct key_revisions *notes);
+void key_revisions_finish(struct key_revisions *notes);
 /* Is this record its key's newest revision, and not a tombstone? */
 bool key_revisions_is_newest(const struct key_revisions *notes, struct bytes revision, struct bytes value);
 bool key_revisions_is_tombstone(struct bytes revision);

@@ -27,7 +27,7 @@ static int note_revision(struct snapshot_status_visitor *v, struct bytes key, st
     }
     v->status.revision = (int64_t)get_be64(key.data);
     if (!v->no_keys) {
-        key_revisions_take(v->keys, key, value);
+        key_revisions_add(v->keys, key, value);
     }
     return 0;
 }
@@ -69,7 +69,7 @@ void snapshot_status_begin(struct snapshot_status_visitor *v)
 
 void snapshot_status_end(struct snapshot_status_visitor *v, uint64_t bytes)
 {
-    key_revisions_settle(v->keys);
+    key_revisions_finish(v->keys);
     v->status.keys = v->keys->live;
     v->status.size = bytes;
 }

@@ -105,7 +105,7 @@ struct bytes cli_arg(const struct cli_call *call, int place);
  * about unknown variables, except those in `known` (NULL-terminated, may be NULL). */
 void cli_take_variables(struct cli_call *call, const char *const *known);
 /* Rejects inherited flags that are not implemented yet. Returns false after printing an error. */
-bool cli_check_later(const struct cli_call *call);
+bool cli_reject_unsupported(const struct cli_call *call);
 
 /* Parses the arguments of one command outside of the program's own (a line of txn or watch). On failure *error has
  * cobra's text. argv begins with the first argument after the command's name. */

@@ -71,7 +71,7 @@ void cli_take_variables(struct cli_call *call, const char *const *known)
     }
 }
 
-bool cli_check_later(const struct cli_call *call)
+bool cli_reject_unsupported(const struct cli_call *call)
 {
     for (size_t i = 0; i < call->value_count; i++) {
         const struct cli_value *value = &call->values[i];

@@ -277,7 +277,7 @@ void connection_hold(struct connection *c, enum connection_hold hold)
 void connection_flush(struct connection *c)
 {
     if (!c->closing && !connection_blocked(c) && c->hold == CONNECTION_FREE) {
-        (c->urgent ? loop_flush_ask_first : loop_flush_ask)(c->loop, &c->flush);
+        (c->urgent ? loop_flush_schedule_first : loop_flush_schedule)(c->loop, &c->flush);
     }
 }
 

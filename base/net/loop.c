@@ -344,14 +344,14 @@ void loop_flush_init(struct loop_flush *flush, void (*run)(struct loop_flush *))
     flush->run = run;
 }
 
-void loop_flush_ask(struct loop *loop, struct loop_flush *flush)
+void loop_flush_schedule(struct loop *loop, struct loop_flush *flush)
 {
     if (list_empty(&flush->node)) {
         list_push_back(&loop->flush, &flush->node);
     }
 }
 
-void loop_flush_ask_first(struct loop *loop, struct loop_flush *flush)
+void loop_flush_schedule_first(struct loop *loop, struct loop_flush *flush)
 {
     if (list_empty(&flush->node)) {
         list_push_front(&loop->flush, &flush->node);

@@ -88,7 +88,7 @@ static int list(const struct bucket_server *b, const struct object_request *r, s
     buffer_printf(body, "<ListBucketResult>");
     for (size_t i = 0; i < b->count && listed < b->page_size && parameter(r, "uploads") == NULL; i++) {
         const struct object *o = &b->objects[i];
-        if (bytes_begins(bytes_str(o->key), bytes_str(prefix)) && (after == NULL || strcmp(o->key, after) > 0)) {
+        if (bytes_has_prefix(bytes_str(o->key), bytes_str(prefix)) && (after == NULL || strcmp(o->key, after) > 0)) {
             buffer_printf(body, "<Contents><Key>%s</Key><Size>%zu</Size></Contents>", o->key, o->data.len);
             if (++listed == b->page_size) {
                 buffer_printf(body, "<NextContinuationToken>%s</NextContinuationToken>", o->key);

@@ -244,7 +244,7 @@ void check_restore(struct world *w, struct restore *r)
 {
     const struct state restored = {.revision = r->result.source_revision,
                                    .content = history_read_store(r->volume.store)};
-    const struct backup_aim aim = r->request.aim;
+    const struct backup_restore_goal aim = r->request.aim;
     r->source = find_source(w, r, &restored);
     if (r->source == NULL) {
         world_fail(w, "a restore from %s gave a revision %" PRId64 " that lineage %" PRIx64 " never had", r->backup,
@@ -265,7 +265,7 @@ void check_restore(struct world *w, struct restore *r)
     }
     if (aim.revision != 0) {
         check_revision(w, r);
-    } else if (backup_aim_is_latest(aim) && !(r->request.allow_incomplete && r->warned)) {
+    } else if (backup_restore_goal_is_latest(aim) && !(r->request.allow_incomplete && r->warned)) {
         check_latest(w, r);
     } else if (aim.time_s != 0 && !w->clocks_broken) {
         check_time(w, r, state);
@@ -312,7 +312,8 @@ static void check_span(struct world *w, const struct backup_lineage *lineage, st
     struct backup_plan plan;
     int64_t step_s = 1 + (w->clocks_broken ? (span.to_s - span.from_s) / SPAN_SAMPLES : 0); /* it can be days long */
     for (int64_t at_s = span.from_s; at_s <= span.to_s; at_s += step_s) {
-        const char *error = backup_plan_make(&arena, lineage, NULL, (struct backup_aim){.time_s = at_s}, false, &plan);
+        const char *error =
+            backup_plan_make(&arena, lineage, NULL, (struct backup_restore_goal){.time_s = at_s}, false, &plan);
         world_count(w, RECOVERY_SECONDS_PLANNED);
         if (error != NULL && !(w->clocks_broken && strstr(error, "clock was wrong") != NULL)) {
             world_fail(w, "a second that is listed as restorable is not: %s", error);

@@ -91,8 +91,8 @@ static const char *follow_plan(struct world *w, struct restore *r, struct backup
     error = error != NULL || plan->segment_count > 0 ? error : make_volume(w, r, config, arena);
     r->reached = rebuild.reached;
     r->warned = plan->warning != NULL || rebuild.warning != NULL;
-    r->pinned = plan->cut_revision != 0 ? (struct backup_aim){.revision = plan->cut_revision}
-                                        : (struct backup_aim){.index = r->reached.index};
+    r->pinned = plan->cut_revision != 0 ? (struct backup_restore_goal){.revision = plan->cut_revision}
+                                        : (struct backup_restore_goal){.index = r->reached.index};
     r->writer = backup->writer;
     for (size_t i = 0; i < plan->segment_count && plan->segments[i]->first <= r->reached.index; i++) {
         r->writer = file_of(w, r, plan->segments[i]->name, arena)->writer;

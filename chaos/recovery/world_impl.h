@@ -220,9 +220,9 @@ struct restore {
     uint64_t lineage;
     char backup[BACKUP_NAME_BYTES];
     struct backup_point reached;
-    struct backup_aim pinned;   /* with `backup`: what the other members are told to restore */
-    struct incarnation *writer; /* of the last file that it has used */
-    struct incarnation *source; /* the oracle's verdict: it is source->states[state] */
+    struct backup_restore_goal pinned; /* with `backup`: what the other members are told to restore */
+    struct incarnation *writer;        /* of the last file that it has used */
+    struct incarnation *source;        /* the oracle's verdict: it is source->states[state] */
     size_t state;
 };
 bool restore_run(struct world *w, struct restore *r); /* and checks the result */

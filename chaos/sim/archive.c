@@ -212,7 +212,7 @@ static void archive(struct sim *s, struct sim_archive *a, struct sim_member *m)
     struct backup_archive work = {
         .store = &a->store, .wal = m->wal, .member_id = m->id, .cluster_id = CLUSTER, .lineage = LINEAGE};
     uint64_t stored = kv_stats(m->kv).stored_index;
-    if (stored == 0 || stored > s->check.log_count || backup_archive_look(&work) != 0) {
+    if (stored == 0 || stored > s->check.log_count || backup_archive_find_end(&work) != 0) {
         return;
     }
     const struct backup_moment now = {
@@ -284,8 +284,8 @@ static void restore(struct sim *s, const struct backup_lineage *lineage, const s
     struct arena arena = {0};
     struct backup_plan plan;
     int64_t more = backup_reach(lineage, backup, NULL).end.revision - backup->revision;
-    const struct backup_aim aim = {.revision =
-                                       backup->revision + (int64_t)random_below(&a->random, (uint64_t)more + 1)};
+    const struct backup_restore_goal aim = {.revision = backup->revision +
+                                                        (int64_t)random_below(&a->random, (uint64_t)more + 1)};
     struct backup_rebuild rebuild = {.store = &a->store, .plan = &plan};
     struct backend *store = store_of(a, backup->index);
     CHECK(store != NULL);

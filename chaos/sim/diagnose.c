@@ -93,32 +93,32 @@ static void keep_down(struct patient *p, struct sim_member *m)
 static void one_dies(struct patient *p)
 {
     keep_down(p, p->one);
-    expect(p, "The cluster works without %s", name_of(p->one));
+    expect(p, "The cluster is available, but %s", name_of(p->one));
 }
 
 static void leader_dies(struct patient *p)
 {
     keep_down(p, p->leader);
-    expect(p, "The cluster works without %s", name_of(p->leader));
+    expect(p, "The cluster is available, but %s", name_of(p->leader));
 }
 
 static void two_die(struct patient *p)
 {
     keep_down(p, p->one);
     keep_down(p, p->other);
-    expect(p, "do not answer, and 2 of 3 members are needed");
+    expect(p, "are not answering, and a quorum needs 2 of 3 members");
 }
 
 static void one_stands_still(struct patient *p)
 {
     p->one->paused_ms = SIM_NEVER - 1;
-    expect(p, "The cluster works without %s", name_of(p->one));
+    expect(p, "The cluster is available, but %s", name_of(p->one));
 }
 
 static void a_slow_disk(struct patient *p)
 {
     p->one->slow_ms = 400;
-    expect(p, "Writes are quick still, but the disk of %s needs", name_of(p->one));
+    expect(p, "Writes are still fast, but the disk of %s takes", name_of(p->one));
 }
 
 static void two_slow_disks(struct patient *p)
@@ -130,7 +130,7 @@ static void two_slow_disks(struct patient *p)
 static void a_disk_hangs(struct patient *p)
 {
     p->one->stalled_ms = SIM_NEVER - 1;
-    expect(p, "the disk of %s needs", name_of(p->one));
+    expect(p, "the disk of %s takes", name_of(p->one));
 }
 
 static void cut(struct patient *p, const struct sim_member *from, const struct sim_member *to)
@@ -145,21 +145,21 @@ static void one_is_cut_off(struct patient *p)
     cut(p, p->one, p->other);
     cut(p, p->leader, p->one);
     cut(p, p->other, p->one);
-    expect(p, "%s does not reach", name_of(p->one));
+    expect(p, "%s cannot reach", name_of(p->one));
 }
 
 static void one_hears_nothing(struct patient *p)
 {
     cut(p, p->leader, p->one);
     cut(p, p->other, p->one);
-    expect(p, "%s does not reach", name_of(p->one));
+    expect(p, "%s cannot reach", name_of(p->one));
 }
 
 static void a_link_is_cut(struct patient *p)
 {
     cut(p, p->one, p->other);
     cut(p, p->other, p->one);
-    expect(p, "does not reach m");
+    expect(p, "cannot reach m");
 }
 
 static void all_links_are_cut(struct patient *p)
@@ -173,14 +173,14 @@ static void all_links_are_cut(struct patient *p)
 static void a_full_disk(struct patient *p)
 {
     sim_nemesis_fill(p->one, true);
-    expect(p, "The disk of %s is full", name_of(p->one));
+    expect(p, "The disk is full on %s", name_of(p->one));
 }
 
 static void full_disks(struct patient *p)
 {
     sim_nemesis_fill(p->one, true);
     sim_nemesis_fill(p->leader, true);
-    expect(p, "Writes are refused: the disk of m");
+    expect(p, "Writes are rejected: the disk is full on m");
 }
 
 static void a_wrong_clock(struct patient *p)
@@ -192,7 +192,7 @@ static void a_wrong_clock(struct patient *p)
 static void a_slow_network(struct patient *p)
 {
     p->sim->net.latency_ms = 600;
-    expect(p, "look at the network");
+    expect(p, "check the network");
 }
 
 static const struct {
@@ -257,9 +257,9 @@ static void restart(struct patient *p, struct sim_member *m)
 static bool is_well_but_for_the_restart(const struct patient *p, const struct diagnosis *diagnosis)
 {
     char away[100];
-    snprintf(away, sizeof away, "The cluster works without %s, which does not answer.", name_of(p->one));
+    snprintf(away, sizeof away, "The cluster is available, but %s is not answering.", name_of(p->one));
     return diagnosis->healthy || strcmp(diagnosis->sentence, away) == 0 ||
-           strstr(diagnosis->sentence, "they elect one") != NULL;
+           strstr(diagnosis->sentence, "an election is in progress") != NULL;
 }
 
 /* The second after which the one that was restarted last counts as well again. */

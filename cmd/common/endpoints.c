@@ -76,16 +76,16 @@ struct client *endpoints_client(const struct session *s, const char *endpoint)
 
 struct task {
     const struct session *session;
-    const struct endpoint_question *question;
-    struct endpoint_answer *answer;
+    const struct endpoint_request *question;
+    struct endpoint_result *answer;
     pthread_t thread;
 };
 
 static void *run(void *argument)
 {
     struct task *task = argument;
-    const struct endpoint_question *q = task->question;
-    struct endpoint_answer *a = task->answer;
+    const struct endpoint_request *q = task->question;
+    struct endpoint_result *a = task->answer;
     struct client *client = client_of(task->session, a->endpoint, q->at_once);
     uint64_t begun = clock_monotonic_ns();
     a->error =
@@ -98,10 +98,10 @@ static void *run(void *argument)
     return NULL;
 }
 
-struct endpoint_answer *endpoints_ask(struct session *s, const char *const *endpoints, size_t count,
-                                      const struct endpoint_question *question)
+struct endpoint_result *endpoints_ask(struct session *s, const char *const *endpoints, size_t count,
+                                      const struct endpoint_request *question)
 {
-    struct endpoint_answer *answers = arena_zalloc(&s->call->arena, (count + 1) * sizeof *answers);
+    struct endpoint_result *answers = arena_zalloc(&s->call->arena, (count + 1) * sizeof *answers);
     struct task *tasks = arena_zalloc(&s->call->arena, (count + 1) * sizeof *tasks);
     for (size_t i = 0; i < count; i++) {
         answers[i].endpoint = endpoints[i];
@@ -114,7 +114,7 @@ struct endpoint_answer *endpoints_ask(struct session *s, const char *const *endp
     return answers;
 }
 
-void endpoints_free(struct endpoint_answer *answers, size_t count)
+void endpoints_free(struct endpoint_result *answers, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         arena_free(&answers[i].arena);

@@ -15,7 +15,7 @@ const char *endpoints_find(struct session *s, const char *const **out, size_t *c
 struct client *endpoints_client(const struct session *s, const char *endpoint);
 
 /* The result from one endpoint. Each endpoint has its own thread, so the timeouts of dead endpoints overlap. */
-struct endpoint_answer {
+struct endpoint_result {
     const char *endpoint;
     const char *error;          /* NULL if there is a response */
     enum grpc_code code;        /* the gRPC status of the first call */
@@ -24,18 +24,18 @@ struct endpoint_answer {
     struct arena arena; /* owned by this result */
 };
 
-struct endpoint_question {
+struct endpoint_request {
     struct session_call what;
     const ProtobufCMessage *request;
     const ProtobufCMessageDescriptor *type;
     /* Called on the endpoint's thread after the call, while the client is still connected. May be NULL. */
-    void (*then)(const struct session *s, struct client *client, struct endpoint_answer *answer);
+    void (*then)(const struct session *s, struct client *client, struct endpoint_result *answer);
     bool at_once; /* fail immediately if an endpoint is unreachable, instead of waiting for it to start */
 };
 
 /* Sends the request to all endpoints. The results are in endpoint order; free them with endpoints_free. */
-struct endpoint_answer *endpoints_ask(struct session *s, const char *const *endpoints, size_t count,
-                                      const struct endpoint_question *question);
-void endpoints_free(struct endpoint_answer *answers, size_t count);
+struct endpoint_result *endpoints_ask(struct session *s, const char *const *endpoints, size_t count,
+                                      const struct endpoint_request *question);
+void endpoints_free(struct endpoint_result *answers, size_t count);
 
 #endif

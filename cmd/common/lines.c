@@ -92,7 +92,7 @@ char *lines_next(struct lines *lines)
 
 /* --- what is told of it ------------------------------------------------------------------------------------------- */
 
-void lines_tell_place(const struct lines *lines, const char *text)
+void lines_report_position(const struct lines *lines, const char *text)
 {
     if (lines->typed) {
         fprintf(stderr, "Please enter that line again:\n");
@@ -110,7 +110,7 @@ static bool has_ended(void)
            (poll(&input, 1, 0) == 1 && (input.revents & POLLHUP) != 0);
 }
 
-void lines_warn_of_rest(struct lines *lines)
+void lines_warn_unread(struct lines *lines)
 {
     char *text = NULL;
     if (lines->typed || !has_ended()) {

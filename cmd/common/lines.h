@@ -17,8 +17,8 @@ void lines_begin(struct lines *lines);
 /* Returns the next line, which the caller frees, or NULL if there is none. */
 char *lines_next(struct lines *lines);
 /* Call after reporting an invalid line. Prints its number or, on a terminal, asks for the line again. */
-void lines_tell_place(const struct lines *lines, const char *text);
+void lines_report_position(const struct lines *lines, const char *text);
 /* Warns about unread lines, if the input has already ended. */
-void lines_warn_of_rest(struct lines *lines);
+void lines_warn_unread(struct lines *lines);
 
 #endif

@@ -9,7 +9,7 @@ static const char *flag_text(struct cli_call *call, const char *prefix, const ch
     return cli_string(call, arena_printf(&call->arena, "%s%s", prefix, name));
 }
 
-void login_settle(struct cli_call *call, const char *prefix, const char *prompt, struct login *out)
+void login_read_flags(struct cli_call *call, const char *prefix, const char *prompt, struct login *out)
 {
     const char *user = flag_text(call, prefix, "user"), *password = flag_text(call, prefix, "password");
     const char *token = *prefix == '\0' ? cli_string(call, "auth-jwt-token") : "";
@@ -39,6 +39,6 @@ const char *login_begin(struct session *s)
         return error;
     }
     s->login.token = error == NULL ? response->token : "";
-    client_take_token(s->client, s->login.token);
+    client_set_token(s->client, s->login.token);
     return NULL;
 }

@@ -8,7 +8,7 @@
 struct session;
 
 /* Reads the flags; with the prefix "dest-", --dest-user and --dest-password. Prompts for a missing password. */
-void login_settle(struct cli_call *call, const char *prefix, const char *prompt, struct login *out);
+void login_read_flags(struct cli_call *call, const char *prefix, const char *prompt, struct login *out);
 /* Gets the session's token now, so that a wrong password is reported as such. NULL, or the error. */
 const char *login_begin(struct session *session);
 

@@ -51,7 +51,7 @@ static int check_prefix_flags(const struct cli_call *call)
     return 0;
 }
 
-void ops_warn_of_rest(const struct cli_call *call, int most)
+void ops_warn_extra_args(const struct cli_call *call, int most)
 {
     if (call->arg_count > most) {
         fprintf(stderr, "Warning: ignoring extra arguments, starting with %s. Quote arguments that contain spaces.\n",

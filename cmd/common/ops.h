@@ -15,7 +15,7 @@ int ops_put(struct cli_call *call, FILE *input, Etcdserverpb__PutRequest *out);
 int ops_delete(struct cli_call *call, Etcdserverpb__DeleteRangeRequest *out);
 
 /* Warns about extra command-line arguments, which are ignored as in etcdctl. */
-void ops_warn_of_rest(const struct cli_call *call, int most);
+void ops_warn_extra_args(const struct cli_call *call, int most);
 
 /* --consistency: "l" or "s". 0, or the exit status after a message. */
 int ops_consistency(const struct cli_call *call, bool *serializable);

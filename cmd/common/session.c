@@ -160,7 +160,7 @@ static void on_waiting(void *owner, struct client *client, uint64_t since_ms)
     struct arena arena = {0};
     if (s->told_ms != since_ms && now_ms() - since_ms >= (isatty(STDERR_FILENO) ? PERSON_MS : LOG_MS)) {
         s->told_ms = since_ms;
-        fprintf(stderr, "No connection yet: %s\n", client_trouble(client, &arena));
+        fprintf(stderr, "No connection yet: %s\n", client_connect_errors(client, &arena));
         arena_free(&arena);
     }
 }
@@ -212,13 +212,13 @@ static int open_settings(struct session *s, struct cli_call *call, bool known)
     if (status != 0) {
         return status;
     }
-    if (!cli_check_later(call)) {
+    if (!cli_reject_unsupported(call)) {
         return CLI_BAD_FEATURE;
     }
-    if ((status = session_settle_tls(call, "", &s->tls)) != 0) {
+    if ((status = session_read_tls_flags(call, "", &s->tls)) != 0) {
         return status;
     }
-    login_settle(call, "", "Password: ", &s->login);
+    login_read_flags(call, "", "Password: ", &s->login);
     s->endpoints = trimmed(&call->arena, cli_strings(call, "endpoints"));
     status = known ? 0 : discover(call, &s->endpoints);
     status = status != 0 ? status : session_check_endpoints(s->endpoints);
@@ -346,7 +346,7 @@ static void explain_answer(const struct session *s, struct arena *arena, const c
 
 static void explain(const struct session *s, struct client *client, struct arena *arena, const char *endpoint)
 {
-    const char *trouble = client_trouble(client, arena);
+    const char *trouble = client_connect_errors(client, arena);
     if (endpoint != NULL) {
         explain_answer(s, arena, endpoint);
     } else if (trouble != NULL && (client != s->client || s->told_ms == 0)) {
@@ -357,8 +357,8 @@ static void explain(const struct session *s, struct client *client, struct arena
 const char *session_failure(const struct session *s, struct client *client, struct arena *arena,
                             const struct client_status *status, bool timed)
 {
-    if (status->code == GRPC_UNAVAILABLE && client_hopeless(client)) {
-        return client_trouble(client, arena);
+    if (status->code == GRPC_UNAVAILABLE && client_no_grpc_endpoint(client)) {
+        return client_connect_errors(client, arena);
     }
     timed = timed || status->endpoint == NULL; /* the wait for a connection always has a limit */
     if (status->code == GRPC_DEADLINE_EXCEEDED && timed) {
@@ -400,7 +400,7 @@ const char *session_unary_code(const struct session *s, struct client *client, s
         uint64_t now = now_ms();
         bool again = *code == GRPC_UNAVAILABLE && what->repeatable &&
                      (what->timeout_ms > 0 ? now + RETRY_MS < end : attempt < RETRY_ATTEMPTS);
-        if (!again || client_hopeless(client)) {
+        if (!again || client_no_grpc_endpoint(client)) {
             return session_failure(s, client, arena, &status, what->timeout_ms > 0);
         }
         usleep(RETRY_MS * 1000);

@@ -38,7 +38,7 @@ int session_end(struct session *s, int status);
 
 /* Reads --cert and the related flags, or their --dest- variants if the prefix is "dest-". Returns 0, or prints an
  * error and returns an exit status. */
-int session_settle_tls(struct cli_call *call, const char *prefix, struct session_tls *out);
+int session_read_tls_flags(struct cli_call *call, const char *prefix, struct session_tls *out);
 
 /* Refuses endpoints that cannot be used: 0, or the exit status after a message. */
 int session_check_endpoints(const char *const *endpoints);

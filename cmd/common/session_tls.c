@@ -9,7 +9,7 @@ static const char *file(struct cli_call *call, const char *prefix, const char *n
 }
 
 /* Whoever names a certificate wants TLS, also where his endpoints don't say so (tls.md "etcdctl, clientv3"). */
-int session_settle_tls(struct cli_call *call, const char *prefix, struct session_tls *out)
+int session_read_tls_flags(struct cli_call *call, const char *prefix, struct session_tls *out)
 {
     const char *cert = file(call, prefix, "cert"), *key = file(call, prefix, "key");
     const char *ca = file(call, prefix, "cacert");

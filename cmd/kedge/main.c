@@ -45,7 +45,7 @@ int main(int argc, char **argv)
     end_by_signals();
     env_sanitize_environment(environ);
     env_sanitize_arguments(argc, argv);
-    if (proxy_is_meant(argc, argv)) {
+    if (proxy_is_command(argc, argv)) {
         return cli_main(&proxy_commands, argc, argv, environ);
     }
     int status = config_load(&config, argc, argv, environ);

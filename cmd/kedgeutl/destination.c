@@ -11,7 +11,7 @@ const char *destination_connect(struct arena *arena, const char *where, struct d
     const char *credentials = "", *wrong = NULL;
     struct object_url url;
     *out = (struct destination){0};
-    if (object_url_is_one(where)) {
+    if (object_url_is_remote(where)) {
         wrong = object_url_parse(arena, where, &url);
         wrong = wrong != NULL        ? wrong
                 : url.bucket == NULL ? "manifests can only be read from a directory or a bucket (s3://)"
@@ -91,12 +91,13 @@ int destination_command(struct cli_call *call, int (*run)(struct cli_call *call,
 
 const char *destination_path(struct arena *arena, const char *where, const char *name)
 {
-    return object_url_is_one(where) ? object_url_inside(arena, where, name) : arena_printf(arena, "%s/%s", where, name);
+    return object_url_is_remote(where) ? object_url_inside(arena, where, name)
+                                       : arena_printf(arena, "%s/%s", where, name);
 }
 
 const char *destination_of(struct arena *arena, const char *path, const char **name)
 {
-    if (object_url_is_one(path)) {
+    if (object_url_is_remote(path)) {
         return object_url_parent(arena, path, name);
     }
     const char *slash = strrchr(path, '/');

@@ -15,11 +15,11 @@ static int open_session(struct cli_call *call, const char *url, struct session *
     endpoints[0] = url;
     *s = (struct session){.call = call, .endpoints = endpoints, .timeout_ms = TIMEOUT_MS, .send_limit = 1 << 20};
     int status = session_check_endpoints(endpoints);
-    status = status != 0 ? status : session_settle_tls(call, "", &s->tls);
+    status = status != 0 ? status : session_read_tls_flags(call, "", &s->tls);
     if (status != 0) {
         return status;
     }
-    login_settle(call, "", "Password: ", &s->login);
+    login_read_flags(call, "", "Password: ", &s->login);
     struct client_options options = {.endpoints = endpoints,
                                      .user_agent = "kedgeutl",
                                      .tls = &s->tls.options,

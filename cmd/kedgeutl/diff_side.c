@@ -89,7 +89,7 @@ static int visit_row(struct snapshot_visitor *visitor, struct bytes name, struct
 static void take_change(void *arg, int64_t revision, bool tombstone, const struct row_fields *row)
 {
     struct reading *r = arg;
-    if (!bytes_begins(row->key, r->prefix)) {
+    if (!bytes_has_prefix(row->key, r->prefix)) {
         return;
     }
     struct diff_key *key = key_of(r, row->key);
@@ -179,7 +179,7 @@ static bool lacks_scheme(const char *name)
 }
 
 /* "backup.db@918269", "backups@2026-11-23T03:14:05Z": a file of that very name is itself. */
-static const char *split(struct cli_call *call, const char *what, struct backup_aim *aim)
+static const char *split(struct cli_call *call, const char *what, struct backup_restore_goal *aim)
 {
     const char *at = strrchr(what, '@');
     int64_t number;

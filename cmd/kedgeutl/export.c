@@ -191,7 +191,7 @@ static int make(struct export *e)
         status = cli_fail(CLI_ERROR, "%s", e->files.reason);
     }
     if (status != CLI_OK) {
-        export_files_give_up(&e->files);
+        export_files_abort(&e->files);
     }
     return status;
 }

@@ -43,7 +43,7 @@ static void remove_part(const struct export_files *files)
     nftw(files->part, remove_one, OPEN_FOLDERS, FTW_DEPTH | FTW_PHYS);
 }
 
-void export_files_give_up(struct export_files *files)
+void export_files_abort(struct export_files *files)
 {
     remove_part(files);
 }

@@ -23,7 +23,7 @@ bool export_files_copy(struct export_files *files, const char *from, const char 
 /* Syncs all directories and renames the result into place. */
 bool export_files_end(struct export_files *files);
 /* Removes what was made. */
-void export_files_give_up(struct export_files *files);
+void export_files_abort(struct export_files *files);
 
 /* "WHAT PATH: the system's words" into reason; returns false. */
 bool export_files_failed(struct export_files *files, const char *what, const char *path);

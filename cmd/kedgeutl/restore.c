@@ -250,11 +250,11 @@ static const char *beside(struct arena *arena, const char *data_dir)
     return access(path, W_OK) == 0 ? path : NULL;
 }
 
-static int find_aim(struct cli_call *call, struct backup_aim *aim)
+static int find_aim(struct cli_call *call, struct backup_restore_goal *aim)
 {
     int64_t index = cli_number(call, "raft-index");
-    int status = restore_point_aim(call, aim);
-    if (status == CLI_OK && (index < 0 || (index > 0 && !backup_aim_is_latest(*aim)))) {
+    int status = restore_point_parse_goal(call, aim);
+    if (status == CLI_OK && (index < 0 || (index > 0 && !backup_restore_goal_is_latest(*aim)))) {
         return cli_fail(CLI_BAD_ARGS,
                         "--raft-index takes a positive number, and cannot be used with --revision or --at");
     }

@@ -19,10 +19,10 @@ bool restore_point_time(const char *text, int64_t *time_s)
     return rest != NULL && *rest == '\0' && *time_s > 0;
 }
 
-int restore_point_aim(struct cli_call *call, struct backup_aim *aim)
+int restore_point_parse_goal(struct cli_call *call, struct backup_restore_goal *aim)
 {
     const char *at = cli_string(call, "at");
-    *aim = (struct backup_aim){.revision = cli_number(call, "revision")};
+    *aim = (struct backup_restore_goal){.revision = cli_number(call, "revision")};
     if (aim->revision < 0) {
         return cli_fail(CLI_BAD_ARGS, "--revision must be a revision of the backup, or 0 for the latest");
     }
@@ -38,7 +38,7 @@ int restore_point_aim(struct cli_call *call, struct backup_aim *aim)
                           gotext_quoted(&call->arena, at));
 }
 
-static int read_request(struct cli_call *call, struct backup_aim aim, struct backup_request *request)
+static int read_request(struct cli_call *call, struct backup_restore_goal aim, struct backup_request *request)
 {
     *request = (struct backup_request){.aim = aim,
                                        .backup = cli_given(call, "backup") ? cli_string(call, "backup") : NULL,
@@ -131,7 +131,8 @@ const char *restore_point_hint(struct cli_call *call, const struct restore_point
 {
     const struct backup_lineage *lineage = past->plan.lineage;
     if (lineage == NULL) {
-        return backup_aim_is_latest(past->aim) || past->backup == NULL ? "" : hint_for_file(&call->arena, past);
+        return backup_restore_goal_is_latest(past->aim) || past->backup == NULL ? ""
+                                                                                : hint_for_file(&call->arena, past);
     }
     bool has_older = past->plan.cut_revision == 0 && past->plan.segment_count == 0 &&
                      past->backup + 1 < lineage->backups + lineage->backup_count;
@@ -145,7 +146,7 @@ static bool looks_like_destination(struct arena *arena, const char *where)
 {
     struct stat about;
     const char *name;
-    if (!object_url_is_one(where)) {
+    if (!object_url_is_remote(where)) {
         return stat(where, &about) == 0 && S_ISDIR(about.st_mode);
     }
     destination_of(arena, where, &name);
@@ -158,7 +159,7 @@ static bool is_object(struct arena *arena, const char *path)
     const char *name, *where = destination_of(arena, path, &name);
     struct destination destination;
     struct snapshot_source *source;
-    if (!object_url_is_one(path) || *name == '\0' || destination_connect(arena, where, &destination) != NULL) {
+    if (!object_url_is_remote(path) || *name == '\0' || destination_connect(arena, where, &destination) != NULL) {
         return false;
     }
     struct backup_target *target = destination.store.target;
@@ -201,7 +202,7 @@ int restore_point_find(struct cli_call *call, const char *store, const volatile 
                        struct restore_point *out)
 {
     *out = (struct restore_point){.stop = stop};
-    int status = restore_point_aim(call, &out->aim);
+    int status = restore_point_parse_goal(call, &out->aim);
     return status != CLI_OK ? status : restore_point_reach(call, call->args[0], store, out);
 }
 

@@ -21,7 +21,7 @@
 /* clang-format on */
 
 struct restore_point {
-    struct backup_aim aim;
+    struct backup_restore_goal aim;
     const char *file;    /* a snapshot, or a store that was made from one and the WAL after it */
     int64_t at_revision; /* cut the file there; 0 = take all of it */
     const struct age_keys *keys;
@@ -38,7 +38,7 @@ struct restore_point {
 };
 
 /* Reads --revision and --at. CLI_OK, or the exit status after a message. */
-int restore_point_aim(struct cli_call *call, struct backup_aim *aim);
+int restore_point_parse_goal(struct cli_call *call, struct backup_restore_goal *aim);
 /* For a past that has its aim and maybe `stop` (a value other than 0 interrupts the work), and is zeroed otherwise.
  * store: a directory below which a store may be made; NULL = the one for temporary files. CLI_OK, or the exit status after
  * a message. Call restore_point_end in both cases. */

@@ -117,7 +117,7 @@ static const char *prove_legacy_segment(const struct building *b, const char *st
         return NULL;
     }
     struct building trial = *b;
-    plan.aim = (struct backup_aim){.index = plan.segments[last]->last.index};
+    plan.aim = (struct backup_restore_goal){.index = plan.segments[last]->last.index};
     plan.segment_count = last + 1;
     trial.rebuild.plan = &plan;
     const char *error = build_store(&trial, store, past);

@@ -157,7 +157,7 @@ static void meet_need(struct archiver *a)
 
 static int look_job(struct backup_job *job)
 {
-    return backup_archive_look(&of_job(job)->work);
+    return backup_archive_find_end(&of_job(job)->work);
 }
 
 static int write_job(struct backup_job *job)

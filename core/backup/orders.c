@@ -175,7 +175,7 @@ static void order_answered(struct core_peer_call *call)
                                         .last_s = said->last};
         agent_slot_taken(agent, report.last_s);
     }
-    backup_coordinator_answer(&agent->lead, call->to, sent->term, &report, agent_now_ms(agent));
+    backup_coordinator_on_response(&agent->lead, call->to, sent->term, &report, agent_now_ms(agent));
     free_order(sent);
     agent_wake(agent);
 }
@@ -226,11 +226,11 @@ static void give_orders(struct backup_agent *agent)
                                                    .peers = peers,
                                                    .count = list_peers(agent, peers)};
     backup_coordinator_learn(&agent->lead, agent->last_slot_s, facts.wall_s);
-    size_t count = backup_coordinator_turn(&agent->lead, &facts, orders);
+    size_t count = backup_coordinator_tick(&agent->lead, &facts, orders);
     for (size_t i = 0; i < count; i++) {
         if (orders[i].to == own_id(agent)) {
             struct backup_report report = obey(agent, &orders[i], own_id(agent));
-            backup_coordinator_answer(&agent->lead, orders[i].to, orders[i].term, &report, facts.now_ms);
+            backup_coordinator_on_response(&agent->lead, orders[i].to, orders[i].term, &report, facts.now_ms);
         } else {
             send_order(agent, &orders[i]);
         }

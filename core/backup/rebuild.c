@@ -82,7 +82,7 @@ static const char *explain(struct replaying *r, const struct backup_segment *seg
         rebuild->warning = text;
         return NULL;
     }
-    return backup_aim_is_latest(rebuild->plan->aim)
+    return backup_restore_goal_is_latest(rebuild->plan->aim)
                ? arena_printf(arena, "%s. To restore without the later writes, pass --allow-incomplete", text)
                : text;
 }

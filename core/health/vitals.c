@@ -49,7 +49,7 @@ static double mean(const struct core_pace *from, const struct core_pace *to)
 
 /* --- events ------------------------------------------------------------------------------------------------------- */
 
-void vitals_happened(struct vitals *v, const char *format, ...)
+void vitals_add_event(struct vitals *v, const char *format, ...)
 {
     struct vitals_event *event = &v->events[v->event_count++ % VITALS_EVENTS];
     va_list args;
@@ -76,9 +76,9 @@ static void notice_leader(struct vitals *v, const struct raft_status *raft)
     v->leader_since_ms = core_now_ms(v->core);
     v->told.leader = raft->leader;
     if (raft->leader == RAFT_NONE) {
-        vitals_happened(v, "there is no leader");
+        vitals_add_event(v, "there is no leader");
     } else {
-        vitals_happened(v, "%s became leader in term %" PRIu64, name_of(v, raft->leader), raft->term);
+        vitals_add_event(v, "%s became leader in term %" PRIu64, name_of(v, raft->leader), raft->term);
     }
 }
 
@@ -91,7 +91,7 @@ static void notice_members(struct vitals *v)
         sum += members[i].id * (2 + members[i].learner);
     }
     if (sum != v->told.members && v->told.members != 0) {
-        vitals_happened(v, "membership changed; the member count is now %zu", count);
+        vitals_add_event(v, "membership changed; the member count is now %zu", count);
     }
     v->told.members = sum;
 }
@@ -102,10 +102,10 @@ static void notice_alarms(struct vitals *v, const struct core_stats *stats)
     if (stats->alarm_changes_total != v->told.alarms) {
         bool space = kv_alarm(kv, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
         bool corrupt = kv_alarm(kv, ETCDSERVERPB__ALARM_TYPE__CORRUPT);
-        vitals_happened(v, "%s%s%s", space ? "the NOSPACE alarm is active" : "", space && corrupt ? ", " : "",
-                        corrupt ? "the CORRUPT alarm is active"
-                        : space ? ""
-                                : "all alarms are cleared");
+        vitals_add_event(v, "%s%s%s", space ? "the NOSPACE alarm is active" : "", space && corrupt ? ", " : "",
+                         corrupt ? "the CORRUPT alarm is active"
+                         : space ? ""
+                                 : "all alarms are cleared");
         v->told.alarms = stats->alarm_changes_total;
     }
 }
@@ -118,12 +118,12 @@ static void notice_disk(struct vitals *v, const struct raft_status *raft)
     double waits_ms = since_ms == 0 ? 0 : (double)(core_now_ms(v->core) - since_ms);
     bool slow = diagnosis_slow_disk(ms, waits_ms);
     if (slow && !v->told.slow) {
-        vitals_happened(v, "the WAL disk is slow: a sync takes %.0f ms", ms > waits_ms ? ms : waits_ms);
+        vitals_add_event(v, "the WAL disk is slow: a sync takes %.0f ms", ms > waits_ms ? ms : waits_ms);
     } else if (!slow && v->told.slow) {
-        vitals_happened(v, "the WAL disk is no longer slow");
+        vitals_add_event(v, "the WAL disk is no longer slow");
     }
     if (raft->full != v->told.full) {
-        vitals_happened(v, raft->full ? "the disk is full" : "the disk has free space again");
+        vitals_add_event(v, raft->full ? "the disk is full" : "the disk has free space again");
     }
     v->told.slow = slow;
     v->told.full = raft->full;
@@ -133,13 +133,13 @@ static void notice_work(struct vitals *v, const struct core_stats *stats)
 {
     int64_t compacted = kv_compact_revision(core_kv(v->core));
     if (compacted > v->told.compact_revision && v->count > 0) {
-        vitals_happened(v, "the history was compacted up to revision %" PRId64, compacted);
+        vitals_add_event(v, "the history was compacted up to revision %" PRId64, compacted);
     }
     if (stats->snapshots_installed_total > v->told.images) {
-        vitals_happened(v, "installed a snapshot from the leader because this member was far behind");
+        vitals_add_event(v, "installed a snapshot from the leader because this member was far behind");
     }
     if (stats->defragments_total > v->told.copies) {
-        vitals_happened(v, "the database was defragmented");
+        vitals_add_event(v, "the database was defragmented");
     }
     v->told.compact_revision = compacted;
     v->told.images = stats->snapshots_installed_total;
@@ -162,7 +162,7 @@ void vitals_second(struct vitals *v)
     const struct raft_status raft = core_raft_status(v->core);
     const struct core_stats stats = core_stats(v->core);
     if (v->count == 0) {
-        vitals_happened(v, "this member was started");
+        vitals_add_event(v, "this member was started");
     }
     notice_leader(v, &raft);
     notice_members(v);

@@ -56,7 +56,7 @@ struct vitals {
 /* Once a second, after a turn of the core. */
 void vitals_second(struct vitals *vitals);
 /* Something that the core does not know of has happened. */
-void vitals_happened(struct vitals *vitals, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void vitals_add_event(struct vitals *vitals, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Texts and lists lie in the arena, or in the core until its next turn. */
 Kedgepb__Vitals *vitals_tell(const struct vitals *vitals, struct arena *arena);

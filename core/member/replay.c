@@ -63,7 +63,7 @@ static int commit(struct replay *r)
         error = backend_commit(r->store, &batch);
         kv_batch_done(r->kv, error == ERR_DISK_FULL ? error : 0);
     }
-    while (kv_tidy(r->kv)) {
+    while (kv_free_committed(r->kv)) {
     }
     return error;
 }

@@ -177,7 +177,7 @@ static void close_link(struct client_link *link)
 void client_free(struct client *c)
 {
     c->freeing = true;
-    client_lack_token(c, GRPC_CANCELLED, "context canceled");
+    client_fail_token(c, GRPC_CANCELLED, "context canceled");
     while (!list_empty(&c->waiting)) {
         client_end(list_first(&c->waiting, struct client_call, node), GRPC_CANCELLED, "context canceled");
     }
@@ -306,7 +306,7 @@ static bool any_hope(const struct client *c)
     return false;
 }
 
-bool client_hopeless(const struct client *c)
+bool client_no_grpc_endpoint(const struct client *c)
 {
     for (size_t i = 0; i < c->link_count; i++) {
         if (c->links[i]->trouble == NULL || !c->links[i]->lasting) {
@@ -327,7 +327,7 @@ const char *client_connected(const struct client *c)
 }
 
 /* Of one connection to each endpoint. */
-const char *client_trouble(const struct client *c, struct arena *arena)
+const char *client_connect_errors(const struct client *c, struct arena *arena)
 {
     const char *text = NULL;
     for (size_t i = 0; i < c->endpoint_count; i++) {
@@ -355,7 +355,7 @@ void client_link_failed(struct client_link *link, const char *words, const char 
     free(link->trouble);
     link->trouble = mem_strdup(trouble);
     link->lasting = lasting;
-    if (client_hopeless(c) || (c->options.fail_fast && !any_hope(c))) {
+    if (client_no_grpc_endpoint(c) || (c->options.fail_fast && !any_hope(c))) {
         struct list ending; /* who is told may begin another call */
         list_init(&ending);
         list_splice(&ending, &c->waiting);
@@ -450,7 +450,7 @@ void client_call_released(struct client_call *call)
 
 void client_send(struct client_call *call, struct bytes message)
 {
-    uint8_t *room = outgoing_room(&call->out, FRAME_HEAD + message.len);
+    uint8_t *room = outgoing_reserve(&call->out, FRAME_HEAD + message.len);
     frame_put_head(room, false, (uint32_t)message.len);
     if (message.len > 0) {
         memcpy(room + FRAME_HEAD, message.data, message.len);
@@ -462,7 +462,7 @@ void client_send(struct client_call *call, struct bytes message)
 void client_send_message(struct client_call *call, const ProtobufCMessage *message)
 {
     size_t size = pb_size(message);
-    uint8_t *room = outgoing_room(&call->out, FRAME_HEAD + size);
+    uint8_t *room = outgoing_reserve(&call->out, FRAME_HEAD + size);
     frame_put_head(room, false, (uint32_t)size);
     pb_write(message, room + FRAME_HEAD, size);
     client_keep(call, bytes_of(room, FRAME_HEAD + size));

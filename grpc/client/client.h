@@ -6,7 +6,7 @@
  * Failures are reported as in grpc-go, with a code and a text. If nothing listens on the port:
  *     14  connection error: desc = "transport: Error while dialing: dial tcp 127.0.0.1:1: connect: connection refused"
  * If the deadline passes while connecting (calls wait for a connection, unless fail_fast is set or no endpoint is a
- * gRPC server; see client_hopeless):
+ * gRPC server; see client_no_grpc_endpoint):
  *     4   latest balancer error: connection error: desc = "transport: …"
  * If it passes while waiting for the response:
  *     4   context deadline exceeded
@@ -34,7 +34,7 @@ struct client_metadata {
  * rejects a call's token before it has sent any response, the call is retried once with a new token. */
 struct client_tokens {
     const char *path; /* the method that issues tokens; it is called without one */
-    /* Starts that call. client_take_token or client_lack_token follows later, never from inside this function. */
+    /* Starts that call. client_set_token or client_fail_token follows later, never from inside this function. */
     void (*fetch)(void *owner, struct client *client);
     /* Returns true if this status means that the token was rejected. */
     bool (*refused)(enum grpc_code code, const char *text);
@@ -83,9 +83,9 @@ void client_free(struct client *client);
 /* The metadata of all later calls, replaced (token after a new authentication). */
 void client_set_metadata(struct client *client, const struct client_metadata *metadata, size_t count);
 /* The token of all calls from now on, those that wait for it included; "" = none is needed. */
-void client_take_token(struct client *client, const char *token);
+void client_set_token(struct client *client, const char *token);
 /* No token could be obtained: the calls that wait for one fail with this status. */
-void client_lack_token(struct client *client, enum grpc_code code, const char *text);
+void client_fail_token(struct client *client, enum grpc_code code, const char *text);
 /* The next call gets a new one. */
 void client_drop_token(struct client *client);
 struct loop *client_loop(struct client *client);
@@ -95,10 +95,10 @@ void client_outlast_outages(struct client *client);
 /* An endpoint that is connected ("127.0.0.1:2379", "unix:///path"); NULL = none. */
 const char *client_connected(const struct client *client);
 /* Describes the last connection error of each endpoint. NULL if no connection was attempted. */
-const char *client_trouble(const struct client *client, struct arena *arena);
+const char *client_connect_errors(const struct client *client, struct arena *arena);
 /* True if no connection ever succeeded and no endpoint is a gRPC server, so waiting cannot help. Calls then fail
  * with code 14 (Unavailable). */
-bool client_hopeless(const struct client *client);
+bool client_no_grpc_endpoint(const struct client *client);
 
 /* --- asynchronous ------------------------------------------------------------------------------------------------- */
 

@@ -48,7 +48,7 @@ static void hello_closed(struct connection *connection)
     link->connection = NULL;
     loop_timer_stop(link->client->loop, &link->timer);
     if (!link->client->freeing) {
-        client_tls_answered(link, link->tls);
+        client_tls_probed(link, link->tls);
     }
 }
 
@@ -59,7 +59,7 @@ static void hello_dialed(struct dial *dial, int fd, const char *failure)
     struct client_link *link = dial->owner;
     (void)failure;
     if (fd < 0) {
-        client_tls_answered(link, false);
+        client_tls_probed(link, false);
         return;
     }
     link->said_hello = false;
@@ -68,7 +68,7 @@ static void hello_dialed(struct dial *dial, int fd, const char *failure)
     loop_timer_set(link->client->loop, &link->timer, clock_monotonic_ns() / 1000000 + ASK_MS);
 }
 
-void client_tls_ask(struct client_link *link)
+void client_tls_probe(struct client_link *link)
 {
     link->tls = false;
     link->dial.on_done = hello_dialed;

@@ -129,8 +129,8 @@ void client_link_failed(struct client_link *link, const char *words, const char 
 void client_link_dial(struct client_link *link);
 void client_link_close(struct client_link *link);
 void client_link_busy(struct client_link *link); /* it has a call */
-void client_link_sent_away(struct client_link *link, const nghttp2_goaway *why);
-void client_tls_answered(struct client_link *link, bool tls);
+void client_link_on_goaway(struct client_link *link, const nghttp2_goaway *why);
+void client_tls_probed(struct client_link *link, bool tls);
 
 /* --- client_tokens.c ---------------------------------------------------------------------------------------------- */
 const char *client_token_of(struct client_call *call);    /* NULL = none */
@@ -141,8 +141,8 @@ void client_answered(struct client_call *call);
 bool client_send_again(struct client_call *call, enum grpc_code code, const char *text);
 
 /* --- client_diagnose.c -------------------------------------------------------------------------------------------- */
-void client_tls_ask(struct client_link *link);  /* client_tls_answered follows */
-void client_diagnose(struct client_link *link); /* client_link_failed with what is there instead of a gRPC server */
+void client_tls_probe(struct client_link *link); /* client_tls_probed follows */
+void client_diagnose(struct client_link *link);  /* client_link_failed with what is there instead of a gRPC server */
 
 /* --- client_wire.c ------------------------------------------------------------------------------------------------ */
 void client_wire_globals(struct client *client);

@@ -77,7 +77,7 @@ static void keep_alive(struct client_link *link)
     watch_silence(link);
 }
 
-void client_link_sent_away(struct client_link *link, const nghttp2_goaway *why)
+void client_link_on_goaway(struct client_link *link, const nghttp2_goaway *why)
 {
     static const char pings[] = "too_many_pings";
     link->draining = true;
@@ -184,7 +184,7 @@ static void not_greeted(struct client_link *link, const char *tls_failure)
     if (link->first_len == 0 && !link->silent && !link->asked_tls && !link->endpoint->tls) {
         link->asked_tls = true;
         link->phase = LINK_ASKING;
-        client_tls_ask(link);
+        client_tls_probe(link);
         return;
     }
     back_off(link);
@@ -305,7 +305,7 @@ void client_link_dial(struct client_link *link)
                link->client->options.dial_timeout_ms);
 }
 
-void client_tls_answered(struct client_link *link, bool tls)
+void client_tls_probed(struct client_link *link, bool tls)
 {
     link->tls = tls;
     back_off(link);

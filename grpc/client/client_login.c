@@ -62,11 +62,11 @@ static void on_fetched(struct client_call *call, enum grpc_code code, const char
 {
     struct fetching *f = client_call_state(call);
     if (code == GRPC_OK && f->response == NULL) {
-        client_lack_token(f->client, GRPC_INTERNAL, "the server sent an invalid Authenticate response");
+        client_fail_token(f->client, GRPC_INTERNAL, "the server sent an invalid Authenticate response");
     } else if (code == GRPC_OK || login_auth_is_off(text)) {
-        client_take_token(f->client, code == GRPC_OK ? f->response->token : "");
+        client_set_token(f->client, code == GRPC_OK ? f->response->token : "");
     } else {
-        client_lack_token(f->client, code, text);
+        client_fail_token(f->client, code, text);
     }
     arena_free(&f->arena);
     free(f);

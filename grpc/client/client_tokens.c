@@ -10,7 +10,7 @@ static bool wants_token(const struct client_call *call)
 
 /* --- a client's token --------------------------------------------------------------------------------------------- */
 
-void client_take_token(struct client *c, const char *token)
+void client_set_token(struct client *c, const char *token)
 {
     struct list unnamed, *node;
     free(c->token);
@@ -24,7 +24,7 @@ void client_take_token(struct client *c, const char *token)
     }
 }
 
-void client_lack_token(struct client *c, enum grpc_code code, const char *text)
+void client_fail_token(struct client *c, enum grpc_code code, const char *text)
 {
     struct list unnamed; /* who is told may begin another call */
     c->fetching = false;

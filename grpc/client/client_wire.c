@@ -180,7 +180,7 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
     if (frame->hd.type == NGHTTP2_SETTINGS) {
         link->settled = true;
     } else if (frame->hd.type == NGHTTP2_GOAWAY) {
-        client_link_sent_away(link, &frame->goaway);
+        client_link_on_goaway(link, &frame->goaway);
     } else if (frame->hd.type == NGHTTP2_HEADERS) {
         tell_headers(call_of(session, frame->hd.stream_id), frame);
     }

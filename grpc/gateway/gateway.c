@@ -564,13 +564,13 @@ bool gateway_handle(void *owner, struct http1_request *request)
 {
     struct gateway *gateway = owner;
     struct bytes path = request->path;
-    if (bytes_begins(path, bytes_str("/v3beta/"))) {
+    if (bytes_has_prefix(path, bytes_str("/v3beta/"))) {
         const char *text = arena_printf(&request->arena, "/v3/%.*s", (int)(path.len - 8), (const char *)path.data + 8);
         path = bytes_str(text);
     } else if (bytes_equal(path, bytes_str("/v3"))) {
         clean_path_send(request, "/v3/");
         return true;
-    } else if (!bytes_begins(path, bytes_str("/v3/"))) {
+    } else if (!bytes_has_prefix(path, bytes_str("/v3/"))) {
         return false;
     }
     if (request->common_name.len > 0 && gateway->by_certificate != NULL && gateway->by_certificate(gateway->owner)) {
@@ -581,7 +581,7 @@ bool gateway_handle(void *owner, struct http1_request *request)
     const struct gateway_route *found = gateway_find(path);
     if (found == NULL) {
         respond_error(request, 404, GRPC_NOT_FOUND, "Not Found");
-    } else if (gateway_socket_asked(request)) {
+    } else if (gateway_socket_requested(request)) {
         start_socket(gateway, request, found);
     } else if (!http1_method_is(request, "POST")) {
         respond_error(request, 501, GRPC_UNIMPLEMENTED, "Method Not Allowed");

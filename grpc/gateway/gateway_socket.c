@@ -3,7 +3,7 @@
 
 #include "base/net/http/http1_parse.h"
 
-bool gateway_socket_asked(const struct http1_request *request)
+bool gateway_socket_requested(const struct http1_request *request)
 {
     return http1_method_is(request, "GET") && http1_same_text(http1_header(request, "upgrade"), "websocket");
 }

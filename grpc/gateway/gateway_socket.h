@@ -7,7 +7,7 @@
 #include "base/net/http/websocket.h"
 
 /* Does this request ask for one? */
-bool gateway_socket_asked(const struct http1_request *request);
+bool gateway_socket_requested(const struct http1_request *request);
 /* Begins it. False: the request is not as it must be, and was refused. */
 bool gateway_socket_accept(struct http1_request *request);
 /* Browsers can't set headers, so that a token comes as a subprotocol: "Bearer, TOKEN". data NULL = none. */

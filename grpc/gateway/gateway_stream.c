@@ -38,7 +38,7 @@ static void finish(struct gateway_stream *s)
 
 static void go_on(struct gateway_stream *s)
 {
-    loop_flush_ask(s->loop, &s->slice);
+    loop_flush_schedule(s->loop, &s->slice);
     loop_again(s->loop);
 }
 

@@ -59,7 +59,7 @@ static bool cors(struct pages *pages, struct http1_request *request)
         http1_respond_text(request, 200, NULL, "");
         return true;
     }
-    if (!all && origin.data != NULL && gateway_socket_asked(request) &&
+    if (!all && origin.data != NULL && gateway_socket_requested(request) &&
         !listed(pages->cors, pages->cors_count, origin)) { /* no browser keeps its answers from the page */
         http1_error(request, 403, "websocket connections from this origin are not allowed: add the origin to --cors");
         return true;
@@ -100,7 +100,7 @@ static void metrics(const struct pages *pages, struct http1_request *request)
     metrics_endpoint(pages->metrics, request, names_keys);
 }
 
-void pages_handle(void *owner, struct http1_request *request)
+void endpoints_handle(void *owner, struct http1_request *request)
 {
     struct pages *pages = owner;
     if (pages->port == PAGES_CLIENT && (cors(pages, request) || !host_allowed(pages, request))) {

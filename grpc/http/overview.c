@@ -191,7 +191,7 @@ static const char *room(struct paper *p, const Kedgepb__Vitals *said)
 static void print_members(struct paper *p, const Kedgepb__Overview *o)
 {
     static const char *const headings[] = {
-        "name", "role", "for", "behind", "sync ms (normal)", "write ms (normal)", "writes/s", "store", "version"};
+        "name", "role", "leader for", "lag", "sync ms (normal)", "write ms (normal)", "writes/s", "store", "version"};
     uint64_t leader = diagnosis_leader(members_of(&p->arena, o), o->n_members), newest = 0;
     for (size_t i = 0; i < o->n_members; i++) {
         const Kedgepb__Vitals *said = o->members[i]->said;
@@ -218,7 +218,7 @@ static void print_members(struct paper *p, const Kedgepb__Overview *o)
 
 static void print_stages(struct paper *p, const Kedgepb__Overview *o)
 {
-    static const char *const headings[] = {"stage", "half of them, ms", "99 of 100, ms"};
+    static const char *const headings[] = {"stage", "p50 ms", "p99 ms"};
     begin_table(p, headings, 3);
     for (size_t i = 0; i < o->n_stages; i++) {
         const char **cells = row(p);
@@ -231,7 +231,7 @@ static void print_stages(struct paper *p, const Kedgepb__Overview *o)
 
 static void print_groups(struct paper *p, const Kedgepb__Overview *o)
 {
-    static const char *const headings[] = {"keys that begin with", "keys", "bytes", "written since the start", "read"};
+    static const char *const headings[] = {"prefix", "keys", "bytes", "writes since start", "reads"};
     begin_table(p, headings, 5);
     for (size_t i = 0; i < o->n_groups; i++) {
         const char **cells = row(p);
@@ -246,7 +246,7 @@ static void print_groups(struct paper *p, const Kedgepb__Overview *o)
 
 static void print_clients(struct paper *p, const Kedgepb__Overview *o)
 {
-    static const char *const headings[] = {"client", "certificate", "calls/s", "answers/s", "open streams"};
+    static const char *const headings[] = {"client", "certificate", "calls/s", "sent/s", "open streams"};
     begin_table(p, headings, 5);
     for (size_t i = 0; i < o->n_clients; i++) {
         const char **cells = row(p);
@@ -261,7 +261,7 @@ static void print_clients(struct paper *p, const Kedgepb__Overview *o)
 
 static void print_watches(struct paper *p, const Kedgepb__Overview *o)
 {
-    static const char *const headings[] = {"client", "watchers", "behind", "waits for it", "one of them watches"};
+    static const char *const headings[] = {"client", "watchers", "behind", "queued", "example key"};
     begin_table(p, headings, 5);
     for (size_t i = 0; i < o->n_watches; i++) {
         const char **cells = row(p);
@@ -295,7 +295,7 @@ static const Kedgepb__Event *newest_event(const Kedgepb__Overview *o, size_t *at
 
 static void print_events(struct paper *p, const Kedgepb__Overview *o)
 {
-    static const char *const headings[] = {"time", "seen by", "what happened"};
+    static const char *const headings[] = {"time", "seen by", "event"};
     size_t *at = arena_zalloc(&p->arena, (o->n_members + 1) * sizeof *at);
     const Kedgepb__Event *event;
     const char *whose = "";

@@ -222,7 +222,7 @@ static bool redirect(const struct page *page, struct http1_request *request)
 static bool matches(const struct page *page, struct bytes path)
 {
     const struct bytes own = bytes_str(page->path);
-    return own.data[own.len - 1] == '/' ? bytes_begins(path, own) : bytes_equal(path, own);
+    return own.data[own.len - 1] == '/' ? bytes_has_prefix(path, own) : bytes_equal(path, own);
 }
 
 bool peer_endpoints_handle(struct core *core, struct http1_request *request)

@@ -36,7 +36,7 @@ static void tell_clients(struct status_page *page)
 {
     Kedgepb__Overview *overview = page->overview;
     Kedgepb__ActivityResponse activity = KEDGEPB__ACTIVITY_RESPONSE__INIT;
-    activity_tell(page->services, &page->arena, MOST_ROWS, &activity);
+    activity_report(page->services, &page->arena, MOST_ROWS, &activity);
     overview->clients = activity.clients;
     overview->n_clients = activity.n_clients;
     overview->watches = activity.watches;
@@ -260,7 +260,7 @@ bool status_page(struct status_page *page, struct http1_request *request)
     return true;
 }
 
-bool status_peer_page(struct status_page *page, struct http1_request *request)
+bool status_peer_endpoint(struct status_page *page, struct http1_request *request)
 {
     if (!bytes_equal(request->path, bytes_str(PEER_PATH))) {
         return false;
@@ -283,7 +283,7 @@ static void second(struct loop_timer *timer)
         page->overview = NULL;
     }
     if (page->vitals.count % SECONDS_A_LOOK == 0) {
-        server_look_at_clients(page->server);
+        server_sample_clients(page->server);
     }
     loop_timer_set(page->services->loop, timer, loop_now_ms(page->services->loop) + 1000);
 }

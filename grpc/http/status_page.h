@@ -40,6 +40,6 @@ void status_page_stop(struct status_page *page); /* before services_close */
 /* False if the path is another one. */
 bool status_page(struct status_page *page, struct http1_request *request);
 /* The same on the peer port, where other members ask how this one is. */
-bool status_peer_page(struct status_page *page, struct http1_request *request);
+bool status_peer_endpoint(struct status_page *page, struct http1_request *request);
 
 #endif

@@ -67,7 +67,7 @@ static void send_piece(struct loop_flush *step)
     http1_stream_write(request, bytes_of(rest.data, rest.len < PIECE ? rest.len : PIECE));
     making->sent += PIECE;
     if (rest.len > PIECE) {
-        loop_flush_ask(request->loop, step);
+        loop_flush_schedule(request->loop, step);
     } else {
         making_free(making);
         http1_stream_end(request);
@@ -78,7 +78,7 @@ static void send_page(struct making *making)
 {
     http1_stream_begin(making->request, 200, CONTENT_TYPE);
     loop_flush_init(&making->step, send_piece);
-    loop_flush_ask(making->request->loop, &making->step);
+    loop_flush_schedule(making->request->loop, &making->step);
 }
 
 static void pack(struct loop_work *work)
@@ -135,7 +135,7 @@ static void print_next(struct loop_flush *step)
         source->print(source, &making->text);
     }
     making->next = making->next->next;
-    loop_flush_ask(making->request->loop, step);
+    loop_flush_schedule(making->request->loop, step);
 }
 
 void metrics_endpoint(struct metrics_endpoint *page, struct http1_request *request, bool names_keys)
@@ -146,5 +146,5 @@ void metrics_endpoint(struct metrics_endpoint *page, struct http1_request *reque
     request->state = making;
     request->on_abort = lost;
     loop_flush_init(&making->step, print_next);
-    loop_flush_ask(request->loop, &making->step);
+    loop_flush_schedule(request->loop, &making->step);
 }

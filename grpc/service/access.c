@@ -113,7 +113,7 @@ const char *access_token_text(struct call *call)
 /* The gateway's calls are not made by whoever the certificate names (access_by_certificate). data NULL: nobody. */
 static struct bytes certificate_name(const struct services *services, const struct call *call)
 {
-    bool counts = services->certificates_name_users && call_metadata(call, "grpcgateway-accept").data == NULL;
+    bool counts = services->client_cert_auth_users && call_metadata(call, "grpcgateway-accept").data == NULL;
     return counts ? call->common_name : (struct bytes){0};
 }
 
@@ -189,7 +189,7 @@ int access_who(struct services *services, struct call *call, struct auth_who *wh
 bool access_by_certificate(void *owner)
 {
     const struct services *services = owner;
-    return services->certificates_name_users && users(services)->enabled;
+    return services->client_cert_auth_users && users(services)->enabled;
 }
 
 int access_user(struct services *services, struct call *call, struct auth_who *who)
@@ -339,8 +339,8 @@ static bool token_is_ahead(const struct services *services, const struct call *c
 /* What this member has caught up with once stays behind it. */
 static bool ahead(struct services *services, const struct call *call)
 {
-    bool is = (call->alike == 0 || call->alike != services->caught_up_alike) && token_is_ahead(services, call);
-    services->caught_up_alike = is ? 0 : call->alike;
+    bool is = (call->alike == 0 || call->alike != services->caught_up_client_id) && token_is_ahead(services, call);
+    services->caught_up_client_id = is ? 0 : call->alike;
     return is;
 }
 

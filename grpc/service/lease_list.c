@@ -191,8 +191,8 @@ static int judge(struct lease_answer *a, size_t budget)
             return KV_MORE;
         }
         budget--;
-        int error = lease_ask_keys(kv_leases(core_kv(a->services->core)), leases[a->judged].id, &a->keys_left, may_read,
-                                   a, &budget);
+        int error = lease_authorize_keys(kv_leases(core_kv(a->services->core)), leases[a->judged].id, &a->keys_left,
+                                         may_read, a, &budget);
         if (error != 0) {
             return error;
         }

@@ -18,7 +18,7 @@ static void slice(struct service_task *task)
 {
     struct lease_permit *permit = container_of(task, struct lease_permit, task);
     size_t budget = KEYS_AT_ONCE;
-    int error = lease_ask_keys(kv_leases(store(permit)), permit->id, &permit->left, may, permit, &budget);
+    int error = lease_authorize_keys(kv_leases(store(permit)), permit->id, &permit->left, may, permit, &budget);
     if (error != KV_MORE) {
         service_task_remove(task);
         permit->done(permit, error);
@@ -39,8 +39,8 @@ static void caught_up(struct core_request *barrier, int error, ProtobufCMessage 
     service_task_add(permit->services, &permit->task);
 }
 
-void lease_permit_ask(struct lease_permit *permit, struct services *services, struct call *call, int64_t id,
-                      enum auth_right right)
+void lease_permit_check(struct lease_permit *permit, struct services *services, struct call *call, int64_t id,
+                        enum auth_right right)
 {
     permit->services = services;
     permit->call = call;

@@ -21,8 +21,8 @@ struct lease_permit {
 };
 
 /* done comes now if there is nothing to ask, else later. */
-void lease_permit_ask(struct lease_permit *permit, struct services *services, struct call *call, int64_t id,
-                      enum auth_right right);
+void lease_permit_check(struct lease_permit *permit, struct services *services, struct call *call, int64_t id,
+                        enum auth_right right);
 /* done does not come. No effect if it is not asked, or done. */
 void lease_permit_cancel(struct lease_permit *permit);
 

@@ -16,20 +16,20 @@ static ProtobufCBinaryData binary(struct bytes b)
     return (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)b.data, .len = b.len};
 }
 
-void lock_queue_clear(struct lock_queue *c)
+void lock_queue_clear(struct lock_queue *queue)
 {
-    arena_reset(&c->scratch);
+    arena_reset(&queue->scratch);
 }
 
-struct bytes lock_queue_prefix_end(struct lock_queue *c)
+struct bytes lock_queue_prefix_end(struct lock_queue *queue)
 {
-    return arena_prefix_end(&c->scratch, c->prefix);
+    return arena_prefix_end(&queue->scratch, queue->prefix);
 }
 
-static Etcdserverpb__RequestOp *range_op(struct lock_queue *c, struct bytes key, struct bytes end)
+static Etcdserverpb__RequestOp *range_op(struct lock_queue *queue, struct bytes key, struct bytes end)
 {
-    Etcdserverpb__RequestOp *op = arena_alloc(&c->scratch, sizeof *op);
-    Etcdserverpb__RangeRequest *range = arena_alloc(&c->scratch, sizeof *range);
+    Etcdserverpb__RequestOp *op = arena_alloc(&queue->scratch, sizeof *op);
+    Etcdserverpb__RangeRequest *range = arena_alloc(&queue->scratch, sizeof *range);
     etcdserverpb__request_op__init(op);
     etcdserverpb__range_request__init(range);
     range->key = binary(key);
@@ -39,14 +39,14 @@ static Etcdserverpb__RequestOp *range_op(struct lock_queue *c, struct bytes key,
     return op;
 }
 
-Etcdserverpb__RequestOp *lock_queue_get(struct lock_queue *c, struct bytes key)
+Etcdserverpb__RequestOp *lock_queue_get(struct lock_queue *queue, struct bytes key)
 {
-    return range_op(c, key, (struct bytes){0});
+    return range_op(queue, key, (struct bytes){0});
 }
 
-Etcdserverpb__RequestOp *lock_queue_oldest(struct lock_queue *c)
+Etcdserverpb__RequestOp *lock_queue_oldest(struct lock_queue *queue)
 {
-    Etcdserverpb__RequestOp *op = range_op(c, c->prefix, lock_queue_prefix_end(c));
+    Etcdserverpb__RequestOp *op = range_op(queue, queue->prefix, lock_queue_prefix_end(queue));
     op->request_range->limit = 1;
     op->request_range->sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__CREATE;
     op->request_range->sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND;
@@ -54,32 +54,32 @@ Etcdserverpb__RequestOp *lock_queue_oldest(struct lock_queue *c)
 }
 
 /* Whom the own key stands behind. */
-static Etcdserverpb__RequestOp *predecessor(struct lock_queue *c)
+static Etcdserverpb__RequestOp *predecessor(struct lock_queue *queue)
 {
-    Etcdserverpb__RequestOp *op = lock_queue_oldest(c);
+    Etcdserverpb__RequestOp *op = lock_queue_oldest(queue);
     op->request_range->sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
-    op->request_range->max_create_revision = c->revision - 1;
+    op->request_range->max_create_revision = queue->revision - 1;
     return op;
 }
 
-Etcdserverpb__RequestOp *lock_queue_put(struct lock_queue *c, struct bytes key, struct bytes value)
+Etcdserverpb__RequestOp *lock_queue_put(struct lock_queue *queue, struct bytes key, struct bytes value)
 {
-    Etcdserverpb__RequestOp *op = arena_alloc(&c->scratch, sizeof *op);
-    Etcdserverpb__PutRequest *put = arena_alloc(&c->scratch, sizeof *put);
+    Etcdserverpb__RequestOp *op = arena_alloc(&queue->scratch, sizeof *op);
+    Etcdserverpb__PutRequest *put = arena_alloc(&queue->scratch, sizeof *put);
     etcdserverpb__request_op__init(op);
     etcdserverpb__put_request__init(put);
     put->key = binary(key);
     put->value = binary(value);
-    put->lease = c->lease;
+    put->lease = queue->lease;
     op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
     op->request_put = put;
     return op;
 }
 
-Etcdserverpb__RequestOp *lock_queue_delete_op(struct lock_queue *c, struct bytes key)
+Etcdserverpb__RequestOp *lock_queue_delete_op(struct lock_queue *queue, struct bytes key)
 {
-    Etcdserverpb__RequestOp *op = arena_alloc(&c->scratch, sizeof *op);
-    Etcdserverpb__DeleteRangeRequest *del = arena_alloc(&c->scratch, sizeof *del);
+    Etcdserverpb__RequestOp *op = arena_alloc(&queue->scratch, sizeof *op);
+    Etcdserverpb__DeleteRangeRequest *del = arena_alloc(&queue->scratch, sizeof *del);
     etcdserverpb__request_op__init(op);
     etcdserverpb__delete_range_request__init(del);
     del->key = binary(key);
@@ -88,9 +88,9 @@ Etcdserverpb__RequestOp *lock_queue_delete_op(struct lock_queue *c, struct bytes
     return op;
 }
 
-Etcdserverpb__Compare *lock_queue_created_at(struct lock_queue *c, struct bytes key, int64_t revision)
+Etcdserverpb__Compare *lock_queue_created_at(struct lock_queue *queue, struct bytes key, int64_t revision)
 {
-    Etcdserverpb__Compare *compare = arena_alloc(&c->scratch, sizeof *compare);
+    Etcdserverpb__Compare *compare = arena_alloc(&queue->scratch, sizeof *compare);
     etcdserverpb__compare__init(compare);
     compare->result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL;
     compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
@@ -133,20 +133,20 @@ static void withdrawn(struct core_request *request, int error, ProtobufCMessage 
 }
 
 /* It goes if it is still the one that was made here. Nobody waits for the answer. */
-static void withdraw(struct lock_queue *c)
+static void withdraw(struct lock_queue *queue)
 {
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
     Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
-    Etcdserverpb__Compare *compare = lock_queue_created_at(c, c->key, c->revision);
-    Etcdserverpb__RequestOp *op = lock_queue_delete_op(c, c->key);
+    Etcdserverpb__Compare *compare = lock_queue_created_at(queue, queue->key, queue->revision);
+    Etcdserverpb__RequestOp *op = lock_queue_delete_op(queue, queue->key);
     txn.n_compare = txn.n_success = 1;
     txn.compare = &compare;
     txn.success = &op;
     internal.txn = &txn;
     struct core_request *request = mem_zalloc(sizeof *request);
     request->done = withdrawn;
-    request->who = access_known(c->services, c->call);
-    if (core_propose(c->services->core, request, &internal) != 0) {
+    request->who = access_known(queue->services, queue->call);
+    if (core_propose(queue->services->core, request, &internal) != 0) {
         free(request);
     }
 }
@@ -154,223 +154,223 @@ static void withdraw(struct lock_queue *c)
 /* --- the end ------------------------------------------------------------------------------------------------------ */
 
 /* What the contest holds; what it was in is given back in *scratch. */
-static void release(struct lock_queue *c, struct arena *scratch)
+static void release(struct lock_queue *queue, struct arena *scratch)
 {
-    list_remove(&c->node);
-    local_watch_close(&c->watch);
-    *scratch = c->scratch;
-    c->scratch = (struct arena){0};
+    list_remove(&queue->node);
+    local_watch_close(&queue->watch);
+    *scratch = queue->scratch;
+    queue->scratch = (struct arena){0};
 }
 
-void lock_queue_reply(struct lock_queue *c, const ProtobufCMessage *message)
+void lock_queue_reply(struct lock_queue *queue, const ProtobufCMessage *message)
 {
     struct arena scratch;
-    release(c, &scratch);
-    call_reply(c->call, message);
+    release(queue, &scratch);
+    call_reply(queue->call, message);
     arena_free(&scratch);
 }
 
-static void fail(struct lock_queue *c, enum grpc_code code, const char *text)
+static void fail(struct lock_queue *queue, enum grpc_code code, const char *text)
 {
     struct arena scratch;
-    if (c->placed) {
-        withdraw(c);
+    if (queue->placed) {
+        withdraw(queue);
     }
-    release(c, &scratch);
-    call_finish(c->call, code, text);
+    release(queue, &scratch);
+    call_finish(queue->call, code, text);
     arena_free(&scratch);
 }
 
-void lock_queue_fail_text(struct lock_queue *c, const char *text)
+void lock_queue_fail_text(struct lock_queue *queue, const char *text)
 {
-    fail(c, GRPC_UNKNOWN, text);
+    fail(queue, GRPC_UNKNOWN, text);
 }
 
-void lock_queue_fail(struct lock_queue *c, int error)
+void lock_queue_fail(struct lock_queue *queue, int error)
 {
-    lock_queue_fail_text(c, error_text(error));
+    lock_queue_fail_text(queue, error_text(error));
 }
 
 static void cancelled(struct call *call, int reason)
 {
     (void)reason;
-    struct lock_queue *c = call->state;
+    struct lock_queue *queue = call->state;
     struct arena scratch;
-    core_cancel(c->services->core, &c->write);
-    core_txn_read_cancel(&c->read);
-    if (c->placed) {
-        withdraw(c);
+    core_cancel(queue->services->core, &queue->write);
+    core_txn_read_cancel(&queue->read);
+    if (queue->placed) {
+        withdraw(queue);
     }
-    release(c, &scratch);
+    release(queue, &scratch);
     arena_free(&scratch);
 }
 
 static void writable(struct call *call)
 {
-    struct lock_queue *c = call->state;
-    if (c->on_writable != NULL) {
-        c->on_writable(call);
+    struct lock_queue *queue = call->state;
+    if (queue->on_writable != NULL) {
+        queue->on_writable(call);
     }
 }
 
 struct lock_queue *lock_queue_new(struct services *services, struct call *call, ProtobufCBinaryData name)
 {
     static const struct call_handler handler = {.on_writable = writable, .on_cancel = cancelled};
-    struct lock_queue *c = arena_zalloc(&call->arena, sizeof *c);
+    struct lock_queue *queue = arena_zalloc(&call->arena, sizeof *queue);
     uint8_t *prefix = arena_alloc(&call->arena, name.len + 1);
     if (name.len > 0) {
         memcpy(prefix, name.data, name.len);
     }
     prefix[name.len] = '/';
-    c->call = call;
-    c->services = services;
-    c->prefix = bytes_of(prefix, name.len + 1);
-    list_push_back(&services->lock_queues, &c->node);
-    call->state = c;
+    queue->call = call;
+    queue->services = services;
+    queue->prefix = bytes_of(prefix, name.len + 1);
+    list_push_back(&services->lock_queues, &queue->node);
+    call->state = queue;
     call->handler = &handler;
-    return c;
+    return queue;
 }
 
 /* --- steps -------------------------------------------------------------------------------------------------------- */
 
 static void written(struct core_request *request, int error, ProtobufCMessage *response)
 {
-    struct lock_queue *c = request->owner;
+    struct lock_queue *queue = request->owner;
     if (error != 0) {
-        lock_queue_fail(c, error);
+        lock_queue_fail(queue, error);
     } else {
-        c->then(c, response);
+        queue->then(queue, response);
     }
 }
 
 static int who_asks(void *owner, struct auth_who *who)
 {
-    struct lock_queue *c = owner;
-    return access_who(c->services, c->call, who);
+    struct lock_queue *queue = owner;
+    return access_who(queue->services, queue->call, who);
 }
 
-static void propose(struct lock_queue *c, Etcdserverpb__InternalRaftRequest *internal, lock_queue_step *then)
+static void propose(struct lock_queue *queue, Etcdserverpb__InternalRaftRequest *internal, lock_queue_step *then)
 {
-    c->then = then;
-    c->write = (struct core_request){.done = written, .owner = c};
-    int error = who_asks(c, &c->write.who);
-    error = error != 0 ? error : core_propose(c->services->core, &c->write, internal);
+    queue->then = then;
+    queue->write = (struct core_request){.done = written, .owner = queue};
+    int error = who_asks(queue, &queue->write.who);
+    error = error != 0 ? error : core_propose(queue->services->core, &queue->write, internal);
     if (error != 0) {
-        lock_queue_fail(c, error);
+        lock_queue_fail(queue, error);
     }
 }
 
-void lock_queue_txn(struct lock_queue *c, const Etcdserverpb__TxnRequest *request, lock_queue_step *then)
+void lock_queue_txn(struct lock_queue *queue, const Etcdserverpb__TxnRequest *request, lock_queue_step *then)
 {
     Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
-    int error = kv_check_txn(request, c->services->max_txn_ops);
+    int error = kv_check_txn(request, queue->services->max_txn_ops);
     internal.txn = (Etcdserverpb__TxnRequest *)(uintptr_t)request;
     if (error != 0) {
-        lock_queue_fail(c, error);
+        lock_queue_fail(queue, error);
     } else {
-        propose(c, &internal, then);
+        propose(queue, &internal, then);
     }
 }
 
-void lock_queue_delete(struct lock_queue *c, const Etcdserverpb__DeleteRangeRequest *request, lock_queue_step *then)
+void lock_queue_delete(struct lock_queue *queue, const Etcdserverpb__DeleteRangeRequest *request, lock_queue_step *then)
 {
     Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     int error = kv_check_delete_range(request);
     internal.delete_range = (Etcdserverpb__DeleteRangeRequest *)(uintptr_t)request;
     if (error != 0) {
-        lock_queue_fail(c, error);
+        lock_queue_fail(queue, error);
     } else {
-        propose(c, &internal, then);
+        propose(queue, &internal, then);
     }
 }
 
 static void was_read(struct core_txn_read *read, int error, Etcdserverpb__TxnResponse *response)
 {
-    struct lock_queue *c = read->owner;
+    struct lock_queue *queue = read->owner;
     if (error != 0) {
-        lock_queue_fail(c, error);
+        lock_queue_fail(queue, error);
     } else {
-        c->then(c, &response->base);
+        queue->then(queue, &response->base);
     }
 }
 
-void lock_queue_read(struct lock_queue *c, Etcdserverpb__RequestOp *range, lock_queue_step *then)
+void lock_queue_read(struct lock_queue *queue, Etcdserverpb__RequestOp *range, lock_queue_step *then)
 {
-    Etcdserverpb__TxnRequest *txn = arena_alloc(&c->scratch, sizeof *txn);
+    Etcdserverpb__TxnRequest *txn = arena_alloc(&queue->scratch, sizeof *txn);
     etcdserverpb__txn_request__init(txn);
-    txn->success = arena_alloc(&c->scratch, sizeof *txn->success);
+    txn->success = arena_alloc(&queue->scratch, sizeof *txn->success);
     txn->success[0] = range;
     txn->n_success = 1;
-    c->then = then;
-    c->read = (struct core_txn_read){.done = was_read, .who = who_asks, .owner = c};
-    int error = core_txn_read(c->services->core, &c->read, txn, &c->scratch);
+    queue->then = then;
+    queue->read = (struct core_txn_read){.done = was_read, .who = who_asks, .owner = queue};
+    int error = core_txn_read(queue->services->core, &queue->read, txn, &queue->scratch);
     if (error != 0) {
-        lock_queue_fail(c, error);
+        lock_queue_fail(queue, error);
     }
 }
 
 /* --- the contender ------------------------------------------------------------------------------------------------ */
 
-static void granted(struct lock_queue *c, const ProtobufCMessage *response)
+static void granted(struct lock_queue *queue, const ProtobufCMessage *response)
 {
     (void)response;
-    c->next(c);
+    queue->next(queue);
 }
 
-void lock_queue_session(struct lock_queue *c, int64_t lease, lock_queue_next *next)
+void lock_queue_session(struct lock_queue *queue, int64_t lease, lock_queue_next *next)
 {
     Etcdserverpb__LeaseGrantRequest grant = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
-    c->lease = lease;
+    queue->lease = lease;
     if (lease != 0) {
-        next(c);
+        next(queue);
         return;
     }
-    while (c->lease == 0) {
-        c->lease = (int64_t)(core_next_id(c->services->core) & INT64_MAX);
+    while (queue->lease == 0) {
+        queue->lease = (int64_t)(core_next_id(queue->services->core) & INT64_MAX);
     }
-    grant.id = c->lease;
+    grant.id = queue->lease;
     grant.ttl = SESSION_TTL_S;
     internal.lease_grant = &grant;
-    c->next = next;
-    propose(c, &internal, granted);
+    queue->next = next;
+    propose(queue, &internal, granted);
 }
 
 /* Go's %x of a signed number: a sign, and the digits of its absolute value. */
-void lock_queue_name_key(struct lock_queue *c)
+void lock_queue_name_key(struct lock_queue *queue)
 {
     char digits[32];
-    uint64_t number = c->lease < 0 ? -(uint64_t)c->lease : (uint64_t)c->lease;
-    int len = snprintf(digits, sizeof digits, "%s%" PRIx64, c->lease < 0 ? "-" : "", number);
-    uint8_t *key = arena_alloc(&c->call->arena, c->prefix.len + (size_t)len);
-    memcpy(key, c->prefix.data, c->prefix.len);
-    memcpy(key + c->prefix.len, digits, (size_t)len);
-    c->key = bytes_of(key, c->prefix.len + (size_t)len);
+    uint64_t number = queue->lease < 0 ? -(uint64_t)queue->lease : (uint64_t)queue->lease;
+    int len = snprintf(digits, sizeof digits, "%s%" PRIx64, queue->lease < 0 ? "-" : "", number);
+    uint8_t *key = arena_alloc(&queue->call->arena, queue->prefix.len + (size_t)len);
+    memcpy(key, queue->prefix.data, queue->prefix.len);
+    memcpy(key + queue->prefix.len, digits, (size_t)len);
+    queue->key = bytes_of(key, queue->prefix.len + (size_t)len);
 }
 
 /* --- the wait ----------------------------------------------------------------------------------------------------- */
 
-bool lock_queue_may_see(const struct lock_queue *c, struct bytes key, struct bytes range_end)
+bool lock_queue_may_see(const struct lock_queue *queue, struct bytes key, struct bytes range_end)
 {
-    const struct auth_who who = access_known(c->services, c->call);
-    return auth_permit(kv_auth(core_kv(c->services->core)), &who, AUTH_READ, key, range_end) == 0;
+    const struct auth_who who = access_known(queue->services, queue->call);
+    return auth_permit(kv_auth(core_kv(queue->services->core)), &who, AUTH_READ, key, range_end) == 0;
 }
 
-void lock_queue_watch(struct lock_queue *c, const struct watch_request *request,
+void lock_queue_watch(struct lock_queue *queue, const struct watch_request *request,
                       void (*on_response)(struct local_watch *, const Etcdserverpb__WatchResponse *))
 {
-    if (c->services->stopping) {
-        fail(c, error_code(ERR_STOPPED), error_text(ERR_STOPPED));
+    if (queue->services->stopping) {
+        fail(queue, error_code(ERR_STOPPED), error_text(ERR_STOPPED));
         return;
     }
-    if (!lock_queue_may_see(c, request->key, request->range_end)) {
-        lock_queue_fail(c, ERR_PERMISSION_DENIED);
+    if (!lock_queue_may_see(queue, request->key, request->range_end)) {
+        lock_queue_fail(queue, ERR_PERMISSION_DENIED);
         return;
     }
-    c->watch.on_response = on_response;
-    call_wait(c->call);
-    local_watch_open(&c->watch, c->services, request);
-    local_watch_hold(&c->watch, c->call->route->kind != CALL_UNARY && !call_writable(c->call));
+    queue->watch.on_response = on_response;
+    call_wait(queue->call);
+    local_watch_open(&queue->watch, queue->services, request);
+    local_watch_hold(&queue->watch, queue->call->route->kind != CALL_UNARY && !call_writable(queue->call));
 }
 
 void lock_queue_stop_all(struct services *services)
@@ -379,38 +379,38 @@ void lock_queue_stop_all(struct services *services)
     list_init(&all);
     list_splice(&all, &services->lock_queues);
     while ((node = list_pop_front(&all)) != NULL) {
-        struct lock_queue *c = container_of(node, struct lock_queue, node);
+        struct lock_queue *queue = container_of(node, struct lock_queue, node);
         list_push_back(&services->lock_queues, node);
-        if (c->watch.stream != NULL) {
-            fail(c, error_code(ERR_STOPPED), error_text(ERR_STOPPED));
+        if (queue->watch.stream != NULL) {
+            fail(queue, error_code(ERR_STOPPED), error_text(ERR_STOPPED));
         }
     }
 }
 
-static void looked(struct lock_queue *c, const ProtobufCMessage *response);
+static void looked(struct lock_queue *queue, const ProtobufCMessage *response);
 
-static void look(struct lock_queue *c)
+static void look(struct lock_queue *queue)
 {
-    lock_queue_clear(c);
-    lock_queue_read(c, predecessor(c), looked);
+    lock_queue_clear(queue);
+    lock_queue_read(queue, predecessor(queue), looked);
 }
 
 /* Whatever it is: something has changed, and is looked at anew. */
 static void woken(struct local_watch *watch, const Etcdserverpb__WatchResponse *response)
 {
-    struct lock_queue *c = container_of(watch, struct lock_queue, watch);
+    struct lock_queue *queue = container_of(watch, struct lock_queue, watch);
     if (response->n_events > 0 || response->canceled) {
         local_watch_close(watch);
-        look(c);
+        look(queue);
     }
 }
 
-static void looked(struct lock_queue *c, const ProtobufCMessage *response)
+static void looked(struct lock_queue *queue, const ProtobufCMessage *response)
 {
     const Mvccpb__KeyValue *before = lock_queue_found(response, 0);
     if (before == NULL) {
-        c->placed = false;
-        c->next(c);
+        queue->placed = false;
+        queue->next(queue);
         return;
     }
     const struct watch_request request = {
@@ -418,12 +418,12 @@ static void looked(struct lock_queue *c, const ProtobufCMessage *response)
         .start_revision = lock_queue_header(response)->revision + 1,
         .no_put = true,
     };
-    lock_queue_watch(c, &request, woken);
+    lock_queue_watch(queue, &request, woken);
 }
 
-void lock_queue_wait(struct lock_queue *c, lock_queue_next *next)
+void lock_queue_wait(struct lock_queue *queue, lock_queue_next *next)
 {
-    c->next = next;
-    c->placed = true;
-    look(c);
+    queue->next = next;
+    queue->placed = true;
+    look(queue);
 }

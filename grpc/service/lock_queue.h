@@ -17,9 +17,9 @@
 struct lock_queue;
 
 /* The next step. response: to what was asked for (of txns and reads a TxnResponse), valid until it returns. */
-typedef void lock_queue_step(struct lock_queue *lock_queue, const ProtobufCMessage *response);
+typedef void lock_queue_step(struct lock_queue *queue, const ProtobufCMessage *response);
 /* The next step of those that bring nothing. */
-typedef void lock_queue_next(struct lock_queue *lock_queue);
+typedef void lock_queue_next(struct lock_queue *queue);
 
 struct lock_queue {
     struct call *call;
@@ -49,36 +49,36 @@ struct lock_queue {
 struct lock_queue *lock_queue_new(struct services *services, struct call *call, ProtobufCBinaryData name);
 
 /* The lease of the contender: 0 = one of 60 s is granted. */
-void lock_queue_session(struct lock_queue *lock_queue, int64_t lease, lock_queue_next *next);
+void lock_queue_session(struct lock_queue *queue, int64_t lease, lock_queue_next *next);
 /* The contender's key: prefix and lease in hexadecimal. */
-void lock_queue_name_key(struct lock_queue *lock_queue);
+void lock_queue_name_key(struct lock_queue *queue);
 
 /* The first two check the request as the KV service does. lock_queue_read: linearizable. */
-void lock_queue_txn(struct lock_queue *lock_queue, const Etcdserverpb__TxnRequest *request, lock_queue_step *then);
-void lock_queue_delete(struct lock_queue *lock_queue, const Etcdserverpb__DeleteRangeRequest *request,
+void lock_queue_txn(struct lock_queue *queue, const Etcdserverpb__TxnRequest *request, lock_queue_step *then);
+void lock_queue_delete(struct lock_queue *queue, const Etcdserverpb__DeleteRangeRequest *request,
                        lock_queue_step *then);
-void lock_queue_read(struct lock_queue *lock_queue, Etcdserverpb__RequestOp *range, lock_queue_step *then);
+void lock_queue_read(struct lock_queue *queue, Etcdserverpb__RequestOp *range, lock_queue_step *then);
 
 /* Watches: an open-ended wait. Closed by the contest's end. */
-void lock_queue_watch(struct lock_queue *lock_queue, const struct watch_request *request,
+void lock_queue_watch(struct lock_queue *queue, const struct watch_request *request,
                       void (*on_response)(struct local_watch *, const Etcdserverpb__WatchResponse *));
 /* Permissions may be revoked while it watches: may the caller see this, still? */
-bool lock_queue_may_see(const struct lock_queue *lock_queue, struct bytes key, struct bytes range_end);
+bool lock_queue_may_see(const struct lock_queue *queue, struct bytes key, struct bytes range_end);
 /* All that watch end with ERR_STOPPED, and those that would begin to. */
 void lock_queue_stop_all(struct services *services);
 
 /* Until no key with the prefix is older than the own one, of that revision. */
-void lock_queue_wait(struct lock_queue *lock_queue, lock_queue_next *next);
+void lock_queue_wait(struct lock_queue *queue, lock_queue_next *next);
 
 /* Pieces of txns, in the contest's scratch arena, which lock_queue_wait and lock_queue_clear empty. lock_queue_oldest: a range
  * that finds the oldest key with the prefix. */
-void lock_queue_clear(struct lock_queue *lock_queue);
-struct bytes lock_queue_prefix_end(struct lock_queue *lock_queue); /* the first key behind all that have the prefix */
-Etcdserverpb__RequestOp *lock_queue_oldest(struct lock_queue *lock_queue);
-Etcdserverpb__Compare *lock_queue_created_at(struct lock_queue *lock_queue, struct bytes key, int64_t revision);
-Etcdserverpb__RequestOp *lock_queue_put(struct lock_queue *lock_queue, struct bytes key, struct bytes value);
-Etcdserverpb__RequestOp *lock_queue_get(struct lock_queue *lock_queue, struct bytes key);
-Etcdserverpb__RequestOp *lock_queue_delete_op(struct lock_queue *lock_queue, struct bytes key);
+void lock_queue_clear(struct lock_queue *queue);
+struct bytes lock_queue_prefix_end(struct lock_queue *queue); /* the first key behind all that have the prefix */
+Etcdserverpb__RequestOp *lock_queue_oldest(struct lock_queue *queue);
+Etcdserverpb__Compare *lock_queue_created_at(struct lock_queue *queue, struct bytes key, int64_t revision);
+Etcdserverpb__RequestOp *lock_queue_put(struct lock_queue *queue, struct bytes key, struct bytes value);
+Etcdserverpb__RequestOp *lock_queue_get(struct lock_queue *queue, struct bytes key);
+Etcdserverpb__RequestOp *lock_queue_delete_op(struct lock_queue *queue, struct bytes key);
 
 /* The pair that the n-th operation of a txn found; NULL if it found none. */
 const Mvccpb__KeyValue *lock_queue_found(const ProtobufCMessage *message, size_t n);
@@ -86,8 +86,8 @@ bool lock_queue_succeeded(const ProtobufCMessage *response);
 Etcdserverpb__ResponseHeader *lock_queue_header(const ProtobufCMessage *response); /* of a txn */
 
 /* Ends the call, and the contest. */
-void lock_queue_reply(struct lock_queue *lock_queue, const ProtobufCMessage *message);
-void lock_queue_fail(struct lock_queue *lock_queue, int error);
-void lock_queue_fail_text(struct lock_queue *lock_queue, const char *text);
+void lock_queue_reply(struct lock_queue *queue, const ProtobufCMessage *message);
+void lock_queue_fail(struct lock_queue *queue, int error);
+void lock_queue_fail_text(struct lock_queue *queue, const char *text);
 
 #endif

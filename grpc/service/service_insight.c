@@ -62,7 +62,7 @@ static void activity(void *service, struct call *call, const ProtobufCMessage *r
     (void)request;
     core_header(services->core, &header, true);
     response.header = &header;
-    activity_tell(services, &call->arena, ACTIVITY_ROWS, &response);
+    activity_report(services, &call->arena, ACTIVITY_ROWS, &response);
     if (services->vitals != NULL) {
         const Kedgepb__Vitals *said = vitals_tell(services->vitals, &call->arena);
         response.member = said->name;

@@ -124,7 +124,7 @@ static void time_to_live_told(struct core_lease_call *lease, int error)
     if (error != 0 && error != ERR_LEASE_NOT_FOUND) {
         call_fail(ttl->call, error);
     } else if (lease->with_keys) {
-        lease_permit_ask(&ttl->permit, ttl->services, ttl->call, lease->id, AUTH_READ);
+        lease_permit_check(&ttl->permit, ttl->services, ttl->call, lease->id, AUTH_READ);
     } else {
         answer_time_to_live(&ttl->permit, 0);
     }
@@ -230,7 +230,7 @@ static void keepalive_message(struct call *call, const ProtobufCMessage *message
                                                 .arena = &call->message_arena};
     keepalive_wait(keepalive, true, keepalive->full);
     keepalive->permit = (struct lease_permit){.done = keepalive_permitted};
-    lease_permit_ask(&keepalive->permit, keepalive->services, call, keepalive->lease.id, AUTH_WRITE);
+    lease_permit_check(&keepalive->permit, keepalive->services, call, keepalive->lease.id, AUTH_WRITE);
 }
 
 static void keepalive_writable(struct call *call)

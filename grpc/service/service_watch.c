@@ -173,14 +173,14 @@ bool service_watch_run(struct services *services)
 }
 
 void service_watch_each(const struct services *services,
-                        void (*visit)(void *arg, const char *peer, const struct watch_stream_facts *facts), void *arg)
+                        void (*visit)(void *arg, const char *peer, const struct watch_stream_info *facts), void *arg)
 {
     const struct list *both[] = {&services->watches, &services->to_reauthorize};
     for (size_t i = 0; i < 2; i++) {
         list_each(node, both[i])
         {
             const struct watch_call *watch = container_of(node, struct watch_call, open);
-            const struct watch_stream_facts facts = watch_stream_facts(watch->stream);
+            const struct watch_stream_info facts = watch_stream_info(watch->stream);
             visit(arg, watch->call->peer, &facts);
         }
     }

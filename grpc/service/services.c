@@ -27,7 +27,7 @@ void services_observe(void *owner, const struct call *call, enum grpc_code code,
     struct services *services = owner;
     if (code == GRPC_OK && call->request != NULL && call->route->request == &etcdserverpb__range_request__descriptor) {
         const Etcdserverpb__RangeRequest *range = (const Etcdserverpb__RangeRequest *)call->request;
-        kv_answered(core_kv(services->core), bytes_of(range->key.data, range->key.len), sent_bytes);
+        kv_count_read(core_kv(services->core), bytes_of(range->key.data, range->key.len), sent_bytes);
     }
     client_counts_end(&services->counts, core_times(services->core), call, code);
     stages_observe(&services->stages, call);

@@ -19,12 +19,12 @@ struct vitals;
 struct services {
     struct core *core;
     struct loop *loop;
-    uint32_t max_txn_ops;         /* --max-txn-ops */
-    size_t max_request_bytes;     /* --max-request-bytes: RangeStream's chunks are steered to it */
-    uint32_t election_ms;         /* --election-timeout; 0 = 1000 */
-    unsigned bcrypt_cost;         /* --bcrypt-cost; 0 = PASSWORD_COST */
-    bool certificates_name_users; /* --client-cert-auth: without a token, the certificate names the user */
-    struct slow slow;             /* its limits: --warning-apply-duration, --warning-unary-request-duration */
+    uint32_t max_txn_ops;        /* --max-txn-ops */
+    size_t max_request_bytes;    /* --max-request-bytes: RangeStream's chunks are steered to it */
+    uint32_t election_ms;        /* --election-timeout; 0 = 1000 */
+    unsigned bcrypt_cost;        /* --bcrypt-cost; 0 = PASSWORD_COST */
+    bool client_cert_auth_users; /* --client-cert-auth: without a token, the certificate names the user */
+    struct slow slow;            /* its limits: --warning-apply-duration, --warning-unary-request-duration */
 
     struct trace trace;          /* zeroed: nothing is traced */
     struct client_counts counts; /* for the metrics */
@@ -36,7 +36,7 @@ struct services {
     struct stages stages; /* of writes */
     struct access_routes *guarded_routes;
     struct access_bearer bearer;
-    uint64_t caught_up_alike; /* call.alike of the last one whose token was not ahead of this member */
+    uint64_t caught_up_client_id; /* call.alike of the last one whose token was not ahead of this member */
     uint64_t auth_failure_logged_ms, auth_failures_unlogged; /* failures to authenticate */
     struct passwords *passwords;
     struct write_attribution *authors;
@@ -69,7 +69,7 @@ int services_check(const void *owner, const ProtobufCMessage *request);
 /* Is this range one that a learner does not answer (ERR_NOT_SUPPORTED_FOR_LEARNER)? */
 bool services_refuse_learner(struct services *services, const Etcdserverpb__RangeRequest *range);
 
-struct watch_stream_facts;
+struct watch_stream_info;
 /* The hub's ready callback (kv/watch/watch.h, watch_config.ready): passed on to who opened the stream. */
 struct watch_stream;
 void service_watch_ready(struct watch_stream *stream, void *stream_arg);
@@ -143,6 +143,6 @@ void service_health_run(struct services *services); /* reports changes of the se
 bool service_watch_run(struct services *services);  /* pulls for streams that have become ready */
 /* Visits every open watch stream and its call. */
 void service_watch_each(const struct services *services,
-                        void (*visit)(void *arg, const char *peer, const struct watch_stream_facts *facts), void *arg);
+                        void (*visit)(void *arg, const char *peer, const struct watch_stream_info *facts), void *arg);
 
 #endif

@@ -54,7 +54,7 @@ int auth_load(struct auth *auth, enum backend_table table, struct bytes key, str
 static struct bytes without_bearer(struct bytes token)
 {
     const struct bytes bearer = bytes_str("Bearer ");
-    return bytes_begins(token, bearer) ? bytes_skip(token, bearer.len) : token;
+    return bytes_has_prefix(token, bearer) ? bytes_skip(token, bearer.len) : token;
 }
 
 bool auth_has_token(const struct auth *auth, struct bytes token)

@@ -156,7 +156,7 @@ void backend_view_close(struct backend_read *r)
     backend_read_end(r);
 }
 
-bool backend_is_read(const struct backend *b)
+bool backend_has_readers(const struct backend *b)
 {
     return atomic_load(&b->reads) > 0;
 }

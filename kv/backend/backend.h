@@ -112,7 +112,7 @@ int backend_check(struct backend *b, const struct backend_rows *rows);
 int backend_view_open(struct backend *b, struct backend_read **out);
 void backend_view_close(struct backend_read *r);
 
-bool backend_is_read(const struct backend *b); /* is a read or a view open? Any thread */
+bool backend_has_readers(const struct backend *b); /* is a read or a view open? Any thread */
 
 struct backend_stats backend_stats(const struct backend *b); /* any thread */
 

@@ -129,7 +129,7 @@ bool version_set_downgrade(struct kv *kv, const Membershippb__DowngradeInfoSetRe
 
 /* --- questions ---------------------------------------------------------------------------------------------------- */
 
-bool kv_version_of_page(struct bytes page, const char *field, unsigned *major, unsigned *minor)
+bool kv_parse_version_response(struct bytes page, const char *field, unsigned *major, unsigned *minor)
 {
     struct arena arena = {0};
     const char *version = json_field_string(page, field, &arena);

@@ -64,9 +64,9 @@ struct index_writing {
 
 void index_writing_begin(struct index_writing *writing, const struct index *index, int64_t revision);
 /* Adds to the image's next piece; *budget is reduced by the keys looked at. True: it is whole, and piece (empty before)
- * has it. index_writing_over then says whether it was the last one. */
+ * has it. index_writing_done then says whether it was the last one. */
 bool index_writing_step(struct index_writing *writing, size_t *budget, struct buffer *piece);
-static inline bool index_writing_over(const struct index_writing *writing)
+static inline bool index_writing_done(const struct index_writing *writing)
 {
     return writing->over;
 }

@@ -52,8 +52,8 @@ bool lease_unbind_some(struct lease_table *t, struct lease_unbinding *at, bool (
                        void *arg, size_t *budget);
 /* Asks about the keys that a lease has now, in slices; keys may come and go between them. *left is SIZE_MAX at first.
  * 0 = all may, or there is no such lease; 1 = the budget is used up, call again; or the error that `may` gave for one. */
-int lease_ask_keys(const struct lease_table *t, int64_t id, size_t *left, int (*may)(void *arg, struct bytes key),
-                   void *arg, size_t *budget);
+int lease_authorize_keys(const struct lease_table *t, int64_t id, size_t *left, int (*may)(void *arg, struct bytes key),
+                         void *arg, size_t *budget);
 /* The lease of a key; 0 = none. */
 int64_t lease_of(const struct lease_table *t, struct bytes key);
 

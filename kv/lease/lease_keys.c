@@ -116,8 +116,8 @@ bool lease_unbind_some(struct lease_table *t, struct lease_unbinding *at, bool (
 }
 
 /* From the last key to the first: the last one fills the hole of one that goes, and was asked about already. */
-int lease_ask_keys(const struct lease_table *t, int64_t id, size_t *left, int (*may)(void *arg, struct bytes key),
-                   void *arg, size_t *budget)
+int lease_authorize_keys(const struct lease_table *t, int64_t id, size_t *left, int (*may)(void *arg, struct bytes key),
+                         void *arg, size_t *budget)
 {
     const struct lease *l = lease_find(t, id);
     if (l == NULL || l->revocation != NULL) {

@@ -281,7 +281,7 @@ bool kv_batch_close(struct kv *kv, struct backend_batch *out)
 
 struct backend_overlay *kv_unstored(const struct kv *kv)
 {
-    if (kv->applying || kv_purging(kv)) {
+    if (kv->applying || kv_bulk_deleting(kv)) {
         return NULL;
     }
     struct backend_overlay *overlay = backend_overlay_new();
@@ -329,7 +329,7 @@ static bool shorten_ops(struct batch *batch)
 }
 
 /* Freeing 16 MiB takes the system a millisecond or two. */
-bool kv_tidy(struct kv *kv)
+bool kv_free_committed(struct kv *kv)
 {
     bool more = pending_tidy(&kv->pending);
     if (list_empty(&kv->batches.stored)) {

@@ -41,7 +41,7 @@ struct batch {
 struct batches {
     struct list queue;  /* of struct batch; the last is open for more */
     struct batch *out;  /* lent to the store thread: the first of the queue */
-    struct list stored; /* done; their memory goes in slices: kv_tidy */
+    struct list stored; /* done; their memory goes in slices: kv_free_committed */
     size_t held, purged;
     struct compaction_progress drops; /* of the compaction that deletes, as the newest batch has it */
 };

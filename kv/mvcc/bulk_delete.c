@@ -154,10 +154,10 @@ void bulk_delete_step(struct kv *kv, size_t *budget)
 int kv_bulk_delete_step(struct kv *kv, size_t budget)
 {
     bulk_delete_step(kv, &budget);
-    return kv_purging(kv) ? KV_MORE : KV_DONE;
+    return kv_bulk_deleting(kv) ? KV_MORE : KV_DONE;
 }
 
-bool kv_purging(const struct kv *kv)
+bool kv_bulk_deleting(const struct kv *kv)
 {
     return kv->purge.main != 0;
 }

@@ -84,9 +84,10 @@ enum kv_compact_state kv_compact_state(struct kv *kv)
         return KV_COMPACT_HASH;
     }
     int64_t revision = c->queue[0].revision;
-    bool held = c->phase == COMPACTION_MARK ? kv_oldest_pin(kv) < revision ||
-                                                  (kv_purging(kv) && kv->purge.main <= revision) || kv->index_cache.open
-                                            : kv_pending_bytes(kv) > PENDING_BYTES;
+    bool held = c->phase == COMPACTION_MARK
+                    ? kv_oldest_pin(kv) < revision || (kv_bulk_deleting(kv) && kv->purge.main <= revision) ||
+                          kv->index_cache.open
+                    : kv_pending_bytes(kv) > PENDING_BYTES;
     return held || kv->applying ? KV_COMPACT_WAIT : KV_COMPACT_RUN;
 }
 

@@ -376,7 +376,7 @@ size_t kv_compact_hashes(const struct kv *kv, int64_t after, struct kv_hash_resu
     return count;
 }
 
-bool kv_hash_of_page(struct bytes page, struct kv_hash_result *out)
+bool kv_parse_hash_response(struct bytes page, struct kv_hash_result *out)
 {
     struct arena arena = {0};
     *out = (struct kv_hash_result){

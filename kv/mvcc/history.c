@@ -76,8 +76,8 @@ static enum watch_rows source_rows(void *arg, struct watch_position *from, int64
                                    watch_visit *visit, void *visit_arg)
 {
     struct kv *kv = arg;
-    int64_t known = kv_purging(kv) ? kv->purge.main - 1 : kv->revision;
-    bool waits = to_main > known && kv_purging(kv);
+    int64_t known = kv_bulk_deleting(kv) ? kv->purge.main - 1 : kv->revision;
+    bool waits = to_main > known && kv_bulk_deleting(kv);
     to_main = to_main < known ? to_main : known;
     int64_t first_pending = pending_first_main(&kv->pending);
     struct scan scan = {

@@ -65,7 +65,7 @@ static int64_t lease(void *kv, struct bytes key)
 /* Between two entries, with each key's changes and lease as the last one left them. */
 static bool settled(const struct kv *kv)
 {
-    return !kv->applying && !kv_purging(kv);
+    return !kv->applying && !kv_bulk_deleting(kv);
 }
 
 bool kv_index_cache_due(const struct kv *kv, bool stops)
@@ -136,7 +136,7 @@ bool kv_index_cache_step(struct kv *kv, size_t budget, struct kv_cache_chunk *pi
     if (!settled(kv) || !index_writing_step(&l->writing, &budget, &piece->bytes)) {
         return false;
     }
-    piece->last = index_writing_over(&l->writing);
+    piece->last = index_writing_done(&l->writing);
     l->first = false;
     return true;
 }

@@ -385,7 +385,7 @@ struct lease_table *kv_leases(struct kv *kv)
 
 bool kv_unused(const struct kv *kv)
 {
-    return list_empty(&kv->pins) && kv->batches.out == NULL && !backend_is_read(kv->backend) &&
+    return list_empty(&kv->pins) && kv->batches.out == NULL && !backend_has_readers(kv->backend) &&
            !lease_table_asked(kv->leases);
 }
 

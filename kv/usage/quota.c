@@ -8,7 +8,7 @@
 
 static bool take_word(struct bytes *text, const char *word)
 {
-    if (!bytes_begins(*text, bytes_str(word))) {
+    if (!bytes_has_prefix(*text, bytes_str(word))) {
         return false;
     }
     *text = bytes_of(text->data + strlen(word), text->len - strlen(word));
@@ -109,7 +109,7 @@ struct creation {
 static void count_put(struct creation *c, const Etcdserverpb__PutRequest *put)
 {
     struct bytes key = op_bytes(put->key), prefix = c->quota->prefix;
-    if (!bytes_begins(key, prefix)) {
+    if (!bytes_has_prefix(key, prefix)) {
         return;
     }
     const struct index_key *known = index_find(c->kv->index, key);

@@ -66,7 +66,7 @@ static bool load_row(void *arg, struct bytes key, struct bytes value)
     if (key.len == KEY_LEN && next(&value, &first) && first.index == get_be64(key.data + PREFIX_LEN)) {
         add_row(arg, first);
     }
-    return bytes_begins(key, bytes_str(PREFIX)); /* they stand together */
+    return bytes_has_prefix(key, bytes_str(PREFIX)); /* they stand together */
 }
 
 int timeline_load(struct timeline *t, struct backend_read *read)

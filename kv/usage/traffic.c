@@ -107,7 +107,7 @@ static struct group *add(struct traffic *traffic, struct bytes name, bool direct
 static bool holds(const struct group *group, struct bytes key)
 {
     size_t len = group->by_name.key_len;
-    return bytes_begins(key, bytes_of(group->name, len)) &&
+    return bytes_has_prefix(key, bytes_of(group->name, len)) &&
            (!group->direct || key.len == len || memchr(key.data + len, '/', key.len - len) == NULL);
 }
 
@@ -163,7 +163,7 @@ struct bytes traffic_busiest(struct traffic *traffic, uint64_t *writes)
 static bool matches(const struct group *group, struct bytes prefix, bool direct)
 {
     struct bytes name = bytes_of(group->name, group->by_name.key_len);
-    return direct ? bytes_equal(name, prefix) : bytes_begins(name, prefix);
+    return direct ? bytes_equal(name, prefix) : bytes_has_prefix(name, prefix);
 }
 
 bool traffic_of(const struct traffic *traffic, struct bytes prefix, bool direct, struct traffic_counts *out)

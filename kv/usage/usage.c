@@ -84,7 +84,7 @@ bool kv_traffic(const struct kv *kv, struct bytes prefix, bool direct, struct tr
     return traffic_of(kv->config.traffic, prefix, direct, out);
 }
 
-void kv_answered(struct kv *kv, struct bytes key, uint64_t bytes)
+void kv_count_read(struct kv *kv, struct bytes key, uint64_t bytes)
 {
     traffic_read(kv->config.traffic, key, bytes);
 }

@@ -134,12 +134,12 @@ void watch_progress(struct watch_stream *s);
 /* Control answers pile up unread: stop reading requests from this stream until a pull has made it false. */
 bool watch_stream_full(const struct watch_stream *s);
 
-struct watch_stream_facts {
+struct watch_stream_info {
     size_t watchers, behind; /* the latter: not in the live set */
     size_t waiting_bytes;    /* events that were not pulled */
     struct bytes key, end;   /* what one of them watches; until the next watch_… */
 };
-struct watch_stream_facts watch_stream_facts(const struct watch_stream *s);
+struct watch_stream_info watch_stream_info(const struct watch_stream *s);
 
 /* --- pulling ------------------------------------------------------------------------------------------------------ */
 

@@ -489,9 +489,9 @@ bool watch_stream_full(const struct watch_stream *s)
     return s->control_cost > CONTROL_LIMIT;
 }
 
-struct watch_stream_facts watch_stream_facts(const struct watch_stream *s)
+struct watch_stream_info watch_stream_info(const struct watch_stream *s)
 {
-    struct watch_stream_facts facts = {s->watcher_count, s->lagging_count, s->cost, {0}, {0}};
+    struct watch_stream_info facts = {s->watcher_count, s->lagging_count, s->cost, {0}, {0}};
     if (!list_empty(&s->watchers)) {
         const struct watch_target *target = list_first(&s->watchers, struct watcher, in_stream)->group->target;
         facts.key = target == NULL ? facts.key : target->key;

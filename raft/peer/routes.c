@@ -27,7 +27,7 @@ static bool stream_path(struct bytes path, enum stream_kind *kind, struct bytes 
     };
     for (unsigned i = 0; i < STREAM_KINDS; i++) {
         const struct bytes folder = bytes_str(kinds[i]);
-        if (bytes_begins(path, folder)) {
+        if (bytes_has_prefix(path, folder)) {
             *kind = (enum stream_kind)i;
             *from = bytes_skip(path, folder.len);
             return memchr(from->data, '/', from->len) == NULL;
@@ -100,7 +100,7 @@ bool peer_handle(void *owner, struct http1_request *request)
     struct peer_transport *t = owner;
     if (bytes_equal(request->path, bytes_str("/raft")) || bytes_equal(request->path, bytes_str("/raft/snapshot"))) {
         http1_is_only(request, "POST"); /* a POST was taken before it came here */
-    } else if (bytes_begins(request->path, bytes_str("/raft/stream/"))) {
+    } else if (bytes_has_prefix(request->path, bytes_str("/raft/stream/"))) {
         if (http1_is_only(request, "GET")) {
             stream(t, request);
         }

@@ -158,7 +158,7 @@ void peer_source_ready(struct peer_source *source)
     }
 }
 
-void peer_source_give_up(struct peer_source *source)
+void peer_source_abort(struct peer_source *source)
 {
     struct image_out *image = source->transfer;
     if (image != NULL) {

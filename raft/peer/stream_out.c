@@ -75,7 +75,7 @@ static size_t on_room(struct http1_request *request, uint8_t *buffer, size_t cap
         out->beat = false;
     }
     if (!stream_write_done(&out->writer) || out->queue.count > 0) {
-        http1_stream_ask(request);
+        http1_stream_want_write(request);
     }
     return n;
 }
@@ -99,7 +99,7 @@ static void on_timer(struct loop_timer *timer)
     }
     if (!out->said) {
         out->beat = true;
-        http1_stream_ask(out->request);
+        http1_stream_want_write(out->request);
     }
     out->said = false;
     set_timer(out);
@@ -155,7 +155,7 @@ bool stream_out_send(struct stream_out *out, const struct raft_message *m)
         return false;
     }
     if (peer_queue_push(&out->queue, &out->peer->transport->pool, m, PEER_STREAM_QUEUE)) {
-        http1_stream_ask(out->request);
+        http1_stream_want_write(out->request);
         return true;
     }
     if (!out->peer->unreachable) { /* one line for many */

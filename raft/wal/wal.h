@@ -78,8 +78,8 @@ int wal_open(const struct wal_config *config, struct wal **out, struct wal_conte
 /* The same in two steps, for who has to look at all of it before anything is changed: the first reads, checks and
  * locks. Until the second only wal_term, wal_replay, wal_read and wal_abandon are allowed. After an error of the second
  * the log is gone. */
-int wal_look(const struct wal_config *config, struct wal **out, struct wal_contents *contents, char **reason);
-int wal_take(struct wal *w, struct wal_contents *contents, char **reason);
+int wal_open_inspect(const struct wal_config *config, struct wal **out, struct wal_contents *contents, char **reason);
+int wal_open_finish(struct wal *w, struct wal_contents *contents, char **reason);
 
 /* Reads and checks the same way, but changes nothing and takes no lock (kedgeutl). A torn tail is reported in contents
  * (repaired, with what would be cut). */

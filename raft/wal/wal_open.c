@@ -478,12 +478,12 @@ static int run(const struct wal_config *config, bool writing, struct wal **out, 
     return error;
 }
 
-int wal_look(const struct wal_config *config, struct wal **out, struct wal_contents *contents, char **reason)
+int wal_open_inspect(const struct wal_config *config, struct wal **out, struct wal_contents *contents, char **reason)
 {
     return run(config, true, out, contents, reason);
 }
 
-int wal_take(struct wal *w, struct wal_contents *contents, char **reason)
+int wal_open_finish(struct wal *w, struct wal_contents *contents, char **reason)
 {
     struct opening o = {.w = w, .reason = reason, .contents = contents};
     int error = make_writable(&o);
@@ -497,8 +497,8 @@ int wal_take(struct wal *w, struct wal_contents *contents, char **reason)
 int wal_open(const struct wal_config *config, struct wal **out, struct wal_contents *contents, char **reason)
 {
     struct wal *w = NULL;
-    int error = wal_look(config, &w, contents, reason);
-    error = error != 0 ? error : wal_take(w, contents, reason);
+    int error = wal_open_inspect(config, &w, contents, reason);
+    error = error != 0 ? error : wal_open_finish(w, contents, reason);
     *out = error == 0 ? w : *out;
     return error;
 }

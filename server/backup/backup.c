@@ -93,7 +93,7 @@ static void room_due(struct loop_timer *timer)
 
 /* --- the peer port ------------------------------------------------------------------------------------------------ */
 
-bool backup_page(struct backup *backup, struct http1_request *request)
+bool backup_handle_peer_request(struct backup *backup, struct http1_request *request)
 {
     struct bytes response;
     bool is_order = bytes_equal(request->path, bytes_str(BACKUP_ORDER_PATH));
@@ -219,7 +219,7 @@ void backup_start(struct backup *backup, struct member *member, struct services 
     backup_agent_turn(backup->agent);
 }
 
-void backup_give_up(struct backup *backup)
+void backup_abort(struct backup *backup)
 {
     backup_agent_stop(backup->agent);
     loop_timer_stop(backup->member->loop, &backup->room_timer);

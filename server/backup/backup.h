@@ -44,12 +44,12 @@ struct backup {
 /* After peers_start and services_register. */
 void backup_start(struct backup *backup, struct member *member, struct services *services);
 /* Aborts the current backup and starts no more. The event loop continues. */
-void backup_give_up(struct backup *backup);
+void backup_abort(struct backup *backup);
 /* The loop has ended. */
 void backup_stop(struct backup *backup);
 
 /* A request on the peer port: false if it is not about backups. */
-bool backup_page(struct backup *backup, struct http1_request *request);
+bool backup_handle_peer_request(struct backup *backup, struct http1_request *request);
 
 /* backup_calls.c */
 void backup_calls_register(struct backup *backup, struct services *services);

@@ -1,5 +1,4 @@
 /* The threads that run the backup agent's blocking jobs, one for each lane. */
-#include "base/os/yield.h"
 #include "server/backup/backup.h"
 
 #include "base/check.h"

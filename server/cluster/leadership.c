@@ -111,7 +111,7 @@ static void transferred(struct core_request *request, int error, ProtobufCMessag
     over(request->owner, error);
 }
 
-void leadership_leave(struct leadership *leadership, void (*left)(void *owner), void *owner)
+void leadership_transfer_on_stop(struct leadership *leadership, void (*left)(void *owner), void *owner)
 {
     struct core *core = the_core(leadership);
     struct raft_status status = core_raft_status(core);

@@ -24,6 +24,6 @@ void leadership_log(struct leadership *leadership);
 /* If this member leads several voters, transfers leadership to the one that has been connected longest. Waits at
  * most the request timeout (limits.tsv "leader transfer timeout at shutdown"). left is always called, possibly at
  * once. */
-void leadership_leave(struct leadership *leadership, void (*left)(void *owner), void *owner);
+void leadership_transfer_on_stop(struct leadership *leadership, void (*left)(void *owner), void *owner);
 
 #endif

@@ -107,7 +107,7 @@ static void failed(struct snapshot_stream *feed, int error)
     struct image_make *image = of_feed(feed);
     image->error = error;
     if (image->sending && error == ERR_STOPPED) {
-        peer_source_give_up(&image->source); /* the member waits for the view, and the receiver may take nothing */
+        peer_source_abort(&image->source); /* the member waits for the view, and the receiver may take nothing */
     } else if (image->sending) {
         peer_source_ready(&image->source); /* take says it */
     } else {

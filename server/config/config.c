@@ -189,7 +189,7 @@ static const char *check_bucket(struct config *c)
     if (error != NULL) {
         return arena_printf(&c->arena, "--backup-credentials: %s", error);
     }
-    if (!object_url_is_one(c->backup_dir)) {
+    if (!object_url_is_remote(c->backup_dir)) {
         return NULL;
     }
     error = object_url_parse(&c->arena, c->backup_dir, &url);

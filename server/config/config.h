@@ -164,7 +164,7 @@ const char *config_check_bootstrap(struct config *c);
 const struct config_member *config_self(const struct config *c);
 /* Detects two members with the same name: this member's name has URLs that it does not advertise. Returns NULL or
  * advice. */
-const char *config_twin(struct config *c);
+const char *config_duplicate_name_advice(struct config *c);
 
 /* Formats the members as etcd does: "m1=http://a:1,m2=http://b:1". */
 const char *config_members_text(struct arena *arena, const struct config_member *members, size_t count);

@@ -227,7 +227,7 @@ static const char *missing(struct arena *arena, const char *prefix, const struct
     return text;
 }
 
-const char *config_twin(struct config *c)
+const char *config_duplicate_name_advice(struct config *c)
 {
     const struct config_member *self = config_self(c);
     const char *list = self == NULL || self->peer_urls.count < 2
@@ -249,7 +249,7 @@ static const char *check_advertised(struct config *c, const struct config_member
     }
     const char *told_text = url_list_text(&c->arena, told), *list;
     if ((list = missing(&c->arena, arena_printf(&c->arena, "%s=", c->name), own, told)) != NULL) {
-        const char *twin = config_twin(c);
+        const char *twin = config_duplicate_name_advice(c);
         return arena_printf(&c->arena,
                             "--initial-cluster has %s but missing from --initial-advertise-peer-urls=%s (%s)%s%s", list,
                             told_text, why, twin == NULL ? "" : ". ", twin == NULL ? "" : twin);

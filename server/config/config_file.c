@@ -326,7 +326,7 @@ static const char *strange_line(struct arena *arena, struct bytes text)
         const char *what =
             blanks < len && text.data[blanks] == '\t'     ? "begins with a tab: indent YAML with spaces"
             : memmem(text.data, len, "\u00a0", 2) != NULL ? "has a no-break space instead of a normal space"
-            : bytes_begins(text, bytes_str("```"))        ? "is a Markdown code fence, not part of the configuration"
+            : bytes_has_prefix(text, bytes_str("```"))    ? "is a Markdown code fence, not part of the configuration"
                                                           : NULL;
         if (what != NULL) {
             return arena_printf(arena, "line %zu %s", line, what);

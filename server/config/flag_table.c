@@ -17,7 +17,7 @@
     }
 #define MOOT(name, type, preset, section, why)                                                                         \
     {                                                                                                                  \
-        name, type, FLAG_MOOT, preset, NULL, FLAG_NO_FIELD, section, why                                               \
+        name, type, FLAG_NO_EFFECT, preset, NULL, FLAG_NO_FIELD, section, why                                          \
     }
 #define MUTE(name)                                                                                                     \
     {                                                                                                                  \

@@ -25,9 +25,9 @@ enum flag_type {
 
 enum flag_state {
     FLAG_WORKS,
-    FLAG_MUTE, /* accepted without effect, as in etcd */
-    FLAG_MOOT, /* has an effect in etcd but not in kedge; the help says why */
-    FLAG_OWN,  /* not etcd's: its variable begins with KEDGE_ */
+    FLAG_MUTE,      /* accepted without effect, as in etcd */
+    FLAG_NO_EFFECT, /* has an effect in etcd but not in kedge; the help says why */
+    FLAG_OWN,       /* not etcd's: its variable begins with KEDGE_ */
 };
 
 struct flag_info {

@@ -29,7 +29,7 @@ static void print_sections(struct buffer *out)
     const char *section = NULL;
     for (size_t i = 0; i < flag_count; i++) {
         const struct flag_info *flag = &flag_table[i];
-        if (flag->section == NULL || flag->state == FLAG_MOOT) {
+        if (flag->section == NULL || flag->state == FLAG_NO_EFFECT) {
             continue;
         }
         if (section != flag->section) {
@@ -105,7 +105,7 @@ static void print_moot(struct buffer *out)
                        "| flag | reason |\n"
                        "|---|---|\n");
     for (size_t i = 0; i < flag_count; i++) {
-        if (flag_table[i].state == FLAG_MOOT) {
+        if (flag_table[i].state == FLAG_NO_EFFECT) {
             buffer_printf(out, "| `--%s` | %s |\n", flag_table[i].name, flag_table[i].help);
         }
     }

@@ -9,6 +9,6 @@
 
 void call_log_enable(void);
 void call_log_request(const struct call *call, const ProtobufCMessage *message);
-void call_log_answer(const struct call *call, const struct call_part *parts, size_t count);
+void call_log_response(const struct call *call, const struct call_part *parts, size_t count);
 
 #endif

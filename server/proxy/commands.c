@@ -123,7 +123,7 @@ const struct cli_program proxy_commands = {
     .command_count = sizeof commands / sizeof commands[0],
 };
 
-bool proxy_is_meant(int argc, char **argv)
+bool proxy_is_command(int argc, char **argv)
 {
     return argc > 1 && (strcmp(argv[1], "gateway") == 0 || strcmp(argv[1], "grpc-proxy") == 0);
 }

@@ -45,7 +45,7 @@ static struct bytes translated(const struct passage *p, struct arena *arena, str
     if (answer == NULL) {
         return message;
     }
-    namespace_leave(p->forward->prefix, answer);
+    namespace_strip_prefix(p->forward->prefix, answer);
     return pb_pack(answer, arena);
 }
 
@@ -60,7 +60,7 @@ static void on_message(struct client_call *far, struct bytes message)
     }
     struct arena arena = {0};
     const struct call_part part = {.bytes = translated(p, &arena, message)};
-    call_log_answer(p->call, &part, 1);
+    call_log_response(p->call, &part, 1);
     call_send(p->call, &part, 1);
     arena_free(&arena);
     if (!call_writable(p->call)) {
@@ -99,7 +99,7 @@ static void on_end(struct client_call *far, enum grpc_code code, const char *tex
             send_request(p);
             return;
         }
-        call_log_answer(call, &(struct call_part){.bytes = p->answer}, 1);
+        call_log_response(call, &(struct call_part){.bytes = p->answer}, 1);
         call_reply_encoded(call, p->answer, false);
     } else {
         call_finish(call, code, text);
@@ -194,7 +194,7 @@ static void pass_on(void *service, struct call *call, const ProtobufCMessage *re
     }
     call_log_request(call, request);
     if (has_keys(forward, call->route->path)) {
-        namespace_enter(&call->arena, forward->prefix, (ProtobufCMessage *)(uintptr_t)request);
+        namespace_add_prefix(&call->arena, forward->prefix, (ProtobufCMessage *)(uintptr_t)request);
     }
     ordering_prepare(&forward->ordering, call, (ProtobufCMessage *)(uintptr_t)request);
     send_request(begin(forward, call));

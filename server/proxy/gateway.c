@@ -147,7 +147,7 @@ int proxy_run_gateway(struct cli_call *call)
     const char *host = "";
     char reason[256];
     uint16_t port = 0;
-    if (!cli_check_later(call)) {
+    if (!cli_reject_unsupported(call)) {
         return CLI_ERROR;
     }
     int status = prepare(call, &relay, &host, &port);

@@ -90,7 +90,7 @@ static int check_flags(const struct cli_call *call)
         return cli_fail(CLI_ERROR, "%s", years);
     }
     int status = check_registry(call);
-    return status != 0 || cli_check_later(call) ? status : CLI_ERROR;
+    return status != 0 || cli_reject_unsupported(call) ? status : CLI_ERROR;
 }
 
 /* --- TLS: both sides have files of their own ---------------------------------------------------------------------- */

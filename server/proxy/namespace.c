@@ -73,7 +73,7 @@ static void enter(void *arg, ProtobufCMessage *message)
     }
 }
 
-void namespace_enter(struct arena *arena, struct bytes prefix, ProtobufCMessage *request)
+void namespace_add_prefix(struct arena *arena, struct bytes prefix, ProtobufCMessage *request)
 {
     struct entry e = {arena, prefix};
     walk(request, enter, &e);
@@ -110,7 +110,7 @@ static void leave(void *arg, ProtobufCMessage *message)
     }
 }
 
-void namespace_leave(struct bytes prefix, ProtobufCMessage *answer)
+void namespace_strip_prefix(struct bytes prefix, ProtobufCMessage *answer)
 {
     walk(answer, leave, &prefix);
 }

@@ -7,9 +7,9 @@
 
 /* A request to KV or Watch: each key and the end of each range get the prefix. "\0", the end of all keys, becomes the end of the
  * prefix. */
-void namespace_enter(struct arena *arena, struct bytes prefix, ProtobufCMessage *request);
+void namespace_add_prefix(struct arena *arena, struct bytes prefix, ProtobufCMessage *request);
 /* Removes the prefix from the keys in a KV, Watch or LeaseTimeToLive response. A lease's keys outside the namespace
  * are omitted. */
-void namespace_leave(struct bytes prefix, ProtobufCMessage *answer);
+void namespace_strip_prefix(struct bytes prefix, ProtobufCMessage *answer);
 
 #endif

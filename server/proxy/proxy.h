@@ -9,7 +9,7 @@
 extern const struct cli_program proxy_commands;
 
 /* Is this a gateway or grpc-proxy command line? */
-bool proxy_is_meant(int argc, char **argv);
+bool proxy_is_command(int argc, char **argv);
 
 cli_run proxy_run_gateway, proxy_run_grpc;
 

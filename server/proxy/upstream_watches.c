@@ -216,7 +216,7 @@ static void begun(struct upstream *t, const Etcdserverpb__WatchResponse *answer)
     }
     if (!w->begun) {
         w->next = w->next == 0 ? t->header.revision + 1 : w->next;
-        viewer_begun(w, answer);
+        watch_stream_created(w, answer);
     }
     t->begun = !answer->canceled;
     if (t->begun) {
@@ -236,7 +236,7 @@ static void canceled(struct upstream *t, const Etcdserverpb__WatchResponse *answ
         if (answer->compact_revision > 0 && w->next >= answer->compact_revision) {
             ask_member(by_itself(w));
         } else {
-            viewer_tell(w, answer, NULL);
+            watch_stream_send(w, answer, NULL);
             viewer_end(w);
         }
     }
@@ -255,7 +255,7 @@ static void progressed(struct upstream *t, const Etcdserverpb__WatchResponse *an
         if (answer->watch_id < 0) {
             viewer_progressed(w, &t->header);
         } else if (w->progress) {
-            viewer_tell(w, answer, NULL);
+            watch_stream_send(w, answer, NULL);
         }
     }
 }
@@ -291,12 +291,12 @@ static void tell_events(struct watcher *w, const Etcdserverpb__WatchResponse *an
     }
     if (from > 0 && from < answer->n_events) {
         struct shared *rest = encode(answer, from, w->prev_kv);
-        viewer_tell(w, answer, rest);
+        watch_stream_send(w, answer, rest);
         shared_unref(rest);
     } else if (from == 0) {
         struct shared **all = &encoded[w->prev_kv];
         *all = *all == NULL ? encode(answer, 0, w->prev_kv) : *all;
-        viewer_tell(w, answer, *all);
+        watch_stream_send(w, answer, *all);
     }
 }
 
@@ -351,7 +351,7 @@ static void on_message(struct client_call *far, struct bytes message)
         t->header = *answer->header;
         t->header.base.n_unknown_fields = 0; /* they lie in the message */
         if (t->all->prefix.len > 0) {
-            namespace_leave(t->all->prefix, &answer->base);
+            namespace_strip_prefix(t->all->prefix, &answer->base);
         }
         if (answer->created) {
             begun(t, answer);

@@ -16,12 +16,12 @@ static void say(struct viewer *viewer, const Etcdserverpb__WatchResponse *head, 
     struct arena arena = {0};
     const struct call_part parts[] = {{.bytes = pb_pack(&head->base, &arena)},
                                       {.bytes = shared_bytes(events), .owner = events}};
-    call_log_answer(viewer->call, parts, events == NULL ? 1 : 2);
+    call_log_response(viewer->call, parts, events == NULL ? 1 : 2);
     call_send(viewer->call, parts, events == NULL ? 1 : 2);
     arena_free(&arena);
 }
 
-void viewer_tell(struct watcher *w, const Etcdserverpb__WatchResponse *answer, struct shared *events)
+void watch_stream_send(struct watcher *w, const Etcdserverpb__WatchResponse *answer, struct shared *events)
 {
     Etcdserverpb__WatchResponse head = *answer;
     w->viewer->header = *answer->header;
@@ -81,13 +81,13 @@ static void free_watcher(struct watcher *w)
     free(w);
 }
 
-void viewer_begun(struct watcher *w, const Etcdserverpb__WatchResponse *answer)
+void watch_stream_created(struct watcher *w, const Etcdserverpb__WatchResponse *answer)
 {
     struct viewer *viewer = w->viewer;
     w->id = answer->canceled ? NO_ID : w->id != 0 ? w->id : choose_id(viewer);
     w->begun = true;
     call_resume(viewer->call);
-    viewer_tell(w, answer, NULL);
+    watch_stream_send(w, answer, NULL);
     if (answer->canceled) {
         free_watcher(w);
     }
@@ -172,7 +172,7 @@ static void on_message(struct call *call, const ProtobufCMessage *message)
     switch (request->request_union_case) {
     case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST:
         if (viewer->all->prefix.len > 0) {
-            namespace_enter(&call->message_arena, viewer->all->prefix, &request->base);
+            namespace_add_prefix(&call->message_arena, viewer->all->prefix, &request->base);
         }
         create(viewer, request->create_request);
         break;

@@ -59,9 +59,9 @@ struct watcher {
 
 /* --- watches.c ---------------------------------------------------------------------------------------------------- */
 /* Sends the response with this watcher's ID. events, if not NULL, are encoded events that replace the response's. */
-void viewer_tell(struct watcher *w, const Etcdserverpb__WatchResponse *answer, struct shared *events);
+void watch_stream_send(struct watcher *w, const Etcdserverpb__WatchResponse *answer, struct shared *events);
 /* The member has created or rejected the watch. */
-void viewer_begun(struct watcher *w, const Etcdserverpb__WatchResponse *answer);
+void watch_stream_created(struct watcher *w, const Etcdserverpb__WatchResponse *answer);
 /* No more events will come. As on a member, the ID stays in use until the client cancels the watch. */
 void viewer_end(struct watcher *w);
 /* The upstream watch has delivered everything up to the header's revision. */

@@ -195,7 +195,7 @@ static bool settle(struct loop_hook *hook)
         hand_over(log);
     }
     uint64_t safe = atomic_load(&log->safe);
-    audit_settle(&log->audit, safe, obstacle(log, safe));
+    audit_mark_written(&log->audit, safe, obstacle(log, safe));
     if (log->audit.broken != NULL && !was_broken) {
         log_warn("rejecting writes because the audit log is not writable (--audit-strict)",
                  log_str("audit-log", log->target.name), log_str("error", log->audit.broken));
@@ -259,7 +259,7 @@ bool audit_log_is_file(const struct audit_log *log)
     return audit_target_is_file(&log->target);
 }
 
-void audit_log_anew(struct audit_log *log)
+void audit_log_reopen(struct audit_log *log)
 {
     hand_over(log);
     pthread_mutex_lock(&log->lock);

@@ -39,7 +39,7 @@ struct audit_log {
 void audit_log_start(struct audit_log *log, struct loop *loop, const struct config *config);
 /* Is the destination a file? If so, SIGHUP reopens it. Otherwise the signal keeps its usual meaning. */
 bool audit_log_is_file(const struct audit_log *log);
-void audit_log_anew(struct audit_log *log);
+void audit_log_reopen(struct audit_log *log);
 /* Before the process ends: waits for the thread, a second at most. */
 void audit_log_end(struct audit_log *log);
 

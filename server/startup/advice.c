@@ -4,7 +4,7 @@
 #include "server/migrate/convert.h"
 #include <inttypes.h>
 
-const char *advice_word(struct arena *arena, const char *text)
+const char *advice_shell_quote(struct arena *arena, const char *text)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789@%_+=:,./-[]";
     if (*text != '\0' && text[strspn(text, plain)] == '\0') {
@@ -28,7 +28,8 @@ const char *advice_rejoin(struct arena *arena, const struct config *c, uint64_t 
         arena,
         "run %s`kedgectl member add %s --peer-urls=%s` against another member, then start this one with an empty data "
         "directory, `--initial-cluster-state=existing`, and the --initial-cluster that was printed",
-        forget, advice_word(arena, c->name), advice_word(arena, url_list_text(arena, &c->initial_advertise_peer_urls)));
+        forget, advice_shell_quote(arena, c->name),
+        advice_shell_quote(arena, url_list_text(arena, &c->initial_advertise_peer_urls)));
 }
 
 /* All that `snapshot restore` asks for, so that the member is the same to others. */
@@ -36,15 +37,15 @@ static const char *restore_command(struct arena *arena, const struct config *c, 
 {
     const char *bare = file != NULL && convert_is_needed(file) ? " --skip-hash-check" : ""; /* etcd's own has none */
     bool token = strcmp(c->initial_cluster_token, "etcd-cluster") != 0;
-    return arena_printf(arena,
-                        "kedgeutl snapshot restore %s%s --data-dir=%s --name=%s --initial-cluster=%s "
-                        "--initial-advertise-peer-urls=%s%s%s",
-                        file == NULL ? "BACKUP" : advice_word(arena, file), bare, advice_word(arena, data_dir),
-                        advice_word(arena, c->name),
-                        advice_word(arena, config_members_text(arena, c->initial_members, c->initial_member_count)),
-                        advice_word(arena, url_list_text(arena, &c->initial_advertise_peer_urls)),
-                        token ? " --initial-cluster-token=" : "",
-                        token ? advice_word(arena, c->initial_cluster_token) : "");
+    return arena_printf(
+        arena,
+        "kedgeutl snapshot restore %s%s --data-dir=%s --name=%s --initial-cluster=%s "
+        "--initial-advertise-peer-urls=%s%s%s",
+        file == NULL ? "BACKUP" : advice_shell_quote(arena, file), bare, advice_shell_quote(arena, data_dir),
+        advice_shell_quote(arena, c->name),
+        advice_shell_quote(arena, config_members_text(arena, c->initial_members, c->initial_member_count)),
+        advice_shell_quote(arena, url_list_text(arena, &c->initial_advertise_peer_urls)),
+        token ? " --initial-cluster-token=" : "", token ? advice_shell_quote(arena, c->initial_cluster_token) : "");
 }
 
 const char *advice_lost(struct arena *arena, const struct config *c, uint64_t id, bool others, const char *file)
@@ -59,5 +60,5 @@ const char *advice_lost(struct arena *arena, const struct config *c, uint64_t id
                         file == NULL ? "restore a backup with" : "rebuild the data directory from this database with",
                         restore_command(arena, c, file, data_dir),
                         c->initial_member_count > 1 ? ", do the same on every other member with the same file" : "",
-                        advice_word(arena, data_dir), *c->wal_dir != '\0' ? " and without --wal-dir" : "");
+                        advice_shell_quote(arena, data_dir), *c->wal_dir != '\0' ? " and without --wal-dir" : "");
 }

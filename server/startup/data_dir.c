@@ -18,7 +18,7 @@
 /* What gives this process the right to use the folder `top`. */
 static const char *remedy(struct arena *arena, const struct permission *lacking, const char *top)
 {
-    const char *folder = advice_word(arena, top), *refusing = advice_word(arena, lacking->path);
+    const char *folder = advice_shell_quote(arena, top), *refusing = advice_shell_quote(arena, lacking->path);
     unsigned user = getuid(), group = getgid();
     bool above = strncmp(lacking->path, top, strlen(top)) != 0;
     if (lacking->read_only) {
@@ -114,7 +114,7 @@ static void check_level(const struct member *member)
         if (above != NULL) {
             refuse_start("the data directory is inside another data directory", dir,
                          arena_printf(arena, "it contains a member's database: %s", store),
-                         arena_printf(arena, "start it with `--data-dir=%s`", advice_word(arena, above)));
+                         arena_printf(arena, "start it with `--data-dir=%s`", advice_shell_quote(arena, above)));
         }
     }
 }
@@ -147,7 +147,7 @@ void data_dir_remove_leftovers(const struct member *member)
     for (struct dirent *entry; (entry = readdir(stream)) != NULL;) {
         bool leftover = strncmp(entry->d_name, "tmp", 3) == 0 || strncmp(entry->d_name, "db.tmp", 6) == 0;
         bool in_use =
-            member->config->etcd_readable && bytes_begins(bytes_str(entry->d_name), bytes_str(READABLE_STORE));
+            member->config->etcd_readable && bytes_has_prefix(bytes_str(entry->d_name), bytes_str(READABLE_STORE));
         if (leftover && !in_use &&
             strcmp(entry->d_name, INDEX_CACHE_FILE_NAME) != 0) { /* index_cache_file_trim judges it */
             unlinkat(dirfd(stream), entry->d_name, 0);

@@ -103,7 +103,7 @@ static const char *in_use(struct member *member, const char *path)
     return arena_printf(
         &member->arena,
         "stop the process that uses it (`fuser -v %s` shows which), or give this member a --data-dir of its own",
-        advice_word(&member->arena, path));
+        advice_shell_quote(&member->arena, path));
 }
 
 const char *data_dir_advice_corrupt(struct member *member, bool log_is_whole, uint64_t id)
@@ -114,8 +114,8 @@ const char *data_dir_advice_corrupt(struct member *member, bool log_is_whole, ui
             &member->arena,
             "the WAL has every entry since %s: run `mv %s %s`, and the next start rebuilds the database from the WAL",
             has_image ? "the etcd-readable database was written" : "the first",
-            advice_word(&member->arena, member->store_path),
-            advice_word(&member->arena, arena_printf(&member->arena, "%s.damaged", member->db_path)));
+            advice_shell_quote(&member->arena, member->store_path),
+            advice_shell_quote(&member->arena, arena_printf(&member->arena, "%s.damaged", member->db_path)));
     }
     return advice_lost(&member->arena, member->config, id, member->config->initial_member_count > 1, NULL);
 }

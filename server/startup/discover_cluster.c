@@ -57,7 +57,7 @@ static void ask(struct registry *r, const char *what, const char *path, const Pr
 {
     struct client_status status;
     while (client_unary(r->client, path, r->timeout_ms, request, type, &r->arena, response, &status) != GRPC_OK) {
-        const char *trouble = client_trouble(r->client, &r->arena);
+        const char *trouble = client_connect_errors(r->client, &r->arena);
         pause_after(r, what, trouble != NULL ? trouble : status.text);
     }
     r->failures = 0;

@@ -397,7 +397,7 @@ static enum version judge(struct config *c, const struct kv_member *member, cons
                      log_hex("remote-member-id", member->id), log_str("error", question->failure));
             continue;
         }
-        if (!kv_version_of_page(question->body, "etcdcluster", &major, &minor)) {
+        if (!kv_parse_version_response(question->body, "etcdcluster", &major, &minor)) {
             return VERSION_UNKNOWN;
         }
         bool good =
@@ -452,7 +452,7 @@ const char *join_existing(struct config *c, struct join_cluster *out)
 {
     *out = (struct join_cluster){0};
     if (!find_cluster(c, MEMBERS_TIMEOUT_MS, true, out) || out->count == 0) {
-        const char *twin = config_twin(c);
+        const char *twin = config_duplicate_name_advice(c);
         return arena_printf(
             &c->arena,
             "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs. %s",

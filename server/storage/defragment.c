@@ -63,7 +63,7 @@ static void end(struct defragment *d)
     d->from = d->copy = NULL;
 }
 
-bool defragment_piece(struct defragment *d, struct core_defragment *out, int *error)
+bool defragment_catch_up(struct defragment *d, struct core_defragment *out, int *error)
 {
     bool same = false;
     *error = 0;

@@ -34,6 +34,6 @@ void defragment_copy(struct defragment *d, const atomic_bool *give_up);
 
 /* Runs one batch of step 3. Returns false if there is more to do, and true with the result in *out when finished. An
  * error is returned only if the state after a crash would be unknown. */
-bool defragment_piece(struct defragment *d, struct core_defragment *out, int *error);
+bool defragment_catch_up(struct defragment *d, struct core_defragment *out, int *error);
 
 #endif

@@ -116,7 +116,7 @@ static void *log_thread(void *arg)
 static int name_store(struct engine *engine, const struct core_install *install)
 {
     struct generation placed = {.backend = kv_backend(install->kv), .kv = install->kv};
-    int error = generation_place(engine->generation, &placed, install->at.index);
+    int error = generation_install(engine->generation, &placed, install->at.index);
     if (error == 0) {
         log_info("applied snapshot", log_uint("snapshot-index", install->at.index));
     }
@@ -132,7 +132,7 @@ static bool defragment(struct engine *engine, struct core_job *job)
         mailbox_post(&engine->builder.box, &job->node);
         return false;
     }
-    if (!defragment_piece(d, &job->defragment, &job->error)) {
+    if (!defragment_catch_up(d, &job->defragment, &job->error)) {
         mailbox_post(&engine->store.box, &job->node);
         return false;
     }
@@ -335,7 +335,7 @@ static void drop_snapshot(struct core_env *env, struct raft_position at)
     post_work(engine, remove_image, dropped);
 }
 
-void engine_installs(struct engine *engine, const struct generation_config *config)
+void engine_enable_snapshot_install(struct engine *engine, const struct generation_config *config)
 {
     engine->generation = config;
 }
@@ -347,7 +347,7 @@ void engine_installs(struct engine *engine, const struct generation_config *conf
 static void post_log(struct engine *engine, struct core_job *job)
 {
     list_push_back(&engine->for_log, &job->node);
-    loop_flush_ask_first(engine->loop, &engine->log_flush);
+    loop_flush_schedule_first(engine->loop, &engine->log_flush);
 }
 
 static void flush_log(struct loop_flush *flush)
@@ -473,7 +473,7 @@ void engine_attach(struct engine *engine, struct core *core)
     engine->core = core;
 }
 
-void engine_give_up(struct engine *engine)
+void engine_abort_jobs(struct engine *engine)
 {
     atomic_store(&engine->giving_up, true);
 }

@@ -52,10 +52,10 @@ struct engine {
 void engine_start(struct engine *engine, struct loop *loop, const struct log_jobs *log, struct backend *backend,
                   const struct background_verify *background_verify);
 /* Enables installing snapshots. config belongs to the caller and must outlive the engine. */
-void engine_installs(struct engine *engine, const struct generation_config *config);
+void engine_enable_snapshot_install(struct engine *engine, const struct generation_config *config);
 void engine_attach(struct engine *engine, struct core *core);
 /* Call before core_stop. Jobs that are waiting for WAL space fail with ERR_STOPPED (core/job.h). */
-void engine_give_up(struct engine *engine);
+void engine_abort_jobs(struct engine *engine);
 /* After core_stopped: ends the threads. Then the core may be freed, and log and store be closed. */
 void engine_stop_threads(struct engine *engine);
 void engine_close(struct engine *engine);

@@ -149,7 +149,7 @@ void generation_drop_copy(const struct generation_config *config, struct backend
 
 /* --- taking over -------------------------------------------------------------------------------------------------- */
 
-int generation_place(const struct generation_config *config, struct generation *generation, uint64_t index)
+int generation_install(const struct generation_config *config, struct generation *generation, uint64_t index)
 {
     FAILPOINT(raftBeforeApplySnap);
     int error = backend_lmdb_rename(generation->backend, config->store.path);

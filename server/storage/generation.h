@@ -32,7 +32,7 @@ char *generation_snapshot(const struct generation_config *config, uint64_t index
 int generation_build(const struct generation_config *config, struct raft_position at, const atomic_bool *give_up,
                      struct generation *out, char **reason);
 /* Durably renames the new database into place and removes the snapshot. The old database stays open. */
-int generation_place(const struct generation_config *config, struct generation *generation, uint64_t index);
+int generation_install(const struct generation_config *config, struct generation *generation, uint64_t index);
 /* Copies a database's records, without free pages, to a temporary file, which is verified and left open. Otherwise
  * like generation_build. */
 int generation_copy(const struct generation_config *config, struct backend *from, const atomic_bool *give_up,

@@ -91,7 +91,7 @@ static void inspect(struct backup_archive *a, const struct backup_lineage *linea
     }
 }
 
-int backup_archive_look(struct backup_archive *a)
+int backup_archive_find_end(struct backup_archive *a)
 {
     struct backup_catalog catalog;
     int error = backup_catalog_read(a->store, &catalog);

@@ -21,7 +21,7 @@ struct backup_archive {
     struct wal *wal;
     uint64_t member_id, cluster_id, lineage;
 
-    /* Where the archive ends: set by backup_archive_look, advanced by backup_archive_write. */
+    /* Where the archive ends: set by backup_archive_find_end, advanced by backup_archive_write. */
     struct raft_position last; /* term 0 = unknown */
     int64_t revision, time_s;
     uint32_t proof;
@@ -40,7 +40,7 @@ struct backup_archive {
 };
 void backup_archive_free(struct backup_archive *a); /* leaves it valid */
 
-int backup_archive_look(struct backup_archive *a);
+int backup_archive_find_end(struct backup_archive *a);
 
 /* Writes one segment: up to the last of these moments, which ascend from a->time_s, or as far as a segment has room. Their
  * entries are committed, and durable in this member's log. Returns 0, also if there was nothing to write or `need` was

@@ -55,7 +55,7 @@ static struct bucket *of(struct backup_target *target)
 
 static int ask(struct bucket *b, const struct object_request *request)
 {
-    int error = object_store_ask(b->store, request);
+    int error = object_store_send(b->store, request);
     if (error != 0) {
         snprintf(b->target.reason, sizeof b->target.reason, "%s", object_store_reason(b->store));
     }
@@ -434,7 +434,7 @@ static int give_up(struct bucket *b, const char *name, const char *upload)
     struct object_pair query = {"uploadId", upload};
     const struct object_request request = {
         .method = "DELETE", .name = name, .query = &query, .query_count = upload != NULL, .brief = true};
-    return object_store_ask(b->store, &request);
+    return object_store_send(b->store, &request);
 }
 
 static void abort_writing(struct backup_target *target)
@@ -472,7 +472,7 @@ static int sweep(struct backup_target *target)
     char *prefix = own_prefix(b);
     struct object_pair query[] = {{"uploads", ""}, {"prefix", prefix}};
     const struct object_request request = {.method = "GET", .query = query, .query_count = 2, .most = LIST_MAX};
-    int error = object_store_ask(b->store, &request);
+    int error = object_store_send(b->store, &request);
     struct buffer xml = {0};
     struct bytes body = object_store_body(b->store), item;
     buffer_append(&xml, body.data, body.len);

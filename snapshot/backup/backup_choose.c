@@ -40,7 +40,8 @@ static bool took_place_of(const struct backup_lineage *child, const struct backu
     return child->cluster_id == parent->cluster_id;
 }
 
-static bool replaces(const struct backup_lineage *child, const struct backup_lineage *parent, struct backup_aim aim)
+static bool replaces(const struct backup_lineage *child, const struct backup_lineage *parent,
+                     struct backup_restore_goal aim)
 {
     if (child->about.origin == KV_LINEAGE_UPGRADE) { /* one log: older members wrote on until they were upgraded too */
         return child->end.index >= parent->end.index && child->end.revision >= parent->end.revision;
@@ -55,7 +56,7 @@ static bool replaces(const struct backup_lineage *child, const struct backup_lin
 }
 
 static const struct backup_lineage *successor_for(const struct backup_catalog *catalog,
-                                                  const struct backup_lineage *lineage, struct backup_aim aim)
+                                                  const struct backup_lineage *lineage, struct backup_restore_goal aim)
 {
     for (size_t i = 0; i < catalog->count; i++) {
         const struct backup_lineage *child = &catalog->lineages[i];
@@ -69,18 +70,18 @@ static const struct backup_lineage *successor_for(const struct backup_catalog *c
 const struct backup_lineage *backup_successor(const struct backup_catalog *catalog,
                                               const struct backup_lineage *lineage)
 {
-    return successor_for(catalog, lineage, (struct backup_aim){0});
+    return successor_for(catalog, lineage, (struct backup_restore_goal){0});
 }
 
-static bool starts_after(const struct backup_lineage *lineage, struct backup_aim aim)
+static bool starts_after(const struct backup_lineage *lineage, struct backup_restore_goal aim)
 {
     return aim.time_s != 0 ? aim.time_s < lineage->about.start_s
                            : aim.revision != 0 && aim.revision <= lineage->about.fork_revision;
 }
 
 /* From the head to the ancestor that the aim belongs to. Returns the length; `path` has room for all lineages. */
-static size_t path_to(const struct backup_catalog *catalog, const struct backup_lineage *head, struct backup_aim aim,
-                      const struct backup_lineage **path)
+static size_t path_to(const struct backup_catalog *catalog, const struct backup_lineage *head,
+                      struct backup_restore_goal aim, const struct backup_lineage **path)
 {
     size_t count = 0;
     for (const struct backup_lineage *at = head; at != NULL && count < catalog->count;) {
@@ -236,7 +237,7 @@ static const char *plan(const struct choosing *c, struct backup_plan *out)
 /* A snapshot without a manifest was probably never finished, but its manifest may also have been lost. */
 static const char *newer_orphan(const struct backup_catalog *catalog, const struct backup_plan *plan)
 {
-    for (size_t i = catalog->orphan_count; i-- > 0 && backup_aim_is_latest(plan->aim);) {
+    for (size_t i = catalog->orphan_count; i-- > 0 && backup_restore_goal_is_latest(plan->aim);) {
         int64_t time_s;
         if (backup_name_parse(catalog->orphans[i], &time_s) && time_s >= plan->lineage->end.time_s - 1) {
             return catalog->orphans[i];
@@ -271,7 +272,7 @@ const char *backup_choose(struct arena *arena, const struct backup_catalog *cata
                           const struct backup_request *request, struct backup_plan *out)
 {
     const struct choosing c = {arena, catalog, request, arena_alloc(arena, (catalog->count + 1) * sizeof(void *))};
-    bool pinned = request->backup != NULL && !backup_aim_is_latest(request->aim);
+    bool pinned = request->backup != NULL && !backup_restore_goal_is_latest(request->aim);
     const char *unreadable = catalog->unreadable_count == 0 || pinned
                                  ? NULL
                                  : arena_printf(arena,
@@ -291,7 +292,8 @@ const char *backup_choose(struct arena *arena, const struct backup_catalog *cata
     if (error == NULL && unreadable != NULL) {
         add_warning(arena, out, unreadable);
     }
-    if (error == NULL && request->lineage == 0 && request->backup == NULL && backup_aim_is_latest(request->aim)) {
+    if (error == NULL && request->lineage == 0 && request->backup == NULL &&
+        backup_restore_goal_is_latest(request->aim)) {
         warn_of_given_up(arena, catalog, out);
     }
     if (orphan != NULL) {

@@ -14,7 +14,7 @@
 #include "snapshot/backup/backup_plan.h"
 
 struct backup_request {
-    struct backup_aim aim;
+    struct backup_restore_goal aim;
     uint64_t lineage;      /* 0 = follow the ancestry */
     const char *backup;    /* the name of the backup to start from; NULL = the best one */
     bool allow_incomplete; /* go on despite unreadable manifests, and stop at a gap or a corrupt segment */

@@ -291,7 +291,7 @@ static size_t idle_turn(struct backup_coordinator *lead, const struct backup_coo
     return n;
 }
 
-size_t backup_coordinator_turn(struct backup_coordinator *lead, const struct backup_coordinator_facts *facts,
+size_t backup_coordinator_tick(struct backup_coordinator *lead, const struct backup_coordinator_facts *facts,
                                struct backup_order *orders)
 {
     if (!facts->leads) {
@@ -351,8 +351,8 @@ void backup_coordinator_learn(struct backup_coordinator *lead, int64_t last_s, i
     lead->last_s = backup_coordinator_later_s(lead->last_s, last_s, wall_s);
 }
 
-void backup_coordinator_answer(struct backup_coordinator *lead, uint64_t from, uint64_t term,
-                               const struct backup_report *report, uint64_t now_ms)
+void backup_coordinator_on_response(struct backup_coordinator *lead, uint64_t from, uint64_t term,
+                                    const struct backup_report *report, uint64_t now_ms)
 {
     struct backup_peer *peer = peer_of(lead, from);
     if (peer == NULL || !lead->leads || term != lead->term) {

@@ -98,11 +98,11 @@ struct backup_coordinator_facts {
 };
 
 /* Does what is due, and returns the number of orders. `orders` has space for BACKUP_PEERS. Call
- * backup_coordinator_answer once for each order, with the order's term. */
-size_t backup_coordinator_turn(struct backup_coordinator *lead, const struct backup_coordinator_facts *facts,
+ * backup_coordinator_on_response once for each order, with the order's term. */
+size_t backup_coordinator_tick(struct backup_coordinator *lead, const struct backup_coordinator_facts *facts,
                                struct backup_order *orders);
-void backup_coordinator_answer(struct backup_coordinator *lead, uint64_t from, uint64_t term,
-                               const struct backup_report *report, uint64_t now_ms);
+void backup_coordinator_on_response(struct backup_coordinator *lead, uint64_t from, uint64_t term,
+                                    const struct backup_report *report, uint64_t now_ms);
 /* What this member itself knows of the last slot. */
 void backup_coordinator_learn(struct backup_coordinator *lead, int64_t last_s, int64_t wall_s);
 /* The later of two last slots, ignoring one that is in the future; 0 = none. */
@@ -112,7 +112,7 @@ int64_t backup_coordinator_later_s(int64_t a_s, int64_t b_s, int64_t wall_s);
  * 0 to retry shortly. */
 uint64_t backup_coordinator_request(struct backup_coordinator *lead, uint64_t from, uint64_t now_ms, uint64_t *busy);
 
-/* When to call backup_coordinator_turn again if nothing happens: in so many milliseconds, UINT64_MAX = never. */
+/* When to call backup_coordinator_tick again if nothing happens: in so many milliseconds, UINT64_MAX = never. */
 uint64_t backup_coordinator_wait_ms(const struct backup_coordinator *lead, int64_t wall_s);
 
 #endif

@@ -98,7 +98,7 @@ struct planning {
     struct arena *arena;
     const struct backup_lineage *lineage;
     const struct backup_manifest *only; /* NULL: any good backup */
-    struct backup_aim aim;
+    struct backup_restore_goal aim;
 };
 
 static bool is_usable(const struct planning *p, const struct backup_manifest *backup)
@@ -106,14 +106,14 @@ static bool is_usable(const struct planning *p, const struct backup_manifest *ba
     return p->only != NULL ? backup == p->only : backup_manifest_is_good(backup);
 }
 
-static bool is_before(const struct backup_manifest *backup, struct backup_aim aim)
+static bool is_before(const struct backup_manifest *backup, struct backup_restore_goal aim)
 {
     return aim.time_s != 0     ? backup_manifest_state_s(backup) <= aim.time_s
            : aim.revision != 0 ? backup->revision <= aim.revision
                                : aim.index == 0 || backup->index <= aim.index;
 }
 
-static bool reaches(struct backup_point end, struct backup_aim aim)
+static bool reaches(struct backup_point end, struct backup_restore_goal aim)
 {
     return end.time_s >= aim.time_s && end.revision >= aim.revision && end.index >= aim.index;
 }
@@ -257,14 +257,14 @@ static const char *refuse_without_backup(const struct planning *p)
 }
 
 const char *backup_plan_make(struct arena *arena, const struct backup_lineage *lineage,
-                             const struct backup_manifest *backup, struct backup_aim aim, bool allow_incomplete,
-                             struct backup_plan *out)
+                             const struct backup_manifest *backup, struct backup_restore_goal aim,
+                             bool allow_incomplete, struct backup_plan *out)
 {
     const struct planning p = {.arena = arena, .lineage = lineage, .only = backup, .aim = aim};
     *out = (struct backup_plan){.lineage = lineage,
                                 .segments = arena_alloc(arena, (lineage->segment_count + 1) * sizeof(void *)),
                                 .aim = aim,
-                                .allow_incomplete = allow_incomplete && backup_aim_is_latest(aim)};
+                                .allow_incomplete = allow_incomplete && backup_restore_goal_is_latest(aim)};
     if (backup == NULL && backup_lineage_newest_good(lineage) == NULL) {
         return refuse_without_backup(&p);
     }
@@ -275,7 +275,7 @@ const char *backup_plan_make(struct arena *arena, const struct backup_lineage *l
     if (!plan_replay(&p, out) && !plan_cut(&p, out)) {
         return refuse(&p);
     }
-    out->warning = backup_aim_is_latest(aim) ? find_shortfall(&p, out) : NULL;
+    out->warning = backup_restore_goal_is_latest(aim) ? find_shortfall(&p, out) : NULL;
     return out->warning == NULL || allow_incomplete
                ? NULL
                : arena_printf(arena, "%s. To restore without the later writes, pass --allow-incomplete", out->warning);

@@ -9,13 +9,13 @@
 #include "snapshot/backup/backup_catalog.h"
 
 /* At most one is set. None: the latest state. */
-struct backup_aim {
+struct backup_restore_goal {
     int64_t revision;
     int64_t time_s; /* as it was when this second began */
     uint64_t index; /* after this entry of the log */
 };
 
-static inline bool backup_aim_is_latest(struct backup_aim aim)
+static inline bool backup_restore_goal_is_latest(struct backup_restore_goal aim)
 {
     return aim.revision == 0 && aim.time_s == 0 && aim.index == 0;
 }
@@ -46,7 +46,7 @@ struct backup_plan {
     const struct backup_manifest *backup;
     const struct backup_segment **segments; /* in the arena; a replay stops at the aim, so it may not need all */
     size_t segment_count;
-    struct backup_aim aim;
+    struct backup_restore_goal aim;
     int64_t cut_revision; /* not 0: the point is in the backup's own history, at this revision */
     int64_t time_s;       /* of the state, unless segments are replayed; 0 = unknown */
     /* The result must not be later than this, or it is not in the history of the lineage that was asked for. 0 = any. */
@@ -58,8 +58,8 @@ struct backup_plan {
 /* backup (may be NULL): the one to start from. allow_incomplete: the latest state may end at a gap.
  * Returns NULL, or why the point cannot be reached, with the nearest points that can. */
 const char *backup_plan_make(struct arena *arena, const struct backup_lineage *lineage,
-                             const struct backup_manifest *backup, struct backup_aim aim, bool allow_incomplete,
-                             struct backup_plan *out);
+                             const struct backup_manifest *backup, struct backup_restore_goal aim,
+                             bool allow_incomplete, struct backup_plan *out);
 
 const char *backup_time_text(struct arena *arena, int64_t time_s); /* "2026-11-23T03:14:05Z" */
 

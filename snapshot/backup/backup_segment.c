@@ -22,18 +22,18 @@ enum { FRAME_HEAD = 8, NOTES_HEAD = 16, NOTES_MOMENT = 24 };
 
 /* --- names -------------------------------------------------------------------------------------------------------- */
 
-void backup_segment_name(struct backup_segment *p)
+void backup_segment_name(struct backup_segment *segment)
 {
     char time[BACKUP_TIME_BYTES], lineage[48] = "";
-    backup_time_print(p->time_s, time);
-    if (!p->legacy) {
-        snprintf(lineage, sizeof lineage, "-l%016" PRIx64 "-%08" PRIx32 "-%08" PRIx32 "-%08" PRIx32, p->lineage,
-                 p->proof_before, p->proof_after, p->crc);
+    backup_time_print(segment->time_s, time);
+    if (!segment->legacy) {
+        snprintf(lineage, sizeof lineage, "-l%016" PRIx64 "-%08" PRIx32 "-%08" PRIx32 "-%08" PRIx32, segment->lineage,
+                 segment->proof_before, segment->proof_after, segment->crc);
     }
-    snprintf(p->name, sizeof p->name,
+    snprintf(segment->name, sizeof segment->name,
              "kedge-%016" PRIx64 "-log-%016" PRIx64 "-%016" PRIx64 "-%" PRIx64 "-r%" PRId64 "-%.16s%s" ENDING "%s%s",
-             p->cluster_id, p->first, p->last.index, p->last.term, p->revision, time, lineage, p->plain ? "" : PACKED,
-             p->sealed ? SEALED : "");
+             segment->cluster_id, segment->first, segment->last.index, segment->last.term, segment->revision, time,
+             lineage, segment->plain ? "" : PACKED, segment->sealed ? SEALED : "");
 }
 
 bool backup_segment_parse(const char *name, struct backup_segment *out)
@@ -240,7 +240,7 @@ static int decrypt(struct backup_store *store, const struct backup_segment *segm
     }
     struct snapshot_source *source = age_opener_source(opener);
     if (source->read(source, 0, buffer_reserve(&plain, (size_t)source->size + 1), (size_t)source->size, &number) != 0) {
-        error = fail(store, segment, ERR_CORRUPT_DATA, age_opener_damage(opener));
+        error = fail(store, segment, ERR_CORRUPT_DATA, age_opener_corruption(opener));
     }
     plain.len = (size_t)source->size;
     age_opener_free(opener);

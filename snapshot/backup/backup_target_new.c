@@ -5,5 +5,5 @@
 
 struct backup_target *backup_target_new(const char *where, const char *credentials)
 {
-    return object_url_is_one(where) ? backup_bucket_new(where, credentials) : backup_directory_new(where);
+    return object_url_is_remote(where) ? backup_bucket_new(where, credentials) : backup_directory_new(where);
 }

@@ -25,7 +25,7 @@ struct object_http {
     const atomic_bool *stop;
     atomic_uint *moved;
 
-    const struct object_http_question *question;
+    const struct object_http_request *question;
     struct arena arena; /* of the question */
     struct buffer answer;
     uint64_t taken; /* bytes of an answer that somebody takes */
@@ -44,7 +44,7 @@ static void fail(struct object_http *http, const char *why)
 static void on_data(struct http1_client *client, struct bytes data)
 {
     struct object_http *http = client->owner;
-    const struct object_http_question *q = http->question;
+    const struct object_http_request *q = http->question;
     const char *why = NULL;
     if (q->take != NULL && client->status / 100 == 2) {
         why = q->take(q->owner, http->taken, data);
@@ -119,7 +119,7 @@ static const char *authority(struct arena *arena, const struct object_endpoint *
     return copy;
 }
 
-static const char *begin(struct object_http *http, const struct object_http_question *q)
+static const char *begin(struct object_http *http, const struct object_http_request *q)
 {
     struct object_proxy proxy = {0};
     const char *error = NULL;
@@ -174,7 +174,7 @@ static void wait(struct object_http *http)
     }
 }
 
-const char *object_http_ask(struct object_http *http, const struct object_http_question *question)
+const char *object_http_send(struct object_http *http, const struct object_http_request *question)
 {
     http->question = question;
     http->answer.len = 0;

@@ -8,7 +8,7 @@
 #include "snapshot/s3/object_endpoint.h"
 #include <stdatomic.h>
 
-struct object_http_question {
+struct object_http_request {
     const struct object_endpoint *place;
     const char *method, *target; /* target: "/path?query", escaped */
     struct bytes headers;        /* lines, without Host and the length */
@@ -30,7 +30,7 @@ struct object_http *object_http_new(const atomic_bool *stop, atomic_uint *moved)
 void object_http_free(struct object_http *http); /* NULL is allowed */
 
 /* NULL if a complete response arrived. Otherwise the error, which is valid until the next request. */
-const char *object_http_ask(struct object_http *http, const struct object_http_question *question);
+const char *object_http_send(struct object_http *http, const struct object_http_request *question);
 
 /* The failure is permanent (a wrong setting, an untrusted certificate, an oversized response): a retry cannot help. */
 bool object_http_refused(const struct object_http *http);

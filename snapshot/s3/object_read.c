@@ -35,7 +35,7 @@ static int fetch(struct snapshot_blocks *blocks, uint64_t number, struct buffer 
     const struct object_pair header = {"range", range};
     const struct object_request request = {
         .method = "GET", .name = r->name, .headers = &header, .header_count = 1, .most = OBJECT_BLOCK};
-    int error = object_store_ask(r->store, &request);
+    int error = object_store_send(r->store, &request);
     *error_number = EIO;
     if (error == 0) {
         struct bytes body = object_store_body(r->store);
@@ -121,7 +121,7 @@ static int stretch(struct object_store *store, const char *name, struct download
                                            .header_count = *etag != '\0' ? 2 : 1,
                                            .take = take,
                                            .owner = d};
-    int error = object_store_ask(store, &request);
+    int error = object_store_send(store, &request);
     if (error != 0) {
         return error;
     }

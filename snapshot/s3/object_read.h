@@ -14,11 +14,11 @@ struct object_reader {
     char *name;
 };
 
-/* 0, or object_store_ask's errors. name: as object_request has it. */
+/* 0, or object_store_send's errors. name: as object_request has it. */
 int object_reader_open(struct object_reader *reader, struct object_store *store, const char *name);
 void object_reader_close(struct object_reader *reader);
 
-/* All of an object to a file that is empty, from its beginning. 0, ERR_DISK_FULL, or object_store_ask's; *reason (constant, or
+/* All of an object to a file that is empty, from its beginning. 0, ERR_DISK_FULL, or object_store_send's; *reason (constant, or
  * the store's) says why. */
 int object_read_to_file(struct object_store *store, const char *name, int fd, const char **reason);
 

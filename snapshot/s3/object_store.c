@@ -312,17 +312,17 @@ static bool attempt(struct object_store *store, const struct object_request *r, 
         say(store, r, store->reason);
         *remedy = error == ERR_AGAIN ? OBJECT_WAIT : OBJECT_FINAL;
     } else {
-        const struct object_http_question q = {.place = &ready.place,
-                                               .method = r->method,
-                                               .target = text_of(&ready.target),
-                                               .headers = buffer_bytes(&ready.lines),
-                                               .body = r->body,
-                                               .most = r->most > ERROR_MAX ? r->most : ERROR_MAX,
-                                               .patient_s = r->patient_s,
-                                               .brief = r->brief,
-                                               .take = r->take,
-                                               .owner = r->owner};
-        const char *failure = object_http_ask(store->http, &q);
+        const struct object_http_request q = {.place = &ready.place,
+                                              .method = r->method,
+                                              .target = text_of(&ready.target),
+                                              .headers = buffer_bytes(&ready.lines),
+                                              .body = r->body,
+                                              .most = r->most > ERROR_MAX ? r->most : ERROR_MAX,
+                                              .patient_s = r->patient_s,
+                                              .brief = r->brief,
+                                              .take = r->take,
+                                              .owner = r->owner};
+        const char *failure = object_http_send(store->http, &q);
         store->status = failure == NULL ? object_http_status(store->http) : 0;
         store->answered = store->answered || failure == NULL;
         if (failure != NULL) {
@@ -363,7 +363,7 @@ static int ask_simulated(struct object_store *store, const struct object_request
     return error_of(store, r);
 }
 
-int object_store_ask(struct object_store *store, const struct object_request *request)
+int object_store_send(struct object_store *store, const struct object_request *request)
 {
     struct tries tries = {0};
     enum object_retry remedy;

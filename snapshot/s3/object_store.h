@@ -35,14 +35,14 @@ struct object_request {
     struct bytes body;
     const char *result; /* the XML element that a successful response must contain; NULL = any body will do */
     size_t most;        /* the size limit of the response */
-    unsigned patient_s; /* see object_http_question, as what follows */
+    unsigned patient_s; /* see object_http_request, as what follows */
     bool brief;         /* and there is one try */
     const char *(*take)(void *owner, uint64_t offset, struct bytes piece);
     void *owner;
 };
 
 /* 0; ERR_ABSENT (the object or upload does not exist; a missing bucket is ERR_IO), ERR_PERMISSION_DENIED (403), ERR_STOPPED, or ERR_IO: then see object_store_reason. */
-int object_store_ask(struct object_store *store, const struct object_request *request);
+int object_store_send(struct object_store *store, const struct object_request *request);
 
 /* After an error: the server responded with a 4xx status, as opposed to being unreachable or failing. */
 bool object_store_was_rejected(const struct object_store *store);

@@ -60,9 +60,9 @@ static int take_keys(struct object_credentials *c, bool (*parse)(struct bytes, s
 /* --- questions ---------------------------------------------------------------------------------------------------- */
 
 /* 0 if the answer is a 200. */
-static int ask(struct object_credentials *c, const struct object_http_question *question, const char *from)
+static int ask(struct object_credentials *c, const struct object_http_request *question, const char *from)
 {
-    const char *failure = object_http_ask(c->http, question);
+    const char *failure = object_http_send(c->http, question);
     int status = object_http_status(c->http);
     if (failure != NULL) {
         return credentials_refuse(c, object_http_refused(c->http) ? ERR_INVALID : ERR_AGAIN, "%s: %s", from, failure);
@@ -126,7 +126,7 @@ int credentials_web_identity(struct object_credentials *c, const char *region, s
     int error = credentials_read(c, path, &token) ? 0 : ERR_INVALID;
     if (error == 0) {
         print_exchange(&body, credentials_variable("AWS_ROLE_ARN"), buffer_bytes(&token));
-        const struct object_http_question question = {
+        const struct object_http_request question = {
             .place = &place,
             .method = "POST",
             .target = *rest == '\0' ? "/" : rest,
@@ -203,13 +203,13 @@ int credentials_container(struct object_credentials *c, struct credentials_keys 
         return bad_url(c, &arena, wrong);
     }
     int error = print_authorization(c, &headers);
-    const struct object_http_question question = {.place = &place,
-                                                  .method = "GET",
-                                                  .target = *rest == '\0' ? "/" : rest,
-                                                  .headers = buffer_bytes(&headers),
-                                                  .most = ANSWER_MAX,
-                                                  .direct = true,
-                                                  .patient_s = PATIENT_S};
+    const struct object_http_request question = {.place = &place,
+                                                 .method = "GET",
+                                                 .target = *rest == '\0' ? "/" : rest,
+                                                 .headers = buffer_bytes(&headers),
+                                                 .most = ANSWER_MAX,
+                                                 .direct = true,
+                                                 .patient_s = PATIENT_S};
     error = error != 0 ? error : ask(c, &question, url);
     error = error != 0 ? error : take_keys(c, credentials_parse_json, url, out);
     buffer_free(&headers);
@@ -231,13 +231,13 @@ int credentials_imds(struct object_credentials *c, struct credentials_keys *out)
     if (wrong != NULL) {
         return bad_url(c, &arena, arena_printf(&arena, "AWS_EC2_METADATA_SERVICE_ENDPOINT: %s", wrong));
     }
-    struct object_http_question question = {.place = &place,
-                                            .method = "PUT",
-                                            .target = "/latest/api/token",
-                                            .headers = bytes_str("X-aws-ec2-metadata-token-ttl-seconds: 21600\r\n"),
-                                            .most = ANSWER_MAX,
-                                            .direct = true,
-                                            .patient_s = PATIENT_S};
+    struct object_http_request question = {.place = &place,
+                                           .method = "PUT",
+                                           .target = "/latest/api/token",
+                                           .headers = bytes_str("X-aws-ec2-metadata-token-ttl-seconds: 21600\r\n"),
+                                           .most = ANSWER_MAX,
+                                           .direct = true,
+                                           .patient_s = PATIENT_S};
     int error = ask(c, &question, url);
     if (error == 0) {
         struct bytes token = object_http_body(c->http);

@@ -13,7 +13,7 @@ static bool begins(const char *text, const char *with)
     return strncmp(text, with, strlen(with)) == 0;
 }
 
-bool object_url_is_one(const char *text)
+bool object_url_is_remote(const char *text)
 {
     return begins(text, s3) || begins(text, https) || begins(text, "http://");
 }

@@ -21,7 +21,7 @@ struct object_url {
 };
 
 /* Is this a URL, and not the name of a file? */
-bool object_url_is_one(const char *text);
+bool object_url_is_remote(const char *text);
 /* NULL, or what is wrong and what would be right. All texts are the arena's. */
 const char *object_url_parse(struct arena *arena, const char *text, struct object_url *out);
 /* Splits an object's URL into the URL of its prefix, with the same parameters, and its name. */

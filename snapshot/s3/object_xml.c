@@ -81,13 +81,13 @@ static char take(struct bytes in, size_t *len)
         const char *text;
         char is;
     } entities[] = {{"&amp;", '&'}, {"&lt;", '<'}, {"&gt;", '>'}, {"&quot;", '"'}, {"&apos;", '\''}};
-    char numeric = bytes_begins(in, bytes_of("&#", 2)) ? numeric_entity(in, len) : '\0';
+    char numeric = bytes_has_prefix(in, bytes_of("&#", 2)) ? numeric_entity(in, len) : '\0';
     if (numeric != '\0') {
         return numeric;
     }
     for (size_t i = 0; in.data[0] == '&' && i < sizeof entities / sizeof entities[0]; i++) {
         *len = strlen(entities[i].text);
-        if (bytes_begins(in, bytes_of(entities[i].text, *len))) {
+        if (bytes_has_prefix(in, bytes_of(entities[i].text, *len))) {
             return entities[i].is;
         }
     }

@@ -57,7 +57,7 @@ void age_sealer_free(struct age_sealer *sealer);                             /* 
 
 /* --- opening: a source over a source, which outlives it ----------------------------------------------------------- */
 
-/* Detects an age file by its first bytes. Returns as snapshot_source_begins. */
+/* Detects an age file by its first bytes. Returns as snapshot_source_starts_with. */
 int age_is_sealed(struct snapshot_source *source, int *error_number);
 
 struct age_opener;
@@ -67,7 +67,7 @@ int age_opener_open(struct snapshot_source *sealed, const struct age_keys *keys,
                     char reason[AGE_REASON_BYTES]);
 struct snapshot_source *age_opener_source(struct age_opener *opener);
 /* After a failed read: "offset N: …" for a corrupt chunk, or "" for an I/O error. */
-const char *age_opener_damage(const struct age_opener *opener);
+const char *age_opener_corruption(const struct age_opener *opener);
 void age_opener_free(struct age_opener *opener); /* NULL is allowed */
 
 #endif

@@ -166,10 +166,10 @@ static bool take_stanza(struct bytes first, struct bytes *rest, const struct age
     struct bytes body, prefix = bytes_str(begin);
     size_t lines;
     uint8_t share[AGE_KEY_BYTES], wrapped[WRAPPED];
-    if (first.len < 4 || !bytes_begins(first, bytes_str("-> ")) || !take_body(rest, &body, &lines)) {
+    if (first.len < 4 || !bytes_has_prefix(first, bytes_str("-> ")) || !take_body(rest, &body, &lines)) {
         return false;
     }
-    if (!bytes_begins(first, prefix)) {
+    if (!bytes_has_prefix(first, prefix)) {
         return true;
     }
     if (lines != 1 || !take_text(bytes_skip(first, prefix.len), share) || !take_text(body, wrapped)) {
@@ -187,11 +187,11 @@ const char *age_header_read(struct bytes begin, const struct age_keys *keys, uin
     bool found = keys->has_file_key, more;
     uint8_t said[MAC], is[MAC];
     memcpy(file_key, keys->file_key, AGE_FILE_KEY_BYTES);
-    if (!bytes_begins(begin, bytes_str(AGE_VERSION_LINE))) {
+    if (!bytes_has_prefix(begin, bytes_str(AGE_VERSION_LINE))) {
         return "it uses an unsupported version of the age format";
     }
     take_line(&rest, &line);
-    while ((more = take_line(&rest, &line)) && !bytes_begins(line, bytes_str("---"))) {
+    while ((more = take_line(&rest, &line)) && !bytes_has_prefix(line, bytes_str("---"))) {
         if (!take_stanza(line, &rest, keys, &found, file_key)) {
             return damaged;
         }

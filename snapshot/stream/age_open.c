@@ -52,7 +52,7 @@ static uint64_t find_chunk(const struct snapshot_blocks *blocks, uint64_t offset
 
 int age_is_sealed(struct snapshot_source *source, int *error_number)
 {
-    return snapshot_source_begins(source, "age-encryption.org/", error_number);
+    return snapshot_source_starts_with(source, "age-encryption.org/", error_number);
 }
 
 /* How the rest of the file is cut into chunks. Only an only one may be empty. */
@@ -129,7 +129,7 @@ struct snapshot_source *age_opener_source(struct age_opener *o)
     return &o->blocks.source;
 }
 
-const char *age_opener_damage(const struct age_opener *o)
+const char *age_opener_corruption(const struct age_opener *o)
 {
     return o->damage;
 }

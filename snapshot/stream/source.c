@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-int snapshot_source_begins(struct snapshot_source *source, const char *text, int *error_number)
+int snapshot_source_starts_with(struct snapshot_source *source, const char *text, int *error_number)
 {
     uint8_t begin[32];
     size_t len = strlen(text);

@@ -14,7 +14,7 @@ struct snapshot_source {
 };
 
 /* Does the source start with this text? 1, 0, or a read error. */
-int snapshot_source_begins(struct snapshot_source *source, const char *text, int *error_number);
+int snapshot_source_starts_with(struct snapshot_source *source, const char *text, int *error_number);
 
 struct snapshot_memory {
     struct snapshot_source source; /* first */

@@ -21,7 +21,7 @@ static int open_age(struct snapshot_wrapping *w, const struct age_keys *keys)
 
 static int open_zstd(struct snapshot_wrapping *w)
 {
-    int number = 0, packed = snapshot_source_begins(w->inside, "\x28\xb5\x2f\xfd", &number);
+    int number = 0, packed = snapshot_source_starts_with(w->inside, "\x28\xb5\x2f\xfd", &number);
     const char *reason = packed < 0 ? strerror(number) : "";
     int error = packed <= 0 ? packed : zstd_unpacker_open(w->inside, &w->zstd, &reason);
     snprintf(w->reason, sizeof w->reason, "%s", reason);
@@ -34,17 +34,17 @@ int snapshot_wrapping_open(struct snapshot_wrapping *w, struct snapshot_source *
     *w = (struct snapshot_wrapping){.inside = stored};
     int error = open_age(w, keys);
     error = error != 0 ? error : open_zstd(w);
-    const char *damage = error == ERR_IO ? snapshot_wrapping_damage(w) : NULL;
+    const char *damage = error == ERR_IO ? snapshot_wrapping_corruption(w) : NULL;
     if (damage != NULL) {
         snprintf(w->reason, sizeof w->reason, "%s", damage);
     }
     return damage != NULL ? ERR_CORRUPT_DATA : error;
 }
 
-const char *snapshot_wrapping_damage(const struct snapshot_wrapping *w)
+const char *snapshot_wrapping_corruption(const struct snapshot_wrapping *w)
 {
-    const char *sealed = w->age == NULL ? "" : age_opener_damage(w->age);
-    return *sealed != '\0' ? sealed : w->zstd == NULL ? NULL : zstd_unpacker_damage(w->zstd);
+    const char *sealed = w->age == NULL ? "" : age_opener_corruption(w->age);
+    return *sealed != '\0' ? sealed : w->zstd == NULL ? NULL : zstd_unpacker_corruption(w->zstd);
 }
 
 void snapshot_wrapping_close(struct snapshot_wrapping *w)

@@ -20,7 +20,7 @@ struct snapshot_wrapping {
  * failed, with the reason. */
 int snapshot_wrapping_open(struct snapshot_wrapping *w, struct snapshot_source *stored, const struct age_keys *keys);
 /* After a failed read of `inside`: what is corrupt, or NULL for an I/O error. */
-const char *snapshot_wrapping_damage(const struct snapshot_wrapping *w);
+const char *snapshot_wrapping_corruption(const struct snapshot_wrapping *w);
 void snapshot_wrapping_close(struct snapshot_wrapping *w); /* also after an error; zeroed is allowed */
 
 #endif

@@ -259,7 +259,7 @@ struct snapshot_source *zstd_unpacker_source(struct zstd_unpacker *u)
     return &u->blocks.source;
 }
 
-const char *zstd_unpacker_damage(const struct zstd_unpacker *u)
+const char *zstd_unpacker_corruption(const struct zstd_unpacker *u)
 {
     return u->damage;
 }

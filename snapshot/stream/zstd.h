@@ -30,6 +30,6 @@ int zstd_unpacker_open(struct snapshot_source *packed, struct zstd_unpacker **ou
 struct snapshot_source *zstd_unpacker_source(struct zstd_unpacker *unpacker);
 void zstd_unpacker_free(struct zstd_unpacker *unpacker); /* NULL is allowed */
 /* After a failed read: a constant text if a frame is corrupt, or NULL for an I/O error. */
-const char *zstd_unpacker_damage(const struct zstd_unpacker *unpacker);
+const char *zstd_unpacker_corruption(const struct zstd_unpacker *unpacker);
 
 #endif

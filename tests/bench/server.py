@@ -110,7 +110,7 @@ class Server:
             self.process.send_signal(signal.SIGUSR1)
             while True:
                 line = log.readline()
-                if "turns of the core's loop" in line:
+                if "event loop statistics" in line:
                     return json.loads(line)
                 time.sleep(0.01)
 

@@ -80,7 +80,7 @@ class Lone:
 def test_only_the_store_was_saved():
     with Lone() as member:
         shutil.rmtree(f"{member.data}/member/wal")
-        restored(member, refusal(member, "there is a store but no write-ahead log"))
+        restored(member, refusal(member, "there is a database but no write-ahead log"))
         check(get(member, "a"), "the key is gone")
 
 
@@ -88,7 +88,7 @@ def test_a_forgotten_wal_dir():
     with Lone() as member:
         wal = os.path.join(member.folder, "log of its own")
         os.rename(f"{member.data}/member/wal", wal)
-        said = refusal(member, "there is a store but no write-ahead log", "if the log was given a folder of its own")
+        said = refusal(member, "there is a database but no write-ahead log", "if the WAL has a dedicated directory")
         check("--wal-dir" in said["advice"], said)
         member.flags = [f"--wal-dir={wal}"]
         check(get(member.start(), "a"), "the key is gone")
@@ -97,7 +97,7 @@ def test_a_forgotten_wal_dir():
 def test_a_wal_dir_too_many():
     with Lone() as member:
         member.flags = [f"--wal-dir={member.folder}/elsewhere"]
-        refusal(member, f"a log is in {member.data}/member/wal: to use it, leave --wal-dir out")
+        refusal(member, f"there is a WAL in {member.data}/member/wal: to use it, omit --wal-dir")
         member.flags = []
         check(get(member.start(), "a"), "the key is gone")
 
@@ -105,7 +105,7 @@ def test_a_wal_dir_too_many():
 def test_the_store_of_another_member():
     with Lone() as member, Lone() as other:
         shutil.copy(f"{other.data}/member/snap/db", f"{member.data}/member/snap/db")
-        restored(member, refusal(member, "the store is another member's", "were directories swapped?"))
+        restored(member, refusal(member, "the database belongs to another member", "were directories swapped?"))
         check(get(member, "a"), "the key is gone")
 
 
@@ -118,7 +118,7 @@ def test_a_log_that_is_an_older_copy():
         member.stop()
         shutil.rmtree(f"{member.data}/member/wal")
         os.rename(f"{member.folder}/older", f"{member.data}/member/wal")
-        restored(member, refusal(member, "ends below what the store has applied", "the log is an older copy"))
+        restored(member, refusal(member, "ends before the database's last applied entry", "the WAL is an older copy"))
         check(get(member, "later29"), "the last key is gone")
 
 
@@ -131,7 +131,7 @@ def damage(path, offset=0):
 def test_a_damaged_store_beside_a_whole_log():
     with Lone() as member:
         damage(f"{member.data}/member/snap/db")
-        type_in(commands(refusal(member, "failed to open the store", "the log has every entry")["advice"])[0])
+        type_in(commands(refusal(member, "failed to open the database", "the WAL has every entry")["advice"])[0])
         check(get(member.start(), "a"), "the key is gone")
 
 
@@ -144,7 +144,7 @@ def test_a_damaged_store_and_a_backup():
         programs.said(member, "snapshot", "save", backup)
         member.stop()
         damage(f"{member.data}/member/snap/db")
-        said = refusal(member, "failed to open the store", "restore a backup with")
+        said = refusal(member, "failed to open the database", "restore a backup with")
         restored(member, {"advice": said["advice"].replace("BACKUP", backup)})
         check(get(member, "b29"), "the key is gone")
 
@@ -153,7 +153,7 @@ def test_a_damaged_log():
     with Lone() as member:
         folder = f"{member.data}/member/wal"
         damage(os.path.join(folder, next(f for f in os.listdir(folder) if f.endswith(".wal"))), 300)
-        restored(member, refusal(member, "failed to read the write-ahead log", "undamaged copy"))
+        restored(member, refusal(member, "failed to read the write-ahead log", "intact copy"))
         check(get(member, "a"), "the key is gone")
 
 
@@ -163,7 +163,7 @@ def test_a_store_of_etcds_without_its_log():
     with Lone(program=programs.ETCD) as member:
         member.program = programs.KEDGE
         shutil.rmtree(f"{member.data}/member/wal")
-        restored(member, refusal(member, "cannot convert the store of etcd", "there is no write-ahead log beside it"))
+        restored(member, refusal(member, "cannot convert the etcd database", "it has no write-ahead log"))
         check(get(member, "a"), "the key is gone")
 
 
@@ -191,7 +191,7 @@ def test_a_restored_store_beside_an_older_log():
         for older in (f"{member.folder}/data", earlier):
             shutil.copy(f"{life(member, backup)}/member/snap/db", f"{older}/member/snap/db")
             member.data = older
-            restored(member, refusal(member, "the store was restored from a backup", "use the whole directory"))
+            restored(member, refusal(member, "the database was restored from a backup", "use the whole directory"))
             check(get(member, "a") and not get(member, "earlier"), "two lives are mixed")
             member.stop()
 
@@ -203,7 +203,7 @@ def test_a_store_and_a_log_of_two_lives():
         one, other = life(member, backup, "b", "c"), life(member, backup, "d", "e", "f", "g")
         shutil.copy(f"{one}/member/snap/db", f"{other}/member/snap/db")
         member.data = other
-        restored(member, refusal(member, "they are of two lives of this member"))
+        restored(member, refusal(member, "they come from different histories of this member"))
         check(get(member, "c") and not get(member, "d"), "two lives are mixed")
 
 
@@ -226,8 +226,8 @@ def as_somebody(member):
 
 def permitted(member, path, owner=0):
     """It says who lacks what; after that was given it starts."""
-    said = refusal(member, "no permission for the member's data", f"{path} belongs to user {owner}",
-                   f"this process is user {SOMEBODY}")
+    said = refusal(member, "cannot access the member's data", f"{path} is owned by user {owner}",
+                   f"this process runs as user {SOMEBODY}")
     type_in(commands(said["advice"])[0])
     member.start()
 
@@ -257,7 +257,7 @@ def test_a_folder_that_cannot_be_made():
         permitted(member, member.folder)
         member.stop()
         member.flags = [f"--wal-dir={member.folder}/wal/x"]
-        said = refusal(member, f"{member.folder} belongs to user 0", "name another folder with --wal-dir")
+        said = refusal(member, f"{member.folder} is owned by user 0", "choose another directory with --wal-dir")
         check(f"{member.folder}/wal/x" in said["advice"], said)
     finally:
         member.close()
@@ -285,7 +285,7 @@ def test_a_tool_that_may_not_read():
                           ["defrag", "--data-dir", member.data], ["snapshot", "restore", "/dev/null", "--data-dir", "/proc/x/y"]):
             user = ["setpriv", f"--reuid={SOMEBODY}", f"--regid={SOMEBODY}", "--clear-groups"]
             done = programs.run(*user, programs.KEDGEUTL, *arguments)
-            whose = f"{member.data} belongs to user 0" in done.errors
+            whose = f"{member.data} is owned by user 0" in done.errors
             check(done.status != 0 and whose == ("/proc/x/y" not in arguments), done)
 
 
@@ -347,7 +347,7 @@ def test_removed_and_started_as_a_founder(cluster):
     lose_disk(member)
     remove = commands(refusal(member, "has already been bootstrapped")["error"])[0]
     until(lambda: tried(remove, cluster.running()[0].endpoint), 20, 0.3)
-    rejoin(cluster, member, refusal(member, "is not a member of it")["error"])
+    rejoin(cluster, member, refusal(member, "is not (or no longer) part of it")["error"])
 
 
 def test_what_a_start_as_a_founder_left_is_no_hindrance(cluster):
@@ -365,7 +365,7 @@ def test_what_a_start_as_a_founder_left_is_no_hindrance(cluster):
     for other in others:
         other.process.send_signal(signal.SIGCONT)
     check(until(lambda: not member.running(), 20), "it goes on")
-    check("permanently removed" in member.output() and "unless it was added again" in member.output(), member.output())
+    check("permanently removed" in member.output() and "unless it has already been added again" in member.output(), member.output())
     member.state = "existing"
     check(get(member.start(), "a"), "the key is not there")
     check("it begins anew" in member.output(100), member.output(100))
@@ -374,7 +374,7 @@ def test_what_a_start_as_a_founder_left_is_no_hindrance(cluster):
 def test_a_member_that_was_not_added(cluster):
     member = cluster.joining()
     try:
-        for state, words in (("existing", "This member was not added"), ("new", "is not a member of it")):
+        for state, words in (("existing", "This member was not added"), ("new", "is not (or no longer) part of it")):
             member.state = state
             rejoin_text = refusal(member, words)["error"]
         rejoin(cluster, member, rejoin_text)
@@ -407,7 +407,7 @@ def test_a_store_without_its_log_in_a_cluster(cluster):
     member = cluster.followers()[0]
     member.stop()
     shutil.rmtree(f"{member.data}/member/wal")
-    rejoin(cluster, member, refusal(member, "if the other members run, they have all data")["advice"])
+    rejoin(cluster, member, refusal(member, "if the other members are running, they have all the data")["advice"])
 
 
 def copy_from_another(cluster, member, copy):
@@ -428,7 +428,7 @@ def test_the_store_of_another_member_of_the_cluster(cluster):
     """It is this member that has to be removed, not the one whose data it is."""
     member = cluster.leader()
     copy_from_another(cluster, member, copy_store)
-    rejoin(cluster, member, refusal(member, "there is a store but no write-ahead log")["advice"])
+    rejoin(cluster, member, refusal(member, "there is a database but no write-ahead log")["advice"])
     check(cluster.running() == cluster.members, "a member that was well is gone")
 
 
@@ -436,7 +436,7 @@ def test_all_data_of_another_member(cluster):
     """Two processes with one vote would be able to elect two leaders."""
     member = cluster.leader()
     copy_from_another(cluster, member, shutil.copytree)
-    rejoin(cluster, member, refusal(member, "the data directory is another member's")["advice"])
+    rejoin(cluster, member, refusal(member, "the data directory belongs to another member")["advice"])
     check(cluster.running() == cluster.members, "a member that was well is gone")
 
 

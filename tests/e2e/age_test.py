@@ -82,7 +82,7 @@ def taken(folder, target):
         expect("it is named for what it is", note["name"].endswith(".db.zst.age") and note["name"] in out, note)
         expect("the list says for whom", PUBLIC[:16] in said(member, "backup", "list"))
         out = said(member, "backup", "verify")
-        expect("verified as far as that goes without a key", "Only its stored bytes were compared" in out, out)
+        expect("verified as far as that goes without a key", "Only the stored bytes were verified" in out, out)
         plain = os.path.join(folder, "plain.db")
         said(member, "snapshot", "save", plain)
         wait("a change that no backup has reached", lambda: said(member, "put", "/registry/secrets/later", f"{MARK} later") and
@@ -108,8 +108,8 @@ def read_with_identity(folder, path, note):
         file.write("# a comment\n" * 6000 + SECRET)
     status = kedgeutl("snapshot", "status", path, f"--identity={identity}", "-w", "json")
     expect("status", status.status == 0 and json.loads(status.out)["hash"] == note["hash"], status)
-    for flags, why in (([], "--identity=FILE"), ([f"--identity={other}"], "for another key"),
-                       ([f"--identity={path}"], "no key of age-keygen"), (["--identity=/none"], "No such file"),
+    for flags, why in (([], "--identity=FILE"), ([f"--identity={other}"], "none of the given identities"),
+                       ([f"--identity={path}"], "not an age identity"), (["--identity=/none"], "No such file"),
                        ([f"--identity={long}"], "too large")):
         result = kedgeutl("snapshot", "status", path, *flags)
         expect(f"refused: {why}", result.status != 0 and why in result.errors, result)
@@ -146,7 +146,7 @@ def official(folder, path, plain, identity, note):
 
 def settings():
     status, _, errors = run(KEDGE, "--backup-encrypt=age1wrong", "--backup-dir=/", timeout=20)
-    expect("what is no key is refused at the start", status != 0 and "--backup-encrypt" in errors and "age-keygen" in errors, errors)
+    expect("what is no key is refused at the start", status != 0 and "--backup-encrypt" in errors and "not an age public key" in errors, errors)
 
 
 with tempfile.TemporaryDirectory(prefix="kedge-age.") as scratch:

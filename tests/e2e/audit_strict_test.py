@@ -112,7 +112,7 @@ def test_the_first_line_has_as_much_time_as_others(folder):
     begun = time.monotonic()
     member = Member(f"--audit-log={path}", "--audit-strict").start()
     try:
-        wait_for("it gives up", lambda: "it takes lines too slowly" in member.output())
+        wait_for("it gives up", lambda: "the destination is too slow" in member.output())
         check(time.monotonic() - begun >= 5, "changes were refused before the log had had five seconds")
     finally:
         member.close()
@@ -121,7 +121,7 @@ def test_the_first_line_has_as_much_time_as_others(folder):
 
 def refuses(member, path, mend, why):
     """The log takes nothing: changes are refused, reads go on; after `mend` all is there that was ever made."""
-    wait_for("changes are refused", lambda: "nothing is changed while the audit log" in str(put(member, "no")))
+    wait_for("changes are refused", lambda: "changes are rejected while this member cannot write its audit log" in str(put(member, "no")))
     check(why in put(member, "no"), put(member, "no"))
     with Stubs(member) as stubs:
         check_equal("reads go on", len(stubs.kv.Range(pb.RangeRequest(key=b"first"), timeout=5).kvs), 1)
@@ -143,7 +143,7 @@ def test_its_folder_is_away(folder):
         check(isinstance(put(member, "first"), int), "a put")
         shutil.rmtree(home)
         said = put(member, "made")
-        check("UNAVAILABLE: the change was made, but its line is not in the audit log yet" in str(said), said)
+        check("UNAVAILABLE: the change was applied, but it is not recorded in the audit log yet" in str(said), said)
         refuses(member, path, lambda: os.mkdir(home), "no such file or directory")
     finally:
         member.close()
@@ -200,7 +200,7 @@ def test_flags_that_make_no_sense(folder):
     for flags, why in ((["--audit-strict"], "--audit-strict needs --audit-log"),
                        (["--audit-log-max=1GiB"], "--audit-log-max needs --audit-log with a file"),
                        (["--audit-log=-", "--audit-log-max=1GiB"], "--audit-log-max needs --audit-log with a file"),
-                       (["--audit-log=a", "--audit-log-max=20"], "--audit-log-max takes a size of 1MiB or more")):
+                       (["--audit-log=a", "--audit-log-max=20"], "--audit-log-max must be a size of at least 1MiB")):
         result = programs.run(programs.KEDGE, *flags, f"--data-dir={folder}/d", timeout=10)
         check(result.status == 1 and why in result.errors, result)
 

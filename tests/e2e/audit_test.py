@@ -100,7 +100,7 @@ def test_a_file_that_takes_nothing():
         equal("writes go on", ctl(member, "put", "a", "1").status, 0)
         wait("what is lost is counted", lambda: metric(member, "kedge_audit_lost_lines_total") > 0)
         ctl(member, "put", "a", "2")
-        wait("and told", lambda: "lines of the audit log were lost" in member.output(100))
+        wait("and told", lambda: "audit log lines were dropped" in member.output(100))
     finally:
         member.close()
 
@@ -145,5 +145,5 @@ test_a_socket(socket.SOCK_DGRAM)
 test_a_socket(socket.SOCK_STREAM)
 folder.close()
 refused = programs.run(programs.KEDGE, "--audit-log=/no/such/folder/x", f"--data-dir={audit}.d")
-expect("a file that cannot be had ends the start", refused.status != 0 and "the audit log cannot be opened" in refused.errors, refused)
+expect("a file that cannot be had ends the start", refused.status != 0 and "failed to open the audit log" in refused.errors, refused)
 tally.end()

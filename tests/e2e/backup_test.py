@@ -79,7 +79,7 @@ def a_time_in_a_file(target, note):
     at = datetime.datetime.fromtimestamp(note["stateTime"], datetime.timezone.utc)
     result = kedgeutl("snapshot", "restore", path, f"--at={at.isoformat()}", "--dry-run")
     expect("its own time", result.status == 0 and f"at revision {note['revision']}" in result.out, result)
-    for when, why in ((at + datetime.timedelta(hours=1), "reaches from"), (at - datetime.timedelta(hours=1), "reaches from")):
+    for when, why in ((at + datetime.timedelta(hours=1), "covers only"), (at - datetime.timedelta(hours=1), "covers only")):
         result = kedgeutl("snapshot", "restore", path, f"--at={when.isoformat()}", "--dry-run")
         expect("another time is refused", result.status != 0 and why in result.errors, result)
     for wrong in ("yesterday", "2026-11-23", "2026-11-23T03:14:05"):

@@ -96,7 +96,7 @@ def test_what_is_wrong_with_them_is_said(store, folder):
             (buckets.keys(secret=buckets.SECRET + "\n"), "line break"),
             (buckets.keys(key_id="unknown"), "InvalidAccessKeyId"),
             ({"KEDGE_BACKUP_CREDENTIALS": f"file:{folder}/credentials", "AWS_PROFILE": "nobody"}, "in [nobody]"),
-            ({"KEDGE_BACKUP_CREDENTIALS": "magic"}, "none of env, file:PATH")):
+            ({"KEDGE_BACKUP_CREDENTIALS": "magic"}, "not one of env, file:PATH")):
         result = status(store, **environment)
         check(result.status != 0 and text in result.errors, f"{environment}: {result}")
 

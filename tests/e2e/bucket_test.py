@@ -155,7 +155,7 @@ def test_a_snapshot_is_saved_to_a_bucket(member, store):
     check(result.status != 0 and "AccessDenied" in result.errors, result)
     check(store.names("saved") == ["new.db"] and not store.uploads, "nothing is left of the other")
     result = kedgectl("snapshot", "save", "s3://backups", endpoints=member.endpoint, env=environment)
-    check(result.status != 0 and "s3://BUCKET/FOLDER/NAME" in result.errors, result)
+    check(result.status != 0 and "s3://BUCKET/PREFIX/NAME" in result.errors, result)
 
 
 def test_https_with_an_authority_of_its_own(store, folder):
@@ -177,7 +177,7 @@ def test_https_with_an_authority_of_its_own(store, folder):
 
 
 def test_settings():
-    for flags, text in ((["--backup-dir=s3://x"], "no name of a bucket"), (["--backup-dir=https://host/x"], "s3://BUCKET/FOLDER"),
+    for flags, text in ((["--backup-dir=s3://x"], "not a valid bucket name"), (["--backup-dir=https://host/x"], "s3://BUCKET/PREFIX"),
                         (["--backup-dir=s3://backups/x", "--backup-credentials=magic"], "web-identity")):
         result = run(KEDGE, *flags, timeout=20)
         check(result.status != 0 and text in result.errors, f"{flags}: {result}")

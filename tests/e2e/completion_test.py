@@ -103,7 +103,7 @@ def test_answers_are_etcdctl_s():
 
 
 def test_candidates_are_described():
-    check("grant\tMake a lease" in run(KEDGECTL, "__complete", "lease", "").out, "no descriptions")
+    check("grant\tCreate a lease" in run(KEDGECTL, "__complete", "lease", "").out, "no descriptions")
 
 
 for each in ("bash", "zsh", "fish"):

@@ -79,10 +79,10 @@ def timed(*arguments, **how):
 
 
 def test_a_stranger_is_told_at_once():
-    for meet, what in [(speaks_tls, "speaks TLS: use https:// and --cacert"),
-                       (says(b"\x15\x03\x03\x00\x02\x02\x16"), "speaks TLS: use https:// and --cacert"),
-                       (says(b"SSH-2.0-OpenSSH\r\n"), 'is no gRPC server, it answers "SSH-2.0-OpenSSH"'),
-                       (answers(b"HTTP/1.1 400 Bad Request"), 'is no gRPC server, it answers "HTTP/1.1 400 Bad Request"')]:
+    for meet, what in [(speaks_tls, "requires TLS: use https:// and --cacert"),
+                       (says(b"\x15\x03\x03\x00\x02\x02\x16"), "requires TLS: use https:// and --cacert"),
+                       (says(b"SSH-2.0-OpenSSH\r\n"), 'is not a gRPC server; it responded with "SSH-2.0-OpenSSH"'),
+                       (answers(b"HTTP/1.1 400 Bad Request"), 'is not a gRPC server; it responded with "HTTP/1.1 400 Bad Request"')]:
         with Stranger(meet) as stranger:
             for command in ("put a b", "get a", "get a --stream", "watch a", "lock a"):
                 result, took = timed(f"--endpoints={stranger.endpoint}", "--command-timeout=20s", *command.split())
@@ -107,9 +107,9 @@ def test_what_may_pass_is_waited_for_and_then_told():
     closed = f"127.0.0.1:{free_port()}"
     cases = [(None, closed, f"dial tcp {closed}: connect: connection refused"),
              (None, "nosuch.invalid:2379", "dial tcp: lookup nosuch.invalid: (no such host|temporary failure in name resolution)"),
-             (hangs_up, None, "closes the connection without a word"),
-             (lambda link: None, None, "takes the connection, but says nothing"),
-             (answers(b"HTTP/1.1 503 Service Unavailable"), None, 'answers "HTTP/1.1 503 Service Unavailable"')]
+             (hangs_up, None, "closed the connection without a response"),
+             (lambda link: None, None, "accepted the connection but sent no response"),
+             (answers(b"HTTP/1.1 503 Service Unavailable"), None, 'responded with "HTTP/1.1 503 Service Unavailable"')]
     for meet, endpoint, why in cases:
         with Stranger(meet or hangs_up) as stranger:
             name = endpoint or stranger.endpoint
@@ -128,7 +128,7 @@ def test_one_that_may_come_is_worth_waiting_for():
         closed = f"127.0.0.1:{free_port()}"
         result, took = timed(f"--endpoints={stranger.endpoint},{closed}", "--command-timeout=1s", "get", "a")
         check(result.status == 1 and took >= 0.9 and result.errors.endswith(LATE), f"{result} after {took:.1f} s")
-        check(f"{stranger.endpoint} speaks TLS" in result.errors and f"{closed}: connect:" in result.errors, result.errors)
+        check(f"{stranger.endpoint} requires TLS" in result.errors and f"{closed}: connect:" in result.errors, result.errors)
 
 
 def test_a_server_that_is_starting_is_waited_for():
@@ -176,7 +176,7 @@ def test_a_lost_quorum_is_told():
         for member in cluster.members:
             if member is not left:
                 member.kill()
-        why = f"No leader: {left.endpoint} does not reach enough members of its cluster\n"
+        why = f"No leader: {left.endpoint} cannot reach a quorum of its cluster\n"
         result, _ = timed(f"--endpoints={cluster.endpoints}", "--command-timeout=4s", "put", "a", "b")
         check_equal("put", result, programs.Result(1, "", why + LATE))
         result, _ = timed(f"--endpoints={left.endpoint}", "--command-timeout=4s", "get", "a")
@@ -184,7 +184,7 @@ def test_a_lost_quorum_is_told():
         result, _ = timed(f"--endpoints={left.endpoint}", "--command-timeout=4s", "endpoint", "health")
         check(result.status == 1 and why in result.errors, result)
         watch = programs.begin(KEDGECTL, f"--endpoints={left.endpoint}", "watch", "a")
-        check_equal("watch", watch.stderr.readline(), "No leader: the watch goes on when the cluster has one\n")
+        check_equal("watch", watch.stderr.readline(), "No leader: the watch will resume when the cluster elects one\n")
         watch.kill()
         watch.communicate()
         result, took = timed(f"--endpoints={left.endpoint}", "--command-timeout=4s", "endpoint", "status", "--cluster")
@@ -259,13 +259,13 @@ def test_each_address_of_a_name_is_tried():
 def test_an_impossible_port_is_not_tried():
     for endpoint in "127.0.0.1:99999", "http://127.0.0.1:x", "localhost:":
         result, took = timed(f"--endpoints={endpoint}", "get", "a")
-        check_equal(endpoint, result, programs.Result(1, "", f"Error: endpoint {endpoint}: a port is a number from 1 to 65535\n"))
+        check_equal(endpoint, result, programs.Result(1, "", f"Error: endpoint {endpoint}: the port must be a number from 1 to 65535\n"))
         check(took < 2, took)
 
 
 def test_an_endpoint_that_was_typed_wrongly_is_not_tried():
-    for endpoint, why in [("http//127.0.0.1:1", "it begins with http:// or https://"), ("https:/a:1", "it begins with http:// or https://"),
-                          ("a:1;b:1", "several endpoints have commas between them"), ("=", 'no blank may stand around the "=" of a flag')]:
+    for endpoint, why in [("http//127.0.0.1:1", "the URL must start with http:// or https://"), ("https:/a:1", "the URL must start with http:// or https://"),
+                          ("a:1;b:1", "separate endpoints with commas"), ("=", "remove the spaces around the flag's \"=\"")]:
         result, took = timed("--endpoints", endpoint, "get", "a")
         check_equal(endpoint, result, programs.Result(1, "", f"Error: endpoint {endpoint}: {why}\n"))
         check(took < 2, took)

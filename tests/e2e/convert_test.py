@@ -80,7 +80,7 @@ def with_auth(db):
 def test_everything_comes_along():
     with closing(Old()) as old:
         old.start()
-        check('"converted the store of etcd"' in old.output(), old.output())
+        check('"converted the etcd database"' in old.output(), old.output())
         old.is_whole()
         leases = said(old, "lease", "list")
         check(all(i in leases for i in ("1111", "2222", "3333")), leases)
@@ -94,7 +94,7 @@ def test_everything_comes_along():
         check(b"alice" in rows and b"$2a$" in rows, "the users are gone")
         old.stop()
         old.start()
-        check(old.output(1000).count('"converted the store of etcd"') == 1, "it was converted twice")
+        check(old.output(1000).count('"converted the etcd database"') == 1, "it was converted twice")
         check("after" in said(old, "get", "after"), "the put is gone")
 
 
@@ -118,10 +118,10 @@ def test_what_does_not_fit_is_refused_and_left_alone():
     cut = lambda db: db[: 4096 * 5]
     flipped = lambda db: db[: 2 * 4096] + bytes(b ^ 0xFF for b in db[2 * 4096 : 3 * 4096]) + db[3 * 4096 :]
     for old, text in [
-        (Old(wal=None), "there is no write-ahead log beside it"),
-        (Old(wal="restore-2member.wal"), "the write-ahead log ends with entry"),
-        (Old(change=cut), "it was cut off"),
-        (Old(change=with_another_member), "856d959d1c1723ab is there in its list of members and not by its log"),
+        (Old(wal=None), "it has no write-ahead log"),
+        (Old(wal="restore-2member.wal"), "the write-ahead log ends at entry"),
+        (Old(change=cut), "it is truncated"),
+        (Old(change=with_another_member), "856d959d1c1723ab is present in the database but absent according to the WAL"),
         (Old(change=lambda db: bytes(4096) + db[4096:8192] + flipped(db)[8192:]), "offset"),
         (Old(change=lambda db: db.replace(b"storageVersion3.7.0", b"storageVersion3.9.0")), "its storage version is 3.9.0"),
         (Old(change=lambda db: db.replace(b"storageVersion3.7.0", b"storageVersion-----")), "its storage version is \"-----\""),
@@ -133,7 +133,7 @@ def test_what_does_not_fit_is_refused_and_left_alone():
 def test_etcd_34_is_refused_and_its_snapshot_taken():
     """Folder and snapshot are of Debian's etcd-server and etcd-client, 3.4.23."""
     with closing(Old(db="etcd34.db.gz", wal="etcd34.wal", name="s34")) as old:
-        old.refused("it was written by etcd 3.4 or an older one")
+        old.refused("it was written by etcd 3.4 or earlier")
     with closing(Member()) as member:
         backup = os.path.join(member.folder, "backup.db")
         with open(backup, "wb") as f:

@@ -15,8 +15,8 @@ from ports import free_port
 from tally import equal, expect
 
 LIMIT = 200
-FULL = "no room for more connections; new ones wait until others end"
-OVER = "connections have room again"
+FULL = "connection limit reached; new connections wait until others close"
+OVER = "accepting new connections again"
 
 
 def put(link):

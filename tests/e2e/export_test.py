@@ -82,10 +82,10 @@ def test_refusals_make_nothing(member, _, folder):
     for arguments, expected, text in [
         ([member.data, full], 1, f'data-dir "{full}" not empty or could not be read'),
         ([member.data + "/nosuch", out], 1, "no such file"),
-        ([other, out], 1, "there is no write-ahead log"),
+        ([other, out], 1, "no write-ahead log found"),
         ([damaged, out], 1, "offset"),
         ([member.data, folder + "/no/such/out"], 1, "cannot create"),
-        ([member.data], 128, "export command needs"),
+        ([member.data], 128, "export command requires"),
     ]:
         status, _, errors = kedgeutl("export", *arguments)
         check(status == expected and text in errors, f"{arguments}: {status} {errors}")
@@ -93,7 +93,7 @@ def test_refusals_make_nothing(member, _, folder):
     status, _, errors = kedgeutl("export", other, out, "--wal-dir", member.data + "/member/wal")
     check(status == 0, errors)
     status, _, errors = kedgeutl("export", out, out + "2")
-    check(status == 1 and "it is etcd's already" in errors, errors)
+    check(status == 1 and "already in etcd's format" in errors, errors)
     member.start()
     status, _, errors = kedgeutl("--timeout=100ms", "export", member.data, out + "2")
     member.kill()

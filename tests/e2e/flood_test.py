@@ -130,7 +130,7 @@ def test(cluster):
     watcher.kill()
     watcher.communicate()
     out = ctl(member, "top", "--by=events")[1]
-    expect("and what has happened, as each member saw it", out.count("leads, in term") >= 3 and second.name in out, out)
+    expect("and what has happened, as each member saw it", out.count("became leader in term") >= 3 and second.name in out, out)
     drawn, ended = screen(member, 1.5)
     frames = drawn.split("\x1b[H\x1b[J")[1:]
     lines = [line for frame in frames for line in re.sub("\x1b\\[[?0-9]*[a-zA-Z]", "", frame).split("\r\n")]
@@ -145,7 +145,7 @@ def test(cluster):
     flood.over = neighbour.over = True
     flood.join()
     neighbour.join()
-    expect("and says which quota", "quota of /registry/kyverno.io/: no new keys" in flood.refused, flood.refused)
+    expect("and says which quota", "quota of /registry/kyverno.io/ reached: cannot create keys" in flood.refused, flood.refused)
     print(f"{flood.created} reports; half of the neighbour's updates took {neighbour.half():.1f} ms, and "
           f"{1000 * max(neighbour.took[:calm]):.1f} at most before the flood, {1000 * max(neighbour.took[calm:]):.1f} in it")
     equal("none of its neighbour's calls was refused, or came out of order", neighbour.wrong, [])

@@ -60,7 +60,7 @@ def test_commands_give_up_on_an_absent_server():
 def test_commands_give_up_on_a_frozen_server():
     with server() as member:
         member.process.send_signal(signal.SIGSTOP)
-        all_give_up(member.endpoint, "says nothing")
+        all_give_up(member.endpoint, "sent no response")
 
 
 def test_a_snapshot_fails_if_the_server_freezes_during_it():

@@ -94,7 +94,7 @@ def test_the_members_are_followed():
     first = cluster.members[0]
     try:
         with Proxy(programs.KEDGE, f"--endpoints={first.endpoint}", "--endpoints-auto-sync-interval=200ms") as proxy:
-            wait_for("the others", lambda: "the cluster has other members" in proxy.output(), 20)
+            wait_for("the others", lambda: "cluster membership changed" in proxy.output(), 20)
             first.kill()
             cluster.leader()
             check_equal("put", kedgectl("put", "f", "1", endpoints=proxy.endpoint).out, "OK\n")

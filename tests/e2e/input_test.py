@@ -43,26 +43,26 @@ def test_what_is_wrong_is_told_with_its_line_and_nothing_is_done(member):
     cases = [
         ("\nput t/a 1\nput t/j {\"a\": \"b c\"}\n\n\n", 3, """put t/j '{"a": "b c"}')"""),
         ("\nput t/a 1\nput t/j it's two words\n\n\n", 3, """put t/j "it's two words")"""),
-        ('\nput t/a 1\nput t/j "two words\n\n\n', 3, "has no end"), ("\nput t/a 1\nget t/a t/b t/c\n\n\n", 3, "too many words"),
+        ('\nput t/a 1\nput t/j "two words\n\n\n', 3, "missing closing quote"), ("\nput t/a 1\nget t/a t/b t/c\n\n\n", 3, "too many arguments"),
         ("\nput t/a 1\nput t/j 1 --nosuch\n\n\n", 3, "unknown flag: --nosuch"), ("\nput t/a 1\n\nfrob x\n\n", 4, "put, get or del"),
         ('value("t/j") = "{"a": 1}"\n\nput t/a 1\n\n\n', 1, "the value ends before"),
-        ('mod("t/j") = 0\n\nput t/a 1\n\n\n', 1, 'it has the form of mod("key") > "0"'),
+        ('mod("t/j") = 0\n\nput t/a 1\n\n\n', 1, 'expected the form mod("key") > "0"'),
     ]  # fmt: skip
     for text, line, why in cases:
         result = txn(member, text)
         good = result.status == 3 and result.out == "" and why in result.errors
-        check(good and f"It is line {line} of standard input: " in result.errors, f"{text}: {result}")
+        check(good and f"At line {line} of standard input: " in result.errors, f"{text}: {result}")
     check_equal("input that ends too early", txn(member, 'mod("t/a") = "0"\n'), (3, "", "Error: EOF\n"))
     check_equal("what was done", said(member, "get", "t/", "--prefix"), "")
 
 
 def test_what_is_left_out_is_told(member):
     behind = txn(member, "\nput t/a 1\n\n\n\nput t/b 1\n")
-    check_equal("behind the lists", behind.errors, "Warning: left out from line 6 of standard input on: put t/b 1\n")
+    check_equal("behind the lists", behind.errors, "Warning: ignoring standard input from line 6 onward: put t/b 1\n")
     put = kedgectl("put", "t/a", "two", "words", endpoints=member.endpoint)
-    check(put[:2] == (0, "OK\n") and "left out from words on" in put.errors, f"{put}")
+    check(put[:2] == (0, "OK\n") and "starting with words." in put.errors, f"{put}")
     get = kedgectl("get", "t/a", "t/b", "t/c", endpoints=member.endpoint)
-    check(get[:2] == (0, "t/a\ntwo\n") and "left out from t/c on" in get.errors, f"{get}")
+    check(get[:2] == (0, "t/a\ntwo\n") and "starting with t/c." in get.errors, f"{get}")
     said(member, "del", "t/", "--prefix")
 
 
@@ -98,7 +98,7 @@ def test_a_mistake_at_a_terminal_costs_one_line(member):
         check_equal("status", typing.process.wait(20), 0)
         out, errors = typing.said()
         check(out.endswith("SUCCESS\n\nOK\n\nOK\n"), out)
-        check_equal(errors, errors.count("That line once more, please:\n"), 3)
+        check_equal(errors, errors.count("Please enter that line again:\n"), 3)
     check_equal("what was done", said(member, "get", "t/", "--prefix"), "t/k\n1\nt/l\ntwo words\n")
     with Typing(member, "txn") as typing:
         typing.type("\ndel t/k\n\x04")  # ^D
@@ -108,7 +108,7 @@ def test_a_mistake_at_a_terminal_costs_one_line(member):
 
 def test_a_value_is_asked_for(member):
     with Typing(member, "put", "t/k") as typing:
-        wait_for("a word about it", lambda: "^D" in typing.said()[1])
+        wait_for("a word about it", lambda: "Ctrl-D" in typing.said()[1])
         typing.type("typed\n\x04")
         check_equal("status", typing.process.wait(20), 0)
     check_equal("the value", said(member, "get", "t/k"), "t/k\ntyped\n\n")
@@ -118,7 +118,7 @@ def test_a_value_is_asked_for(member):
 def test_a_mistake_at_a_terminal_ends_no_watch(member):
     with Typing(member, "watch", "-i") as typing:
         typing.type('watch t/a --rev=1\nwatch --nosuch t/b\nwatch "t/b\nwatch t/b --rev=1\n')
-        wait_for("the mistakes", lambda: typing.said()[1].count("That line once more, please:\n") == 2)
+        wait_for("the mistakes", lambda: typing.said()[1].count("Please enter that line again:\n") == 2)
         for key in ("t/a", "t/b"):
             said(member, "put", key, "x")
             wait_for(f"an event of {key}", lambda k=key: f"PUT\n{k}\nx\n" in typing.said()[0])
@@ -128,7 +128,7 @@ def test_a_mistake_at_a_terminal_ends_no_watch(member):
 def test_lines_of_watches_from_a_file(member):
     """Ended by the end of the input, as with etcdctl."""
     said(member, "put", "t/a", "x")
-    cases = [("\ufeffwatch t/a --rev=1\r\nwatch t/b", 3, "EOF"), ("watch t/a --rev=1\nwatch --nosuch t/b\n", 128, "It is line 2 of")]
+    cases = [("\ufeffwatch t/a --rev=1\r\nwatch t/b", 3, "EOF"), ("watch t/a --rev=1\nwatch --nosuch t/b\n", 128, "At line 2 of")]
     for text, status, why in cases:
         result = kedgectl("watch", "-i", endpoints=member.endpoint, stdin=text)
         check(result.status == status and why in result.errors and "Invalid" not in result.errors, f"{text}: {result}")

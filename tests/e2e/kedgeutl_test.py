@@ -44,7 +44,7 @@ def main():
             said(member, "put", f"k{i}", "x" * 1000)
         expect("a member that runs", kedgeutl("--timeout=200ms", "check", member.data), 2, "is in use")
         member.stop()
-        expect("a whole store", kedgeutl("check", member.data), 0, "is whole: ")
+        expect("a whole store", kedgeutl("check", member.data), 0, "is intact: ")
         test_a_store_is_read_by_who_may_write_nothing(member)
         path = os.path.join(member.data, "member/snap/db")
         with open(path, "r+b") as f:
@@ -52,10 +52,10 @@ def main():
             # All copies of it: some stand on pages that were freed since.
             f.seek(0)
             f.write(data.replace(b"x" * 500, b"x" * 499 + b"y"))
-        expect("a damaged row", kedgeutl("check", path), 1, "damaged row at offset ")
+        expect("a damaged row", kedgeutl("check", path), 1, "corrupt row at offset ")
         expect("nothing", kedgeutl("check", member.data + "/nosuch"), 1, "No such file or directory")
         expect("no folder", kedgeutl("defrag", "--data-dir="), 1, "(stat member/snap/db: no such file or directory)")
-        expect("no argument", kedgeutl("check"), 128, "needs the data folder")
+        expect("no argument", kedgeutl("check"), 128, "requires the data directory")
     finally:
         member.close()
     tally.end()

@@ -151,11 +151,11 @@ def test_keys_deleted_meanwhile_are_told_and_deleted_if_asked_for(source, destin
     said(source, "del", "", "--prefix")
     with Mirror(source, destination, *flags, "--delete") as mirror:
         errors, status = mirror.failed()
-        check(status == 1 and 'no key that begins with "s/": is it the right one?' in errors, f"{status} {errors}")
+        check(status == 1 and 'no keys with the prefix "s/": check the source' in errors, f"{status} {errors}")
     check_equal("keys that stay", len(content(destination, "d/")), len(expected) + 1)
     with Mirror(destination, destination, "--prefix=d/", "--no-dest-prefix", "--delete") as mirror:
         errors, status = mirror.failed()
-        check(status == 1 and "are one cluster" in errors, f"{status} {errors}")
+        check(status == 1 and "are the same cluster" in errors, f"{status} {errors}")
     check_equal("keys that stay", len(content(destination)), len(expected) + 5)
     said(destination, "del", "", "--prefix")
 
@@ -171,7 +171,7 @@ def test_a_stopped_mirror_tells_where_to_go_on(source, destination):
             time.sleep(0.1)  # its answer is on the way
             mirror.process.send_signal(number)
             errors, status = mirror.failed()
-        check_equal("the end", (status, errors), (end, f"To go on from here later: --rev={revision(source) + 1}\n"))
+        check_equal("the end", (status, errors), (end, f"To resume from here: --rev={revision(source) + 1}\n"))
         said(source, "del", "h/b")
         said(source, "put", "h/d", "1")
         with Mirror(source, destination, errors.split()[-1]):
@@ -187,12 +187,12 @@ def test_a_side_that_is_away_is_told_and_waited_for(source, destination):
         with Mirror(source, destination) as mirror:
             for value in ("2", "3"):
                 line = mirror.process.stderr.readline()
-                check(line.startswith(f"The {name} is away, waiting for it: ") and "connection refused" in line, line)
+                check(line.startswith(f"The {name} is unavailable, waiting for it: ") and "connection refused" in line, line)
                 time.sleep(3)  # longer than a hundred tries in a row
                 member.start()
                 said(source, "put", "i/a", value)
                 wait_for("the change", lambda: content(destination) == content(source))
-                check_equal("its return", mirror.process.stderr.readline(), f"The {name} answers again\n")
+                check_equal("its return", mirror.process.stderr.readline(), f"The {name} is available again\n")
                 if value == "2":
                     member.kill()
                     if member is destination:
@@ -232,7 +232,7 @@ def test_what_cannot_be_is_refused(source, destination):
         (["make-mirror", "a:1", "--dest-prefix=a", "--no-dest-prefix"], 128,
          "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one"),
         (["make-mirror", "a:1", "--delete", "--rev=3"], 128, "choose one"),
-        (["make-mirror", "https://a:1", "--dest-cert=c"], 128, "--dest-cert and --dest-key belong together"),
+        (["make-mirror", "https://a:1", "--dest-cert=c"], 128, "--dest-cert and --dest-key must be given together"),
         (["make-mirror", destination.endpoint, "--max-txn-ops=-1"], 1, 'parsing "-1": invalid syntax'),
     ]  # fmt: skip
     for args, status, text in cases:

@@ -112,7 +112,7 @@ while True:
     os.chmod(fake, 0o755)
     result = programs.run(os.path.join(programs_there, "kedgeutl"), "open", backup, f"--listen=127.0.0.1:{port}", "--wait=2s",
                           env=programs.environment(TMPDIR=temporary))
-    expect("a server that says nothing is given up", result.status != 0 and "did not answer in time" in result.errors, result)
+    expect("a server that says nothing is given up", result.status != 0 and "timed out waiting for the server" in result.errors, result)
     equal("nothing is left", os.listdir(temporary), [])
     with open(f"{folder}/silent.log", encoding="utf-8") as log:
         equal("it was ended while its folder was there", log.read(), "True")
@@ -144,24 +144,24 @@ def test_diff(member, backup, last):
     found = diff(f"{backup}@{last - 20}", backup)
     equal("two revisions of one backup", {k for k, c in found.items() if c != "changed"}, before ^ now)
     text = kedgeutl("diff", backup, live)
-    expect("a kedge says when it was", re.search(r"deleted  \S+  was of \d+, deleted at \d+  20\d\d-\S+Z\n", text.out), text.out)
+    expect("a kedge says when it was", re.search(r"deleted  \S+  last modified at \d+, deleted at \d+  20\d\d-\S+Z\n", text.out), text.out)
     expect("for people", "created  /registry/new" in text.out and "hidden" not in text.out, text)
     expect("with values only when asked", "+ hidden" in kedgeutl("diff", backup, live, "--values").out)
     result = kedgeutl("diff", backup, live.removeprefix("http://"))
-    expect("a server without http://", f"named by its URL: {live}" in result.errors, result)
+    expect("a server without http://", f"use its URL: {live}" in result.errors, result)
     result = kedgeutl("diff", backup, f"http://127.0.0.1:{free_port()}", timeout=10)
     expect("a server that is not there", "connection refused" in result.errors, result)
     result = kedgeutl("diff", f"{backup}@{last + 1000}", backup)
-    expect("a revision that it has not", result.status != 0 and "it reaches from" in result.errors, result)
+    expect("a revision that it has not", result.status != 0 and "it covers revisions" in result.errors, result)
 
 
 def test_refusals(backup, folder, compacted, last):
     for revision in (compacted - 1, last + 1000):
         result = kedgeutl("snapshot", "restore", backup, f"--revision={revision}", f"--data-dir={folder}/none")
-        expect(f"revision {revision} is refused with the reach", result.status != 0 and f"it reaches from {compacted} to" in result.errors,
+        expect(f"revision {revision} is refused with the reach", result.status != 0 and f"it covers revisions {compacted} to" in result.errors,
                result.errors)
         expect("and nothing is made", not os.path.exists(f"{folder}/none"))
-    for name, why in (("junk", "snapshot missing hash"), ("bare", "takes --skip-hash-check")):
+    for name, why in (("junk", "snapshot missing hash"), ("bare", "pass --skip-hash-check")):
         with open(backup, "rb") as whole, open(f"{folder}/{name}", "wb") as file:
             file.write(b"{}" if name == "junk" else whole.read()[:-32])
         result = kedgeutl("snapshot", "restore", f"{folder}/{name}", f"--data-dir={folder}/none")

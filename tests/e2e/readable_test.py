@@ -33,7 +33,7 @@ def is_etcds(member):
 
 
 def images(member):
-    return member.output(100000).count("renewed the store that etcd reads")
+    return member.output(100000).count("updated the etcd-readable database")
 
 
 def start(member):
@@ -111,7 +111,7 @@ def test_no_checkpoint_passes_the_image(member):
     start(member)
     os.mkdir(snap(member, "tmp.image"))
     put(member, "a", 100, 1000)
-    wait_for("a warning", lambda: "failed to renew the store that etcd reads" in member.output())
+    wait_for("a warning", lambda: "failed to update the etcd-readable database" in member.output())
     put(member, "b", 50)
     wanted = rows(member)
     member.kill()

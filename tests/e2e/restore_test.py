@@ -120,9 +120,9 @@ def check_stopped_member(member, folder):
     good("migrate", kedgeutl("migrate", f"--data-dir={member.data}", "--target-version=3.5"))
     expect("3.5 has no version", status(store)["version"] == "", status(store))
     result = kedgeutl("snapshot", "restore", store, f"--data-dir={folder}/from-db", "--dry-run")
-    expect("a dry restore of a db", result[0] == 0 and "a database of kedge" in result[1], result)
+    expect("a dry restore of a db", result[0] == 0 and "a kedge database" in result[1], result)
     good("a restore of a db", kedgeutl("snapshot", "restore", store, f"--data-dir={folder}/from-db"))
-    expect("check", "is whole" in good("check", kedgeutl("check", f"{folder}/from-db")))
+    expect("check", "is intact" in good("check", kedgeutl("check", f"{folder}/from-db")))
     member.start()
     expect("a member of a defragmented store", "one" in good("get", run(KEDGECTL, f"--endpoints={member.endpoint}", "get", "last")))
 

@@ -48,7 +48,7 @@ def test_what_cannot_be_is_refused(cluster, folder):
     other = Member().start()
     try:
         mixed = kedgectl("snapshot", "save", path, endpoints=f"{cluster.endpoints},{other.endpoint}")
-        check(mixed.status == 5 and "not of one cluster" in mixed.errors, f"{mixed}")
+        check(mixed.status == 5 and "belong to different clusters" in mixed.errors, f"{mixed}")
     finally:
         other.close()
     nobody = kedgectl("snapshot", "save", path, endpoints="127.0.0.1:1,127.0.0.1:2")

@@ -267,7 +267,7 @@ def test_log_lines_do_not_get_into_a_snapshot(member, folder):
     with open(path, "wb") as f:
         check(save(member.endpoint, "-", stdout=f, stderr=f).status == 5, "a file for both")
     with open(path, "rb") as f:
-        check(b"leave out 2>&1" in f.read(), "no reason")
+        check(b"remove 2>&1" in f.read(), "no reason")
     both = save(member.endpoint, "-", stderr=subprocess.STDOUT)
     check(both.status == 5 and len(both.out) < 1000, f"a pipe for both: {both.status}, {len(both.out)} bytes")
     with open("/dev/null", "wb") as null:
@@ -349,7 +349,7 @@ def test_a_pipe_shows_no_progress_and_a_terminal_gets_no_snapshot(member, folder
     tool = begin(member.endpoint, "-", stdout=terminal.theirs)
     terminal.close_theirs()
     errors = tool.stderr.read()
-    check(tool.wait() == 5 and b"not for a terminal" in errors, f"{tool.returncode} {errors}")
+    check(tool.wait() == 5 and b"snapshot to a terminal" in errors, f"{tool.returncode} {errors}")
     tool.stderr.close()
     terminal.close()
     check(terminal.text == "", "it got something")
@@ -357,7 +357,7 @@ def test_a_pipe_shows_no_progress_and_a_terminal_gets_no_snapshot(member, folder
 
 def test_only_a_plain_file_is_replaced(member, folder):
     status, _, errors = save(member.endpoint, folder)
-    check(status == 5 and b"is not a plain file" in errors, f"{status} {errors}")
+    check(status == 5 and b"is not a regular file" in errors, f"{status} {errors}")
     status, _, errors = save(member.endpoint, os.path.join(folder, "none", "a.db"))
     check(status == 5 and b"no such file or directory" in errors, f"{status} {errors}")
     check(os.listdir(folder) == [], str(os.listdir(folder)))

@@ -11,7 +11,7 @@ from gateway import post
 from member import Member
 from tally import end, expect, scenario
 
-ANEW = "it is built anew"
+ANEW = "does not match the database; rebuilding the index"
 
 
 def left(member):
@@ -154,7 +154,7 @@ def test_damage_behind_the_start(member):
     status = member.process.wait(20)
     said = member.output()
     expect("it ends", status == 1, f"status {status}")
-    expect("with file and offset", f"{path}: offset" in said and "failed to open the store" in said, said[-700:])
+    expect("with file and offset", f"{path}: offset" in said and "failed to open the database" in said, said[-700:])
     expect("and leaves the file as it was", os.path.getsize(path) == len(content))
     expect("the next start builds the index anew", not os.path.exists(left(member)))
 

@@ -93,7 +93,7 @@ def test_what_is_cut_or_damaged_is_not_kept(member, folder):
     cases = [
         (whole, 0, "Snapshot saved at"),
         ([pb.SnapshotResponse(blob=junk + hashlib.sha256(junk).digest())], 5, "offset 0: not a bbolt meta page"),
-        ([pb.SnapshotResponse(blob=damaged + hashlib.sha256(damaged).digest())], 5, "offset 8192: a page of kind 0xff"),
+        ([pb.SnapshotResponse(blob=damaged + hashlib.sha256(damaged).digest())], 5, "offset 8192: unexpected page type 0xff"),
         (whole[:1], 5, "sha256 checksum not found"),
         ([whole[0], pb.SnapshotResponse(blob=b"x" * 32)], 5, "checksum is wrong"),
         ([whole[0], None], 5, "gone"),
@@ -161,7 +161,7 @@ def test_status_names_the_place_of_damage(member, folder):
         check(status == 1 and out == "" and text in errors, f"{status} {out} {errors}")
     os.truncate(path, 3 * 4096)
     status, out, errors = kedgeutl("snapshot", "status", path)
-    check(status == 1 and "it was cut off" in errors, f"{status} {out} {errors}")
+    check(status == 1 and "it is truncated" in errors, f"{status} {out} {errors}")
     with open(path, "w", encoding="ascii") as f:
         f.write("not a database" * 100)
     check(kedgeutl("snapshot", "status", path) == (1, "", "Error: invalid database\n"), "junk")
@@ -173,7 +173,7 @@ def test_a_file_packed_with_gzip_is_told_to_be_one(member, folder):
         f.write(bytes(100000))
     for command in (["snapshot", "status", path], ["snapshot", "restore", path, "--dry-run"], ["hashkv", path]):
         status, _, errors = kedgeutl(*command)
-        check(status == 1 and f"{path}: it is packed with gzip" in errors, f"{command}: {status} {errors}")
+        check(status == 1 and f"{path}: the file is compressed with gzip" in errors, f"{command}: {status} {errors}")
 
 
 on_one_member(tally.scenarios(globals()), folders=True)

@@ -88,13 +88,13 @@ try:
             end += 8 + length + pad
         f.seek(end)
         f.write(bytes(64000000 - end))
-    refused("a log that ends below the store", b, "ends below")
+    refused("a log that ends below the store", b, "ends before")
     # the same with a torn end: nothing of it is repaired in a directory that is refused
     with open(segment, "r+b") as f:
         f.seek(end)
         f.write(b"\x40\0\0\0\0\0\0\0torn")
     before = tree(wal)
-    refused("a torn log that ends below the store", b, "ends below")
+    refused("a torn log that ends below the store", b, "ends before")
     with open(segment, "rb") as f:
         f.seek(end)
         expect("a refused log is not repaired", f.read(12) == b"\x40\0\0\0\0\0\0\0torn" and tree(wal) == before, tree(wal))

@@ -37,10 +37,10 @@ def test(cluster):
 
     for i in range(28):
         programs.kedgectl("put", f"k{i}", stdin="x" * 1000000, endpoints=leader.endpoint)
-    says(cluster, "is nearly at its quota")
+    says(cluster, "is close to its quota")
     for i in range(28, 44):
         programs.kedgectl("put", f"k{i}", stdin="x" * 1000000, endpoints=leader.endpoint)
-    says(cluster, "Writes are refused:")
+    says(cluster, "Writes are rejected:")
     expect("with what to do", "Next: kedgectl top" in status(cluster).out)
     programs.kedgectl("del", "k", "--prefix", endpoints=leader.endpoint)
     revision = programs.kedgectl("get", "x", "-w", "fields", endpoints=leader.endpoint).out.split('"Revision" : ')[1].split()[0]
@@ -51,14 +51,14 @@ def test(cluster):
 
     gone = next(m for m in cluster.members if m is not leader)
     gone.kill()
-    says(cluster, f"The cluster works without {gone.name}, which does not answer.")
+    says(cluster, f"The cluster is available, but {gone.name} is not answering.")
     begun = time.monotonic()
     seen = status(cluster)
     equal("that is no health, and nothing else is said", (seen.status, seen.errors), (1, ""))
     expect("nobody waits for a member that is down", time.monotonic() - begun < 2, time.monotonic() - begun)
     leader.kill()
     says(cluster, "No leader")
-    expect("it says how many are needed", "2 of 3 members are needed" in status(cluster).out, status(cluster).out)
+    expect("it says how many are needed", "a quorum needs 2 of 3 members" in status(cluster).out, status(cluster).out)
 
 
 members = Cluster(3, "--quota-backend-bytes=32000000").start()

@@ -50,7 +50,7 @@ def test_strangers_are_borne_for_ten_seconds(member, authority):
         wait_for("they are gone", lambda: connected(member) <= before + 1, 60)
         check("i/o timeout" in member.output(), "the log doesn't tell of them")
         member.process.send_signal(signal.SIGUSR1)
-        line = wait_for("the core's turns", lambda: next((x for x in member.output().splitlines() if "turns of the core's loop" in x), None))
+        line = wait_for("the core's turns", lambda: next((x for x in member.output().splitlines() if "event loop statistics" in x), None))
         print(line[line.index('"turns"'):], flush=True)
         check('"above-4ms":0' in line or has_sanitizer(), "their end held the core up")
     finally:

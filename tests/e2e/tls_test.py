@@ -81,7 +81,7 @@ def test_refusals(cluster, authority):
         check(result.status == 1 and told in result.errors, f"{flags}: expected {told!r}, got {result}")
         wait_for(f"the log says {logged!r}", lambda text=logged: text in member.output(200))
     plain = run(KEDGECTL, f"--endpoints=http://{member.endpoint}", "get", "a")
-    check(plain.status == 1 and "speaks TLS" in plain.errors, f"plain text: {plain}")
+    check(plain.status == 1 and "requires TLS" in plain.errors, f"plain text: {plain}")
 
 
 class Load:
@@ -162,7 +162,7 @@ def test_a_pair_that_does_not_fit_changes_nothing(cluster, authority, files):
     for _ in range(4):
         check_equal("what is shown", shown_by(member), before)
         certificates.settle()
-    lines = [line for line in member.output(1000).splitlines() if "changed certificates cannot be used" in line and "server.key" in line]
+    lines = [line for line in member.output(1000).splitlines() if "failed to reload certificates" in line and "server.key" in line]
     check(len(lines) == 1 and '"level":"error"' in lines[0], f"the log: {lines}")
 
 

@@ -25,7 +25,7 @@ LIMIT_US = 10000  # the law says 2,000 on a quiet machine; before these requests
 def turns(member):
     def lines():
         with open(member.log.name) as log:
-            return [line for line in log if '"turns of the core\'s loop"' in line]
+            return [line for line in log if '"event loop statistics"' in line]
 
     before = len(lines())
     member.process.send_signal(signal.SIGUSR1)

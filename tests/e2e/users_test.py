@@ -60,7 +60,7 @@ def test_who_calls_is_told_by_flags_and_variables(member):
         check_equal((flags, variables), result, (0, "k\nv\n", ""))
     check_equal("without a user, a script", kedgectl("get", "k", endpoints=member.endpoint).errors, "Error: etcdserver: user name is empty\n")
     out, _ = typed(member, [], "get", "k")
-    check("user name is empty (authentication is on: --user " in out, f"without a user, at a terminal: {out}")
+    check("user name is empty (authentication is enabled: pass --user " in out, f"without a user, at a terminal: {out}")
 
 
 def test_a_server_that_forgot_the_token_gives_a_new_one(member):

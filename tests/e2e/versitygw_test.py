@@ -87,7 +87,7 @@ def test_versions_and_locks(store, folder):
         listed = json.loads(said(member, "backup", "list", "-w", "json"))["backups"]
         check_equal("listed", len(listed), 1)
         check_equal("kept as versions", len(store.versions("locked")), 3)
-        check("the backups' bucket has versions" in member.output(1000), "it is said")
+        check("the backup bucket has versioning enabled" in member.output(1000), "it is said")
     finally:
         member.close()
 

@@ -21,7 +21,7 @@ static void try_file(struct bytes sealed, const struct age_keys *keys)
     struct snapshot_source *source = age_opener_source(opener);
     uint8_t *plain = mem_alloc((size_t)source->size + 1);
     CHECK(source->size < sealed.len);
-    CHECK(source->read(source, 0, plain, (size_t)source->size, &number) == 0 || *age_opener_damage(opener) != '\0');
+    CHECK(source->read(source, 0, plain, (size_t)source->size, &number) == 0 || *age_opener_corruption(opener) != '\0');
     free(plain);
     age_opener_free(opener);
 }

@@ -40,7 +40,7 @@ static void try_packed(struct bytes packed)
     for (uint64_t at = 0, step = source->size / 16 + 1; at < source->size; at += step) {
         size_t len = source->size - at < sizeof out ? (size_t)(source->size - at) : sizeof out;
         int error = source->read(source, at, out, len, &number);
-        CHECK(error == 0 || (error == ERR_IO && zstd_unpacker_damage(unpacker) != NULL));
+        CHECK(error == 0 || (error == ERR_IO && zstd_unpacker_corruption(unpacker) != NULL));
     }
     zstd_unpacker_free(unpacker);
 }

@@ -44,7 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct bytes in = bytes_of(data + 1, size - 1);
     size_t len = http1_head_length(in);
     CHECK(len <= in.len);
-    if (len > 0 && http1_parse_answer(bytes_of(in.data, len), &arena, &head, &reason) == 0) {
+    if (len > 0 && http1_parse_response(bytes_of(in.data, len), &arena, &head, &reason) == 0) {
         CHECK(head.status >= 100 && head.status <= 999 && !(head.chunked && head.has_length));
         struct bytes cluster = http1_find_header(head.headers, head.header_count, "x-etcd-cluster-id");
         CHECK(cluster.data == NULL || (cluster.data >= in.data && cluster.data + cluster.len <= in.data + len));

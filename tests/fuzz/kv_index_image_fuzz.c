@@ -35,7 +35,7 @@ static void write_image(struct buffer *out, struct index_cache *image)
     index_writing_begin(&w, image->index, image->revision);
     w.lease = lease_of;
     w.arg = image;
-    while (!index_writing_over(&w)) {
+    while (!index_writing_done(&w)) {
         struct buffer piece = {0};
         for (size_t budget = 3; !index_writing_step(&w, &budget, &piece); budget = 3) {
         }

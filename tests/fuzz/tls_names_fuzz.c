@@ -8,7 +8,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void refuse(X509 *certificate, const char *host)
 {
-    struct tls_verdict diagnosis = {0};
+    struct tls_verify_result diagnosis = {0};
     if (!tls_names_have(certificate, host)) {
         tls_names_refuse(&diagnosis, certificate, host);
         CHECK(diagnosis.failure != NULL);

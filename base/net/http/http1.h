@@ -45,7 +45,7 @@ struct http1_request {
     void (*on_body)(struct http1_request *request, struct bytes data);
     void (*on_body_end)(struct http1_request *request);
 
-    /* Of an answer in pieces: when it was asked for (http1_stream_ask) and the connection has room, fills at most cap
+    /* Of an answer in pieces: when it was asked for (http1_stream_want_write) and the connection has room, fills at most cap
      * (>= 1 KiB) bytes into out and returns how many. Nothing is queued or copied twice in this way. */
     size_t (*on_room)(struct http1_request *request, uint8_t *out, size_t cap);
 };
@@ -78,7 +78,7 @@ void http1_stream_begin(struct http1_request *request, int status, const char *c
 void http1_stream_write(struct http1_request *request, struct bytes data);
 bool http1_writable(struct http1_request *request); /* false above 64 KiB queued */
 /* on_room is called at the end of this turn, or when the connection has room. */
-void http1_stream_ask(struct http1_request *request);
+void http1_stream_want_write(struct http1_request *request);
 /* connection_urgent, for an answer that never ends. */
 void http1_urgent(struct http1_request *request, unsigned give_up_ms);
 /* Bytes that the connection has sent in all, and whether it waits for the peer to take some: a peer that takes nothing

@@ -200,7 +200,7 @@ static bool read_head(struct http1_client *c)
     struct bytes text = arena_copy(&c->arena, bytes_of(c->in.data, len));
     const char *reason;
     buffer_consume(&c->in, len);
-    if (http1_parse_answer(text, &c->arena, &c->head, &reason) != 0) {
+    if (http1_parse_response(text, &c->arena, &c->head, &reason) != 0) {
         finish(c, reason);
         return false;
     }

@@ -254,7 +254,7 @@ static int status_line(struct bytes line, struct http1_head *head, const char **
     return head->status < 100 ? refuse(400, "malformed HTTP status code", reason) : 0;
 }
 
-int http1_parse_answer(struct bytes in, struct arena *arena, struct http1_head *head, const char **reason)
+int http1_parse_response(struct bytes in, struct arena *arena, struct http1_head *head, const char **reason)
 {
     *head = (struct http1_head){.headers = arena_alloc(arena, HTTP1_HEADERS * sizeof *head->headers)};
     int status = status_line(cut_line(&in), head, reason);

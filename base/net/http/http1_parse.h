@@ -29,7 +29,7 @@ size_t http1_head_length(struct bytes in);
 int http1_parse_head(struct bytes in, struct arena *arena, struct http1_head *head, const char **reason);
 
 /* The same for an answer; the result is 0 or 400. */
-int http1_parse_answer(struct bytes in, struct arena *arena, struct http1_head *head, const char **reason);
+int http1_parse_response(struct bytes in, struct arena *arena, struct http1_head *head, const char **reason);
 
 bool http1_same_text(struct bytes a, const char *b); /* in any case of letters */
 

@@ -220,7 +220,7 @@ void http1_stream_write(struct http1_request *request, struct bytes data)
     connection_flush(h->connection);
 }
 
-void http1_stream_ask(struct http1_request *request)
+void http1_stream_want_write(struct http1_request *request)
 {
     struct http1 *h = http1_of(request);
     CHECK(h->streaming);

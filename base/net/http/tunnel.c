@@ -37,7 +37,7 @@ static void judge(struct tunnel *t, size_t head_len)
     struct http1_head head = {0};
     const char *reason = NULL;
     char why[128];
-    int bad = http1_parse_answer(bytes_of(t->answer.data, head_len), &arena, &head, &reason);
+    int bad = http1_parse_response(bytes_of(t->answer.data, head_len), &arena, &head, &reason);
     size_t line = strcspn((const char *)t->answer.data, "\r\n");
     snprintf(why, sizeof why, "%.*s", (int)(line < 100 ? line : 100), (const char *)t->answer.data);
     arena_free(&arena);

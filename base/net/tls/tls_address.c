@@ -98,7 +98,7 @@ static bool any_name_fits(const char *const *names, struct remote *remote, const
     return false;
 }
 
-bool tls_address_fits(struct tls_verdict *diagnosis)
+bool tls_address_fits(struct tls_verify_result *diagnosis)
 {
     struct remote remote = {0};
     struct arena arena = {0};

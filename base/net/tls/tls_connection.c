@@ -42,7 +42,7 @@ struct tls_connection {
     size_t sealed;           /* bytes of the protocol's that are in it, and that it was not told of */
     struct loop_timer again; /* the socket took only a part of it */
     struct loop_timer silence;
-    struct tls_verdict diagnosis;
+    struct tls_verify_result diagnosis;
     struct bytes common_name; /* the other's */
 };
 
@@ -147,7 +147,7 @@ static void make_bio_method(void)
 /* --- steps of the handshake --------------------------------------------------------------------------------------- */
 
 /* Only a handshake's. */
-static void forget_sides(struct tls_verdict *diagnosis)
+static void forget_sides(struct tls_verify_result *diagnosis)
 {
     X509_free(diagnosis->shown);
     free(diagnosis->host);

@@ -53,7 +53,7 @@ struct tls {
 };
 
 /* What the judges of a handshake know, and say (SSL_get_app_data). */
-struct tls_verdict {
+struct tls_verify_result {
     const struct tls *tls;
     char *host;    /* whom a client has called; NULL for a server */
     char *peer;    /* from where a server is called: "127.0.0.1:53412" */
@@ -61,7 +61,7 @@ struct tls_verdict {
     char *failure; /* NULL = none so far */
 };
 /* Says why, unless somebody has said so before. */
-void tls_refuse(struct tls_verdict *diagnosis, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void tls_refuse(struct tls_verify_result *diagnosis, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 void tls_release(struct tls *tls); /* one user less */
 /* A session of the files as they are. NULL: OpenSSL has no memory. Any thread. */
@@ -91,7 +91,7 @@ OSSL_LIB_CTX *tls_library(void);
 /* --- tls_revoked.c ------------------------------------------------------------------------------------------------ */
 
 /* Is none of those that the other side has shown revoked? Else the verdict says so. */
-bool tls_not_revoked(SSL *ssl, struct tls_verdict *diagnosis);
+bool tls_not_revoked(SSL *ssl, struct tls_verify_result *diagnosis);
 
 /* --- tls_names.c -------------------------------------------------------------------------------------------------- */
 
@@ -106,14 +106,14 @@ bool tls_names_have(X509 *certificate, const char *host);
 /* Is it one of those that the options let in? */
 bool tls_names_allowed(X509 *certificate, const struct tls_options *options);
 /* It is not valid for this host: the verdict says what it is valid for. */
-void tls_names_refuse(struct tls_verdict *diagnosis, const X509 *certificate, const char *host);
+void tls_names_refuse(struct tls_verify_result *diagnosis, const X509 *certificate, const char *host);
 /* "a, b" */
 const char *tls_names_text(struct arena *arena, const char *const *names);
 
 /* --- tls_address.c ------------------------------------------------------------------------------------------------ */
 
 /* False: the verdict says why. */
-bool tls_address_fits(struct tls_verdict *diagnosis);
+bool tls_address_fits(struct tls_verify_result *diagnosis);
 
 /* --- tls_hello.c -------------------------------------------------------------------------------------------------- */
 
@@ -135,6 +135,6 @@ void tls_suites(const struct tls_options *options, struct buffer *out);
 /* --- tls_text.c --------------------------------------------------------------------------------------------------- */
 
 /* Refuses with what OpenSSL says was wrong with this thread's last call, in Go's words. */
-void tls_explain(SSL *ssl, struct tls_verdict *diagnosis);
+void tls_explain(SSL *ssl, struct tls_verify_result *diagnosis);
 
 #endif

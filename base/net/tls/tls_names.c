@@ -104,7 +104,7 @@ static bool is_legacy(const X509 *leaf, const char *host)
     return same;
 }
 
-void tls_names_refuse(struct tls_verdict *diagnosis, const X509 *certificate, const char *host)
+void tls_names_refuse(struct tls_verify_result *diagnosis, const X509 *certificate, const char *host)
 {
     struct arena arena = {0};
     struct in6_addr ignored;

@@ -15,7 +15,7 @@ static bool has_serial(STACK_OF(X509_REVOKED) * revoked, const X509 *certificate
     return false;
 }
 
-static void tell_revoked(const X509 *certificate, struct tls_verdict *diagnosis)
+static void tell_revoked(const X509 *certificate, struct tls_verify_result *diagnosis)
 {
     const ASN1_INTEGER *serial = X509_get0_serialNumber(certificate);
     struct buffer hex = {0};
@@ -26,7 +26,7 @@ static void tell_revoked(const X509 *certificate, struct tls_verdict *diagnosis)
     buffer_free(&hex);
 }
 
-static bool none_revoked(X509_CRL *list, SSL *ssl, struct tls_verdict *diagnosis)
+static bool none_revoked(X509_CRL *list, SSL *ssl, struct tls_verify_result *diagnosis)
 {
     STACK_OF(X509_REVOKED) *revoked = X509_CRL_get_REVOKED(list);
     STACK_OF(X509) *others = SSL_get_peer_cert_chain(ssl); /* a server's has no leaf */
@@ -40,7 +40,7 @@ static bool none_revoked(X509_CRL *list, SSL *ssl, struct tls_verdict *diagnosis
     return found == NULL;
 }
 
-bool tls_not_revoked(SSL *ssl, struct tls_verdict *diagnosis)
+bool tls_not_revoked(SSL *ssl, struct tls_verify_result *diagnosis)
 {
     const char *path = diagnosis->tls->options.crl_file;
     if (*path == '\0' || diagnosis->shown == NULL) {

@@ -66,7 +66,7 @@ static const char *own_text(int reason)
     }
 }
 
-void tls_refuse(struct tls_verdict *diagnosis, const char *format, ...)
+void tls_refuse(struct tls_verify_result *diagnosis, const char *format, ...)
 {
     va_list args;
     if (diagnosis->failure != NULL) {
@@ -77,7 +77,7 @@ void tls_refuse(struct tls_verdict *diagnosis, const char *format, ...)
     va_end(args);
 }
 
-static void refuse_suites(SSL *ssl, struct tls_verdict *diagnosis)
+static void refuse_suites(SSL *ssl, struct tls_verify_result *diagnosis)
 {
     const unsigned char *list = NULL;
     struct buffer offered = {0};
@@ -88,7 +88,7 @@ static void refuse_suites(SSL *ssl, struct tls_verdict *diagnosis)
     buffer_free(&offered);
 }
 
-void tls_explain(SSL *ssl, struct tls_verdict *diagnosis)
+void tls_explain(SSL *ssl, struct tls_verify_result *diagnosis)
 {
     unsigned long error = ERR_peek_error();
     int reason = ERR_GET_REASON(error);

@@ -5,7 +5,7 @@
 #include <openssl/err.h>
 #include <time.h>
 
-static struct tls_verdict *diagnose(X509_STORE_CTX *store)
+static struct tls_verify_result *diagnose(X509_STORE_CTX *store)
 {
     const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
     return SSL_get_app_data(ssl);
@@ -227,7 +227,7 @@ static int verify(X509_STORE_CTX *store, void *arg)
 {
     const struct tls *tls = arg;
     const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
-    struct tls_verdict *diagnosis = SSL_get_app_data(ssl);
+    struct tls_verify_result *diagnosis = SSL_get_app_data(ssl);
     if (find_chain(store, tls->options.server) != 1) {
         return 0;
     }

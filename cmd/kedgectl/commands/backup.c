@@ -366,12 +366,12 @@ int verb_backup_status(struct cli_call *call)
         count++;
     }
     Kedgepb__BackupStatusRequest request = KEDGEPB__BACKUP_STATUS_REQUEST__INIT;
-    const struct endpoint_question question = {
+    const struct endpoint_request question = {
         {BACKUP_STATUS, true, s.timeout_ms}, &request.base, &kedgepb__backup_status_response__descriptor, NULL, false};
-    struct endpoint_answer *asked = endpoints_ask(&s, s.endpoints, count, &question);
+    struct endpoint_result *asked = endpoints_ask(&s, s.endpoints, count, &question);
     struct answer *answers = arena_zalloc(&call->arena, (count + 1) * sizeof *answers);
     for (size_t i = 0; i < count; i++) {
-        const struct endpoint_answer *a = &asked[i];
+        const struct endpoint_result *a = &asked[i];
         if (a->error == NULL) {
             answers[good++] = (struct answer){a->endpoint, (const Kedgepb__BackupStatusResponse *)a->response};
         } else {

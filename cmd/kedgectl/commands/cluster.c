@@ -99,15 +99,15 @@ int verb_endpoint_status(struct cli_call *call)
     if (status != 0) {
         return status;
     }
-    const struct endpoint_question question = {{MAINTENANCE_STATUS, true, s.timeout_ms},
-                                               &request.base,
-                                               &etcdserverpb__status_response__descriptor,
-                                               NULL,
-                                               false};
-    struct endpoint_answer *answers = endpoints_ask(&s, endpoints, count, &question);
+    const struct endpoint_request question = {{MAINTENANCE_STATUS, true, s.timeout_ms},
+                                              &request.base,
+                                              &etcdserverpb__status_response__descriptor,
+                                              NULL,
+                                              false};
+    struct endpoint_result *answers = endpoints_ask(&s, endpoints, count, &question);
     struct endpoint_status *items = arena_zalloc(&call->arena, (count + 1) * sizeof *items);
     for (size_t i = 0; i < count; i++) {
-        const struct endpoint_answer *a = &answers[i];
+        const struct endpoint_result *a = &answers[i];
         if (a->error != NULL) {
             fprintf(stderr, "Failed to get the status of endpoint %s (%s)\n", a->endpoint, a->error);
         } else {
@@ -130,15 +130,15 @@ int verb_endpoint_hashkv(struct cli_call *call)
         return status;
     }
     request.revision = cli_number(call, "rev");
-    const struct endpoint_question question = {{MAINTENANCE_HASH_KV, true, s.timeout_ms},
-                                               &request.base,
-                                               &etcdserverpb__hash_kvresponse__descriptor,
-                                               NULL,
-                                               false};
-    struct endpoint_answer *answers = endpoints_ask(&s, endpoints, count, &question);
+    const struct endpoint_request question = {{MAINTENANCE_HASH_KV, true, s.timeout_ms},
+                                              &request.base,
+                                              &etcdserverpb__hash_kvresponse__descriptor,
+                                              NULL,
+                                              false};
+    struct endpoint_result *answers = endpoints_ask(&s, endpoints, count, &question);
     struct endpoint_hash *items = arena_zalloc(&call->arena, (count + 1) * sizeof *items);
     for (size_t i = 0; i < count; i++) {
-        const struct endpoint_answer *a = &answers[i];
+        const struct endpoint_result *a = &answers[i];
         if (a->error != NULL) {
             fprintf(stderr, "Failed to get the hash of endpoint %s (%s)\n", a->endpoint, a->error);
             last = a->error;
@@ -165,7 +165,7 @@ static const char *elapsed(struct arena *arena, uint64_t ns)
 }
 
 /* An endpoint is healthy when it answers a read that needs the quorum, and no alarm is raised. */
-static void check_alarms(const struct session *s, struct client *client, struct endpoint_answer *answer)
+static void check_alarms(const struct session *s, struct client *client, struct endpoint_result *answer)
 {
     Etcdserverpb__AlarmResponse *alarms;
     /* to be denied means that the request went through the quorum */
@@ -195,9 +195,9 @@ int verb_endpoint_health(struct cli_call *call)
         return status;
     }
     request.key = session_bytes("health");
-    const struct endpoint_question question = {
+    const struct endpoint_request question = {
         {KV_RANGE, true, s.timeout_ms}, &request.base, &etcdserverpb__range_response__descriptor, check_alarms, false};
-    struct endpoint_answer *answers = endpoints_ask(&s, endpoints, count, &question);
+    struct endpoint_result *answers = endpoints_ask(&s, endpoints, count, &question);
     struct endpoint_health *items = arena_zalloc(&call->arena, (count + 1) * sizeof *items);
     for (size_t i = 0; i < count; i++) {
         const char *error = answers[i].error;

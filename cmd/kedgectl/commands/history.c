@@ -89,7 +89,7 @@ static void add_all(struct arena *arena, Kedgepb__HistoryResponse *into, const K
     into->more |= other->more || kept > limit;
 }
 
-static Kedgepb__HistoryResponse *merged(struct session *s, struct endpoint_answer *answers, size_t count,
+static Kedgepb__HistoryResponse *merged(struct session *s, struct endpoint_result *answers, size_t count,
                                         const char **error)
 {
     Kedgepb__HistoryResponse *all = arena_alloc(&s->call->arena, sizeof *all);
@@ -155,12 +155,12 @@ int verb_history(struct cli_call *call)
     request.range_end = several ? ops_prefix_end(&call->arena, request.key) : request.range_end;
     request.limit = (uint32_t)limit;
     request.since = cli_number(call, "since") == 0 ? 0 : time(NULL) - cli_number(call, "since") / 1000000000;
-    const struct endpoint_question question = {{"/kedgepb.Insight/History", false, s.timeout_ms},
-                                               &request.base,
-                                               &kedgepb__history_response__descriptor,
-                                               NULL,
-                                               true};
-    struct endpoint_answer *answers = endpoints_ask(&s, endpoints, count, &question);
+    const struct endpoint_request question = {{"/kedgepb.Insight/History", false, s.timeout_ms},
+                                              &request.base,
+                                              &kedgepb__history_response__descriptor,
+                                              NULL,
+                                              true};
+    struct endpoint_result *answers = endpoints_ask(&s, endpoints, count, &question);
     const Kedgepb__HistoryResponse *all = merged(&s, answers, count, &error);
     status = all == NULL ? cli_fail(CLI_ERROR, "%s", error) : print_merged(&s, all, several);
     endpoints_free(answers, count);

@@ -71,7 +71,7 @@ int verb_get(struct cli_call *call)
         return status;
     }
     const char *error;
-    ops_warn_of_rest(call, 2);
+    ops_warn_extra_args(call, 2);
     if (cli_bool(call, "stream")) {
         error = s.no_time ? SESSION_TIMED_OUT : get_streamed(&s, &request, &whole);
     } else {
@@ -93,7 +93,7 @@ int verb_put(struct cli_call *call)
     if (status != 0 || (status = session_open(&s, call)) != 0) {
         return status;
     }
-    ops_warn_of_rest(call, 2);
+    ops_warn_extra_args(call, 2);
     struct session_call what = {KV_PUT, false, s.timeout_ms};
     const char *error = session_unary(&s, &what, &request.base, &etcdserverpb__put_response__descriptor,
                                       (ProtobufCMessage **)&response);

@@ -118,7 +118,7 @@ static int run(struct hold *h, int64_t revision, char **command)
         return cli_fail(CLI_ERROR, "%s", spawn_error(arena, command[0], error));
     }
     int status = wait_for(h, child);
-    const char *end = spawn_end(arena, status);
+    const char *end = spawn_exit_text(arena, status);
     return end == NULL ? 0 : cli_fail(WIFEXITED(status) ? WEXITSTATUS(status) : SIGNALED_EXIT, "%s", end);
 }
 
@@ -144,7 +144,7 @@ static int lock(struct hold *h, char **command)
     if (error != NULL) {
         return cli_fail(CLI_ERROR, "%s", error);
     }
-    return command[0] == NULL ? keep(h) : lock_session_give_back(h, run(h, revision, command), lock_session_delete_key);
+    return command[0] == NULL ? keep(h) : lock_session_release(h, run(h, revision, command), lock_session_delete_key);
 }
 
 int verb_lock(struct cli_call *call)

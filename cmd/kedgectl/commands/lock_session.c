@@ -108,7 +108,7 @@ static const char *ask(struct hold *h, const struct session_call *what, bool und
         }
         struct client *client = h->session->client;
         if (r.status.code != GRPC_UNAVAILABLE || !what->repeatable || attempt >= RETRY_ATTEMPTS ||
-            client_hopeless(client)) {
+            client_no_grpc_endpoint(client)) {
             return session_failure(h->session, client, r.arena, &r.status, what->timeout_ms > 0);
         }
         usleep(RETRY_MS * 1000);
@@ -361,7 +361,7 @@ const char *lock_session_wait_turn(struct hold *h)
 
 /* --- having it ---------------------------------------------------------------------------------------------------- */
 
-int lock_session_give_back(struct hold *h, int status, const char *(*give_back)(struct hold *hold))
+int lock_session_release(struct hold *h, int status, const char *(*give_back)(struct hold *hold))
 {
     const char *error = give_back(h);
     return status == 0 && error != NULL ? cli_fail(CLI_ERROR, "%s", error) : status;
@@ -378,5 +378,5 @@ int lock_session_keep(struct hold *h, const Etcdserverpb__RangeResponse *own, co
     if (status == 0 && !lock_session_interrupted()) {
         return cli_fail(CLI_ERROR, "%s", expired);
     }
-    return lock_session_give_back(h, status, give_back);
+    return lock_session_release(h, status, give_back);
 }

@@ -48,7 +48,7 @@ const char *lock_session_wait_turn(struct hold *hold);
 int lock_session_keep(struct hold *hold, const Etcdserverpb__RangeResponse *own, const char *expired,
                       const char *(*give_back)(struct hold *hold));
 /* Releases the key. Returns `status`, or the exit status of a failed release. */
-int lock_session_give_back(struct hold *hold, int status, const char *(*give_back)(struct hold *hold));
+int lock_session_release(struct hold *hold, int status, const char *(*give_back)(struct hold *hold));
 
 /* The oldest key with the prefix; key of "get KEY". */
 void lock_session_oldest(struct hold *hold, Etcdserverpb__RangeRequest *request);

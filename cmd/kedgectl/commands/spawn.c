@@ -64,7 +64,7 @@ const char *spawn_error(struct arena *arena, const char *name, int error)
     return arena_printf(arena, "exec: \"%s\": %s", name, error == ENOENT ? "executable file not found in $PATH" : text);
 }
 
-const char *spawn_end(struct arena *arena, int status)
+const char *spawn_exit_text(struct arena *arena, int status)
 {
     char text[128];
     if (WIFEXITED(status)) {

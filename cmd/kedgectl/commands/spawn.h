@@ -10,6 +10,6 @@ pid_t spawn_start(char *const *command, void (*prepare)(void *arg), void *arg, i
 /* Formats an error from spawn_start for the named command. */
 const char *spawn_error(struct arena *arena, const char *name, int error);
 /* Formats a wait status: "exit status 3", "signal: killed". Returns NULL for success. */
-const char *spawn_end(struct arena *arena, int status);
+const char *spawn_exit_text(struct arena *arena, int status);
 
 #endif

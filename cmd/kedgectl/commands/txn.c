@@ -71,7 +71,7 @@ static int read_list(struct input *in, const char *title,
         int status = take(in, line, out);
         if (status != 0) {
             out->count--;
-            lines_tell_place(&in->lines, line);
+            lines_report_position(&in->lines, line);
         }
         free(line);
         if (status != 0 && !in->lines.typed) {
@@ -91,7 +91,7 @@ static int read_txn(struct cli_call *call, Etcdserverpb__TxnRequest *request)
     status = status != 0 ? status : read_list(&in, "success requests (get, put, del):", take_request, &success);
     status = status != 0 ? status : read_list(&in, "failure requests (get, put, del):", take_request, &failure);
     if (status == 0) {
-        lines_warn_of_rest(&in.lines);
+        lines_warn_unread(&in.lines);
     }
     request->compare = (Etcdserverpb__Compare **)compares.items;
     request->n_compare = compares.count;

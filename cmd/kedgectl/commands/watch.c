@@ -159,7 +159,7 @@ static bool run_commands(char *const *command, const Etcdserverpb__WatchResponse
         if (child < 0) {
             wrong = spawn_error(&arena, command[0], error);
         } else if (waitpid(child, &status, 0) == child) {
-            wrong = spawn_end(&arena, status);
+            wrong = spawn_exit_text(&arena, status);
         }
     }
     if (wrong != NULL) {
@@ -333,7 +333,7 @@ static void on_end(struct client_call *stream, enum grpc_code code, const char *
         return;
     }
     const struct client_status status = {code, text, client_call_endpoint(stream)};
-    if (client_hopeless(w->session->client) || (code == GRPC_DEADLINE_EXCEEDED && status.endpoint == NULL)) {
+    if (client_no_grpc_endpoint(w->session->client) || (code == GRPC_DEADLINE_EXCEEDED && status.endpoint == NULL)) {
         struct session *s = w->session;
         end(w, cli_fail(CLI_BAD_CONNECTION, "%s", session_failure(s, s->client, &s->call->arena, &status, false)));
         return;
@@ -376,7 +376,7 @@ static void *read_lines(void *argument)
 static void refuse_line(struct watching *w, const struct line *line, int status, const char *error)
 {
     status = cli_fail(status, "%s", error);
-    lines_tell_place(&line->place, line->text);
+    lines_report_position(&line->place, line->text);
     if (!line->place.typed) {
         end(w, status);
     }

@@ -68,7 +68,7 @@ static void note_reached(struct mirror *m, int64_t next_revision)
 
 static const char *add_event(struct mirror_txn *txn, const Mvccpb__Event *event)
 {
-    ProtobufCBinaryData key = mirror_renamed(txn->mirror, txn->arena, event->kv->key);
+    ProtobufCBinaryData key = mirror_dest_key(txn->mirror, txn->arena, event->kv->key);
     return event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE ? mirror_txn_delete(txn, key)
                                                             : mirror_txn_put(txn, key, event->kv->value);
 }
@@ -141,7 +141,7 @@ static const char *follow_stream(struct mirror *m)
         if (answer->canceled && login_renew(answer->cancel_reason, m->session->client)) {
             break;
         }
-        error = mirror_kept(m, take_answer(m, &arena, answer));
+        error = mirror_copy_error(m, take_answer(m, &arena, answer));
         arena_reset(&arena);
     }
     bool final = status.code == GRPC_PERMISSION_DENIED || status.code == GRPC_UNAUTHENTICATED ||
@@ -231,11 +231,11 @@ int verb_make_mirror(struct cli_call *call)
     const char *const endpoints[] = {call->args[0], NULL};
     status = check_flags(call);
     status = status != 0 ? status : session_check_endpoints(endpoints);
-    status = status != 0 ? status : session_settle_tls(call, "dest-", &to);
+    status = status != 0 ? status : session_read_tls_flags(call, "dest-", &to);
     if (status != 0) {
         return session_end(&s, status);
     }
-    login_settle(call, "dest-", "Destination Password: ", &other_login);
+    login_read_flags(call, "dest-", "Destination Password: ", &other_login);
     const char *other = cli_string(call, "dest-prefix"), *prefix = cli_string(call, "prefix");
     struct mirror m = {
         .session = &s,

@@ -46,11 +46,11 @@ const char *mirror_txn_commit(struct mirror_txn *txn);
 /* --- keys --------------------------------------------------------------------------------------------------------- */
 
 /* Maps a source key to its destination key. */
-ProtobufCBinaryData mirror_renamed(const struct mirror *m, struct arena *arena, ProtobufCBinaryData key);
+ProtobufCBinaryData mirror_dest_key(const struct mirror *m, struct arena *arena, ProtobufCBinaryData key);
 /* All keys with the prefix. */
 void mirror_range(struct arena *arena, const char *prefix, ProtobufCBinaryData *key, ProtobufCBinaryData *end);
 /* Copies an error message so that it outlives its arena. */
-const char *mirror_kept(const struct mirror *m, const char *error);
+const char *mirror_copy_error(const struct mirror *m, const char *error);
 
 /* Copies all keys as of one revision, and sets next_revision. Destination keys that the source does not have are
  * deleted with --delete, and otherwise counted and reported. */

@@ -13,7 +13,7 @@ static const ProtobufCBinaryData zero = {.len = 1, .data = (uint8_t *)(uintptr_t
 
 /* --- keys --------------------------------------------------------------------------------------------------------- */
 
-ProtobufCBinaryData mirror_renamed(const struct mirror *m, struct arena *arena, ProtobufCBinaryData key)
+ProtobufCBinaryData mirror_dest_key(const struct mirror *m, struct arena *arena, ProtobufCBinaryData key)
 {
     size_t cut = strlen(m->prefix), put = strlen(m->other_prefix);
     if (key.len < cut || strcmp(m->prefix, m->other_prefix) == 0) {
@@ -32,7 +32,7 @@ void mirror_range(struct arena *arena, const char *prefix, ProtobufCBinaryData *
     *end = all ? zero : ops_prefix_end(arena, *key);
 }
 
-const char *mirror_kept(const struct mirror *m, const char *error)
+const char *mirror_copy_error(const struct mirror *m, const char *error)
 {
     return error == NULL ? NULL : arena_printf(&m->session->call->arena, "%s", error);
 }
@@ -62,7 +62,7 @@ static Etcdserverpb__PutRequest put_of(struct page *page, size_t place)
 {
     const Mvccpb__KeyValue *kv = page->keys->kvs[place];
     Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
-    request.key = mirror_renamed(page->mirror, &page->arena, kv->key);
+    request.key = mirror_dest_key(page->mirror, &page->arena, kv->key);
     request.value = kv->value;
     return request;
 }
@@ -172,7 +172,7 @@ static const char *delete_others(struct page *page, const Etcdserverpb__RangeRes
     for (size_t i = 0; i < there->n_kvs && error == NULL; i++) {
         int order = 1;
         for (; *place < page->keys->n_kvs; (*place)++) {
-            order = compare(mirror_renamed(page->mirror, arena, page->keys->kvs[*place]->key), there->kvs[i]->key);
+            order = compare(mirror_dest_key(page->mirror, arena, page->keys->kvs[*place]->key), there->kvs[i]->key);
             if (order >= 0) {
                 break;
             }
@@ -203,7 +203,7 @@ static const char *delete_stretch(struct page *page, const struct stretch *stret
         if (more) {
             request.key = key_after(&page->arena, there);
         }
-        error = mirror_kept(m, error);
+        error = mirror_copy_error(m, error);
         arena_free(&arena);
     }
     return error;
@@ -274,10 +274,10 @@ static const char *copy_page(struct page *page, const Etcdserverpb__RangeRequest
     }
     mirror_range(&page->arena, m->other_prefix, &stretch.from, &stretch.to);
     if (request->revision != 0) { /* not the first page */
-        stretch.from = mirror_renamed(m, &page->arena, request->key);
+        stretch.from = mirror_dest_key(m, &page->arena, request->key);
     }
     if (page->keys->more) {
-        stretch.to = mirror_renamed(m, &page->arena, key_after(&page->arena, page->keys));
+        stretch.to = mirror_dest_key(m, &page->arena, key_after(&page->arena, page->keys));
     }
     return check_stretch(page, &stretch, others);
 }
@@ -286,7 +286,7 @@ const char *mirror_copy(struct mirror *m)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     struct arena key_arena[2] = {{0}, {0}}; /* the key to go on with lives longer than its page */
-    const char *error = mirror_kept(m, check_apart(m, &key_arena[0]));
+    const char *error = mirror_copy_error(m, check_apart(m, &key_arena[0]));
     int64_t others = 0;
     mirror_range(&m->session->call->arena, m->prefix, &request.key, &request.range_end);
     request.limit = 64;
@@ -301,7 +301,7 @@ const char *mirror_copy(struct mirror *m)
                 request.key = key_after(&key_arena[turn], page.keys);
             }
         }
-        error = mirror_kept(m, error);
+        error = mirror_copy_error(m, error);
         arena_free(&page.arena);
     }
     arena_free(&key_arena[0]);

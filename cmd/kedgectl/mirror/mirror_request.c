@@ -33,7 +33,7 @@ static void on_waiting(void *owner, struct client *client, uint64_t since_ms)
 {
     struct arena arena = {0};
     if (clock_monotonic_ns() / 1000000 - since_ms >= PATIENCE_MS) {
-        tell_away(owner, client, client_trouble(client, &arena));
+        tell_away(owner, client, client_connect_errors(client, &arena));
     }
     arena_free(&arena);
 }
@@ -54,7 +54,7 @@ struct client *mirror_client(struct mirror *m, struct loop *loop, const char *co
 /* No leader, a restart, a broken connection; more than the server takes at a time. */
 static bool will_pass(const struct client *client, const struct client_status *status)
 {
-    return (status->code == GRPC_UNAVAILABLE && !client_hopeless(client)) ||
+    return (status->code == GRPC_UNAVAILABLE && !client_no_grpc_endpoint(client)) ||
            strcmp(status->text, error_text(ERR_REQUEST_TOO_MANY_REQUESTS)) == 0;
 }
 

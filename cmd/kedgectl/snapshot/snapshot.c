@@ -267,7 +267,7 @@ static void tell_saved(const struct save *s, uint64_t took_ns)
 static const char *begin(struct save *s, const char *path)
 {
     s->path = path;
-    s->to_bucket = object_url_is_one(path);
+    s->to_bucket = object_url_is_remote(path);
     if (!s->to_bucket) {
         return save_file_open(&s->file, s->arena, path);
     }

@@ -59,7 +59,7 @@ static void take_alarms(const struct session *s, struct client *client, struct a
 }
 
 /* An etcd, or an older kedge: what its status says is taken for what it would say of itself. */
-static void ask_other_server(const struct session *s, struct client *client, struct endpoint_answer *answer)
+static void ask_other_server(const struct session *s, struct client *client, struct endpoint_result *answer)
 {
     Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
     const struct session_call what = {MAINTENANCE_STATUS, true, s->timeout_ms};
@@ -99,13 +99,13 @@ static void ask_members(struct session *s, struct arena *into, const Kedgepb__Ov
             urls[asked++] = overview->members[i]->url;
         }
     }
-    const struct endpoint_question question = {{"/kedgepb.Insight/Vitals", false, s->timeout_ms},
-                                               &request.base,
-                                               &kedgepb__vitals__descriptor,
-                                               ask_other_server,
-                                               .at_once = true};
+    const struct endpoint_request question = {{"/kedgepb.Insight/Vitals", false, s->timeout_ms},
+                                              &request.base,
+                                              &kedgepb__vitals__descriptor,
+                                              ask_other_server,
+                                              .at_once = true};
     int64_t begun_ns = clock_wall_ns();
-    struct endpoint_answer *answers = endpoints_ask(s, urls, asked, &question);
+    struct endpoint_result *answers = endpoints_ask(s, urls, asked, &question);
     for (size_t i = 0; i < asked; i++) {
         Kedgepb__MemberOverview *m = overview->members[places[i]];
         m->said = answers[i].error == NULL ? (Kedgepb__Vitals *)answers[i].response : NULL;
@@ -139,7 +139,7 @@ static void try_a_read(struct session *s, Kedgepb__Overview *overview)
     }
 }
 
-const char *status_look(struct session *s, struct arena *arena, Kedgepb__Overview *out)
+const char *status_collect(struct session *s, struct arena *arena, Kedgepb__Overview *out)
 {
     kedgepb__overview__init(out);
     const char *error = list_members(s, out);
@@ -178,7 +178,7 @@ int verb_status(struct cli_call *call)
     if (status != 0) {
         return status;
     }
-    const char *error = status_look(&s, &call->arena, &overview);
+    const char *error = status_collect(&s, &call->arena, &overview);
     const char *silent = client_connected(s.client) == NULL ? "no member is reachable at --endpoints: " : "";
     status = error == NULL ? print(&s.printer, &overview) : cli_fail(CLI_ERROR, "%s%s", silent, error);
     return session_end(&s, status);

@@ -7,6 +7,6 @@
 
 /* Queries all members and diagnoses the cluster. The result uses both the call's arena and `arena`. Returns NULL, or
  * an error message if no member responds. */
-const char *status_look(struct session *s, struct arena *arena, Kedgepb__Overview *out);
+const char *status_collect(struct session *s, struct arena *arena, Kedgepb__Overview *out);
 
 #endif

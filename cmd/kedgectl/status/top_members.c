@@ -62,7 +62,7 @@ static int newer(const void *a, const void *b)
 }
 
 /* A member may have several addresses. */
-static bool is_there(const struct endpoint_answer *answers, size_t at)
+static bool is_there(const struct endpoint_result *answers, size_t at)
 {
     const Kedgepb__ActivityResponse *one = (const Kedgepb__ActivityResponse *)answers[at].response, *before;
     for (size_t i = 0; i < at; i++) {
@@ -80,12 +80,12 @@ static const char *ask_activity(struct top *top, struct top_answer *answer)
 {
     Kedgepb__ActivityRequest request = KEDGEPB__ACTIVITY_REQUEST__INIT;
     Kedgepb__ActivityResponse *all = arena_alloc(&answer->arena, sizeof *all);
-    const struct endpoint_question question = {{"/kedgepb.Insight/Activity", false, top->s.timeout_ms},
-                                               &request.base,
-                                               &kedgepb__activity_response__descriptor,
-                                               NULL,
-                                               true};
-    struct endpoint_answer *answers = endpoints_ask(&top->s, top->endpoints, top->endpoint_count, &question);
+    const struct endpoint_request question = {{"/kedgepb.Insight/Activity", false, top->s.timeout_ms},
+                                              &request.base,
+                                              &kedgepb__activity_response__descriptor,
+                                              NULL,
+                                              true};
+    struct endpoint_result *answers = endpoints_ask(&top->s, top->endpoints, top->endpoint_count, &question);
     const char *error = "no member has a client URL";
     kedgepb__activity_response__init(all);
     for (size_t i = 0; i < top->endpoint_count; i++) {
@@ -115,7 +115,7 @@ static const char *ask_activity(struct top *top, struct top_answer *answer)
 static const char *ask_members(struct top *top, struct top_answer *answer)
 {
     Kedgepb__Overview *overview = arena_alloc(&answer->arena, sizeof *overview);
-    const char *error = status_look(&top->s, &answer->arena, overview);
+    const char *error = status_collect(&top->s, &answer->arena, overview);
     answer->message = error == NULL ? &overview->base : NULL;
     return error;
 }

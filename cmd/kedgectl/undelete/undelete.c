@@ -15,7 +15,7 @@
 
 /* --- arguments ---------------------------------------------------------------------------------------------------- */
 
-static int parse_aim(struct cli_call *call, struct backup_aim *aim)
+static int parse_aim(struct cli_call *call, struct backup_restore_goal *aim)
 {
     const char *at = cli_string(call, "at");
     aim->revision = cli_number(call, "revision");
@@ -46,14 +46,14 @@ static int parse_range(struct cli_call *call, struct undelete *u)
     u->start = key.len == 0 ? bytes_of("", 1) : key;
     u->end = prefix ? arena_prefix_end(u->arena, key) : (struct bytes){0};
     u->range = arena_printf(u->arena, "%s %s", prefix ? "prefix" : "key", gotext_quoted(u->arena, call->args[0]));
-    if ((bytes_begins(key, registry) || (prefix && bytes_begins(registry, key))) && !cli_bool(call, "force")) {
+    if ((bytes_has_prefix(key, registry) || (prefix && bytes_has_prefix(registry, key))) && !cli_bool(call, "force")) {
         return cli_fail(
             CLI_ERROR,
             "%s %s /registry/, where Kubernetes stores its objects. Writing there bypasses the API server's "
             "validation and admission, and controllers may delete the objects again. Recover them through "
             "the API server instead: see docs/guides/disaster-recovery.md. To "
             "write the keys anyway, add --force",
-            u->range, bytes_begins(key, registry) ? "is under" : "covers");
+            u->range, bytes_has_prefix(key, registry) ? "is under" : "covers");
     }
     return CLI_OK;
 }

@@ -33,12 +33,12 @@ struct undelete_keys {
 
 struct undelete {
     struct session session;
-    struct arena *arena;     /* the call's; holds keys and values */
-    struct bytes start, end; /* the range, as in a RangeRequest */
-    const char *range;       /* for messages: "config/a", or "prefix config/" */
-    struct backup_aim aim;   /* --revision or --at; zero = the latest deletion */
-    const char *from;        /* "" = the server's history */
-    uint64_t progress_ns;    /* when progress was last printed */
+    struct arena *arena;            /* the call's; holds keys and values */
+    struct bytes start, end;        /* the range, as in a RangeRequest */
+    const char *range;              /* for messages: "config/a", or "prefix config/" */
+    struct backup_restore_goal aim; /* --revision or --at; zero = the latest deletion */
+    const char *from;               /* "" = the server's history */
+    uint64_t progress_ns;           /* when progress was last printed */
 
     struct undelete_keys keys;
     int64_t revision;         /* the values are those of this revision */

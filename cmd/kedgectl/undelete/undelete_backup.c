@@ -39,7 +39,7 @@ static void take_row(void *arg, int64_t revision, bool tombstone, const struct r
 {
     struct state *s = arg;
     bool in_range = s->u->end.len == 0 ? bytes_equal(row->key, s->u->start)
-                                       : bytes_begins(row->key, cli_arg(s->u->session.call, 0));
+                                       : bytes_has_prefix(row->key, cli_arg(s->u->session.call, 0));
     undelete_progress(s->u, "Reading the backup: revision %" PRId64, revision);
     if (!in_range) {
         return;
@@ -91,7 +91,7 @@ static int64_t backup_before(const struct backup_lineage *lineage, int64_t revis
 }
 
 /* state_free in any case. The backup may have compacted the revision: see is_complete. */
-static int state_read(struct undelete *u, struct backup_aim aim, struct state *s)
+static int state_read(struct undelete *u, struct backup_restore_goal aim, struct state *s)
 {
     struct restore_point past = {.aim = aim};
     struct kv_validation_facts facts = {0};
@@ -181,10 +181,10 @@ static int step_back(struct undelete *u, struct state *s, int64_t older_backup)
     int64_t revision = s->compacted - 1;
     undelete_progress(u, "Searching older backups: revision %" PRId64, revision);
     state_free(s);
-    int status = state_read(u, (struct backup_aim){.revision = revision}, s);
+    int status = state_read(u, (struct backup_restore_goal){.revision = revision}, s);
     if (status == CLI_OK && !is_complete(s)) {
         state_free(s);
-        status = state_read(u, (struct backup_aim){.revision = older_backup}, s);
+        status = state_read(u, (struct backup_restore_goal){.revision = older_backup}, s);
     }
     return status;
 }

@@ -58,7 +58,7 @@ static void take_client(void *arg, const struct server_client *client)
     }
 }
 
-static void take_watch(void *arg, const char *peer, const struct watch_stream_facts *facts)
+static void take_watch(void *arg, const char *peer, const struct watch_stream_info *facts)
 {
     struct best *best = arg;
     size_t at = best_place(best, (double)facts->waiting_bytes * 1e6 + (double)facts->watchers);
@@ -75,7 +75,7 @@ static void take_watch(void *arg, const char *peer, const struct watch_stream_fa
     }
 }
 
-void activity_tell(const struct services *services, struct arena *arena, size_t most, Kedgepb__ActivityResponse *out)
+void activity_report(const struct services *services, struct arena *arena, size_t most, Kedgepb__ActivityResponse *out)
 {
     most = most < ACTIVITY_ROWS ? most : ACTIVITY_ROWS;
     struct best clients = {.arena = arena, .most = most}, watches = {.arena = arena, .most = most};

@@ -11,6 +11,6 @@
 #define ACTIVITY_ROWS 50
 
 /* Fills clients and watches, at most `most` of each (up to ACTIVITY_ROWS). They lie in the arena. */
-void activity_tell(const struct services *services, struct arena *arena, size_t most, Kedgepb__ActivityResponse *out);
+void activity_report(const struct services *services, struct arena *arena, size_t most, Kedgepb__ActivityResponse *out);
 
 #endif

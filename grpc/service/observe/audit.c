@@ -151,7 +151,7 @@ static void name(struct named *named, ProtobufCBinaryData key, ProtobufCBinaryDa
         named->keys[named->count].key = bytes_of(key.data, key.len < KEY_BYTES ? key.len : KEY_BYTES);
         named->keys[named->count].end = bytes_of(end.data, end.len < KEY_BYTES ? end.len : KEY_BYTES);
     }
-    named->quiet &= bytes_begins(bytes_of(key.data, key.len), bytes_of(AUDIT_QUIET, sizeof AUDIT_QUIET - 1));
+    named->quiet &= bytes_has_prefix(bytes_of(key.data, key.len), bytes_of(AUDIT_QUIET, sizeof AUDIT_QUIET - 1));
     named->count++;
 }
 
@@ -237,7 +237,7 @@ bool audit_changes(const struct audit *audit, const struct call *call, const Pro
 /* --- who ---------------------------------------------------------------------------------------------------------- */
 
 struct audit_client {
-    uint64_t mark; /* call_client_again */
+    uint64_t mark; /* call_same_client */
     size_t key_len, fields_len;
     const char *fields; /* ,"user":"ann","from":"10.0.0.4:53122","agent":"grpc-go/1.82.0" */
     char key[];         /* call_client_key's, and the fields behind it */
@@ -265,7 +265,7 @@ static struct audit_client *client_new(const struct call *call, struct bytes key
 static const struct audit_client *client_of(struct audit *audit, const struct call *call)
 {
     struct audit_client **slot = &audit->clients[call_client_slot(call, AUDIT_CLIENTS)];
-    if (*slot != NULL && call_client_again(call, &(*slot)->mark)) {
+    if (*slot != NULL && call_same_client(call, &(*slot)->mark)) {
         return *slot;
     }
     call_client_key(call, &audit->key);

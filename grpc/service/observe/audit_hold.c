@@ -69,7 +69,7 @@ bool audit_admit(const struct services *services, struct call *call, const Proto
     return true;
 }
 
-void audit_settle(struct audit *audit, uint64_t safe, const char *broken)
+void audit_mark_written(struct audit *audit, uint64_t safe, const char *broken)
 {
     audit->broken = broken;
     while (!list_empty(&audit->held)) {

@@ -15,6 +15,6 @@ bool audit_admit(const struct services *services, struct call *call, const Proto
 
 /* The log has all lines up to this place (struct audit, end); broken: why it takes no more of them, NULL = it does. Text
  * that lives until the next call. */
-void audit_settle(struct audit *audit, uint64_t safe, const char *broken);
+void audit_mark_written(struct audit *audit, uint64_t safe, const char *broken);
 
 #endif

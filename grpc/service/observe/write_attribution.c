@@ -29,7 +29,7 @@ struct known {
 };
 
 struct recent {
-    uint64_t mark; /* call_client_again */
+    uint64_t mark; /* call_same_client */
     uint32_t author;
 };
 
@@ -135,7 +135,7 @@ static struct known *learn(struct write_attribution *a, const struct call *call)
 static uint32_t author_of(struct write_attribution *a, const struct call *call)
 {
     struct recent *recent = &a->recent[call_client_slot(call, RECENT)];
-    if (!call_client_again(call, &recent->mark)) {
+    if (!call_same_client(call, &recent->mark)) {
         call_client_key(call, &a->key);
         struct keymap_node *node = keymap_find(&a->by_key, buffer_bytes(&a->key));
         recent->author = (node != NULL ? container_of(node, struct known, by_key) : learn(a, call))->number;

@@ -5,7 +5,6 @@
  * A one-time scan later evicts the pages that it brought in, so that a backup does not push the clients' working set
  * out of the page cache. A window that is needed again stays, so the file is read at most twice even if records are
  * scattered. */
-#include "base/os/yield.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include <fcntl.h>
 #include <stdlib.h>

@@ -85,7 +85,7 @@ def test_slow_disks(cluster):
     writer.start()
     try:
         with Disk(first, 500):
-            says(first, f"Writes are quick still, but the disk of {first.name} needs")
+            says(first, f"Writes are still fast, but the disk of {first.name} takes")
             with Disk(second, 500):
                 says(first, "Writes take ")
                 check("the disk of m" in sentence(first), sentence(first))
@@ -102,7 +102,7 @@ def test_a_store_near_its_quota(cluster):
     first = cluster.members[0]
     for i in range(27):
         put(first, f"/registry/events/{i}", "x" * 1000000)
-    says(first, "nearly at its quota")
+    says(first, "close to its quota")
     picture(first, "quota-near")
 
 
@@ -110,7 +110,7 @@ def test_without_a_leader(cluster):
     first = cluster.members[0]
     for member in cluster.members[1:]:
         member.kill()
-    says(first, "m2 and m3 do not answer, and 2 of 3 members are needed.")
+    says(first, "m2 and m3 are not answering, and a quorum needs 2 of 3 members.")
     check_equal("as data", json.loads(page(first, "json"))["healthy"], False)
     picture(first, "no-leader")
 

@@ -97,7 +97,7 @@ def test_a_member_whose_disk_hangs_says_so(cluster):
     follower = cluster.followers()[0]
     with Disk(follower), HealthWatch(follower) as seen:
         put(cluster.leader(), 3)
-        tally.wait_for("not ready", lambda: "[-]linearizable_read failed: the disk of this member hangs" in page(follower, "/readyz")[1], 20)
+        tally.wait_for("not ready", lambda: "[-]linearizable_read failed: this member's disk is not responding" in page(follower, "/readyz")[1], 20)
         check_equal("/livez", page(follower, "/livez")[0], 200)
         check_equal("/health", page(follower, "/health"), (503, '{"health":"false","reason":"THIS MEMBER\'S DISK HANGS"}\n'))
         check_equal("gRPC", (health(follower), health(follower, "liveness")), (NOT_SERVING, SERVING))

@@ -82,7 +82,7 @@ func TestAuthenticationIsNotLost(t *testing.T) {
 	b.check(passwordsWork(b.ctx, leader.Conn()))
 	leader.Stop()
 	leader.Program = b.kedge + " --migrate-disable-auth"
-	b.refuses(leader, "--migrate-disable-auth is for a cluster of one member, this one has 3")
+	b.refuses(leader, "--migrate-disable-auth requires a one-member cluster, but this cluster has 3")
 }
 
 // TestAnEtcd35RestartsBesideKedge: an etcd 3.5 publishes itself at each start by

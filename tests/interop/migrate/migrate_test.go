@@ -143,7 +143,7 @@ func TestADataFolderIsTakenOver(t *testing.T) {
 				}
 				b.restart(n, b.kedge)
 				b.check(before.same(b.read(n)))
-				if n.Count("converted the store of etcd") != 1 {
+				if n.Count("converted the etcd database") != 1 {
 					t.Errorf("it was not converted\n%s", member.LastWords(n.Log()))
 				}
 				b.check(disarm(b.ctx, n.Conn()))

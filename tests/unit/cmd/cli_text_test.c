@@ -268,8 +268,8 @@ static void expect_file(const char *path, const struct buffer *text)
     size_t len = fread(recorded, 1, sizeof recorded, file);
     fclose(file);
     if (len != text->len || memcmp(recorded, text->data, len) != 0) {
-        fail_msg("%s isn't what the table of commands gives; make it again with: build/%.8s __markdown >%s", path,
-                 path + 5, path);
+        fail_msg("%s is out of date; regenerate it with: build/%.8s __markdown >%s", path, strrchr(path, '/') + 1,
+                 path);
     }
 }
 

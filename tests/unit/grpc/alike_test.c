@@ -24,7 +24,7 @@ static void observe(void *owner, const struct call *call, enum grpc_code code, s
     buffer_append(&now, token.data, token.len);
     buffer_append(&now, "/", 1);
     buffer_append(&now, agent.data, agent.len);
-    if (call_client_again(call, &seen.mark)) {
+    if (call_same_client(call, &seen.mark)) {
         assert_true(bytes_equal(buffer_bytes(&now), buffer_bytes(&seen.before)));
         seen.again++;
     }

@@ -28,7 +28,7 @@ static void test_bytes_come_out_in_order_whatever_they_went_in_as(void **state)
         outgoing_share(&out, shared_bytes(large), large);
         outgoing_share(&out, shared_bytes(small), small);
         outgoing_borrow(&out, bytes_str("borrowed"));
-        memcpy(outgoing_room(&out, 4), "room", 4);
+        memcpy(outgoing_reserve(&out, 4), "room", 4);
         assert_int_equal(out.total, 4 + 10000 + 10 + 8 + 4);
         assert_int_equal(atomic_load(&large->refs), 2);
         assert_int_equal(atomic_load(&small->refs), 1); /* small ones are copied */

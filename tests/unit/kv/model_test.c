@@ -265,7 +265,7 @@ static void do_history(struct kv_run *r)
     enum watch_rows rows;
     while ((rows = source.rows(source.arg, &from, to, 1 + kv_run_below(r, 9), next_change, &history)) !=
            WATCH_ROWS_END) {
-        assert_true(rows == WATCH_ROWS_MORE || kv_purging(r->bed.kv));
+        assert_true(rows == WATCH_ROWS_MORE || kv_bulk_deleting(r->bed.kv));
         if (rows == WATCH_ROWS_WAIT) {
             kv_bulk_delete_step(r->bed.kv, 1);
         } else if (kv_run_below(r, 5) == 0) {

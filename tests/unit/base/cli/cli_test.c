@@ -33,7 +33,7 @@ static int run_do(struct cli_call *call)
 {
     seen.ran = true;
     cli_take_variables(call, NULL);
-    if (!cli_check_later(call)) {
+    if (!cli_reject_unsupported(call)) {
         return CLI_ERROR;
     }
     seen.flag = cli_bool(call, "flag");

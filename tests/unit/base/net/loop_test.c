@@ -89,7 +89,7 @@ static void run_flush(struct loop_flush *flush)
 {
     struct fixture *f = container_of(flush, struct fixture, flush);
     if (++f->flushes < 3) {
-        loop_flush_ask(&f->loop, &f->flush);
+        loop_flush_schedule(&f->loop, &f->flush);
     }
 }
 
@@ -97,8 +97,8 @@ static void test_flush_runs_once_a_turn_and_soon(void **state)
 {
     struct fixture *f = *state;
     loop_flush_init(&f->flush, run_flush);
-    loop_flush_ask(&f->loop, &f->flush);
-    loop_flush_ask(&f->loop, &f->flush);
+    loop_flush_schedule(&f->loop, &f->flush);
+    loop_flush_schedule(&f->loop, &f->flush);
     uint64_t begin = clock_monotonic_ns();
     for (int i = 0; i < 10 && f->flushes < 3; i++) {
         loop_step(&f->loop, 1000);

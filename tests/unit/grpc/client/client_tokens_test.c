@@ -20,9 +20,9 @@ static void issue(struct office *o)
     char token[16];
     snprintf(token, sizeof token, "token.%u", o->fetched);
     if (o->closed) {
-        client_lack_token(o->client, GRPC_INVALID_ARGUMENT, "wrong password");
+        client_fail_token(o->client, GRPC_INVALID_ARGUMENT, "wrong password");
     } else {
-        client_take_token(o->client, token);
+        client_set_token(o->client, token);
     }
 }
 

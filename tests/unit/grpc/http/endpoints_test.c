@@ -50,7 +50,7 @@ static int set_up(void **state)
     char reason[256];
     assert_int_equal(loop_init(&f->loop), 0);
     f->pages = (struct pages){.port = PAGES_CLIENT, .more = more};
-    f->options = (struct http1_options){.handle = pages_handle, .owner = &f->pages};
+    f->options = (struct http1_options){.handle = endpoints_handle, .owner = &f->pages};
     f->listener = (struct listener){.on_accept = on_accept, .on_gone = on_gone, .owner = f};
     assert_int_equal(listener_open(&f->listener, &f->loop, "127.0.0.1", 0, reason, sizeof reason), 0);
     *state = f;

@@ -35,7 +35,7 @@ static void write_image(struct image *image, const struct index *index, int64_t 
 {
     struct index_writing w;
     index_writing_begin(&w, index, revision);
-    while (!index_writing_over(&w)) {
+    while (!index_writing_done(&w)) {
         write_some(image, &w, 1000);
     }
     index_writing_end(&w);
@@ -195,7 +195,7 @@ static void test_an_image_is_of_its_revision(void **state)
     char name[40];
     random_seed(&r, 4);
     index_writing_begin(&w, index, 20000);
-    for (int64_t main = 20001; !index_writing_over(&w); main++) {
+    for (int64_t main = 20001; !index_writing_done(&w); main++) {
         write_some(&image, &w, 100);
         for (unsigned i = 0; i < 300; i++, main++) {
             int len = snprintf(name, sizeof name, "/registry/pods/%llu", (unsigned long long)random_below(&r, 40000));
@@ -233,7 +233,7 @@ static void test_leases_come_with_their_keys(void **state)
     w.arg = &first;
     change_key(index, &digest, bytes_str("changed"), 2002, false);
     write_some(&image, &w, SIZE_MAX);
-    assert_true(index_writing_over(&w));
+    assert_true(index_writing_done(&w));
     index_writing_end(&w);
     struct index_cache *again = read_image(&image);
     assert_non_null(again);

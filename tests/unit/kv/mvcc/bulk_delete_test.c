@@ -47,7 +47,7 @@ static void test_it_is_over_for_everybody_before_it_is_carried_out(void **state)
     int64_t before = kv_revision(bed.kv);
     assert_int_equal(kv_fixture_delete(&bed, "k", kv_fixture_bytes("l")), KEYS);
     for (unsigned steps = 0; steps < 6; steps++) {
-        assert_true(kv_purging(bed.kv));
+        assert_true(kv_bulk_deleting(bed.kv));
         assert_int_equal(count(&bed, "k", "l", 0), 0);
         assert_int_equal(count(&bed, "a", "zz", 0), 2);
         assert_int_equal(count(&bed, "k100", "zz", 0), 1);
@@ -59,7 +59,7 @@ static void test_it_is_over_for_everybody_before_it_is_carried_out(void **state)
         kv_bulk_delete_step(bed.kv, KEYS / 10);
     }
     kv_fixture_put(&bed, "k007", "again", 0); /* does: its history has to be there */
-    assert_false(kv_purging(bed.kv));
+    assert_false(kv_bulk_deleting(bed.kv));
     assert_int_equal(count(&bed, "k", "l", 0), 1);
     assert_int_equal(count(&bed, "k", "l", before + 1), 0);
     kv_fixture_close(&bed);

@@ -413,7 +413,7 @@ static void test_a_source_gives_up_while_the_receiver_takes_nothing(void **state
     struct peer_fixture *bed = *state;
     struct peer_fixture_source s;
     send_to_slow(bed, &s);
-    peer_source_give_up(&s.source);
+    peer_source_abort(&s.source);
     assert_int_equal(s.closed, 0); /* not inside the call */
     assert_true(peer_fixture_until(bed, 2000, A->reported_failed == 1));
     assert_int_equal(s.closed, 1);

@@ -20,7 +20,7 @@ static void test_a_range_of_all_keys_ends_with_the_namespace(void **state)
         struct arena arena = {0};
         Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
         request.key = request.range_end = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t) "", .len = 1};
-        namespace_enter(&arena, bytes_str(cases[i].prefix), &request.base);
+        namespace_add_prefix(&arena, bytes_str(cases[i].prefix), &request.base);
         assert_int_equal(request.range_end.len, cases[i].end_len);
         assert_memory_equal(request.range_end.data, cases[i].end, cases[i].end_len);
         arena_free(&arena);

@@ -54,7 +54,7 @@ static void test_signals_take_no_line_from_a_socket(void **state)
         snprintf(number, sizeof number, "%d!", i);
         audit_event(&log.audit, 0, "counted", number);
     }
-    audit_log_anew(&log);
+    audit_log_reopen(&log);
     for (int i = -1; i < LINES; i++) { /* the first one says that it has started */
         char expected[16];
         pthread_kill(log.thread, SIGUSR1);

@@ -179,7 +179,7 @@ static void test_a_stop_ends_the_waiting_for_room(void **state)
     atomic_store(&full, true);
     struct core_job *waits = save_job(&bed, 1, SEGMENT_BYTES), *behind = save_job(&bed, 2, 100);
     assert_null(next_done(&bed, 300));
-    engine_give_up(&bed.engine);
+    engine_abort_jobs(&bed.engine);
     assert_ptr_equal(next_done(&bed, 5000), waits);
     assert_int_equal(waits->error, ERR_STOPPED);
     assert_ptr_equal(next_done(&bed, 5000), behind);

@@ -178,11 +178,11 @@ static bool lead_turn(struct bed *bed, struct member *m)
                                                    .peers = peers,
                                                    .count = MEMBERS};
     backup_coordinator_learn(&m->lead, m->last_s, facts.wall_s);
-    size_t count = backup_coordinator_turn(&m->lead, &facts, orders);
+    size_t count = backup_coordinator_tick(&m->lead, &facts, orders);
     for (size_t i = 0; i < count; i++) {
         if (orders[i].to == m->id) {
             struct backup_report report = obey(bed, m, &orders[i]);
-            backup_coordinator_answer(&m->lead, m->id, orders[i].term, &report, bed->now_ms);
+            backup_coordinator_on_response(&m->lead, m->id, orders[i].term, &report, bed->now_ms);
         } else {
             post(bed, (struct packet){.order = orders[i], .from = m->id});
         }
@@ -195,7 +195,7 @@ static void deliver(struct bed *bed, struct packet packet)
     struct member *to = &bed->members[packet.order.to - 1], *from = &bed->members[packet.from - 1];
     if (packet.answer) {
         if (from->up) {
-            backup_coordinator_answer(&from->lead, to->id, packet.order.term, &packet.report, bed->now_ms);
+            backup_coordinator_on_response(&from->lead, to->id, packet.order.term, &packet.report, bed->now_ms);
         }
         return;
     }

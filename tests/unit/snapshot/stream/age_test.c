@@ -87,7 +87,7 @@ static bool opens(struct bytes sealed, const struct age_keys *keys, struct bytes
     struct snapshot_source *source = age_opener_source(opener);
     uint8_t *back = mem_alloc((size_t)source->size + 1);
     bool good = source->read(source, 0, back, (size_t)source->size, &number) == 0;
-    assert_true(good || *age_opener_damage(opener) != '\0');
+    assert_true(good || *age_opener_corruption(opener) != '\0');
     good = good && bytes_equal(bytes_of(back, (size_t)source->size), content);
     free(back);
     age_opener_free(opener);

@@ -211,8 +211,8 @@ static bool reads_are_right_or_refused(struct backend *b)
     backend_read_end(r);
     struct rows *rows = mem_zalloc(sizeof *rows);
     int error = read_all(b, (struct bytes){0}, rows);
-    assert_true(bytes_begins(buffer_bytes(&all.keys), buffer_bytes(&rows->keys)));
-    assert_true(bytes_begins(buffer_bytes(&all.values), buffer_bytes(&rows->values)));
+    assert_true(bytes_has_prefix(buffer_bytes(&all.keys), buffer_bytes(&rows->keys)));
+    assert_true(bytes_has_prefix(buffer_bytes(&all.values), buffer_bytes(&rows->values)));
     assert_true(error == ERR_CORRUPT_DATA || rows->count == all.count);
     free_rows(rows);
     return refused || error != 0;
