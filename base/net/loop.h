@@ -34,7 +34,7 @@
 #define LOOP_WRITE_BYTES ((size_t)96 * 1024)
 
 /* When a turn has lasted for so long, its parts leave the rest of their work to the next one: reading, what comes
- * between reading and writing, and writing. No turn takes more than 2 ms (architecture.md, law 4). */
+ * between reading and writing, and writing. Turns stay short (architecture.md, law 4). */
 #define LOOP_READ_NS 500000
 #define LOOP_WORK_NS 900000
 #define LOOP_WRITE_NS 1200000

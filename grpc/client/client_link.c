@@ -163,11 +163,12 @@ static void end_calls(struct client_link *link)
     }
 }
 
-/* A certificate that is not good enough, here or there, gets no better by waiting. */
-static void refused(struct client_link *link, const char *failure)
+/* A rejected certificate or handshake does not get better by waiting. */
+static void refused(struct client_link *link, enum net_failure kind, const char *failure)
 {
     char text[512];
-    bool lasting = strncmp(failure, "tls: ", 5) == 0 || strncmp(failure, "remote error: tls: ", 19) == 0;
+    bool lasting = kind == NET_FAILURE_NOT_TLS || kind == NET_FAILURE_HANDSHAKE || kind == NET_FAILURE_UNKNOWN_CA ||
+                   kind == NET_FAILURE_CERTIFICATE;
     snprintf(text, sizeof text, "%.160s: %.320s", link->endpoint->name, failure);
     back_off(link);
     client_link_failed(link, "transport: authentication handshake failed: ", text, lasting);
@@ -175,10 +176,10 @@ static void refused(struct client_link *link, const char *failure)
 
 /* It was connected, and no gRPC server has answered. Who hung up without a word may have waited for TLS, and is asked;
  * once, for it may also be a proxy whose server is just starting. */
-static void not_greeted(struct client_link *link, const char *tls_failure)
+static void not_greeted(struct client_link *link, const struct connection *connection)
 {
-    if (link->endpoint->tls && tls_failure != NULL) {
-        refused(link, tls_failure);
+    if (link->endpoint->tls && tls_failure(connection) != NULL) {
+        refused(link, tls_failure_kind(connection), tls_failure(connection));
         return;
     }
     if (link->first_len == 0 && !link->silent && !link->asked_tls && !link->endpoint->tls) {
@@ -200,7 +201,6 @@ static void on_close(struct connection *connection)
 {
     struct client_link *link = connection->state;
     enum client_link_phase phase = link->phase;
-    const char *failure = tls_failure(connection);
     link->phase = LINK_IDLE;
     link->connection = NULL;
     loop_timer_stop(link->client->loop, &link->timer);
@@ -218,7 +218,7 @@ static void on_close(struct connection *connection)
         return;
     }
     if (phase == LINK_GREETING) {
-        not_greeted(link, failure);
+        not_greeted(link, connection);
     } else if (!list_empty(&link->client->waiting)) {
         client_link_dial(link);
     }
@@ -258,7 +258,7 @@ static void on_dialed(struct dial *dial, int fd, const char *failure)
     struct client_link *link = dial->owner;
     if (fd >= 0 && link->endpoint->tls && link->client->tls == NULL) {
         close(fd);
-        refused(link, link->client->tls_reason);
+        refused(link, NET_FAILURE_HANDSHAKE, link->client->tls_reason);
         return;
     }
     if (fd < 0) {

@@ -110,8 +110,8 @@ static void on_done(struct http1_client *client, const char *failure)
 {
     struct stream_in *in = client->owner;
     if (in->established) {
-        /* The HTTP client reports a closed connection only as Go's error text. */
-        bool ended = failure == NULL || strcmp(failure, "EOF") == 0 || strcmp(failure, "unexpected EOF") == 0;
+        bool ended = failure == NULL || client->failure_kind == NET_FAILURE_EOF ||
+                     client->failure_kind == NET_FAILURE_UNEXPECTED_EOF;
         lost(in, failure == NULL ? "EOF" : failure, !ended);
     } else if (in->refused) { /* its text may be cut off */
         refused(in);

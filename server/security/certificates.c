@@ -18,7 +18,7 @@ static void tell(enum log_level level, const char *text, const struct tls_reject
 /* A connection that closes without sending anything is a port probe, not worth a warning. */
 static enum log_level level_of(const struct tls_rejection *rejection)
 {
-    return strcmp(rejection->error, "EOF") == 0 ? LOG_DEBUG : LOG_WARN;
+    return rejection->kind == NET_FAILURE_EOF ? LOG_DEBUG : LOG_WARN;
 }
 
 static void client_rejected(void *owner, const struct tls_rejection *rejection)

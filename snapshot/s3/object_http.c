@@ -68,17 +68,13 @@ static void on_done(struct http1_client *client, const char *failure)
     if (failure == NULL) {
         return;
     }
-    /* The HTTP client reports a failure only as text. These fragments are Go's TLS errors, which kedge reproduces
-     * exactly, and the status line that the proxy sent. */
-    bool plain = strstr(failure, "does not look like a TLS handshake") != NULL;
-    bool untrusted = strstr(failure, "unknown authority") != NULL;
+    enum net_failure kind = client->failure_kind;
+    bool plain = kind == NET_FAILURE_NOT_TLS, untrusted = kind == NET_FAILURE_UNKNOWN_CA;
     snprintf(http->failure, sizeof http->failure, "%s%s", failure,
              plain       ? " (if the server speaks plain HTTP, use http:// in its endpoint)"
              : untrusted ? " (set AWS_CA_BUNDLE to the file with the server's CA certificate)"
                          : "");
-    bool proxy_refused =
-        strncmp(failure, "proxy: ", 7) == 0 && (strstr(failure, " 407") != NULL || strstr(failure, " 403") != NULL);
-    http->refused = plain || proxy_refused || strstr(failure, "x509: ") != NULL;
+    http->refused = plain || untrusted || kind == NET_FAILURE_CERTIFICATE || kind == NET_FAILURE_PROXY_DENIED;
 }
 
 /* --- the question ------------------------------------------------------------------------------------------------- */

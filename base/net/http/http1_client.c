@@ -320,7 +320,11 @@ static void on_close(struct connection *connection)
     if (c != NULL) {
         c->connection = NULL;
         const char *failure = tls_failure(connection);
-        broken(c, failure != NULL ? failure : c->in.len > 0 || c->answered ? "unexpected EOF" : "EOF");
+        bool cut = c->in.len > 0 || c->answered;
+        c->failure_kind = failure != NULL ? tls_failure_kind(connection)
+                          : cut           ? NET_FAILURE_UNEXPECTED_EOF
+                                          : NET_FAILURE_EOF;
+        broken(c, failure != NULL ? failure : cut ? "unexpected EOF" : "EOF");
     }
 }
 
@@ -362,7 +366,9 @@ static void connected(struct http1_client *c, int fd, const char *failure)
 
 static void tunnelled(struct tunnel *tunnel, int fd, const char *failure)
 {
-    connected(tunnel->owner, fd, failure);
+    struct http1_client *c = tunnel->owner;
+    c->failure_kind = tunnel->denied ? NET_FAILURE_PROXY_DENIED : NET_FAILURE_OTHER;
+    connected(c, fd, failure);
 }
 
 static void dialled(struct dial *dial, int fd, const char *failure)
@@ -382,6 +388,7 @@ static void begin_dial(struct http1_client *c)
     bool proxied = c->proxy[0] != '\0';
     c->phase = HTTP1_CLIENT_DIAL;
     c->reused = false;
+    c->failure_kind = NET_FAILURE_OTHER;
     c->dial.on_done = dialled;
     c->dial.owner = c;
     loop_timer_stop(c->loop, &c->idle_timer);
@@ -434,6 +441,7 @@ void http1_client_start(struct http1_client *c, const struct http1_ask *ask)
 {
     CHECK(c->phase == HTTP1_CLIENT_IDLE, "a request is already in progress");
     c->ask = *ask;
+    c->failure_kind = NET_FAILURE_OTHER;
     put_request(c);
     put_connect(c);
     if (c->connection != NULL && (c->port != ask->port || c->tls != ask->tls || strcmp(c->host, ask->host) != 0)) {

@@ -11,6 +11,7 @@
 #define BASE_NET_HTTP_HTTP1_CLIENT_H
 
 #include "base/net/dial.h"
+#include "base/net/failure.h"
 #include "base/net/http/http1_parse.h"
 #include "base/net/http/tunnel.h"
 
@@ -58,7 +59,8 @@ struct http1_client {
     int status;
     const struct http1_header *headers;
     size_t header_count;
-    bool answered; /* a head has come */
+    bool answered;                 /* a head has come */
+    enum net_failure failure_kind; /* valid in on_done, if the request failed */
 
     /* The client's own. */
     enum http1_client_phase phase;

@@ -41,6 +41,7 @@ static void judge(struct tunnel *t, size_t head_len)
     size_t line = strcspn((const char *)t->answer.data, "\r\n");
     snprintf(why, sizeof why, "%.*s", (int)(line < 100 ? line : 100), (const char *)t->answer.data);
     arena_free(&arena);
+    t->denied = bad == 0 && (head.status == 403 || head.status == 407);
     if (bad != 0 || head.status / 100 != 2) {
         fail(t, bad != 0 ? reason : why);
     } else if (t->answer.len > head_len) {
@@ -95,6 +96,7 @@ void tunnel_start(struct tunnel *t, struct loop *loop, int fd, struct bytes requ
     t->fd = (struct loop_fd){.fd = fd, .on_event = on_event};
     t->timer.fire = on_timer;
     t->request = request;
+    t->denied = false;
     loop_timer_set(loop, &t->timer, loop_now_ms(loop) + timeout_ms);
     loop_fd_watch(loop, &t->fd, LOOP_WRITABLE);
 }

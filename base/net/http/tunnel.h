@@ -16,6 +16,7 @@ struct tunnel {
     struct bytes request; /* what is not sent yet */
     struct buffer answer;
     char failure[256];
+    bool denied; /* the proxy responded with 403 or 407 */
     /* fd >= 0: it stands, the owner's again. Otherwise the proxy's connection is closed, and failure says why. Comes in a
      * later turn than tunnel_start. */
     void (*on_done)(struct tunnel *tunnel, int fd, const char *failure);

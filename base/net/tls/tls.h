@@ -12,6 +12,7 @@
 #define BASE_NET_TLS_TLS_H
 
 #include "base/net/connection.h"
+#include "base/net/failure.h"
 
 struct tls;
 
@@ -20,6 +21,7 @@ struct tls_rejection {
     const struct connection *connection;
     const char *server_name; /* that was asked for; "" = none */
     const char *error;
+    enum net_failure kind;
     /* What the other's certificate is for, NULL-terminated; both NULL: it has shown none of a good chain. */
     const char *const *addresses, *const *names;
 };
@@ -59,5 +61,6 @@ void tls_free(struct tls *tls);
 void tls_start(struct tls *tls, struct connection *connection, const char *host);
 /* Why its handshake failed, or NULL. Valid until the connection's on_close has returned. */
 const char *tls_failure(const struct connection *connection);
+enum net_failure tls_failure_kind(const struct connection *connection);
 
 #endif

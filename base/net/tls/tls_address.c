@@ -112,10 +112,10 @@ bool tls_address_fits(struct tls_verify_result *diagnosis)
     bool fits = (*addresses == NULL && *names == NULL) || !parse(diagnosis->peer, &remote) ||
                 X509_check_ip_asc(diagnosis->shown, remote.text, 0) == 1 || any_name_fits(names, &remote, &failed);
     if (!fits && *names == NULL) {
-        tls_refuse(diagnosis, "x509: certificate is valid for %s, not %s", tls_names_text(&arena, addresses),
-                   remote.text);
+        tls_refuse(diagnosis, NET_FAILURE_CERTIFICATE, "x509: certificate is valid for %s, not %s",
+                   tls_names_text(&arena, addresses), remote.text);
     } else if (!fits) {
-        tls_refuse(diagnosis, "tls: \"%s\" does not match any of DNSNames %s%s", remote.text,
+        tls_refuse(diagnosis, NET_FAILURE_CERTIFICATE, "tls: \"%s\" does not match any of DNSNames %s%s", remote.text,
                    gotext_quoted_list(&arena, names, count),
                    failed == NULL ? "" : arena_printf(&arena, " (lookup %s: no such host)", failed));
     }

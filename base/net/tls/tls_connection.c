@@ -243,6 +243,7 @@ static void tell_rejected(struct tls_connection *t)
                        &(struct tls_rejection){.connection = t->connection,
                                                .server_name = name == NULL ? "" : name,
                                                .error = t->diagnosis.failure,
+                                               .kind = t->diagnosis.kind,
                                                .addresses = shown == NULL ? NULL : tls_names(&arena, shown, true),
                                                .names = shown == NULL ? NULL : tls_names(&arena, shown, false)});
     }
@@ -330,8 +331,8 @@ static void on_silence(struct loop_timer *timer)
     }
     getsockname(connection->fd.fd, &own.any, &own.len);
     address_format(&own, text, sizeof text);
-    tls_refuse(&t->diagnosis, "read %s %s->%s: i/o timeout", own.any.sa_family == AF_UNIX ? "unix" : "tcp", text,
-               connection->peer);
+    tls_refuse(&t->diagnosis, NET_FAILURE_OTHER, "read %s %s->%s: i/o timeout",
+               own.any.sa_family == AF_UNIX ? "unix" : "tcp", text, connection->peer);
     tell_rejected(t);
     connection_close(connection);
 }
@@ -345,7 +346,7 @@ static bool refuse_ancient(struct tls_connection *t, uint8_t first)
     if (t->ssl != NULL || t->early.len > 0 || t->records.head_len > 0 || first != 0x80 || !t->tls->options.server) {
         return false;
     }
-    tls_refuse(&t->diagnosis, "tls: unsupported SSLv2 handshake received");
+    tls_refuse(&t->diagnosis, NET_FAILURE_HANDSHAKE, "tls: unsupported SSLv2 handshake received");
     connection_plain.write(t->connection, alert, sizeof alert);
     tell_rejected(t);
     return true;
@@ -391,7 +392,8 @@ static ssize_t read_handshake(struct tls_connection *t, uint8_t *out, size_t cap
         return n; /* refused; nobody listens to what is still said */
     }
     if (n == 0) {
-        tls_refuse(&t->diagnosis, t->records.left > 0 || t->records.head_len > 0 ? "unexpected EOF" : "EOF");
+        bool cut = t->records.left > 0 || t->records.head_len > 0;
+        tls_refuse(&t->diagnosis, cut ? NET_FAILURE_UNEXPECTED_EOF : NET_FAILURE_EOF, cut ? "unexpected EOF" : "EOF");
         tell_rejected(t);
         return -ECONNRESET; /* for the protocol it has not begun, so it can't end */
     }
@@ -542,4 +544,10 @@ const char *tls_failure(const struct connection *connection)
 {
     const struct tls_connection *t = connection->transport == &transport ? connection->transport_state : NULL;
     return t == NULL || t->step.phase == TLS_WORKING ? NULL : t->diagnosis.failure;
+}
+
+enum net_failure tls_failure_kind(const struct connection *connection)
+{
+    const struct tls_connection *t = connection->transport_state;
+    return tls_failure(connection) == NULL ? NET_FAILURE_OTHER : t->diagnosis.kind;
 }

@@ -63,8 +63,8 @@ static int judge(SSL *ssl, int *alert, void *arg)
                            max == 0 ? LATEST : (unsigned)max, &offered)) {
         return SSL_CLIENT_HELLO_SUCCESS;
     }
-    tls_refuse(SSL_get_app_data(ssl), "tls: client offered only unsupported versions: %.*s", (int)offered.len,
-               (const char *)offered.data);
+    tls_refuse(SSL_get_app_data(ssl), NET_FAILURE_HANDSHAKE, "tls: client offered only unsupported versions: %.*s",
+               (int)offered.len, (const char *)offered.data);
     buffer_free(&offered);
     *alert = SSL_AD_PROTOCOL_VERSION;
     return SSL_CLIENT_HELLO_ERROR;
@@ -81,8 +81,9 @@ static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *o
         return SSL_TLSEXT_ERR_OK;
     }
     tls_hello_protocols(bytes_of(in, in_len), &offered);
-    tls_refuse(SSL_get_app_data(ssl), "tls: client requested unsupported application protocols (%.*s)",
-               (int)offered.len, (const char *)offered.data);
+    tls_refuse(SSL_get_app_data(ssl), NET_FAILURE_HANDSHAKE,
+               "tls: client requested unsupported application protocols (%.*s)", (int)offered.len,
+               (const char *)offered.data);
     buffer_free(&offered);
     return SSL_TLSEXT_ERR_ALERT_FATAL;
 }

@@ -59,9 +59,11 @@ struct tls_verify_result {
     char *peer;    /* from where a server is called: "127.0.0.1:53412" */
     X509 *shown;   /* the other's certificate, once its chain is found to be good */
     char *failure; /* NULL = none so far */
+    enum net_failure kind;
 };
-/* Says why, unless somebody has said so before. */
-void tls_refuse(struct tls_verify_result *diagnosis, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Records why the handshake failed. The first reason counts. */
+void tls_refuse(struct tls_verify_result *diagnosis, enum net_failure kind, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 
 void tls_release(struct tls *tls); /* one user less */
 /* A session of the files as they are. NULL: OpenSSL has no memory. Any thread. */

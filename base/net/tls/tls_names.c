@@ -111,14 +111,17 @@ void tls_names_refuse(struct tls_verify_result *diagnosis, const X509 *certifica
     bool address = inet_pton(AF_INET, host, &ignored) == 1 || inet_pton(AF_INET6, host, &ignored) == 1;
     const char *valid = tls_names_text(&arena, tls_names(&arena, certificate, address));
     if (is_legacy(certificate, host)) {
-        tls_refuse(diagnosis, TLS_UNVERIFIED "certificate relies on legacy Common Name field, use SANs instead");
+        tls_refuse(diagnosis, NET_FAILURE_CERTIFICATE,
+                   TLS_UNVERIFIED "certificate relies on legacy Common Name field, use SANs instead");
     } else if (*valid != '\0') {
-        tls_refuse(diagnosis, TLS_UNVERIFIED "certificate is valid for %s, not %s", valid, host);
+        tls_refuse(diagnosis, NET_FAILURE_CERTIFICATE, TLS_UNVERIFIED "certificate is valid for %s, not %s", valid,
+                   host);
     } else if (address) {
-        tls_refuse(diagnosis,
+        tls_refuse(diagnosis, NET_FAILURE_CERTIFICATE,
                    TLS_UNVERIFIED "cannot validate certificate for %s because it doesn't contain any IP SANs", host);
     } else {
-        tls_refuse(diagnosis, TLS_UNVERIFIED "certificate is not valid for any names, but wanted to match %s", host);
+        tls_refuse(diagnosis, NET_FAILURE_CERTIFICATE,
+                   TLS_UNVERIFIED "certificate is not valid for any names, but wanted to match %s", host);
     }
     arena_free(&arena);
 }

@@ -22,7 +22,8 @@ static void tell_revoked(const X509 *certificate, struct tls_verify_result *diag
     for (int i = 0; i < ASN1_STRING_length(serial); i++) {
         buffer_printf(&hex, "%02x", ASN1_STRING_get0_data(serial)[i]);
     }
-    tls_refuse(diagnosis, "transport: certificate serial %.*s revoked", (int)hex.len, (const char *)hex.data);
+    tls_refuse(diagnosis, NET_FAILURE_OTHER, "transport: certificate serial %.*s revoked", (int)hex.len,
+               (const char *)hex.data);
     buffer_free(&hex);
 }
 
@@ -48,13 +49,14 @@ bool tls_not_revoked(SSL *ssl, struct tls_verify_result *diagnosis)
     }
     FILE *file = fopen(path, "re");
     if (file == NULL) {
-        tls_refuse(diagnosis, "open %s: %s", path, errno == ENOENT ? "no such file or directory" : strerror(errno));
+        tls_refuse(diagnosis, NET_FAILURE_OTHER, "open %s: %s", path,
+                   errno == ENOENT ? "no such file or directory" : strerror(errno));
         return false;
     }
     X509_CRL *list = d2i_X509_CRL_fp(file, NULL);
     fclose(file);
     if (list == NULL) {
-        tls_refuse(diagnosis, "x509: malformed crl");
+        tls_refuse(diagnosis, NET_FAILURE_OTHER, "x509: malformed crl");
         return false;
     }
     bool good = none_revoked(list, ssl, diagnosis);

@@ -44,15 +44,16 @@ static const char *alert_text(int alert)
     return NULL;
 }
 
+static bool is_not_tls(int reason)
+{
+    return reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_HTTP_REQUEST ||
+           reason == SSL_R_HTTPS_PROXY_REQUEST || reason == SSL_R_BAD_RECORD_TYPE ||
+           reason == SSL_R_PACKET_LENGTH_TOO_LONG;
+}
+
 static const char *own_text(int reason)
 {
     switch (reason) {
-    case SSL_R_WRONG_VERSION_NUMBER:
-    case SSL_R_HTTP_REQUEST:
-    case SSL_R_HTTPS_PROXY_REQUEST:
-    case SSL_R_BAD_RECORD_TYPE:
-    case SSL_R_PACKET_LENGTH_TOO_LONG:
-        return "first record does not look like a TLS handshake";
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
         return "client didn't provide a certificate";
     case SSL_R_UNSUPPORTED_PROTOCOL:
@@ -66,12 +67,13 @@ static const char *own_text(int reason)
     }
 }
 
-void tls_refuse(struct tls_verify_result *diagnosis, const char *format, ...)
+void tls_refuse(struct tls_verify_result *diagnosis, enum net_failure kind, const char *format, ...)
 {
     va_list args;
     if (diagnosis->failure != NULL) {
         return;
     }
+    diagnosis->kind = kind;
     va_start(args, format);
     CHECK(vasprintf(&diagnosis->failure, format, args) >= 0);
     va_end(args);
@@ -83,8 +85,9 @@ static void refuse_suites(SSL *ssl, struct tls_verify_result *diagnosis)
     struct buffer offered = {0};
     size_t len = SSL_get0_raw_cipherlist(ssl, &list);
     tls_hello_numbers(bytes_of(list, list == NULL ? 0 : len), &offered);
-    tls_refuse(diagnosis, "tls: no cipher suite supported by both client and server; client offered: %.*s",
-               (int)offered.len, (const char *)offered.data);
+    tls_refuse(diagnosis, NET_FAILURE_HANDSHAKE,
+               "tls: no cipher suite supported by both client and server; client offered: %.*s", (int)offered.len,
+               (const char *)offered.data);
     buffer_free(&offered);
 }
 
@@ -97,9 +100,14 @@ void tls_explain(SSL *ssl, struct tls_verify_result *diagnosis)
     const char *text = ERR_reason_error_string(error);
     if (reason == SSL_R_NO_SHARED_CIPHER) {
         refuse_suites(ssl, diagnosis);
+    } else if (is_not_tls(reason)) {
+        tls_refuse(diagnosis, NET_FAILURE_NOT_TLS, "tls: first record does not look like a TLS handshake");
     } else if (alert != NULL) {
-        tls_refuse(diagnosis, "remote error: tls: %s", alert);
+        tls_refuse(diagnosis, NET_FAILURE_HANDSHAKE, "remote error: tls: %s", alert);
     } else {
-        tls_refuse(diagnosis, "tls: %s", own != NULL ? own : text != NULL ? text : "the handshake failed");
+        tls_refuse(diagnosis, NET_FAILURE_HANDSHAKE, "tls: %s",
+                   own != NULL    ? own
+                   : text != NULL ? text
+                                  : "the handshake failed");
     }
 }

@@ -18,7 +18,9 @@ enum {
     UNKNOWN = X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY
 };
 
-#define refuse(store, error, ...) (tls_refuse(diagnose(store), __VA_ARGS__), X509_STORE_CTX_set_error(store, error), 0)
+#define refuse(store, error, ...)                                                                                      \
+    (tls_refuse(diagnose(store), (error) == UNKNOWN ? NET_FAILURE_UNKNOWN_CA : NET_FAILURE_CERTIFICATE, __VA_ARGS__),  \
+     X509_STORE_CTX_set_error(store, error), 0)
 
 /* --- dates -------------------------------------------------------------------------------------------------------- */
 
