@@ -190,7 +190,7 @@ static void test_retention_is_hours_a_time_or_revisions(void **state)
     assert_int_equal(LOAD("--auto-compaction-retention=x"), 1);
     assert_says("error parsing CompactionRetention: time: invalid duration \\\"x\\\"");
     assert_int_equal(LOAD("--auto-compaction-retention=5m", "--auto-compaction-mode=revision"), 1);
-    assert_says("it takes a number of revisions");
+    assert_says("expected a number of revisions");
     assert_int_equal(LOAD("--auto-compaction-retention=-1h"), 1);
 }
 
@@ -369,7 +369,7 @@ static void test_mistakes_in_a_configuration_file_are_named(void **state)
         {"name: 12", "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal number into Go struct field "
                      "configYAML.Config.name of type string"},
         {"corrupt-check-time: 7s", "json: cannot unmarshal string into Go struct field "
-                                   "configYAML.Config.corrupt-check-time of type time.Duration (it takes nanoseconds"},
+                                   "configYAML.Config.corrupt-check-time of type time.Duration (expected nanoseconds"},
         {"corrupt-check-time: 7.5", "cannot unmarshal number 7.5 into Go struct field "
                                     "configYAML.Config.corrupt-check-time of type time.Duration"},
         {"max-wals: -5", "cannot unmarshal number -5 into Go struct field configYAML.Config.max-wals of type uint"},
