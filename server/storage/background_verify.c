@@ -11,7 +11,7 @@
 static __attribute__((noreturn)) void refuse(const struct background_verify *check, const char *reason)
 {
     index_cache_file_remove(check->snap_dir);
-    refuse_start("failed to open the store", check->path, reason, check->advice);
+    refuse_start("failed to open the database", check->path, reason, check->advice);
 }
 
 bool background_verify_run(struct background_verify *check, struct backend *store, const atomic_bool *give_up)
@@ -29,7 +29,7 @@ bool background_verify_run(struct background_verify *check, struct backend *stor
     kv_rows_free(check->rows);
     check->rows = NULL;
     if (error == 0) {
-        log_info("finished verifying the backend in the background", log_str("path", check->path),
+        log_info("finished verifying the database in the background", log_str("path", check->path),
                  log_duration("took", clock_monotonic_ns() - begun_ns));
     }
     return error == 0;

@@ -368,7 +368,7 @@ def test_what_a_start_as_a_founder_left_is_no_hindrance(cluster):
     check("permanently removed" in member.output() and "unless it has already been added again" in member.output(), member.output())
     member.state = "existing"
     check(get(member.start(), "a"), "the key is not there")
-    check("it begins anew" in member.output(100), member.output(100))
+    check("discarding the data directory of a failed bootstrap" in member.output(100), member.output(100))
 
 
 def test_a_member_that_was_not_added(cluster):

@@ -131,7 +131,7 @@ def refuses(member, path, mend, why):
     there = revisions(path)
     check(revision == made + 1 and revision in there, (revision, made, there[-3:]))
     check_equal("changes without a line", sorted(set(range(made, revision)) - set(there)), [])
-    check("changes are refused, because the audit log takes no lines" in member.output(200), member.output())
+    check("rejecting writes because the audit log is not writable" in member.output(200), member.output())
 
 
 def test_its_folder_is_away(folder):

@@ -108,7 +108,7 @@ def test_authentication_is_switched_off_on_demand():
     with closing(Old("--migrate-disable-auth", change=with_auth)) as old:
         old.start()
         old.is_whole()
-        check("authentication is switched off" in old.output(), old.output())
+        check("authentication is disabled: any client" in old.output(), old.output())
         old.flags.pop()
         old.stop()
         old.start()

@@ -287,7 +287,7 @@ def test_who_does_not_fit_cannot_join(cluster):
           "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs")
     begin(f"x={joining.peer_url},{joining.name}={joining.peer_url}", "has duplicate url")
     if OWN:
-        begin(f"{joining.name}=http://127.0.0.1:1,{joining.name}={joining.peer_url}", "needs a --name of its own")
+        begin(f"{joining.name}=http://127.0.0.1:1,{joining.name}={joining.peer_url}", "give it a --name of its own")
     identity = add(cluster, joining, learner=True)
     begin(f"{others},{joining.name}=http://127.0.0.1:1", "PeerURLs: no match found for existing member")
     remove(cluster, identity)

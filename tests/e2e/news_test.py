@@ -71,7 +71,7 @@ def test_an_alarm_of_another_member_and_a_start_with_it():
         member.stop()
         log = Log(member)
         member.begin()  # with this alarm it never says that it is ready
-        check_equal("at the next start", log.wait_for("alarm is on")[0]["alarm"], "CORRUPT")
+        check_equal("at the next start", log.wait_for("alarm is active")[0]["alarm"], "CORRUPT")
     finally:
         member.close()
 

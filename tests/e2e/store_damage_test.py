@@ -97,7 +97,7 @@ def while_running():
     met_while_running("a cut file", cut_file, "kv/range", every)
 
 
-CHECKED = "finished verifying the backend"
+CHECKED = "finished verifying the database"
 
 
 def start(member):

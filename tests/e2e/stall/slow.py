@@ -65,7 +65,7 @@ def test_a_sync_that_does_not_come_back_is_told_meanwhile(member):
     log = Log(member)
     hanging = threading.Thread(target=put_while_it_hangs, args=(member, 6.3))
     hanging.start()
-    line = log.wait_for("fdatasync has not come back")[0]
+    line = log.wait_for("fdatasync has not returned")[0]
     check(hanging.is_alive() and seconds(line["waits-for"]) > 1, line)
     hanging.join()
     log.wait_for("slow fdatasync")
