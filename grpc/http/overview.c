@@ -191,7 +191,8 @@ static const char *room(struct paper *p, const Kedgepb__Vitals *said)
 static void print_members(struct paper *p, const Kedgepb__Overview *o)
 {
     static const char *const headings[] = {
-        "name", "role", "leading for", "lag", "sync ms (normal)", "write ms (normal)", "writes/s", "store", "version"};
+        "name",     "role",  "since election", "lag", "sync ms (normal)", "write ms (normal)",
+        "writes/s", "store", "version"};
     uint64_t leader = diagnosis_leader(members_of(&p->arena, o), o->n_members), newest = 0;
     for (size_t i = 0; i < o->n_members; i++) {
         const Kedgepb__Vitals *said = o->members[i]->said;
