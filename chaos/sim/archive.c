@@ -212,7 +212,7 @@ static void archive(struct sim *s, struct sim_archive *a, struct sim_member *m)
     struct backup_archive work = {
         .store = &a->store, .wal = m->wal, .member_id = m->id, .cluster_id = CLUSTER, .lineage = LINEAGE};
     uint64_t stored = kv_stats(m->kv).stored_index;
-    if (stored == 0 || stored > s->check.log_count || backup_archive_find_end(&work) != 0) {
+    if (stored == 0 || stored > s->check.log_count || backup_archive_find_end(&work, stored) != 0) {
         return;
     }
     const struct backup_moment now = {

@@ -37,6 +37,7 @@ struct archiver {
     bool backing_up;
     uint64_t backup_after_ms;
 
+    uint64_t look_index; /* the stored index when the look began, for the job's thread */
     uint64_t archived_index;
     uint64_t lag_index, lag_since_ms; /* this member has had lag_index since then */
 };
@@ -157,7 +158,8 @@ static void meet_need(struct archiver *a)
 
 static int look_job(struct backup_job *job)
 {
-    return backup_archive_find_end(&of_job(job)->work);
+    struct archiver *a = of_job(job);
+    return backup_archive_find_end(&a->work, a->look_index);
 }
 
 static int write_job(struct backup_job *job)
@@ -284,6 +286,7 @@ static void start_job(struct archiver *a)
     if (led && a->led && agent_now_ms(a->agent) < a->look_due_ms) {
         write_segment(a);
     } else {
+        a->look_index = stored_index(a);
         post(a, look_job, looked);
     }
 }

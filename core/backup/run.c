@@ -116,7 +116,7 @@ static int survey_job(struct backup_job *job)
 static int compare_job(struct backup_job *job)
 {
     struct backup_run *run = of_job(job);
-    run->diverged = backup_tips_differ(&run->tips, run->agent->config.wal);
+    run->diverged = backup_tips_differ(&run->tips, run->agent->config.wal, UINT64_MAX);
     return 0;
 }
 
@@ -171,7 +171,7 @@ static int retain_job(struct backup_job *job)
     run->tips = backup_tips_of(own);
     /* A copy of this cluster may have written since the survey. The next backup then starts a new lineage. */
     if (error == 0 && own != NULL && (own->backup_count == 0 || own->backups[0].index <= manifest->index) &&
-        !backup_tips_differ(&run->tips, run->agent->config.wal)) {
+        !backup_tips_differ(&run->tips, run->agent->config.wal, UINT64_MAX)) {
         error = backup_retain(job->store, &catalog, own, &run->agent->config.keep, manifest->time_s, &run->removal);
     }
     backup_catalog_free(&catalog);

@@ -69,7 +69,7 @@ static void find_end(struct backup_archive *a, const struct backup_lineage *line
     }
 }
 
-static void inspect(struct backup_archive *a, const struct backup_lineage *lineage)
+static void inspect(struct backup_archive *a, const struct backup_lineage *lineage, uint64_t committed)
 {
     const struct backup_manifest *backup = backup_lineage_newest_good(lineage);
     const struct backup_tips tips = backup_tips_of(lineage);
@@ -82,7 +82,7 @@ static void inspect(struct backup_archive *a, const struct backup_lineage *linea
     }
     if (backup == NULL) {
         set_need(a, BACKUP_NEED_FIRST, 0, "");
-    } else if (backup_tips_differ(&tips, a->wal)) {
+    } else if (backup_tips_differ(&tips, a->wal, committed)) {
         set_need(a, BACKUP_NEED_DIVERGED, 0, "");
     } else if (reached < lineage->end.index || reached < a->skipped.index) {
         set_need(a, BACKUP_NEED_GAP, reached, "a WAL segment or a backup is missing from the destination");
@@ -91,12 +91,12 @@ static void inspect(struct backup_archive *a, const struct backup_lineage *linea
     }
 }
 
-int backup_archive_find_end(struct backup_archive *a)
+int backup_archive_find_end(struct backup_archive *a, uint64_t committed)
 {
     struct backup_catalog catalog;
     int error = backup_catalog_read(a->store, &catalog);
     if (error == 0) {
-        inspect(a, backup_catalog_lineage(&catalog, a->lineage));
+        inspect(a, backup_catalog_lineage(&catalog, a->lineage), committed);
     }
     backup_catalog_free(&catalog);
     return error;

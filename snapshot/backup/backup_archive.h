@@ -40,7 +40,8 @@ struct backup_archive {
 };
 void backup_archive_free(struct backup_archive *a); /* leaves it valid */
 
-int backup_archive_find_end(struct backup_archive *a);
+/* This member's entries are committed up to `committed`. Later ones may still be replaced, so they prove no divergence. */
+int backup_archive_find_end(struct backup_archive *a, uint64_t committed);
 
 /* Writes one segment: up to the last of these moments, which ascend from a->time_s, or as far as a segment has room. Their
  * entries are committed, and durable in this member's log. Returns 0, also if there was nothing to write or `need` was

@@ -73,10 +73,11 @@ struct backup_tips backup_tips_of(const struct backup_lineage *lineage)
     return tips;
 }
 
-bool backup_tips_differ(const struct backup_tips *tips, struct wal *wal)
+bool backup_tips_differ(const struct backup_tips *tips, struct wal *wal, uint64_t until)
 {
     for (size_t i = 0; i < tips->count; i++) {
-        if (backup_proofs_differ(tips->items[i].proof, backup_proof_at(wal, tips->items[i].index))) {
+        if (tips->items[i].index <= until &&
+            backup_proofs_differ(tips->items[i].proof, backup_proof_at(wal, tips->items[i].index))) {
             return true;
         }
     }

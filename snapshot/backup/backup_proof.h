@@ -28,7 +28,7 @@ struct backup_tips {
     size_t count;
 };
 struct backup_tips backup_tips_of(const struct backup_lineage *lineage); /* which may be NULL */
-/* True if this member's log has another history at one of them. Any thread. */
-bool backup_tips_differ(const struct backup_tips *tips, struct wal *wal);
+/* True if this member's log has another history at one of those up to index `until`. Any thread. */
+bool backup_tips_differ(const struct backup_tips *tips, struct wal *wal, uint64_t until);
 
 #endif

@@ -162,13 +162,13 @@ static void test_members_that_take_turns_leave_no_hole(void **state)
             wal_fixture_fill(bed.log, last + 1, last + more);
             last += more;
             if (!looked[who] || random_below(&bed.random, 4) == 0) {
-                looked[who] = backup_archive_find_end(&members[who]) == 0;
+                looked[who] = backup_archive_find_end(&members[who], UINT64_MAX) == 0;
             }
             looked[who] = looked[who] && archive_up_to(&members[who], last) == 0;
             assert_int_equal(members[who].need, BACKUP_NEED_NONE);
         }
         bed.store.target->ops = &sound;
-        assert_int_equal(backup_archive_find_end(&members[0]), 0);
+        assert_int_equal(backup_archive_find_end(&members[0], UINT64_MAX), 0);
         assert_int_equal(archive_up_to(&members[0], last), 0);
         struct backup_point reach = expect_whole(&bed, 3);
         assert_int_equal(reach.index, last);
@@ -213,7 +213,7 @@ static void test_what_the_target_lacks_stays_in_the_log_up_to_a_limit(void **sta
     wal_fixture_fill(bed.log, 1, 6);
     put_backup(&bed, 6);
     struct backup_archive a = archive_of(&bed);
-    assert_int_equal(backup_archive_find_end(&a), 0);
+    assert_int_equal(backup_archive_find_end(&a, UINT64_MAX), 0);
     wal_hold(bed.log->w, a.last.index, 10 * (uint64_t)WAL_FIXTURE_SEGMENT);
     wal_fixture_fill(bed.log, 7, 30);
     checkpoint(&bed, 30);
@@ -242,7 +242,7 @@ static void test_another_history_is_not_followed(void **state)
     wal_fixture_fill(bed.log, 1, 9);
     put_backup(&bed, 2);
     struct backup_archive a = archive_of(&bed);
-    assert_int_equal(backup_archive_find_end(&a), 0);
+    assert_int_equal(backup_archive_find_end(&a, UINT64_MAX), 0);
     assert_int_equal(archive_up_to(&a, 5), 0);
     struct backup_archive other_term = a, other_content = a; /* as if another cluster had written entry 5 */
     other_term.last.term = 4;
@@ -264,17 +264,17 @@ static void test_a_corrupt_record_in_the_wal_is_a_gap(void **state)
     wal_fixture_fill(bed.log, 1, 2);
     put_backup(&bed, 1);
     struct backup_archive a = archive_of(&bed);
-    assert_int_equal(backup_archive_find_end(&a), 0);
+    assert_int_equal(backup_archive_find_end(&a, UINT64_MAX), 0);
     char *path = mem_printf("%s/0000000000000000-0000000000000000.wal", bed.log->config.dir);
     struct bytes stored = memory_fs_get(bed.log->m, path);
     ((uint8_t *)(uintptr_t)stored.data)[1500] ^= 1; /* in entry 2 */
     free(path);
     assert_int_equal(archive_up_to(&a, 2), 0);
     assert_int_equal(a.need, BACKUP_NEED_GAP);
-    assert_int_equal(backup_archive_find_end(&a), 0);
+    assert_int_equal(backup_archive_find_end(&a, UINT64_MAX), 0);
     assert_int_equal(a.need, BACKUP_NEED_GAP);
     put_backup(&bed, 2);
-    assert_int_equal(backup_archive_find_end(&a), 0);
+    assert_int_equal(backup_archive_find_end(&a, UINT64_MAX), 0);
     assert_int_equal(a.need, BACKUP_NEED_NONE);
     assert_int_equal(a.last.index, 2);
     bed_close(&bed);
@@ -306,7 +306,7 @@ static void test_much_in_a_second_is_stored_as_it_is(void **state)
     }
     assert_int_equal(wal_sync(bed.log->w), 0);
     struct backup_archive a = archive_of(&bed);
-    assert_int_equal(backup_archive_find_end(&a), 0);
+    assert_int_equal(backup_archive_find_end(&a, UINT64_MAX), 0);
     const struct backup_moment now = {.time_s = a.time_s, .index = ENTRIES, .revision = ENTRIES};
     while (a.last.index < ENTRIES) {
         assert_int_equal(backup_archive_write(&a, &now, 1), 0);
