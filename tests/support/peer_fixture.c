@@ -201,8 +201,7 @@ void peer_fixture_introduce(struct peer_fixture *bed, size_t a, size_t b)
 
 void peer_fixture_run(struct peer_fixture *bed, uint64_t ms)
 {
-    uint64_t until = clock_monotonic_ns() + ms * 1000000;
-    while (clock_monotonic_ns() < until) {
+    for (struct pause wait = pause_of(ms); pause_lasts(&wait);) {
         loop_step(&bed->loop, 5);
     }
 }

@@ -5,6 +5,7 @@
 #include "base/net/listener.h"
 #include "base/os/clock.h"
 #include "raft/peer/peer.h"
+#include "tests/support/pause.h"
 
 #define PEER_FIXTURE_CLUSTER UINT64_C(0x45f4d005b8294f66)
 
@@ -46,12 +47,13 @@ void peer_fixture_introduce(struct peer_fixture *bed, size_t a, size_t b); /* a 
 void peer_fixture_listen(struct peer_fixture_member *m);                   /* on its old port, if it had one */
 void peer_fixture_deafen(struct peer_fixture_member *m);                   /* closes port and connections */
 void peer_fixture_run(struct peer_fixture *bed, uint64_t ms);
-/* Runs until the condition holds; false after ms. */
+/* Runs until the condition holds; false after ms and as many turns of the loop as fit into them. */
 #define peer_fixture_until(bed, ms, condition)                                                                         \
     ({                                                                                                                 \
-        uint64_t until_ = clock_monotonic_ns() + (uint64_t)(ms)*1000000;                                               \
+        struct pause limit_ = pause_of(ms);                                                                            \
         bool holds_;                                                                                                   \
-        while (!(holds_ = (condition)) && clock_monotonic_ns() < until_) {                                             \
+        limit_.turns = (ms) / 5;                                                                                       \
+        while (!(holds_ = (condition)) && pause_lasts(&limit_)) {                                                      \
             loop_step(&(bed)->loop, 5);                                                                                \
         }                                                                                                              \
         holds_;                                                                                                        \

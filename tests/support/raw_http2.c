@@ -1,7 +1,7 @@
 #include "tests/support/raw_http2.h"
 #include "base/check.h"
-#include "base/os/clock.h"
 #include "tests/support/loopback.h"
+#include "tests/support/pause.h"
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -229,7 +229,7 @@ static void tell_frames(struct raw_http2 *raw)
 
 const char *raw_http2_receive(struct raw_http2 *raw, int quiet_ms)
 {
-    uint64_t until = clock_monotonic_ns() + (uint64_t)quiet_ms * 1000000;
+    struct pause quiet = pause_of((uint64_t)quiet_ms);
     if (quiet_ms > 0) {
         raw->text.len = 0;
     }
@@ -239,7 +239,7 @@ const char *raw_http2_receive(struct raw_http2 *raw, int quiet_ms)
         if (n > 0) {
             raw->in.len += (size_t)n;
             tell_frames(raw);
-            until = clock_monotonic_ns() + (uint64_t)quiet_ms * 1000000;
+            quiet = pause_of((uint64_t)quiet_ms);
         } else if (n == 0 || (errno != EAGAIN && errno != EINTR)) {
             if (!raw->ended) {
                 buffer_printf(&raw->text, "EOF\n");
@@ -247,7 +247,7 @@ const char *raw_http2_receive(struct raw_http2 *raw, int quiet_ms)
             raw->ended = true;
             break;
         }
-    } while (clock_monotonic_ns() < until);
+    } while (pause_lasts(&quiet));
     buffer_reserve(&raw->text, 1)[0] = 0;
     return (const char *)raw->text.data;
 }

@@ -123,10 +123,11 @@ static void test_a_refused_address_gives_way_at_once(void **state)
     int port = 0;
     int listener = listen_at("127.0.0.3", &port, 8);
     (void)state;
-    addresses = (const char *const[]){"127.0.0.1", "127.0.0.2", "127.0.0.3", NULL};
+    addresses =
+        (const char *const[]){"127.0.0.1", "127.0.0.2", "127.0.0.4", "127.0.0.5", "127.0.0.6", "127.0.0.3", NULL};
     struct outcome outcome = dial_it("many.test", port, 5000);
     assert_string_equal(outcome.text, "127.0.0.3");
-    assert_true(outcome.took_ms < 200);
+    assert_true(outcome.took_ms < 1200); /* five head starts would take longer */
     close(listener);
 }
 

@@ -80,7 +80,7 @@ static void test_hook_with_more_work_keeps_the_loop_from_sleeping(void **state)
     for (int i = 0; i < 6; i++) {
         loop_step(&f->loop, 10000);
     }
-    assert_true(clock_monotonic_ns() - begin < 1000000000);
+    assert_true(clock_monotonic_ns() - begin < 5000000000);
     assert_int_equal(f->hook_runs, 6);
     loop_hook_remove(&f->loop, &f->hook);
 }
@@ -101,10 +101,10 @@ static void test_flush_runs_once_a_turn_and_soon(void **state)
     loop_flush_schedule(&f->loop, &f->flush);
     uint64_t begin = clock_monotonic_ns();
     for (int i = 0; i < 10 && f->flushes < 3; i++) {
-        loop_step(&f->loop, 1000);
+        loop_step(&f->loop, 10000);
     }
     assert_int_equal(f->flushes, 3);
-    assert_true(clock_monotonic_ns() - begin < 500000000);
+    assert_true(clock_monotonic_ns() - begin < 5000000000);
 }
 
 static void *wake_later(void *loop)

@@ -6,6 +6,7 @@
 #include "base/os/clock.h"
 #include "raft/peer/stream_codec.h"
 #include "tests/support/loopback.h"
+#include "tests/support/pause.h"
 #include "tests/support/peer_fixture.h"
 #include <errno.h>
 #include <setjmp.h>
@@ -47,19 +48,16 @@ static void say(int fd, const void *data, size_t len)
     assert_int_equal(send(fd, data, len, MSG_NOSIGNAL), len);
 }
 
-/* What comes until it is quiet for 30 ms, and for 20 turns of the loop, if the machine is busy; "EOF" at the end of the
- * connection. Without Date. */
+/* What comes until it is quiet for 30 ms; "EOF" at the end of the connection. Without Date. */
 static char *hear(struct peer_fixture *bed, int fd, size_t *len)
 {
     struct buffer got = {0};
-    uint64_t until = clock_monotonic_ns() + 30000000;
-    for (int quiet = 0; quiet < 20 || clock_monotonic_ns() < until; quiet++) {
+    for (struct pause quiet = pause_of(30); pause_lasts(&quiet);) {
         loop_step(&bed->loop, 1);
         ssize_t n = recv(fd, buffer_reserve(&got, 65536), 65536, 0);
         if (n > 0) {
             got.len += (size_t)n;
-            quiet = 0;
-            until = clock_monotonic_ns() + 30000000;
+            quiet = pause_of(30);
         } else if (n == 0 || errno != EAGAIN) {
             buffer_append(&got, "EOF", 3);
             break;

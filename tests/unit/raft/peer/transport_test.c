@@ -113,6 +113,11 @@ static void test_before_streams_stand_messages_go_by_post(void **state)
     }
     assert_true(peer_fixture_until(bed, 2000, B->messages == 10));
     assert_int_equal(A->unreachable, 0);
+    /* A post makes b active and a refused stream makes it inactive again, in either order. */
+    for (int i = 0; i < 1000 && peer_active_since_ms(A->transport, 2) == 0; i++) {
+        peer_send(A->transport, &m, 1);
+        loop_step(&bed->loop, 5);
+    }
     assert_true(peer_active_since_ms(A->transport, 2) != 0);
 }
 

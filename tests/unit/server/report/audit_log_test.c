@@ -58,7 +58,7 @@ static void test_signals_take_no_line_from_a_socket(void **state)
     for (int i = -1; i < LINES; i++) { /* the first one says that it has started */
         char expected[16];
         pthread_kill(log.thread, SIGUSR1);
-        ssize_t n = recv(fd, packet, sizeof packet - 1, 0);
+        ssize_t n = TEMP_FAILURE_RETRY(recv(fd, packet, sizeof packet - 1, 0));
         packet[n > 0 ? n : 0] = '\0';
         snprintf(expected, sizeof expected, "%d!", i);
         assert_non_null(strstr(packet, i < 0 ? "started" : expected));

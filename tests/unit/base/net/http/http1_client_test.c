@@ -3,6 +3,7 @@
 #include "base/net/http/http1_client.h"
 #include "base/os/clock.h"
 #include "tests/support/loopback.h"
+#include "tests/support/pause.h"
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -96,11 +97,9 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* For so long, and 20 turns of the loop, if the machine is busy. */
 static void run(struct fixture *f, int ms)
 {
-    uint64_t until = clock_monotonic_ns() + (uint64_t)ms * 1000000;
-    for (int turns = 0; turns < 20 || clock_monotonic_ns() < until; turns++) {
+    for (struct pause wait = pause_of((uint64_t)ms); pause_lasts(&wait);) {
         loop_step(&f->loop, 1);
     }
 }
@@ -118,14 +117,12 @@ static void accept_one(struct fixture *f)
 static char *hear(struct fixture *f)
 {
     struct buffer got = {0};
-    uint64_t until = clock_monotonic_ns() + 20000000;
-    for (int quiet = 0; quiet < 20 || clock_monotonic_ns() < until; quiet++) {
+    for (struct pause quiet = pause_of(20); pause_lasts(&quiet);) {
         loop_step(&f->loop, 1);
         ssize_t n = recv(f->fd, buffer_reserve(&got, 65536), 65536, 0);
         if (n > 0) {
             got.len += (size_t)n;
-            quiet = 0;
-            until = clock_monotonic_ns() + 20000000;
+            quiet = pause_of(20);
         } else if (n == 0) {
             buffer_append(&got, "EOF", 3);
             break;
@@ -313,11 +310,10 @@ static void test_silence_ends_a_request(void **state)
 static void test_a_pause_of_this_process_is_no_silence(void **state)
 {
     struct fixture *f = *state;
-    f->ask.idle_ms = 100;
     start(f);
     accept_one(f);
     expect(f, GET);
-    usleep(1300000);
+    usleep((useconds_t)(f->ask.idle_ms + 1200) * 1000);
     f->loop.now_ns = clock_monotonic_ns();
     f->client.idle_timer.fire(&f->client.idle_timer); /* as if it had come before the bytes */
     assert_int_equal(f->done, 0);

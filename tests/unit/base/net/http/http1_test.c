@@ -5,6 +5,7 @@
 #include "base/net/listener.h"
 #include "base/os/clock.h"
 #include "tests/support/loopback.h"
+#include "tests/support/pause.h"
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -93,7 +94,7 @@ static int set_up(void **state)
     char reason[256];
     assert_int_equal(loop_init(&f->loop), 0);
     f->options = (struct http1_options){
-        .handle = handle, .owner = f, .max_body_bytes = 100, .header_timeout_ms = 500, .idle_timeout_ms = 500};
+        .handle = handle, .owner = f, .max_body_bytes = 100, .header_timeout_ms = 60000, .idle_timeout_ms = 60000};
     f->listener = (struct listener){.on_accept = on_accept, .on_gone = on_gone, .owner = f};
     assert_int_equal(listener_open(&f->listener, &f->loop, "127.0.0.1", 0, reason, sizeof reason), 0);
     connect_to(f);
@@ -130,13 +131,12 @@ static void cut_dates(char *text)
 static char *receive(struct fixture *f, int quiet_ms)
 {
     struct buffer got = {0};
-    uint64_t until = clock_monotonic_ns() + (uint64_t)quiet_ms * 1000000;
-    while (clock_monotonic_ns() < until) {
+    for (struct pause quiet = pause_of((uint64_t)quiet_ms); pause_lasts(&quiet);) {
         loop_step(&f->loop, 1);
         ssize_t n = recv(f->fd, buffer_reserve(&got, 65536), 65536, 0);
         if (n > 0) {
             got.len += (size_t)n;
-            until = clock_monotonic_ns() + (uint64_t)quiet_ms * 1000000;
+            quiet = pause_of((uint64_t)quiet_ms);
         } else if (n == 0 || errno != EAGAIN) {
             buffer_append(&got, "EOF", 3);
             break;
@@ -374,6 +374,7 @@ static void test_head_beyond_the_limit(void **state)
 static void test_head_that_does_not_come(void **state)
 {
     struct fixture *f = *state;
+    f->options.header_timeout_ms = 500;
     say(f, "GET / HTTP/1.1\r\nHos");
     expect_within(f, "EOF", 2000);
 }
@@ -381,6 +382,7 @@ static void test_head_that_does_not_come(void **state)
 static void test_idle_connection_is_closed(void **state)
 {
     struct fixture *f = *state;
+    f->options.idle_timeout_ms = 500;
     say(f, "HEAD /1 HTTP/1.1\r\nHost: h\r\n\r\n");
     expect_within(f, OK "Content-Length: 24\r\n\r\nEOF", 2000);
 }
@@ -428,7 +430,6 @@ static void test_long_answer_outlives_the_end_of_input(void **state)
     enum { LONG = 16 << 20 };
     struct fixture *f = *state;
     char *body = mem_zalloc(LONG + 1);
-    f->options.idle_timeout_ms = 60000;
     memset(body, 'x', LONG);
     say(f, "GET /keep HTTP/1.1\r\nHost: h\r\n\r\n");
     for (int i = 0; i < 100 && f->kept == NULL; i++) {
