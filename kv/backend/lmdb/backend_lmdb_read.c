@@ -17,6 +17,15 @@ static struct lmdb_read *pool_take(struct lmdb *l)
     return r;
 }
 
+/* LMDB picks a transaction id and then copies one of its two meta pages. If two commits pass in between, the copy holds
+ * a commit that is not published yet, and the next read could see older data than this one. */
+static bool is_overtaken(struct lmdb *l, MDB_txn *txn)
+{
+    MDB_envinfo info;
+    mdb_env_info(l->env, &info);
+    return info.me_last_txnid > mdb_txn_id(txn) + 1;
+}
+
 int lmdb_read_begin(struct backend *b, struct backend_read **out)
 {
     struct lmdb *l = (struct lmdb *)b;
@@ -27,6 +36,11 @@ int lmdb_read_begin(struct backend *b, struct backend_read **out)
     } else {
         r = mem_zalloc(sizeof *r);
         rc = mdb_txn_begin(l->env, NULL, MDB_RDONLY, &r->txn);
+    }
+    /* The limit keeps a corrupt meta page from making this endless. */
+    for (int tries = 0; rc == 0 && tries < 8 && is_overtaken(l, r->txn); tries++) {
+        mdb_txn_reset(r->txn);
+        rc = mdb_txn_renew(r->txn);
     }
     if (rc != 0) {
         if (r->txn != NULL) {
