@@ -49,6 +49,7 @@ struct backup_run {
     bool slot_taken;    /* by a member that died before it could report that */
     uint64_t end_index; /* of the lineage in the destination */
     struct backup_tips tips;
+    uint64_t applied_index; /* a new leader may replace later entries, so the tips are compared only up to here */
     bool diverged;
     struct backup_removal removal;
 
@@ -79,6 +80,7 @@ static void post(struct backup_run *run, int (*work)(struct backup_job *job), vo
 {
     CHECK(!run->job_out);
     run->job_out = true;
+    run->applied_index = kv_applied_index(core_kv(run->agent->config.core));
     run->job_since_ms = agent_now_ms(run->agent);
     run->job = (struct backup_job){.run = work, .done = done};
     backup_agent_post(run->agent, BACKUP_LANE_WRITE, &run->job);
@@ -116,7 +118,7 @@ static int survey_job(struct backup_job *job)
 static int compare_job(struct backup_job *job)
 {
     struct backup_run *run = of_job(job);
-    run->diverged = backup_tips_differ(&run->tips, run->agent->config.wal, UINT64_MAX);
+    run->diverged = backup_tips_differ(&run->tips, run->agent->config.wal, run->applied_index);
     return 0;
 }
 
@@ -171,7 +173,7 @@ static int retain_job(struct backup_job *job)
     run->tips = backup_tips_of(own);
     /* A copy of this cluster may have written since the survey. The next backup then starts a new lineage. */
     if (error == 0 && own != NULL && (own->backup_count == 0 || own->backups[0].index <= manifest->index) &&
-        !backup_tips_differ(&run->tips, run->agent->config.wal, UINT64_MAX)) {
+        !backup_tips_differ(&run->tips, run->agent->config.wal, run->applied_index)) {
         error = backup_retain(job->store, &catalog, own, &run->agent->config.keep, manifest->time_s, &run->removal);
     }
     backup_catalog_free(&catalog);
