@@ -80,7 +80,7 @@ uint64_t wal_term(const struct wal *w, uint64_t index)
 uint64_t wal_first_index(struct wal *w)
 {
     pthread_mutex_lock(&w->lock);
-    uint64_t first = w->catalog.first;
+    uint64_t first = w->catalog.first > w->catalog.covered ? w->catalog.first : w->catalog.covered + 1;
     pthread_mutex_unlock(&w->lock);
     return first;
 }

@@ -59,6 +59,13 @@ void wal_catalog_add(struct wal_catalog *c, uint64_t index, uint64_t term, const
     c->interrupted = false;
 }
 
+void wal_catalog_snapshot(struct wal_catalog *c, struct raft_position at)
+{
+    if (at.index > c->covered && wal_catalog_term(c, at.index) != at.term) {
+        c->covered = at.index;
+    }
+}
+
 void wal_catalog_pass_over(struct wal_catalog *c)
 {
     c->interrupted = !CANARY(REPLACED_ENTRIES_RETURN);
@@ -85,7 +92,7 @@ void wal_catalog_release(struct wal_catalog *c, uint64_t sequence)
 
 uint64_t wal_catalog_term(const struct wal_catalog *c, uint64_t index)
 {
-    if (index < c->first || index > c->last) {
+    if (index < c->first || index <= c->covered || index > c->last) {
         return 0;
     }
     return terms_at(&c->terms, index);
@@ -106,7 +113,7 @@ uint64_t wal_catalog_recent(const struct wal_catalog *c, size_t bytes)
 
 bool wal_catalog_find(const struct wal_catalog *c, uint64_t index, struct wal_mark *mark, uint64_t *until)
 {
-    if (index < c->first || index > c->last || c->mark_count == 0) {
+    if (index < c->first || index <= c->covered || index > c->last || c->mark_count == 0) {
         return false;
     }
     size_t low = 0, high = c->mark_count;

@@ -69,6 +69,7 @@ struct wal_catalog {
     size_t mark_count, mark_capacity;
     struct terms terms;
     uint64_t first, last; /* entries that are there: first..last; none if last < first */
+    uint64_t covered;     /* entries up to here are hidden: an installed snapshot superseded them */
     bool interrupted;     /* others stand between the last one and the next */
 };
 
@@ -76,6 +77,9 @@ void wal_catalog_init(struct wal_catalog *c, uint64_t next_index); /* empty; wal
 void wal_catalog_free(struct wal_catalog *c);
 /* An entry was written or met at a place. What it replaces goes; after a gap all before the gap goes. */
 void wal_catalog_add(struct wal_catalog *c, uint64_t index, uint64_t term, const struct wal_mark *at);
+/* A snapshot record was written or read. If the log lacks the snapshot's last entry, the snapshot came from the leader,
+ * and the entries up to it may never have been committed. They can no longer be found. */
+void wal_catalog_snapshot(struct wal_catalog *c, struct raft_position at);
 /* An entry was met that doesn't count. */
 void wal_catalog_pass_over(struct wal_catalog *c);
 /* Segments with a sequence below this one are gone. */

@@ -244,6 +244,9 @@ static int take_snapshot(struct opening *o, const struct wal_record *record, uin
     if (wal_decode_snapshot(record->data, &at, &conf, &has_conf) != 0) {
         return refuse(o, offset, "a snapshot record can't be parsed");
     }
+    if (at.index <= o->contents->snapshot.index) {
+        wal_catalog_snapshot(&o->w->catalog, at);
+    }
     if (at.index == o->contents->snapshot.index) {
         if (at.term != o->contents->snapshot.term) {
             raft_conf_state_free(&conf);

@@ -310,6 +310,9 @@ int wal_save_snapshot(struct wal *w, struct raft_position at, const struct raft_
     }
     wal_add_state(w);
     wal_add_snapshot(w, at, conf);
+    pthread_mutex_lock(&w->lock);
+    wal_catalog_snapshot(&w->catalog, at);
+    pthread_mutex_unlock(&w->lock);
     /* Readers believe only checkpoints that the log's commit covers; and a commit index only if the log reaches it, as
      * behind an image it does by the record before. Torn between the two, the checkpoint is not there yet. */
     if (w->state.commit < at.index && w->state.term != 0) {

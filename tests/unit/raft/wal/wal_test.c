@@ -222,6 +222,25 @@ static void test_what_an_image_replaced_does_not_come_back(void **state)
     wal_fixture_expect_entries(f, 4, "4/3=new 5/4=new");
 }
 
+/* Entries 2 and 3 were never committed, and the WAL archive must not get them. */
+static void test_entries_that_an_installed_snapshot_covers_are_not_read(void **state)
+{
+    struct wal_fixture *f = *state;
+    image_over(f, (const uint64_t[]){1, 2, 2}, 3, (struct raft_position){3, 3});
+    assert_int_equal(wal_test_save(f->w, 4, 3, "new"), 0);
+    assert_int_equal(wal_sync(f->w), 0);
+    for (int life = 0; life < 2; life++) {
+        struct raft_entry *entries;
+        size_t count;
+        char *reason = NULL;
+        assert_int_equal(wal_read(f->w, 3, 4, 1000, &entries, &count, &reason), ERR_ABSENT);
+        free(reason);
+        assert_int_equal(wal_first_index(f->w), 4);
+        wal_fixture_expect_entries(f, 4, "4/3=new");
+        assert_int_equal(wal_fixture_reopen(f), 0);
+    }
+}
+
 static void test_a_replaced_entry_of_a_later_term_than_the_image(void **state)
 {
     struct wal_fixture *f = *state;
@@ -483,6 +502,7 @@ int main(void)
         T(test_reading_begins_in_the_segment_of_the_checkpoint),
         T(test_a_checkpoint_above_the_commit_is_covered_by_a_state_record),
         T(test_what_an_image_replaced_does_not_come_back),
+        T(test_entries_that_an_installed_snapshot_covers_are_not_read),
         T(test_a_replaced_entry_of_a_later_term_than_the_image),
         T(test_a_commit_index_never_goes_back),
         T(test_of_several_checkpoints_the_newest_whole_one_counts),
