@@ -1,0 +1,122 @@
+/* Walks over the writes of a request. It uses no recursion, because it also sees requests that were refused for their
+ * depth. */
+#include "kv/mvcc/writes.h"
+
+#include "kv/kv_impl.h"
+#include "kv/mvcc/op.h"
+
+/* The operations of a branch that are still to be visited. */
+struct branch {
+    Etcdserverpb__RequestOp *const *ops;
+    Etcdserverpb__ResponseOp *const *responses; /* NULL if the branch has not run */
+    size_t count;
+};
+
+struct walk {
+    writes_visit *visit;
+    void *arg;
+    struct branch branch;
+    struct buffer suspended; /* a stack of struct branch */
+};
+
+static void visit_put(const struct walk *walk, const Etcdserverpb__PutRequest *put)
+{
+    walk->visit(walk->arg, &(struct key_write){.key = op_bytes(put->key), .put = put});
+}
+
+static void visit_delete(const struct walk *walk, const Etcdserverpb__DeleteRangeRequest *request,
+                         const Etcdserverpb__DeleteRangeResponse *response)
+{
+    if (response == NULL || response->deleted > 0) {
+        walk->visit(walk->arg, &(struct key_write){.key = op_bytes(request->key), .end = op_bytes(request->range_end)});
+    }
+}
+
+static void enter_branch(struct walk *walk, struct branch branch)
+{
+    if (branch.count == 0) {
+        return;
+    }
+    if (walk->branch.count > 0) {
+        buffer_append(&walk->suspended, &walk->branch, sizeof walk->branch);
+    }
+    walk->branch = branch;
+}
+
+static void enter_txn(struct walk *walk, const Etcdserverpb__TxnRequest *txn, const Etcdserverpb__TxnResponse *response)
+{
+    Etcdserverpb__ResponseOp *const *responses = response == NULL ? NULL : response->responses;
+    if (response == NULL || !response->succeeded) {
+        enter_branch(walk, (struct branch){txn->failure, responses, txn->n_failure});
+    }
+    if (response == NULL || response->succeeded) {
+        enter_branch(walk, (struct branch){txn->success, responses, txn->n_success});
+    }
+}
+
+/* False if no operation is left. */
+static bool visit_next(struct walk *walk)
+{
+    if (walk->branch.count == 0) {
+        if (walk->suspended.len == 0) {
+            return false;
+        }
+        walk->suspended.len -= sizeof walk->branch;
+        memcpy(&walk->branch, walk->suspended.data + walk->suspended.len, sizeof walk->branch);
+    }
+    const Etcdserverpb__RequestOp *op = *walk->branch.ops++;
+    const Etcdserverpb__ResponseOp *response = walk->branch.responses == NULL ? NULL : *walk->branch.responses++;
+    walk->branch.count--;
+    if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
+        visit_put(walk, op->request_put);
+    } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
+        visit_delete(walk, op->request_delete_range, response == NULL ? NULL : response->response_delete_range);
+    } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
+        enter_txn(walk, op->request_txn, response == NULL ? NULL : response->response_txn);
+    }
+    return true;
+}
+
+static const ProtobufCMessage *unwrap(const ProtobufCMessage *request)
+{
+    if (request->descriptor != &etcdserverpb__internal_raft_request__descriptor) {
+        return request;
+    }
+    const Etcdserverpb__InternalRaftRequest *internal = (const Etcdserverpb__InternalRaftRequest *)request;
+    return internal->put != NULL            ? &internal->put->base
+           : internal->delete_range != NULL ? &internal->delete_range->base
+           : internal->txn != NULL          ? &internal->txn->base
+                                            : request;
+}
+
+size_t writes_of_request(const ProtobufCMessage *request, const ProtobufCMessage *response, writes_visit *visit,
+                         void *arg)
+{
+    struct walk walk = {.visit = visit, .arg = arg};
+    size_t operations = 0;
+    request = unwrap(request);
+    if (request->descriptor == &etcdserverpb__put_request__descriptor) {
+        visit_put(&walk, (const Etcdserverpb__PutRequest *)request);
+    } else if (request->descriptor == &etcdserverpb__delete_range_request__descriptor) {
+        visit_delete(&walk, (const Etcdserverpb__DeleteRangeRequest *)request,
+                     (const Etcdserverpb__DeleteRangeResponse *)response);
+    } else if (request->descriptor == &etcdserverpb__txn_request__descriptor) {
+        enter_txn(&walk, (const Etcdserverpb__TxnRequest *)request, (const Etcdserverpb__TxnResponse *)response);
+        while (visit_next(&walk)) {
+            operations++;
+        }
+        buffer_free(&walk.suspended);
+    }
+    return operations;
+}
+
+void writes_of_revocation(struct kv *kv, int64_t revision, writes_visit *visit, void *arg)
+{
+    uint64_t end = pending_seek(&kv->pending, (struct revision){revision + 1, 0});
+    for (uint64_t at = pending_seek(&kv->pending, (struct revision){revision, 0}); at < end; at++) {
+        struct row_fields fields;
+        if (row_decode(row_bytes(pending_row(&kv->pending, at)), &fields) == 0) {
+            visit(arg, &(struct key_write){.key = fields.key});
+        }
+    }
+}
