@@ -111,6 +111,9 @@ struct core_request {
     uint64_t agreed_ns; /* out: when its entry was taken up to be applied, or its read index was reached; 0 = never */
     uint64_t logged_ns; /* out: when the entry was durable in this member's log; 0 = not before that */
     uint64_t id;        /* out: by which its entry is known; of what core_propose has taken */
+    /* out: if core_propose fails and this is not NULL, it is the text for the client, in place of the error's own. It
+     * names a prefix quota that is reached. Valid until the next proposal. */
+    const char *refusal;
 
     /* private */
     struct list node;
@@ -131,7 +134,7 @@ struct core_request {
  * proposal waits until its time is over (ERR_CONTEXT_DEADLINE_EXCEEDED, grpc.md). Of a proposal that is on its way
  * nobody knows whether it will be applied: it ends with one of the ERR_TIMEOUT errors, which clients take as that.
  * ERR_TIMEOUT_DUE_TO_LEADER_FAIL comes early, an election timeout after there is a new leader, or at once when another
- * entry was applied in its place. */
+ * entry was applied in its place. Prefix quotas are checked here, so the errors of quota_admit can come too. */
 int core_propose(struct core *core, struct core_request *request, Etcdserverpb__InternalRaftRequest *internal);
 
 /* done comes with 0 once a read made now would be linearizable; ERR_TIMEOUT, ERR_LEADER_CHANGED (a leader was elected

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/pb/pb.h"
 #include "kv/raft_internal.pb-c.h"
+#include "kv/usage/quota.h"
 
 /* Fields of an InternalRaftRequest and its RequestHeader: their numbers, and whether a length or a number follows. */
 enum { PUT_TAG = 4 << 3 | 2, DELETE_TAG = 5 << 3 | 2, TXN_TAG = 6 << 3 | 2, HEADER_TAG = 100 << 3 | 2 };
@@ -64,6 +65,9 @@ struct core_request *propose_take(struct core *core, uint64_t id)
             *at = request->next_in_table;
             list_remove(&request->node);
             measure(core, request);
+            if (request->state == REQUEST_WAITING) { /* it never reached a log */
+                quota_release(core->kv, id);
+            }
             request->state = REQUEST_NONE;
             core->stats.proposals_pending--;
             return request;
@@ -183,9 +187,39 @@ static int hand_over(struct core *core, struct core_request *request, struct sha
     return kind == PROPOSE_LEADING && must_wait(error) ? ERR_NOT_LEADER : error;
 }
 
+/* A proposal keeps its hold when its caller leaves or times out, because it may still be applied. It counts as lost
+ * once the request timeout has passed and this member has applied the part of its log where the entry would be. */
+static void release_lost_holds(struct core *core)
+{
+    const struct quota_hold *hold;
+    while ((hold = quota_oldest_hold(core->kv)) != NULL && hold->expires_ms <= core->now_ms &&
+           (core->applied >= hold->index || core->applied >= raft_status(core->raft).last_index)) {
+        quota_release(core->kv, hold->request_id);
+    }
+}
+
+static int admit(struct core *core, struct core_request *request, const Etcdserverpb__InternalRaftRequest *internal,
+                 size_t bytes)
+{
+    int error = space_admit(core, internal, bytes);
+    if (error != 0) {
+        return error;
+    }
+    struct quota_admission admission = {.request = internal, .request_id = request->id, .who = request->who};
+    release_lost_holds(core);
+    error = quota_admit(core->kv, &admission);
+    request->refusal = admission.refusal;
+    if (admission.hold != NULL) {
+        admission.hold->expires_ms = core->now_ms + core->config.request_timeout_ms;
+        admission.hold->index = raft_status(core->raft).last_index + 1;
+    }
+    return error;
+}
+
 int propose_internal(struct core *core, struct core_request *request, Etcdserverpb__InternalRaftRequest *internal,
                      enum propose_kind kind)
 {
+    request->refusal = NULL;
     if (core->stopping) {
         return ERR_STOPPED;
     }
@@ -200,11 +234,12 @@ int propose_internal(struct core *core, struct core_request *request, Etcdserver
     internal->header = &header;
     struct shared *data = encode(internal, request->encoded);
     internal->header = NULL;
-    int error = kind == PROPOSE_ADMITTED ? space_admit(core, internal, data->len) : 0;
+    int error = kind == PROPOSE_ADMITTED ? admit(core, request, internal, data->len) : 0;
     if (error == 0) {
         error = hand_over(core, request, data, kind);
     }
     if (error != 0 && !must_wait(error)) {
+        quota_release(core->kv, request->id);
         shared_unref(data);
         return error;
     }

@@ -543,6 +543,7 @@ static int proceed(struct kv *kv, struct kv_apply *apply, size_t *budget)
 static void finish(struct kv *kv, struct kv_apply *apply)
 {
     kv->applying = false;
+    quota_release(kv, apply->request_id);
     if (kv->auth.tokens != NULL) {
         tokens_tidy(kv->auth.tokens, apply->now_ms);
     }
