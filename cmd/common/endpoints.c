@@ -21,6 +21,21 @@ static const char *list_members(struct session *s, Etcdserverpb__MemberListRespo
     return error;
 }
 
+size_t endpoints_of_member(const struct session *s, const Etcdserverpb__Member *member, const char **out)
+{
+    const struct client_options options = session_options(s, s->endpoints);
+    size_t count = 0;
+    for (size_t i = 0; i < member->n_clienturls; i++) {
+        if (client_may_use(&options, member->clienturls[i])) {
+            out[count++] = member->clienturls[i];
+        }
+    }
+    if (count == 0 && member->n_clienturls > 0) {
+        out[count++] = member->clienturls[0];
+    }
+    return count;
+}
+
 const char *endpoints_find(struct session *s, const char *const **out, size_t *count)
 {
     Etcdserverpb__MemberListResponse *members;
@@ -37,9 +52,7 @@ const char *endpoints_find(struct session *s, const char *const **out, size_t *c
         }
         const char **urls = arena_zalloc(&s->call->arena, room * sizeof *urls);
         for (size_t i = 0, n = 0; i < members->n_members; i++) {
-            for (size_t j = 0; j < members->members[i]->n_clienturls; j++) {
-                urls[n++] = members->members[i]->clienturls[j];
-            }
+            n += endpoints_of_member(s, members->members[i], urls + n);
         }
         *out = urls;
     }

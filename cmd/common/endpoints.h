@@ -5,6 +5,9 @@
 
 #include "cmd/common/session.h"
 
+/* Stores a member's client URLs in `out`, except those that must not get the session's credentials (client_may_use),
+ * and returns their number. If that leaves none, the first one is kept, so that calls to it fail with the reason. */
+size_t endpoints_of_member(const struct session *s, const Etcdserverpb__Member *member, const char **out);
 /* Opens the session and returns a NULL-terminated list: the endpoints on the command line or, with --cluster, the
  * client URLs of all members. Returns 0, and the caller must end the session; or prints an error and returns an exit
  * status. */

@@ -225,6 +225,7 @@ static int open_settings(struct session *s, struct cli_call *call, bool known)
     if (status != 0) {
         return status;
     }
+    s->login.endpoints = s->endpoints;
     if (!printer_find_format(cli_string(call, "write-out"), &s->printer.format)) {
         return cli_fail(CLI_BAD_FEATURE, "unsupported output format%s",
                         cli_advice(" (simple, json, table, fields or protobuf)"));

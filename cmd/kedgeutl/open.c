@@ -11,6 +11,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -63,24 +64,10 @@ static const char *take_address(struct arena *arena, const char *text, struct so
                                gotext_quoted(arena, text));
 }
 
-/* A port that is free now, for the members that never come. */
-static unsigned free_port(void)
-{
-    struct sockaddr_in any = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t len = sizeof any;
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    bool bound =
-        fd >= 0 && bind(fd, (struct sockaddr *)&any, len) == 0 && getsockname(fd, (struct sockaddr *)&any, &len) == 0;
-    if (fd >= 0) {
-        close(fd);
-    }
-    return bound ? ntohs(any.sin_port) : 0;
-}
-
 /* Asked again and again, and never waited for: whoever has the port may take a question and say nothing. */
 static bool answers(const struct sockaddr_in *address)
 {
-    static const char question[] = "GET /readyz HTTP/1.0\r\n\r\n";
+    static const char question[] = "GET /readyz HTTP/1.0\r\nHost: localhost\r\n\r\n";
     const struct timeval patience = {.tv_sec = 1};
     char answer[16] = "";
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -112,16 +99,55 @@ static const char *program(struct arena *arena)
     return access(beside, X_OK) == 0 ? beside : "kedge";
 }
 
-static pid_t start(struct scratch *p, const char *listen, const char *peer)
+static bool configures_server(const char *variable)
 {
+    static const char *const prefixes[] = {"ETCD_", "KEDGE_", "OTEL_", "NOTIFY_SOCKET="};
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        if (strncmp(variable, prefixes[i], strlen(prefixes[i])) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The shell may have a real member's variables. They would make the copy listen elsewhere, write backups to the
+ * member's destination, or start the member itself. */
+static char **server_environment(struct arena *arena)
+{
+    size_t count = 0;
+    while (environ[count] != NULL) {
+        count++;
+    }
+    char **kept = arena_zalloc(arena, (count + 1) * sizeof *kept);
+    for (size_t i = 0, n = 0; i < count; i++) {
+        if (!configures_server(environ[i])) {
+            kept[n++] = environ[i];
+        }
+    }
+    return kept;
+}
+
+/* The copy has no passwords, and a browser on this machine can reach loopback ports for any web page. So the client
+ * port accepts no other origin or host name, and the peer listener is a Unix socket. The server runs in the temporary
+ * directory because a socket's path must be short. */
+static pid_t start(struct scratch *p, const char *listen)
+{
+    const char *host = arena_printf(p->arena, "%.*s", (int)strcspn(listen, ":"), listen);
+    char **environment = server_environment(p->arena);
+    char folder[PATH_MAX];
+    if (realpath(p->path, folder) == NULL) {
+        return -1;
+    }
     const char *url = arena_printf(p->arena, "http://%s", listen), *name = program(p->arena);
     const char *arguments[] = {name,
                                "--name=open",
                                "--log-level=warn",
-                               arena_printf(p->arena, "--data-dir=%s/data", p->path),
+                               arena_printf(p->arena, "--data-dir=%s/data", folder),
                                arena_printf(p->arena, "--listen-client-urls=%s", url),
                                arena_printf(p->arena, "--advertise-client-urls=%s", url),
-                               arena_printf(p->arena, "--listen-peer-urls=%s", peer),
+                               arena_printf(p->arena, "--cors=%s", url),
+                               arena_printf(p->arena, "--host-whitelist=%s,localhost,127.0.0.1,::1", host),
+                               "--listen-peer-urls=unix://localhost:2380",
                                "--quota-backend-bytes=-1",
                                "--unsafe-no-fsync",
                                NULL};
@@ -130,7 +156,9 @@ static pid_t start(struct scratch *p, const char *listen, const char *peer)
         fcntl(p->lock, F_SETFD, 0); /* the folder is in use for as long as its server lives, whoever started it */
         setpgid(0, 0);              /* a terminal's Ctrl-C is this command's: it ends the server */
         prctl(PR_SET_PDEATHSIG, SIGTERM);
-        execvp(name, (char *const *)(uintptr_t)arguments);
+        if (chdir(folder) == 0) {
+            execvpe(name, (char *const *)(uintptr_t)arguments, environment);
+        }
         fprintf(stderr, "%s: %s\n", name, strerror(errno));
         _exit(127);
     }
@@ -161,7 +189,7 @@ static const char *serve(struct scratch *p, const char *listen, const struct soc
 {
     bool told = false, running = true;
     time_t begun = time(NULL);
-    pid_t child = start(p, listen, arena_printf(p->arena, "http://127.0.0.1:%u", free_port()));
+    pid_t child = start(p, listen);
     if (child < 0) {
         return "failed to start the server";
     }

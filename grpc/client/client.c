@@ -19,11 +19,28 @@ static const char *skip_prefix(const char *text, const char *prefix)
     return strncmp(text, prefix, len) == 0 ? text + len : NULL;
 }
 
+static bool uses_tls(const char *endpoint, bool tls_always)
+{
+    return skip_prefix(endpoint, "https://") != NULL || skip_prefix(endpoint, "unixs:") != NULL ||
+           (tls_always && skip_prefix(endpoint, "http://") == NULL);
+}
+
+bool client_may_use(const struct client_options *options, const char *endpoint)
+{
+    bool meant_for_tls = false;
+    for (const char *const *named = options->credentials_for; named != NULL && *named != NULL; named++) {
+        if (strcmp(*named, endpoint) == 0) {
+            return true;
+        }
+        meant_for_tls = meant_for_tls || uses_tls(*named, options->tls_always);
+    }
+    return !meant_for_tls || uses_tls(endpoint, options->tls_always);
+}
+
 static void parse_endpoint(const char *text, const char *authority, bool tls_always, struct client_endpoint *out)
 {
     const char *rest;
-    bool secure = skip_prefix(text, "https://") != NULL || skip_prefix(text, "unixs:") != NULL;
-    out->tls = secure || (tls_always && skip_prefix(text, "http://") == NULL);
+    out->tls = uses_tls(text, tls_always);
     if ((rest = skip_prefix(text, "unix:")) != NULL || (rest = skip_prefix(text, "unixs:")) != NULL) {
         rest += strncmp(rest, "//", 2) == 0 ? 2 : 0;
         out->host = mem_strdup(rest);
@@ -57,6 +74,7 @@ static void parse_endpoints(struct client *c)
     c->endpoints = mem_zalloc(c->endpoint_count * sizeof *c->endpoints);
     for (size_t i = 0; i < c->endpoint_count; i++) {
         parse_endpoint(texts[i], c->options.authority, c->options.tls_always, &c->endpoints[i]);
+        c->endpoints[i].forbidden = !client_may_use(&c->options, texts[i]);
     }
 }
 
@@ -73,6 +91,7 @@ static struct client_link *new_link(struct client *c, size_t place)
 
 void client_link_free(struct client_link *link)
 {
+    free(link->identity_error);
     free(link->trouble);
     free(link);
 }
@@ -214,13 +233,19 @@ void client_outlast_outages(struct client *c)
 
 static struct client_link *ready_link(struct client *c)
 {
+    struct client_link *fallback = NULL;
     for (size_t i = 0; i < c->link_count; i++) {
         struct client_link *link = c->links[c->next_link++ % c->link_count];
-        if (link->phase == LINK_READY && !link->draining) {
+        if (link->phase != LINK_READY || link->draining) {
+            continue;
+        }
+        if (c->endpoint_count == 1 || client_link_preferred(link)) {
             return link;
         }
+        fallback = fallback == NULL ? link : fallback;
     }
-    return NULL;
+    c->next_link += fallback != NULL; /* so that the fallbacks take turns too */
+    return fallback;
 }
 
 static void dial_idle(struct client *c)
@@ -247,9 +272,19 @@ static void limit_wait(struct client_call *call, bool connected)
     }
 }
 
+void client_wait(struct client_call *call)
+{
+    struct client *c = call->client;
+    if (list_empty(&c->waiting)) {
+        c->waiting_since_ms = clock_monotonic_ns() / 1000000;
+    }
+    list_push_back(&c->waiting, &call->node);
+}
+
 void client_begin(struct client_call *call)
 {
     struct client *c = call->client;
+    loop_timer_stop(c->loop, &call->retry);
     if (client_token_awaited(call)) {
         return;
     }
@@ -258,10 +293,7 @@ void client_begin(struct client_call *call)
     if (link != NULL) {
         client_wire_start(link, call);
     } else {
-        if (list_empty(&c->waiting)) {
-            c->waiting_since_ms = clock_monotonic_ns() / 1000000;
-        }
-        list_push_back(&c->waiting, &call->node);
+        client_wait(call);
     }
     dial_idle(c);
 }
@@ -431,6 +463,7 @@ void client_end(struct client_call *call, enum grpc_code code, const char *text)
     }
     call->ended = true;
     loop_timer_stop(call->client->loop, &call->deadline);
+    loop_timer_stop(call->client->loop, &call->retry);
     list_remove(&call->node);
     if (call->handler->on_end != NULL) {
         call->handler->on_end(call, code, text);

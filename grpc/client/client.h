@@ -11,6 +11,9 @@
  * If it passes while waiting for the response:
  *     4   context deadline exceeded
  *
+ * With several endpoints, calls take turns. A call that a learner refuses goes to another endpoint, and an endpoint
+ * that has stopped responding gets no new calls while there is another one.
+ *
  * Thread: event loop only. */
 #ifndef GRPC_CLIENT_CLIENT_H
 #define GRPC_CLIENT_CLIENT_H
@@ -52,16 +55,20 @@ struct client_options {
     size_t metadata_count;
     const struct client_tokens *tokens; /* NULL = none; outlives the client */
     const char *token;                  /* an existing token from another client, or NULL */
-    uint64_t dial_timeout_ms;           /* one attempt to connect; 0 = 20 s */
-    uint64_t connect_wait_ms;           /* a call without a timeout ends with 4 after so long unconnected; 0 = never */
-    uint64_t keepalive_time_ms;         /* PING after so long without a byte, while there are calls; 0 = never */
-    uint64_t keepalive_timeout_ms;      /* for its answer; 0 = 6 s */
-    size_t max_receive_bytes;           /* 0 = 2^31 - 1 */
-    uint32_t window_bytes;              /* receive window of a stream; 0 = 4 MiB */
+    /* If calls carry passwords or tokens: the endpoints that the user named for them (client_may_use). NULL-terminated,
+     * and not copied. NULL = no restriction. */
+    const char *const *credentials_for;
+    uint64_t dial_timeout_ms;      /* one attempt to connect; 0 = 20 s */
+    uint64_t connect_wait_ms;      /* a call without a timeout ends with 4 after so long unconnected; 0 = never */
+    uint64_t keepalive_time_ms;    /* PING after so long without a byte, while there are calls; 0 = never */
+    uint64_t keepalive_timeout_ms; /* for its answer; 0 = 6 s */
+    size_t max_receive_bytes;      /* 0 = 2^31 - 1 */
+    uint32_t window_bytes;         /* receive window of a stream; 0 = 4 MiB */
     /* For https endpoints; tls_always: for those without a scheme too. */
     const struct tls_options *tls;
     struct tls *shared_tls; /* in its place, for several clients of a loop; outlives them */
     bool tls_always;
+    bool anonymous; /* uses no connection on which its own certificate has a common name, even after a reload */
     bool fail_fast; /* a call fails with 14 when no endpoint can be reached, rather than wait */
     /* Called after each failed connection attempt, with the monotonic time since which calls wait. May be NULL. */
     void (*on_waiting)(void *owner, struct client *client, uint64_t since_ms);
@@ -75,6 +82,11 @@ static inline uint64_t client_ping_ms(uint64_t wanted_ms)
     enum { LEAST_MS = 10000 };
     return wanted_ms == 0 || wanted_ms > LEAST_MS ? wanted_ms : LEAST_MS;
 }
+
+/* False if the endpoint would get credentials in plain text that were meant for TLS: it has no TLS, it is not in
+ * credentials_for, and an endpoint there has TLS. A client never connects to such an endpoint. */
+bool client_may_use(const struct client_options *options, const char *endpoint);
+#define CLIENT_PLAIN_TEXT "does not use TLS, and credentials for a TLS endpoint are never sent in plain text"
 
 /* loop NULL: the client makes one of its own, for the blocking functions. */
 struct client *client_new(struct loop *loop, const struct client_options *options);

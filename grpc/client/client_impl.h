@@ -1,6 +1,6 @@
 /* Declarations that are private to the gRPC client: client.c (calls and endpoints), client_link.c (connections),
- * client_diagnose.c (non-gRPC endpoints), client_tokens.c (auth tokens), client_wire.c (HTTP/2 streams) and
- * client_blocking.c. */
+ * client_diagnose.c (non-gRPC endpoints), client_tokens.c (auth tokens), client_retry.c (refused calls),
+ * client_wire.c (HTTP/2 streams) and client_blocking.c. */
 #ifndef GRPC_CLIENT_CLIENT_IMPL_H
 #define GRPC_CLIENT_CLIENT_IMPL_H
 
@@ -17,6 +17,7 @@ struct client_endpoint {
     int port;               /* -1 = Unix socket */
     char *authority, *name; /* name: "host:port", or "unix:…" as it was given */
     bool tls;
+    bool forbidden; /* by client_may_use */
 };
 
 enum client_link_phase {
@@ -46,14 +47,17 @@ struct client_link {
     struct list calls;       /* of client_call.node */
     struct loop_timer timer; /* of the phase: greeting, backoff; keepalive */
     uint64_t last_read_ms, pinged_ms, backoff_ms;
+    uint64_t asked_ms;       /* when the first call since the last read started; 0 = there was none */
+    uint64_t avoid_until_ms; /* it is a learner */
     bool ping_sent, draining;
     bool settled; /* the server's SETTINGS came */
     bool silent;  /* they did not within their time, or a ping got no answer */
     bool asked_tls, said_hello, tls;
     uint8_t first[64]; /* what the server said first */
     size_t first_len;
-    char *trouble; /* why it couldn't be used the last time; NULL since it can */
-    bool lasting;  /* the trouble is of a kind that waiting doesn't end */
+    char *identity_error; /* why the connection is being closed (client_options.anonymous) */
+    char *trouble;        /* why it couldn't be used the last time; NULL since it can */
+    bool lasting;         /* the trouble is of a kind that waiting doesn't end */
 };
 
 struct client_header {
@@ -104,10 +108,11 @@ struct client_call {
     struct buffer backlog;
     bool half_close, deferred, held, was_full, ended, in_callback, headers_told;
     bool has_status;
-    /* With tokens: what was sent, until there is an answer. */
+    /* If the call may be sent again: what was sent, until there is an answer. */
     struct buffer sent;
-    unsigned token_number;
-    bool answered, sent_again;
+    struct loop_timer retry;
+    unsigned token_number, learner_refusals;
+    bool answered, token_renewed;
     bool over; /* the stream has ended, and there is a backlog to be read before the call does */
     uint32_t over_code;
     enum grpc_code code;
@@ -117,6 +122,7 @@ struct client_call {
 
 /* --- client.c ----------------------------------------------------------------------------------------------------- */
 void client_begin(struct client_call *call);
+void client_wait(struct client_call *call); /* until a connection becomes ready */
 void client_end(struct client_call *call, enum grpc_code code, const char *text);
 void client_call_released(struct client_call *call); /* after in_callback: frees it if it ended meanwhile */
 void client_link_ready(struct client_link *link);
@@ -129,15 +135,21 @@ void client_link_failed(struct client_link *link, const char *words, const char 
 void client_link_dial(struct client_link *link);
 void client_link_close(struct client_link *link);
 void client_link_busy(struct client_link *link); /* it has a call */
+/* False for a link that has stopped responding, which this function then probes, and for a learner. */
+bool client_link_preferred(struct client_link *link);
+void client_link_avoid(struct client_link *link); /* it has refused a call as a learner */
 void client_link_on_goaway(struct client_link *link, const nghttp2_goaway *why);
 void client_tls_probed(struct client_link *link, bool tls);
 
 /* --- client_tokens.c ---------------------------------------------------------------------------------------------- */
-const char *client_token_of(struct client_call *call);    /* NULL = none */
-bool client_token_awaited(struct client_call *call);      /* it waits there then, and begins later */
+bool client_wants_token(const struct client_call *call);
+const char *client_token_of(struct client_call *call); /* NULL = none */
+bool client_token_awaited(struct client_call *call);   /* it waits there then, and begins later */
+
+/* --- client_retry.c ----------------------------------------------------------------------------------------------- */
 void client_keep(struct client_call *call, struct bytes); /* a frame that was sent */
 void client_answered(struct client_call *call);
-/* Was that the end for the token's sake, and does the call go on with a new one? */
+/* True if the call does not end with this status, but is sent again. */
 bool client_send_again(struct client_call *call, enum grpc_code code, const char *text);
 
 /* --- client_diagnose.c -------------------------------------------------------------------------------------------- */

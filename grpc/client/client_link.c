@@ -3,13 +3,17 @@
  * cannot be retried. */
 #include "base/check.h"
 #include "base/net/tls/tls.h"
+#include "base/net/tls/tls_identity.h"
 #include "base/os/clock.h"
 #include "grpc/client/client_impl.h"
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #define BACKOFF_FIRST_MS 100
 #define BACKOFF_MOST_MS 10000
+#define UNRESPONSIVE_MS 1000
+#define AVOID_LEARNER_MS 5000  /* it may be promoted at any time */
 #define GREETING_LEAST_MS 2000 /* however short the time for a dial is */
 
 static uint64_t now_ms(const struct client_link *link)
@@ -39,7 +43,7 @@ static void back_off(struct client_link *link)
 static void watch_silence(struct client_link *link)
 {
     const struct client_options *o = &link->client->options;
-    if (o->keepalive_time_ms != 0 && !list_empty(&link->calls)) {
+    if (link->ping_sent || (o->keepalive_time_ms != 0 && !list_empty(&link->calls))) {
         uint64_t due =
             link->ping_sent ? link->pinged_ms + o->keepalive_timeout_ms : link->last_read_ms + o->keepalive_time_ms;
         loop_timer_set(link->client->loop, &link->timer, due);
@@ -48,9 +52,33 @@ static void watch_silence(struct client_link *link)
 
 void client_link_busy(struct client_link *link)
 {
+    if (link->asked_ms == 0) {
+        link->asked_ms = clock_monotonic_ns() / 1000000;
+    }
     if (link->timer.node.slot == 0) {
         watch_silence(link);
     }
+}
+
+/* A slow call and a frozen server look the same, so the server is probed, and any byte from it clears the suspicion.
+ * The probe is an empty SETTINGS frame: servers must acknowledge it like a ping, but do not limit its rate. */
+bool client_link_preferred(struct client_link *link)
+{
+    uint64_t now = now_ms(link);
+    bool unresponsive = link->asked_ms != 0 && now >= link->asked_ms + UNRESPONSIVE_MS;
+    if (unresponsive && !link->ping_sent) {
+        link->ping_sent = true;
+        link->pinged_ms = now;
+        nghttp2_submit_settings(link->session, NGHTTP2_FLAG_NONE, NULL, 0);
+        connection_flush(link->connection);
+        watch_silence(link);
+    }
+    return !unresponsive && now >= link->avoid_until_ms;
+}
+
+void client_link_avoid(struct client_link *link)
+{
+    link->avoid_until_ms = now_ms(link) + AVOID_LEARNER_MS;
 }
 
 /* The server wants no more calls here, and there are none. */
@@ -68,7 +96,8 @@ static void keep_alive(struct client_link *link)
         connection_close(link->connection);
         return;
     }
-    if (!link->ping_sent && !list_empty(&link->calls) && now >= link->last_read_ms + o->keepalive_time_ms) {
+    if (!link->ping_sent && o->keepalive_time_ms != 0 && !list_empty(&link->calls) &&
+        now >= link->last_read_ms + o->keepalive_time_ms) {
         link->ping_sent = true;
         link->pinged_ms = now;
         nghttp2_submit_ping(link->session, NGHTTP2_FLAG_NONE, NULL);
@@ -99,6 +128,15 @@ static bool is_stranger(struct client_link *link, struct bytes in)
     return link->first_len > 3 && link->first[3] != NGHTTP2_SETTINGS;
 }
 
+/* The certificate may have been reloaded for this handshake. */
+static bool lends_identity(struct client_link *link)
+{
+    if (link->client->options.anonymous && link->endpoint->tls) {
+        link->identity_error = tls_identity_check_anonymous(link->client->tls);
+    }
+    return link->identity_error != NULL;
+}
+
 static void greeted(struct client_link *link)
 {
     link->phase = LINK_READY;
@@ -111,6 +149,7 @@ static void on_read(struct connection *connection, struct bytes in)
 {
     struct client_link *link = connection->state;
     link->last_read_ms = now_ms(link);
+    link->asked_ms = 0;
     if (link->ping_sent) {
         link->ping_sent = false;
         watch_silence(link);
@@ -120,7 +159,7 @@ static void on_read(struct connection *connection, struct bytes in)
         return;
     }
     ssize_t n = nghttp2_session_mem_recv(link->session, in.data, in.len);
-    if (n < 0 || is_over(link)) {
+    if (n < 0 || is_over(link) || (link->phase == LINK_GREETING && link->settled && lends_identity(link))) {
         connection_close(connection);
         return;
     }
@@ -178,6 +217,13 @@ static void refused(struct client_link *link, enum net_failure kind, const char 
  * once, for it may also be a proxy whose server is just starting. */
 static void not_greeted(struct client_link *link, const struct connection *connection)
 {
+    if (link->identity_error != NULL) {
+        char *error = link->identity_error;
+        link->identity_error = NULL;
+        refused(link, NET_FAILURE_CERTIFICATE, error);
+        free(error);
+        return;
+    }
     if (link->endpoint->tls && tls_failure(connection) != NULL) {
         refused(link, tls_failure_kind(connection), tls_failure(connection));
         return;
@@ -279,11 +325,21 @@ static void on_dialed(struct dial *dial, int fd, const char *failure)
     set_timer(link, dial_ms > GREETING_LEAST_MS ? dial_ms : GREETING_LEAST_MS);
 }
 
+static void refuse_plain_text(struct client_link *link)
+{
+    char text[512];
+    snprintf(text, sizeof text, "%.160s " CLIENT_PLAIN_TEXT, link->endpoint->name);
+    back_off(link);
+    client_link_failed(link, "transport: ", text, true);
+}
+
 static void on_timer(struct loop_timer *timer)
 {
     struct client_link *link = container_of(timer, struct client_link, timer);
     if (link->phase == LINK_READY) {
         keep_alive(link);
+    } else if (link->phase == LINK_DIALING) {
+        refuse_plain_text(link);
     } else if (link->phase == LINK_GREETING || link->phase == LINK_ASKING) {
         link->silent = link->phase == LINK_GREETING;
         connection_close(link->connection);
@@ -299,6 +355,10 @@ void client_link_dial(struct client_link *link)
 {
     link->phase = LINK_DIALING;
     link->timer.fire = on_timer;
+    if (link->endpoint->forbidden) {
+        set_timer(link, 0); /* failures are reported in a later turn */
+        return;
+    }
     link->dial.on_done = on_dialed;
     link->dial.owner = link;
     dial_start(&link->dial, link->client->loop, link->endpoint->host, link->endpoint->port,

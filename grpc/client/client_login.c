@@ -28,6 +28,9 @@ void login_name(struct arena *arena, const char *user, const char *password, str
 
 void login_apply(const struct login *login, struct client_options *options)
 {
+    options->metadata_count = 0;
+    options->tokens = NULL;
+    options->token = NULL;
     if (login->fixed.name != NULL) {
         options->metadata = &login->fixed;
         options->metadata_count = 1;
@@ -35,6 +38,7 @@ void login_apply(const struct login *login, struct client_options *options)
         options->tokens = &login->tokens;
         options->token = login->token;
     }
+    options->credentials_for = options->metadata_count > 0 || options->tokens != NULL ? login->endpoints : NULL;
 }
 
 /* --- tokens ------------------------------------------------------------------------------------------------------- */

@@ -8,15 +8,16 @@
 #define LOGIN_AUTHENTICATE "/etcdserverpb.Auth/Authenticate"
 
 struct login {
-    const char *user, *password; /* "" = none */
-    const char *token;           /* that all further clients begin with; NULL = not known yet */
+    const char *user, *password;  /* "" = none */
+    const char *token;            /* that all further clients begin with; NULL = not known yet */
+    const char *const *endpoints; /* that the user named; NULL if no others are ever used */
     struct client_tokens tokens;
     struct client_metadata fixed; /* of a token that was given */
 };
 
 /* With an empty password, `user` may have the form "ann:secret". */
 void login_name(struct arena *arena, const char *user, const char *password, struct login *out);
-/* Sets the options of a client. The login must outlive the client. */
+/* Sets the credentials of a client, and removes those of any other login. The login must outlive the client. */
 void login_apply(const struct login *login, struct client_options *options);
 /* A watch is refused with a message, not by the end of its stream. True if its token was the reason; the next call then
  * gets a new one. */

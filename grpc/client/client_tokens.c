@@ -1,8 +1,8 @@
-/* Attaches the auth token to each call, and handles a token that the server no longer accepts. */
+/* Keeps the client's auth token, and holds calls back until there is one. */
 #include "grpc/client/client_impl.h"
 #include <stdlib.h>
 
-static bool wants_token(const struct client_call *call)
+bool client_wants_token(const struct client_call *call)
 {
     const struct client_tokens *tokens = call->client->options.tokens;
     return tokens != NULL && strcmp(call->path, tokens->path) != 0;
@@ -45,7 +45,7 @@ void client_drop_token(struct client *c)
 
 const char *client_token_of(struct client_call *call)
 {
-    const char *token = wants_token(call) ? call->client->token : NULL;
+    const char *token = client_wants_token(call) ? call->client->token : NULL;
     call->token_number = call->client->token_number;
     return token == NULL || *token == '\0' ? NULL : token;
 }
@@ -53,7 +53,7 @@ const char *client_token_of(struct client_call *call)
 bool client_token_awaited(struct client_call *call)
 {
     struct client *c = call->client;
-    if (!wants_token(call) || c->token != NULL) {
+    if (!client_wants_token(call) || c->token != NULL) {
         return false;
     }
     list_push_back(&c->unnamed, &call->node);
@@ -61,51 +61,5 @@ bool client_token_awaited(struct client_call *call)
         c->fetching = true;
         c->options.tokens->fetch(c->options.tokens->owner, c);
     }
-    return true;
-}
-
-void client_keep(struct client_call *call, struct bytes frame)
-{
-    if (wants_token(call) && !call->answered && !call->sent_again) {
-        buffer_append(&call->sent, frame.data, frame.len);
-    }
-}
-
-void client_answered(struct client_call *call)
-{
-    call->answered = true;
-    buffer_free(&call->sent);
-}
-
-/* As if nothing had come or gone yet. */
-static void rewind_call(struct client_call *call)
-{
-    size_t limit = call->reader.limit;
-    list_remove(&call->node);
-    frame_free(&call->reader);
-    call->reader = (struct frame_reader){.limit = limit};
-    call->link = NULL;
-    call->id = 0;
-    call->text = bytes_of(NULL, 0);
-    call->http_status = 0;
-    call->has_status = call->headers_told = call->deferred = false;
-    outgoing_clear(&call->out);
-    outgoing_copy(&call->out, buffer_bytes(&call->sent));
-    buffer_free(&call->sent);
-}
-
-bool client_send_again(struct client_call *call, enum grpc_code code, const char *text)
-{
-    struct client *c = call->client;
-    if (c->freeing || call->answered || call->sent_again || !wants_token(call) ||
-        !c->options.tokens->refused(code, text)) {
-        return false;
-    }
-    if (call->token_number == c->token_number) { /* else another call has seen to it already */
-        client_drop_token(c);
-    }
-    call->sent_again = true;
-    rewind_call(call);
-    client_begin(call);
     return true;
 }

@@ -14,58 +14,50 @@ struct passage {
     struct client_call *far; /* NULL: it is over */
     struct bytes answer;     /* of a unary call */
     bool answered;
+    bool translated; /* its keys are in the namespace */
 };
 
 /* --- from the members --------------------------------------------------------------------------------------------- */
 
-static bool begins(const char *path, const char *with)
+/* Removes the namespace's prefix from a response. False if the response cannot be parsed. */
+static bool translate(const struct passage *p, struct arena *arena, struct bytes *message)
 {
-    return strncmp(path, with, strlen(with)) == 0;
-}
-
-static bool has_keys(const struct forward *forward, const char *path)
-{
-    return forward->prefix.len > 0 && begins(path, "/etcdserverpb.KV/");
-}
-
-static bool tells_keys(const struct forward *forward, const char *path)
-{
-    return has_keys(forward, path) ||
-           (forward->prefix.len > 0 && strcmp(path, "/etcdserverpb.Lease/LeaseTimeToLive") == 0);
-}
-
-/* The message as the proxy's client is to see it. */
-static struct bytes translated(const struct passage *p, struct arena *arena, struct bytes message)
-{
-    const struct call_route *route = p->call->route;
-    if (!tells_keys(p->forward, route->path)) {
-        return message;
-    }
-    ProtobufCMessage *answer = pb_unpack(route->response, message, arena, NULL);
+    ProtobufCMessage *answer = pb_unpack(p->call->route->response, *message, arena, NULL);
     if (answer == NULL) {
-        return message;
+        return false;
     }
     namespace_strip_prefix(p->forward->prefix, answer);
-    return pb_pack(answer, arena);
+    *message = pb_pack(answer, arena);
+    return true;
+}
+
+static void fail_untranslated(struct passage *p)
+{
+    struct call *call = p->call;
+    p->call = NULL;
+    client_cancel(p->far);
+    call_finish(call, GRPC_INTERNAL, "the proxy cannot parse the member's response to remove the --namespace prefix");
 }
 
 static void on_message(struct client_call *far, struct bytes message)
 {
     struct passage *p = client_call_state(far);
-    if (p->call->route->kind == CALL_UNARY) {
-        struct bytes answer = translated(p, &p->call->arena, message);
-        p->answer = answer.data == message.data ? arena_copy(&p->call->arena, message) : answer;
-        p->answered = true;
-        return;
-    }
+    bool unary = p->call->route->kind == CALL_UNARY;
     struct arena arena = {0};
-    const struct call_part part = {.bytes = translated(p, &arena, message)};
-    call_log_response(p->call, &part, 1);
-    call_send(p->call, &part, 1);
-    arena_free(&arena);
-    if (!call_writable(p->call)) {
-        client_hold(far, true);
+    if (p->translated && !translate(p, unary ? &p->call->arena : &arena, &message)) {
+        fail_untranslated(p);
+    } else if (unary) {
+        p->answer = p->translated ? message : arena_copy(&p->call->arena, message);
+        p->answered = true;
+    } else {
+        const struct call_part part = {.bytes = message};
+        call_log_response(p->call, &part, 1);
+        call_send(p->call, &part, 1);
+        if (!call_writable(p->call)) {
+            client_hold(far, true);
+        }
     }
+    arena_free(&arena);
 }
 
 static void on_headers(struct client_call *far)
@@ -115,6 +107,9 @@ static void on_client_message(struct call *call, const ProtobufCMessage *message
 {
     struct passage *p = call->state;
     call_log_request(call, message);
+    if (p->translated) {
+        namespace_add_prefix(&call->message_arena, p->forward->prefix, (ProtobufCMessage *)(uintptr_t)message);
+    }
     client_send_message(p->far, message);
     if (!client_writable(p->far)) {
         call_hold(call);
@@ -161,6 +156,7 @@ static struct passage *begin(struct forward *forward, struct call *call)
 {
     struct passage *p = arena_zalloc(&call->arena, sizeof *p);
     *p = (struct passage){.forward = forward, .call = call};
+    p->translated = forward->prefix.len > 0 && namespace_rule_of(call->route->path) == NAMESPACE_TRANSLATE;
     call->state = p;
     call->handler = &clients_side;
     return p;
@@ -193,11 +189,12 @@ static void pass_on(void *service, struct call *call, const ProtobufCMessage *re
         return;
     }
     call_log_request(call, request);
-    if (has_keys(forward, call->route->path)) {
+    struct passage *p = begin(forward, call);
+    if (p->translated) {
         namespace_add_prefix(&call->arena, forward->prefix, (ProtobufCMessage *)(uintptr_t)request);
     }
     ordering_prepare(&forward->ordering, call, (ProtobufCMessage *)(uintptr_t)request);
-    send_request(begin(forward, call));
+    send_request(p);
 }
 
 /* Clients that look for all members are to come back here. */
@@ -209,6 +206,21 @@ static void list_members(void *service, struct call *call, const ProtobufCMessag
     } else {
         registry_list(forward->registry, call);
     }
+}
+
+/* Unimplemented makes clients fall back on other methods, as they do with a server that lacks this one. */
+static void refuse_stream(void *service, struct call *call)
+{
+    (void)service;
+    call_fail_text(call, GRPC_UNIMPLEMENTED,
+                   "%s is not available through a proxy with --namespace: connect to a member",
+                   strrchr(call->route->path, '/') + 1);
+}
+
+static void refuse_request(void *service, struct call *call, const ProtobufCMessage *request)
+{
+    (void)request;
+    refuse_stream(service, call);
 }
 
 /* --- the methods -------------------------------------------------------------------------------------------------- */
@@ -227,7 +239,10 @@ static void add(void *arg, const struct call_route *route, const struct call_cou
     *own = *route;
     own->unary = route->unary == NULL ? NULL : pass_on;
     own->open = route->open == NULL ? NULL : open_stream;
-    if (strcmp(route->path, "/etcdserverpb.Cluster/MemberList") == 0) {
+    if (all->forward->prefix.len > 0 && namespace_rule_of(route->path) == NAMESPACE_REFUSE) {
+        own->unary = route->unary == NULL ? NULL : refuse_request;
+        own->open = route->open == NULL ? NULL : refuse_stream;
+    } else if (strcmp(route->path, "/etcdserverpb.Cluster/MemberList") == 0) {
         own->unary = list_members;
     } else if (strcmp(route->path, "/etcdserverpb.Watch/Watch") == 0) {
         own->open = open_watches;

@@ -2,6 +2,7 @@
  * (forward.h). It has no cache, because etcd's proxy can serve stale cached responses indefinitely. */
 #include "base/log.h"
 #include "base/net/tls/tls.h"
+#include "base/net/tls/tls_identity.h"
 #include "base/random.h"
 #include "grpc/metrics/metrics_calls.h"
 #include "server/fd_limits.h"
@@ -119,6 +120,24 @@ static bool secure_to_members(const struct cli_call *call)
            *cli_string(call, "cacert") != '\0' || cli_bool(call, "insecure-skip-tls-verify");
 }
 
+/* Refuses a --cert with a common name, as etcd does. OpenShift passes such a certificate to a proxy that only relays
+ * metrics, so with --metrics-addr the proxy starts. Its gRPC client then refuses every connection to a member. */
+static int check_identity(const struct cli_call *call)
+{
+    const struct tls_options options = options_to_members(call);
+    struct tls *tls = NULL;
+    int status = *options.cert_file == '\0' ? 0 : open_tls(&options, &tls);
+    char *error = tls == NULL ? NULL : tls_identity_check_anonymous(tls);
+    if (error != NULL && *cli_string(call, "metrics-addr") != '\0') {
+        log_warn("the proxy will relay metrics but forward no gRPC calls", log_str("error", error));
+    } else if (error != NULL) {
+        status = cli_fail(CLI_ERROR, "%s", error);
+    }
+    free(error);
+    tls_free(tls);
+    return status;
+}
+
 /* A pair of its own: no certificate is given, and --auto-tls is. */
 static int make_pair(struct cli_call *call, const char **cert, const char **key)
 {
@@ -189,6 +208,8 @@ static int find_members(struct grpc_proxy *proxy)
     members_open(&proxy->members, &proxy->loop,
                  &(struct client_options){
                      .endpoints = found.urls,
+                     .credentials_for = found.urls,
+                     .anonymous = true,
                      .user_agent = "kedge-grpc-proxy",
                      .dial_timeout_ms = 5000,
                      .keepalive_time_ms = client_ping_ms(milliseconds(call, "dial-keepalive-time")),
@@ -276,6 +297,7 @@ int proxy_run_grpc(struct cli_call *call)
     signal(SIGPIPE, SIG_IGN);
     log_configure(cli_bool(call, "debug") ? LOG_DEBUG : LOG_INFO, LOG_JSON);
     int status = check_flags(call);
+    status = status != 0 ? status : check_identity(call);
     if (status != 0) {
         return status;
     }

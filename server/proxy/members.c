@@ -22,8 +22,9 @@ static bool same(const char *const *a, const char *const *b)
     return *a == NULL && *b == NULL;
 }
 
-/* Those who vote, and have told their names. */
-static const char **urls_of(const Etcdserverpb__MemberListResponse *answer, struct arena *arena)
+/* The URLs of the started voting members to which the clients' credentials may be forwarded. */
+static const char **urls_of(const struct members *members, const Etcdserverpb__MemberListResponse *answer,
+                            struct arena *arena)
 {
     size_t most = 1, count = 0;
     for (size_t i = 0; i < answer->n_members; i++) {
@@ -34,7 +35,9 @@ static const char **urls_of(const Etcdserverpb__MemberListResponse *answer, stru
         const Etcdserverpb__Member *member = answer->members[i];
         bool serves = *member->name != '\0' && !member->islearner;
         for (size_t j = 0; serves && j < member->n_clienturls; j++) {
-            urls[count++] = arena_printf(arena, "%s", member->clienturls[j]);
+            if (client_may_use(&members->options, member->clienturls[j])) {
+                urls[count++] = arena_printf(arena, "%s", member->clienturls[j]);
+            }
         }
     }
     return urls;
@@ -47,7 +50,7 @@ static void on_message(struct client_call *call, struct bytes message)
     struct arena answered = {0}, urls = {0};
     const Etcdserverpb__MemberListResponse *answer = (const Etcdserverpb__MemberListResponse *)pb_unpack(
         &etcdserverpb__member_list_response__descriptor, message, &answered, NULL);
-    const char **told = answer == NULL ? NULL : urls_of(answer, &urls);
+    const char **told = answer == NULL ? NULL : urls_of(members, answer, &urls);
     if (told != NULL && *told != NULL && !same(told, members->options.endpoints)) {
         log_info("cluster membership changed; updating the endpoints", log_strs("endpoints", told));
         members->options.endpoints = told;

@@ -1,5 +1,5 @@
-/* Adds and removes the --namespace prefix. Messages are walked with their protobuf descriptors, and every field
- * named "key" is treated as a key. */
+/* Adds and removes the --namespace prefix. Messages are walked with their protobuf descriptors, and every bytes
+ * field named "key" or "name" (of a lock or an election) is treated as a key. */
 #include "server/proxy/namespace.h"
 #include "base/pb/pb.h"
 #include "kv/rpc.pb-c.h"
@@ -56,12 +56,23 @@ static ProtobufCBinaryData joined(const struct entry *e, ProtobufCBinaryData key
     return (ProtobufCBinaryData){.data = data, .len = e->prefix.len + key.len};
 }
 
+/* The KV service rejects an empty key, and the client should see that error. Elsewhere an empty key may be valid. */
+static bool needs_key(const ProtobufCMessage *message)
+{
+    const ProtobufCMessageDescriptor *type = message->descriptor;
+    return type == &etcdserverpb__range_request__descriptor || type == &etcdserverpb__put_request__descriptor ||
+           type == &etcdserverpb__delete_range_request__descriptor || type == &etcdserverpb__compare__descriptor;
+}
+
 static void enter(void *arg, ProtobufCMessage *message)
 {
     const struct entry *e = arg;
     ProtobufCBinaryData *key = binary_field(message, "key"), *end = binary_field(message, "range_end");
-    /* No key: the server says so; to a watch it means the first one. */
-    if (key == NULL || (key->len == 0 && message->descriptor != &etcdserverpb__watch_create_request__descriptor)) {
+    ProtobufCBinaryData *name = binary_field(message, "name");
+    if (name != NULL) {
+        *name = joined(e, *name);
+    }
+    if (key == NULL || (key->len == 0 && needs_key(message))) {
         return;
     }
     *key = joined(e, *key);
@@ -94,9 +105,12 @@ static bool cut(struct bytes prefix, ProtobufCBinaryData *key)
 static void leave(void *arg, ProtobufCMessage *message)
 {
     const struct bytes *prefix = arg;
-    ProtobufCBinaryData *key = binary_field(message, "key");
+    ProtobufCBinaryData *key = binary_field(message, "key"), *name = binary_field(message, "name");
     if (key != NULL) {
         cut(*prefix, key);
+    }
+    if (name != NULL) {
+        cut(*prefix, name);
     }
     if (message->descriptor == &etcdserverpb__lease_time_to_live_response__descriptor) {
         Etcdserverpb__LeaseTimeToLiveResponse *lease = (Etcdserverpb__LeaseTimeToLiveResponse *)message;

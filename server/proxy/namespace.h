@@ -5,11 +5,19 @@
 #include "base/arena.h"
 #include <protobuf-c/protobuf-c.h>
 
-/* A request to KV or Watch: each key and the end of each range get the prefix. "\0", the end of all keys, becomes the end of the
- * prefix. */
+enum namespace_rule {
+    NAMESPACE_REFUSE,
+    NAMESPACE_NO_KEYS,  /* forwarded unchanged: neither the request nor the response has keys */
+    NAMESPACE_TRANSLATE /* with the two functions below */
+};
+
+/* The rule for a gRPC method, such as "/etcdserverpb.KV/Range". An unknown method is refused. */
+enum namespace_rule namespace_rule_of(const char *path);
+
+/* Adds the prefix to each key, range end, lock name and election name. "\0", the end of all keys, becomes the end of
+ * the prefix. */
 void namespace_add_prefix(struct arena *arena, struct bytes prefix, ProtobufCMessage *request);
-/* Removes the prefix from the keys in a KV, Watch or LeaseTimeToLive response. A lease's keys outside the namespace
- * are omitted. */
+/* Removes the prefix from the keys and names in a response. A lease's keys outside the namespace are omitted. */
 void namespace_strip_prefix(struct bytes prefix, ProtobufCMessage *answer);
 
 #endif

@@ -1,6 +1,7 @@
 /* The gRPC proxy's HTTP handlers for health and metrics. */
 #include "server/proxy/proxy_endpoints.h"
 #include "base/net/http/http1_client.h"
+#include "base/text/escape.h"
 #include "grpc/http/health_endpoint.h"
 #include "kv/rpc.pb-c.h"
 #include <stdlib.h>
@@ -8,6 +9,7 @@
 #define METRICS_MS 10000
 #define METRICS_BYTES ((size_t)64 << 20)
 #define HEALTH_MS 1000
+#define REASON_BYTES 1024
 
 /* --- a member's metrics ------------------------------------------------------------------------------------------- */
 
@@ -36,6 +38,22 @@ static void on_data(struct http1_client *client, struct bytes data)
     }
 }
 
+/* The member cannot know who reads the page through the proxy, so the samples that name key prefixes are removed. */
+static void remove_key_names(struct buffer *page)
+{
+    static const char label[] = "prefix=\"";
+    size_t kept = 0;
+    for (size_t at = 0, len; at < page->len; at += len) {
+        const uint8_t *line = page->data + at, *end = memchr(line, '\n', page->len - at);
+        len = end == NULL ? page->len - at : (size_t)(end - line) + 1;
+        if (memmem(line, len, label, sizeof label - 1) == NULL) {
+            memmove(page->data + kept, line, len);
+            kept += len;
+        }
+    }
+    page->len = kept;
+}
+
 /* What the member has refused is no page of metrics, and is told as the member told it. */
 static void pass_on(struct http1_client *client, struct http1_request *request, struct bytes body)
 {
@@ -52,6 +70,7 @@ static void on_done(struct http1_client *client, const char *failure)
     if (r->request != NULL && (failure != NULL || r->too_long)) {
         http1_error(r->request, 500, "Internal server error");
     } else if (r->request != NULL) {
+        remove_key_names(&r->body);
         pass_on(client, r->request, buffer_bytes(&r->body));
     }
     loop_later(client->loop, &r->freeing, free_relayed);
@@ -84,6 +103,12 @@ struct question {
     struct http1_request *request; /* NULL: who asked has gone */
 };
 
+/* The proxy has no credentials. A member that has a leader and rejects the read for that reason is healthy. */
+static bool is_healthy(enum grpc_code code, const char *text)
+{
+    return code == GRPC_OK || code == GRPC_PERMISSION_DENIED || strcmp(text, error_text(ERR_USER_EMPTY)) == 0;
+}
+
 static void on_answer(struct client_call *call, enum grpc_code code, const char *text)
 {
     struct question *question = client_call_state(call);
@@ -92,15 +117,16 @@ static void on_answer(struct client_call *call, enum grpc_code code, const char 
     if (request == NULL) {
         return;
     }
-    if (code == GRPC_OK || code == GRPC_PERMISSION_DENIED) {
+    if (is_healthy(code, text)) {
         http1_respond_text(request, 200, "text/plain; charset=utf-8", "{\"health\":\"true\",\"reason\":\"\"}");
         return;
     }
-    char *why = arena_printf(&request->arena, "%s", text);
-    for (char *quote; (quote = strpbrk(why, "\"\\\n")) != NULL;) {
-        *quote = '\'';
-    }
-    http1_error(request, 503, arena_printf(&request->arena, "{\"health\":\"false\",\"reason\":\"GET ERROR:%s\"}", why));
+    struct buffer reason = {0};
+    escape_json(&reason, bytes_str(arena_printf(&request->arena, "GET ERROR:%s", text)), REASON_BYTES);
+    http1_error(request, 503,
+                arena_printf(&request->arena, "{\"health\":\"false\",\"reason\":%.*s}", (int)reason.len,
+                             (const char *)reason.data));
+    buffer_free(&reason);
 }
 
 static void on_health_abort(struct http1_request *request)
@@ -112,7 +138,9 @@ static void ask_health(struct proxy_pages *pages, struct http1_request *request)
 {
     static const struct client_handler handler = {.on_end = on_answer};
     struct question *question = mem_zalloc(sizeof *question);
-    struct client_call_options options = {.timeout_ms = HEALTH_MS, .state = question};
+    const struct client_metadata needs_leader = {"hasleader", bytes_str("true")};
+    struct client_call_options options = {
+        .timeout_ms = HEALTH_MS, .metadata = &needs_leader, .metadata_count = 1, .state = question};
     Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
     uint8_t key = 'a';
     question->request = request;

@@ -24,11 +24,11 @@ class Authority:
     def _run(self, *arguments, **how):
         subprocess.run(["openssl", *arguments], check=True, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, **how)
 
-    def sign(self, name, hosts="DNS:localhost,IP:127.0.0.1", days=1, use="serverAuth,clientAuth"):
+    def sign(self, name, hosts="DNS:localhost,IP:127.0.0.1", days=1, use="serverAuth,clientAuth", subject=None):
         """NAME.crt and NAME.key, each put in the old one's place in one step. hosts None: for none. days below 0: expired."""
         request, part = self.path(f"{name}.csr"), self.path(f"{name}.part")
         self.serial += 1
-        self._run("req", "-new", "-newkey", *self.key, "-nodes", "-subj", f"/CN={name}",
+        self._run("req", "-new", "-newkey", *self.key, "-nodes", "-subj", subject or f"/CN={name}",
                   "-keyout", part + ".key", "-out", request)
         extensions = self.path(f"{name}.ext")
         with open(extensions, "w") as file:

@@ -2,6 +2,7 @@
  * each member. It needs no quorum. It also works with etcd, which reports fewer details. */
 #include "cmd/kedgectl/status/status.h"
 #include "base/os/clock.h"
+#include "base/text/escape.h"
 #include "base/text/gojson.h"
 #include "cmd/common/endpoints.h"
 #include "cmd/kedgectl/verbs.h"
@@ -13,6 +14,13 @@
 #define SLOW_MS 300
 
 /* --- what is known ------------------------------------------------------------------------------------------------ */
+
+/* The URL at which a member is asked, or "" if it has none yet. */
+static char *url_of(struct session *s, const Etcdserverpb__Member *member)
+{
+    const char **urls = arena_alloc(&s->call->arena, (member->n_clienturls + 1) * sizeof *urls);
+    return arena_printf(&s->call->arena, "%s", endpoints_of_member(s, member, urls) == 0 ? "" : urls[0]);
+}
 
 static const char *list_members(struct session *s, Kedgepb__Overview *overview)
 {
@@ -34,7 +42,7 @@ static const char *list_members(struct session *s, Kedgepb__Overview *overview)
         m->id = member->id;
         m->name = member->name;
         m->learner = member->islearner;
-        m->url = member->n_clienturls == 0 ? m->url : member->clienturls[0];
+        m->url = url_of(s, member);
     }
     overview_sort_members(overview);
     return NULL;
@@ -85,7 +93,6 @@ static void ask_other_server(const struct session *s, struct client *client, str
     answer->response = &said->base;
 }
 
-/* Each member at its first client URL. */
 static void ask_members(struct session *s, struct arena *into, const Kedgepb__Overview *overview)
 {
     Kedgepb__VitalsRequest request = KEDGEPB__VITALS_REQUEST__INIT;
@@ -167,6 +174,20 @@ static int print(struct printer *p, const Kedgepb__Overview *overview)
     return overview->healthy ? CLI_OK : CLI_ERROR;
 }
 
+/* Otherwise such a member would only appear to be down. */
+static void report_plain_text(const struct session *s, const Kedgepb__Overview *overview)
+{
+    const struct client_options options = session_options(s, s->endpoints);
+    char shown[ESCAPE_NAME];
+    for (size_t i = 0; i < overview->n_members; i++) {
+        const char *url = overview->members[i]->url;
+        if (*url != '\0' && !client_may_use(&options, url)) {
+            fprintf(stderr, "Not asked: %s " CLIENT_PLAIN_TEXT "\n",
+                    escape_text_into(shown, sizeof shown, bytes_str(url)));
+        }
+    }
+}
+
 int verb_status(struct cli_call *call)
 {
     struct session s;
@@ -179,6 +200,7 @@ int verb_status(struct cli_call *call)
         return status;
     }
     const char *error = status_collect(&s, &call->arena, &overview);
+    report_plain_text(&s, &overview);
     const char *silent = client_connected(s.client) == NULL ? "no member is reachable at --endpoints: " : "";
     status = error == NULL ? print(&s.printer, &overview) : cli_fail(CLI_ERROR, "%s%s", silent, error);
     return session_end(&s, status);

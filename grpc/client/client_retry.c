@@ -1,0 +1,93 @@
+/* Sends a call again after the server refused it without executing it: because of its token, or because the server is
+ * a learner. No other call is repeated here, so a write is never applied twice. */
+#include "grpc/client/client_impl.h"
+
+#define LEARNER_RETRY_MS 25
+#define LEARNER_RETRIES 100 /* as in etcd's client */
+
+static bool may_try_another_endpoint(const struct client_call *call)
+{
+    return call->client->endpoint_count > 1 && call->learner_refusals < LEARNER_RETRIES;
+}
+
+static bool may_renew_token(const struct client_call *call)
+{
+    return client_wants_token(call) && !call->token_renewed;
+}
+
+void client_keep(struct client_call *call, struct bytes frame)
+{
+    if (!call->answered && (may_renew_token(call) || may_try_another_endpoint(call))) {
+        buffer_append(&call->sent, frame.data, frame.len);
+    }
+}
+
+void client_answered(struct client_call *call)
+{
+    call->answered = true;
+    buffer_free(&call->sent);
+}
+
+/* Resets the call to its state before it was sent. */
+static void rewind_call(struct client_call *call)
+{
+    size_t limit = call->reader.limit;
+    list_remove(&call->node);
+    frame_free(&call->reader);
+    call->reader = (struct frame_reader){.limit = limit};
+    call->link = NULL;
+    call->id = 0;
+    call->text = bytes_of(NULL, 0);
+    call->http_status = 0;
+    call->has_status = call->headers_told = call->deferred = false;
+    outgoing_clear(&call->out);
+    outgoing_copy(&call->out, buffer_bytes(&call->sent));
+}
+
+static void on_retry(struct loop_timer *timer)
+{
+    struct client_call *call = container_of(timer, struct client_call, retry);
+    list_remove(&call->node);
+    client_begin(call);
+}
+
+/* The pause gives the other endpoints time to connect. */
+static void retry_elsewhere(struct client_call *call)
+{
+    struct loop *loop = call->client->loop;
+    client_link_avoid(call->link);
+    call->learner_refusals++;
+    rewind_call(call);
+    client_wait(call);
+    call->retry.fire = on_retry;
+    loop_timer_set(loop, &call->retry, loop_now_ms(loop) + LEARNER_RETRY_MS);
+}
+
+static void retry_with_new_token(struct client_call *call)
+{
+    if (call->token_number == call->client->token_number) { /* otherwise another call has already renewed it */
+        client_drop_token(call->client);
+    }
+    call->token_renewed = true;
+    rewind_call(call);
+    client_begin(call);
+}
+
+/* The status code of a learner's refusal depends on etcd's version, so only the text identifies it. */
+bool client_send_again(struct client_call *call, enum grpc_code code, const char *text)
+{
+    const struct client *c = call->client;
+    if (c->freeing || call->answered || code == GRPC_OK) {
+        return false;
+    }
+    if (may_try_another_endpoint(call) && call->link != NULL &&
+        strcmp(text, error_text(ERR_NOT_SUPPORTED_FOR_LEARNER)) == 0) {
+        retry_elsewhere(call);
+        return true;
+    }
+    if (may_renew_token(call) && c->options.tokens->refused(code, text)) {
+        retry_with_new_token(call);
+        return true;
+    }
+    return false;
+}
