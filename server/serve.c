@@ -268,29 +268,25 @@ static __attribute__((noreturn)) void refuse_port(const struct url *url, int err
     log_fatal("listener failed", log_str("address", url->text), log_str("error", reason));
 }
 
-/* What the peer port has beside etcd's pages. */
-static bool peer_page(void *owner, struct http1_request *request)
+static struct pages pages_of(struct serving *serving, enum access_port port)
 {
-    struct serving *serving = owner;
-    return backup_handle_peer_request(&serving->backup, request) || status_peer_endpoint(&serving->status, request) ||
-           peer_handle(serving->peers.transport, request);
+    return (struct pages){.core = serving->member.core,
+                          .services = &serving->services,
+                          .port = port,
+                          .metrics = &serving->metrics,
+                          .status = &serving->status,
+                          .backup = {backup_handle_peer_request, &serving->backup},
+                          .raft = {peer_handle, serving->peers.transport},
+                          .raft_take = {peer_take, serving->peers.transport}};
 }
 
-static void open_http_port(struct serving *serving, const struct url *url, enum pages_port kind)
+static void open_http_port(struct serving *serving, const struct url *url, enum access_port kind)
 {
     struct http_port *port = &serving->ports[serving->port_count++];
     char reason[256];
-    port->pages = (struct pages){.core = serving->member.core, .port = kind, .metrics = &serving->metrics};
-    port->options = (struct http1_options){.handle = endpoints_handle, .owner = &port->pages};
-    if (kind == PAGES_METRICS) {
-        port->pages.status = &serving->status;
-    }
-    if (kind == PAGES_PEER) {
-        port->pages.more = peer_page;
-        port->pages.more_owner = serving;
-        port->options.take = peer_take;
-        port->options.take_owner = serving->peers.transport;
-    }
+    port->pages = pages_of(serving, kind);
+    port->options = (struct http1_options){
+        .handle = endpoints_handle, .owner = &port->pages, .take = endpoints_take, .take_owner = &port->pages};
     int error = listener_open(&port->listener, &serving->loop, url->host, url_port(url), reason, sizeof reason);
     if (error != 0) {
         refuse_port(url, error, reason);
@@ -298,11 +294,11 @@ static void open_http_port(struct serving *serving, const struct url *url, enum 
     port->listener.limit =
         fd_limits_for_http(serving->config->listen_peer_urls.count + serving->config->listen_metrics_urls.count);
     if (url->scheme == URL_HTTPS) {
-        port->listener.tls = kind == PAGES_PEER ? serving->certificates.members : serving->certificates.metrics;
+        port->listener.tls = kind == PORT_PEER ? serving->certificates.members : serving->certificates.metrics;
     }
     port->listener.on_accept = accept_http;
     port->listener.owner = port;
-    log_info(kind == PAGES_PEER ? "serving peer traffic" : "serving metrics", log_str("address", url->text));
+    log_info(kind == PORT_PEER ? "serving peer traffic" : "serving metrics", log_str("address", url->text));
 }
 
 static void open_http_ports(struct serving *serving)
@@ -311,10 +307,10 @@ static void open_http_ports(struct serving *serving)
     size_t count = config->listen_peer_urls.count + config->listen_metrics_urls.count;
     serving->ports = mem_zalloc((count + 1) * sizeof *serving->ports);
     for (size_t i = 0; i < config->listen_peer_urls.count; i++) {
-        open_http_port(serving, &config->listen_peer_urls.items[i], PAGES_PEER);
+        open_http_port(serving, &config->listen_peer_urls.items[i], PORT_PEER);
     }
     for (size_t i = 0; i < config->listen_metrics_urls.count; i++) {
-        open_http_port(serving, &config->listen_metrics_urls.items[i], PAGES_METRICS);
+        open_http_port(serving, &config->listen_metrics_urls.items[i], PORT_METRICS);
     }
 }
 
@@ -415,17 +411,29 @@ static void watch_over(struct serving *serving)
     status_page_start(&serving->status);
 }
 
+static struct pages client_pages(struct serving *serving)
+{
+    const struct config *config = serving->config;
+    struct pages pages = pages_of(serving, PORT_CLIENT);
+    pages.has_api = config->enable_grpc_gateway || config->listen_client_http_urls.count == 0;
+    pages.cors = config->cors.items;
+    pages.cors_count = config->cors.count;
+    pages.hosts = config->host_whitelist.items;
+    pages.host_count = config->host_whitelist.count;
+    pages.gateway = (struct pages_delegate){config->enable_grpc_gateway ? gateway_handle : NULL, &serving->gateway};
+    return pages;
+}
+
+static bool requires_client_certificates(const struct serving *serving)
+{
+    const struct config_tls *tls = &serving->config->client_tls;
+    return serving->certificates.clients != NULL && (tls->cert_auth || *tls->trusted_ca_file != '\0');
+}
+
 static void open_client_ports(struct serving *serving)
 {
     struct config *config = serving->config;
-    serving->client_pages = (struct pages){.core = serving->member.core,
-                                           .port = PAGES_CLIENT,
-                                           .metrics = &serving->metrics,
-                                           .status = &serving->status,
-                                           .cors = config->cors.items,
-                                           .cors_count = config->cors.count,
-                                           .hosts = config->host_whitelist.items,
-                                           .host_count = config->host_whitelist.count};
+    serving->client_pages = client_pages(serving);
     struct server_options settings = server_settings(serving);
     serving->server = server_new(&serving->loop, &settings);
     serving->gateway = (struct gateway){.server = serving->server,
@@ -435,10 +443,6 @@ static void open_client_ports(struct serving *serving)
                                         .observe = services_observe,
                                         .by_certificate = access_by_certificate,
                                         .owner = &serving->services};
-    if (config->enable_grpc_gateway) {
-        serving->client_pages.more = gateway_handle;
-        serving->client_pages.more_owner = &serving->gateway;
-    }
     serving->services = (struct services){.core = serving->member.core,
                                           .loop = &serving->loop,
                                           .max_txn_ops = (uint32_t)config->max_txn_ops,
@@ -446,6 +450,7 @@ static void open_client_ports(struct serving *serving)
                                           .election_ms = (uint32_t)config->election_timeout_ms,
                                           .bcrypt_cost = (unsigned)config->bcrypt_cost,
                                           .client_cert_auth_users = config->client_tls.cert_auth,
+                                          .client_certs_required = requires_client_certificates(serving),
                                           .slow = {.apply = {.limit_ns = (uint64_t)config->warning_apply_duration_ns},
                                                    .unary = {.limit_ns = (uint64_t)config->warning_unary_duration_ns}}};
     begin_tracing(serving);

@@ -80,14 +80,14 @@ static struct backup_report report_of(const struct backup_agent *agent)
     return report;
 }
 
-/* True if the order comes from the leader of this member's term, and after all earlier orders. */
+/* True if the order comes from the leader of this member's term, and after all earlier orders. An order from a later term
+ * is refused until Raft confirms that term: if it were remembered, one wrong order would block all real ones. */
 static bool is_valid(struct backup_agent *agent, const struct backup_order *order, uint64_t from)
 {
     struct raft_status status = core_raft_status(agent->config.core);
     bool newer =
         order->term > agent->seen_term || (order->term == agent->seen_term && order->number > agent->seen_number);
-    if (!newer || order->term < status.term ||
-        (order->term == status.term && status.leader != RAFT_NONE && status.leader != from)) {
+    if (!newer || order->term != status.term || (status.leader != RAFT_NONE && status.leader != from)) {
         return false;
     }
     agent->seen_term = order->term;

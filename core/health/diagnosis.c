@@ -2,6 +2,7 @@
  * trigger none of them, so each threshold is well beyond normal values. */
 #include "core/health/diagnosis.h"
 
+#include "base/text/escape.h"
 #include "kv/rpc.pb-c.h"
 #include <inttypes.h>
 #include <stdlib.h>
@@ -30,9 +31,14 @@ struct look {
 
 typedef bool holds(const struct look *look, const struct diagnosis_member *m);
 
-static const char *name_of(const struct diagnosis_member *m)
+static const char *printable(const struct look *look, struct bytes text)
 {
-    return *m->name == '\0' ? "a member that never started" : m->name;
+    return escape_text_into(arena_alloc(look->arena, ESCAPE_NAME), ESCAPE_NAME, text);
+}
+
+static const char *name_of(const struct look *look, const struct diagnosis_member *m)
+{
+    return *m->name == '\0' ? "a member that never started" : printable(look, bytes_str(m->name));
 }
 
 /* "a", "a and b", "a, b and c": those for which it holds; *count: how many. */
@@ -43,7 +49,7 @@ static const char *those(const struct look *look, holds *is, size_t *count)
     for (size_t i = 0; i < look->count; i++) {
         if (is(look, &look->members[i])) {
             list = last == NULL ? "" : *list == '\0' ? last : arena_printf(look->arena, "%s, %s", list, last);
-            last = name_of(&look->members[i]);
+            last = name_of(look, &look->members[i]);
             ++*count;
         }
     }
@@ -176,8 +182,8 @@ static const char *unreached(const struct look *look, const struct diagnosis_mem
         const Kedgepb__Link *link = from->said->links[i];
         for (size_t j = 0; j < look->count; j++) {
             if (!link->reached && look->members[j].id == link->to && look->members[j].said != NULL) {
-                list = ++*count == 1 ? name_of(&look->members[j])
-                                     : arena_printf(look->arena, "%s and %s", list, name_of(&look->members[j]));
+                list = ++*count == 1 ? name_of(look, &look->members[j])
+                                     : arena_printf(look->arena, "%s and %s", list, name_of(look, &look->members[j]));
             }
         }
     }
@@ -232,10 +238,10 @@ static bool no_leader(const struct look *look)
     }
     const struct diagnosis_member *alone = loneliest(look, &most);
     if (alone != NULL) {
-        return say(
-            look,
-            sentence(look, "No leader%s: %s cannot reach %s.", since, name_of(alone), unreached(look, alone, &count)),
-            "check the network between their peer URLs: kedgectl member list");
+        return say(look,
+                   sentence(look, "No leader%s: %s cannot reach %s.", since, name_of(look, alone),
+                            unreached(look, alone, &count)),
+                   "check the network between their peer URLs: kedgectl member list");
     }
     const char *slow = those(look, slow_disk_of_voter, &count);
     if (count > 0 && look->answered - count < look->needed) {
@@ -267,7 +273,7 @@ static bool corrupt(const struct look *look)
     return m != NULL &&
            say(look,
                sentence(look, "Writes are rejected: %s's data differs from the other members' (CORRUPT alarm).",
-                        name_of(m)),
+                        name_of(look, m)),
                "kedgectl endpoint hashkv --cluster");
 }
 
@@ -286,8 +292,8 @@ static bool no_space(const struct look *look)
     bool quota = first(look, at_quota) != NULL;
     return say(look,
                quota ? sentence(look, "Writes are rejected: the database of %s has reached its quota.",
-                                name_of(first(look, at_quota)))
-                     : sentence(look, "Writes are rejected: the NOSPACE alarm is active for %s.", name_of(m)),
+                                name_of(look, first(look, at_quota)))
+                     : sentence(look, "Writes are rejected: the NOSPACE alarm is active for %s.", name_of(look, m)),
                quota ? "kedgectl top shows what uses the space; see \"No space\" in docs/guides/troubleshooting.md"
                      : "run kedgectl alarm disarm once there is free space again");
 }
@@ -300,7 +306,7 @@ static const char *normally(const struct look *look, const Kedgepb__Pace *pace)
 /* "the disk of b takes 410 ms to sync (normally 2 ms)" */
 static const char *disk_needs(const struct look *look, const struct diagnosis_member *m)
 {
-    return sentence(look, "the disk of %s takes %.0f ms to sync%s", name_of(m), sync_ms(m),
+    return sentence(look, "the disk of %s takes %.0f ms to sync%s", name_of(look, m), sync_ms(m),
                     normally(look, m->said->syncs));
 }
 
@@ -327,21 +333,27 @@ static double write_ms(const struct look *look)
     return worst;
 }
 
+/* All members apply the same writes, so a report with the prefix is better than one in which it is hidden. */
+static bool tells_more(const Kedgepb__Flood *a, const Kedgepb__Flood *b)
+{
+    return (a->group.len > 0) != (b->group.len > 0) ? a->group.len > 0 : a->writes_per_s > b->writes_per_s;
+}
+
 static const Kedgepb__Flood *busiest(const struct look *look)
 {
     const Kedgepb__Flood *busiest = NULL;
     for (size_t i = 0; i < look->count; i++) {
         const Kedgepb__Flood *flood = look->members[i].said == NULL ? NULL : look->members[i].said->flood;
-        if (flood != NULL && flood->group.len > 0 && (busiest == NULL || flood->writes_per_s > busiest->writes_per_s)) {
+        if (flood != NULL && flood->writes_per_s > 0 && (busiest == NULL || tells_more(flood, busiest))) {
             busiest = flood;
         }
     }
     return busiest;
 }
 
-static const char *group_of(const struct look *look, const Kedgepb__Flood *flood)
+static const char *group_of(const struct look *look, const Kedgepb__Flood *flood, const char *if_hidden)
 {
-    return sentence(look, "%.*s", (int)flood->group.len, (const char *)flood->group.data);
+    return flood->group.len == 0 ? if_hidden : printable(look, bytes_of(flood->group.data, flood->group.len));
 }
 
 /* The leader has just gone, or another one has come: that is what held writes up lately. */
@@ -378,7 +390,7 @@ static bool slow_writes(const struct look *look)
     if (flooded) {
         return say(look,
                    sentence(look, "Writes take %.0f ms: %.0f writes per second go to %s.", ms, flood->writes_per_s,
-                            group_of(look, flood)),
+                            group_of(look, flood, "one key prefix")),
                    "kedgectl top shows which clients are writing; kedgectl quota set blocks new keys");
     }
     if (leader_changes(look)) {
@@ -408,8 +420,8 @@ static bool torn(const struct look *look)
     }
     const char *whom = unreached(look, m, &count);
     return say(look,
-               count == 0 ? sentence(look, "%s has no leader, but the other members have one.", name_of(m))
-                          : sentence(look, "%s cannot reach %s.", name_of(m), whom),
+               count == 0 ? sentence(look, "%s has no leader, but the other members have one.", name_of(look, m))
+                          : sentence(look, "%s cannot reach %s.", name_of(look, m), whom),
                "check the network between their peer URLs: kedgectl member list");
 }
 
@@ -451,13 +463,13 @@ static bool filling(const struct look *look)
                        sentence(look,
                                 "%s fills the store at %.0f new keys per second: the quota will be reached in %" PRIu64
                                 " minutes.",
-                                group_of(look, flood), f->new_keys_per_s, f->full_in_s / 60 + 1),
+                                group_of(look, flood, "One key prefix"), f->new_keys_per_s, f->full_in_s / 60 + 1),
                        "kedgectl top shows details; kedgectl quota set blocks new keys under that prefix");
         }
     }
     return m != NULL &&
            say(look,
-               sentence(look, "The database of %s is close to its quota: %.0f%% used.", name_of(m),
+               sentence(look, "The database of %s is close to its quota: %.0f%% used.", name_of(look, m),
                         100 * (double)m->said->size / (double)m->said->quota),
                "kedgectl top shows what uses the space; see \"No space\" in docs/guides/troubleshooting.md");
 }
@@ -482,7 +494,7 @@ static bool clocks(const struct look *look)
     }
     int64_t off_ms = clock_off_ms(look, m);
     return say(look,
-               sentence(look, "The clock of %s is %" PRId64 " s %s the other members' clocks.", name_of(m),
+               sentence(look, "The clock of %s is %" PRId64 " s %s the other members' clocks.", name_of(look, m),
                         (off_ms < 0 ? -off_ms : off_ms) / 1000, off_ms > 0 ? "ahead of" : "behind"),
                "run timedatectl on that host to check that NTP synchronizes its clock");
 }
@@ -495,8 +507,8 @@ static bool versions(const struct look *look)
         said = said != NULL && *said->version != '\0' ? said : NULL; /* some say nothing of it */
         if (said != NULL && some != NULL && strcmp(said->version, some->version) != 0) {
             return say(look,
-                       sentence(look, "%s runs version %s, but other members run %s.", name_of(&look->members[i]),
-                                said->version, some->version),
+                       sentence(look, "%s runs version %s, but other members run %s.", name_of(look, &look->members[i]),
+                                printable(look, bytes_str(said->version)), printable(look, bytes_str(some->version))),
                        "finish the upgrade");
         }
         some = said != NULL ? said : some;

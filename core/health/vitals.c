@@ -302,3 +302,15 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     tell_seconds(v, arena, out);
     return out;
 }
+
+Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *said, struct arena *arena)
+{
+    Kedgepb__Vitals *copy = arena_alloc(arena, sizeof *copy);
+    *copy = *said;
+    if (said->flood != NULL) {
+        copy->flood = arena_alloc(arena, sizeof *copy->flood);
+        *copy->flood = *said->flood;
+        copy->flood->group = (ProtobufCBinaryData){0};
+    }
+    return copy;
+}

@@ -60,5 +60,7 @@ void vitals_add_event(struct vitals *vitals, const char *format, ...) __attribut
 
 /* Texts and lists lie in the arena, or in the core until its next turn. */
 Kedgepb__Vitals *vitals_tell(const struct vitals *vitals, struct arena *arena);
+/* A shallow copy that names no key. */
+Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *said, struct arena *arena);
 
 #endif

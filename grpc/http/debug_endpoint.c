@@ -2,12 +2,63 @@
 #include "grpc/http/debug_endpoint.h"
 
 #include "base/text/gojson.h"
-#include "grpc/http/health_endpoint.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
+#define HIDDEN "***"
+
+/* --auth-token is not among them: it names a kind of token, and files. */
+static bool is_secret_flag(struct bytes flag)
+{
+    static const char *const names[] = {"initial-cluster-token", "discovery-token", "discovery-user",
+                                        "discovery-password"};
+    size_t dashes = 0;
+    while (dashes < flag.len && flag.data[dashes] == '-') {
+        dashes++;
+    }
+    for (size_t i = 0; dashes > 0 && i < sizeof names / sizeof names[0]; i++) {
+        if (bytes_equal(bytes_skip(flag, dashes), bytes_str(names[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Hides the user information and the query of URLs. A password can contain any delimiter, so everything up to the
+ * last '@' and after the first '?' is hidden, even if that spans several URLs of a list. */
+static void append_without_credentials(struct buffer *out, const char *value)
+{
+    const char *scheme = strstr(value, "://"), *at = strrchr(value, '@'), *query = strchr(value, '?');
+    const char *end = query != NULL ? query : value + strlen(value);
+    if (at != NULL && at != value) { /* "@daily" is a schedule */
+        size_t kept = scheme != NULL && scheme == strpbrk(value, ":@?") ? (size_t)(scheme - value) + 3 : 0;
+        buffer_printf(out, "%.*s" HIDDEN, (int)kept, value);
+        value = at < end ? at : end;
+    }
+    buffer_printf(out, "%.*s%s", (int)(end - value), value, query != NULL ? "?" HIDDEN : "");
+}
+
+static void print_argument(struct buffer *out, const char *previous, const char *argument)
+{
+    struct buffer shown = {0};
+    struct bytes flag = bytes_str(previous);
+    const char *equals = argument[0] == '-' && !is_secret_flag(flag) ? strchr(argument, '=') : NULL;
+    if (equals != NULL) {
+        flag = bytes_of(argument, (size_t)(equals - argument));
+        buffer_append(&shown, argument, flag.len + 1);
+    }
+    if (is_secret_flag(flag)) {
+        buffer_printf(&shown, HIDDEN);
+    } else {
+        append_without_credentials(&shown, equals != NULL ? equals + 1 : argument);
+    }
+    gojson_string(out, buffer_bytes(&shown));
+    buffer_free(&shown);
+}
+
+/* Anyone can read this page, as in etcd. */
 static void print_command_line(struct buffer *out)
 {
     char arguments[16 * 1024];
@@ -17,10 +68,12 @@ static void print_command_line(struct buffer *out)
         fclose(file);
     }
     arguments[len] = '\0';
+    const char *previous = "";
     buffer_printf(out, "[");
     for (size_t at = 0; at < len; at += strlen(arguments + at) + 1) {
         buffer_printf(out, at == 0 ? "" : ",");
-        gojson_string(out, bytes_str(arguments + at));
+        print_argument(out, previous, arguments + at);
+        previous = arguments + at;
     }
     buffer_printf(out, "]");
 }
@@ -72,14 +125,8 @@ static void print_raft(struct core *core, struct buffer *out)
     buffer_printf(out, "},\"leadtransferee\":\"%" PRIx64 "\"}", raft.transferee);
 }
 
-bool debug_endpoint(struct core *core, struct http1_request *request)
+void debug_endpoint(struct core *core, struct http1_request *request)
 {
-    if (!bytes_equal(request->path, bytes_str("/debug/vars"))) {
-        return false;
-    }
-    if (!http1_is_only(request, "GET")) {
-        return true;
-    }
     struct buffer out = {0};
     struct rlimit files;
     getrlimit(RLIMIT_NOFILE, &files);
@@ -92,5 +139,4 @@ bool debug_endpoint(struct core *core, struct http1_request *request)
     buffer_printf(&out, "\n}\n");
     http1_respond(request, 200, "application/json; charset=utf-8", buffer_bytes(&out));
     buffer_free(&out);
-    return true;
 }

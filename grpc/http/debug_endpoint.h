@@ -5,7 +5,6 @@
 #include "base/net/http/http1.h"
 #include "core/core.h"
 
-/* False if the path is another one. */
-bool debug_endpoint(struct core *core, struct http1_request *request);
+void debug_endpoint(struct core *core, struct http1_request *request);
 
 #endif

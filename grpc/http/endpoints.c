@@ -1,4 +1,4 @@
-/* Routes plain HTTP requests, and applies CORS and the host whitelist. */
+/* Routes plain HTTP requests through the access table, and applies CORS and the host whitelist. */
 #include "grpc/http/endpoints.h"
 
 #include "base/version.h"
@@ -11,18 +11,10 @@
 #include "grpc/metrics/metrics_endpoint.h"
 #include "grpc/service/services.h"
 
-static bool path_is(const struct http1_request *request, const char *path)
-{
-    return bytes_equal(request->path, bytes_str(path));
-}
-
 /* --- /version ----------------------------------------------------------------------------------------------------- */
 
 static void version(struct pages *pages, struct http1_request *request)
 {
-    if (!http1_is_only(request, "GET")) {
-        return;
-    }
     const char *cluster = kv_cluster_version(core_kv(pages->core));
     const char *storage = kv_storage_version(core_kv(pages->core));
     http1_respond_text(request, 200, "application/json",
@@ -93,39 +85,99 @@ static bool host_allowed(struct pages *pages, struct http1_request *request)
     return false;
 }
 
-/* The client port has no users for its pages: while there are permissions, nobody is told there which keys there are. */
-static void metrics(const struct pages *pages, struct http1_request *request)
+/* --- dispatch ----------------------------------------------------------------------------------------------------- */
+
+static bool delegate(const struct pages_delegate *to, struct http1_request *request)
 {
-    bool names_keys = pages->port == PAGES_METRICS || !kv_auth(core_kv(pages->core))->enabled;
-    metrics_endpoint(pages->metrics, request, names_keys);
+    return to->handle != NULL && to->handle(to->owner, request);
+}
+
+static bool sees_names(const struct pages *pages, const struct access_page *page, const struct http1_request *request)
+{
+    return access_page_sees_names(pages->services, page, request, pages->has_api);
+}
+
+/* False if the handler does not know the path, or is disabled. */
+static bool serve(struct pages *pages, const struct access_page *page, struct http1_request *request)
+{
+    switch (page->handler) {
+    case PAGE_HEALTH:
+        health_endpoint(pages->core, request);
+        break;
+    case PAGE_VERSION:
+        version(pages, request);
+        break;
+    case PAGE_METRICS:
+        metrics_endpoint(pages->metrics, request, sees_names(pages, page, request));
+        break;
+    case PAGE_STATUS:
+        status_page(pages->status, request, sees_names(pages, page, request));
+        break;
+    case PAGE_DEBUG_VARS:
+        debug_endpoint(pages->core, request);
+        break;
+    case PAGE_ADD_SLASH:
+        clean_path_send(request, arena_printf(&request->arena, "%s/", page->path));
+        break;
+    case PAGE_MEMBERS:
+        peer_members(pages->core, request);
+        break;
+    case PAGE_PROMOTE:
+        peer_promote(pages->core, request);
+        break;
+    case PAGE_HASH_KV:
+        peer_hash_kv(pages->core, request);
+        break;
+    case PAGE_LEASE_RENEW:
+        peer_lease_renew(pages->core, request);
+        break;
+    case PAGE_LEASE_TTL:
+        peer_lease_time_to_live(pages->core, request);
+        break;
+    case PAGE_DOWNGRADE:
+        peer_downgrade_enabled(pages->core, request);
+        break;
+    case PAGE_PROBING:
+        peer_probing(request);
+        break;
+    case PAGE_VITALS:
+        status_peer_endpoint(pages->status, request, sees_names(pages, page, request));
+        break;
+    case PAGE_GATEWAY:
+        return delegate(&pages->gateway, request);
+    case PAGE_RAFT:
+        return delegate(&pages->raft, request);
+    case PAGE_BACKUP:
+        return delegate(&pages->backup, request);
+    }
+    return true;
+}
+
+/* False: the request was refused. */
+static bool admit(const struct pages *pages, const struct access_page *page, struct http1_request *request)
+{
+    return (page->method == NULL || http1_is_only(request, page->method)) &&
+           (page->callers != CALLERS_MEMBERS || peer_endpoints_admit_member(pages->core, request));
 }
 
 void endpoints_handle(void *owner, struct http1_request *request)
 {
     struct pages *pages = owner;
-    if (pages->port == PAGES_CLIENT && (cors(pages, request) || !host_allowed(pages, request))) {
+    if (pages->port == PORT_CLIENT && (cors(pages, request) || !host_allowed(pages, request))) {
         return;
     }
     if (clean_path_redirect(request)) {
         return;
     }
-    if (pages->port == PAGES_PEER ? peer_endpoints_handle(pages->core, request)
-                                  : health_endpoint(pages->core, request)) {
-        return;
-    }
-    if (pages->port != PAGES_PEER && pages->metrics != NULL && path_is(request, "/metrics")) {
-        metrics(pages, request);
-        return;
-    }
-    if (pages->port == PAGES_CLIENT && debug_endpoint(pages->core, request)) {
-        return;
-    }
-    if (pages->status != NULL && status_page(pages->status, request)) {
-        return;
-    }
-    if (pages->port != PAGES_METRICS && path_is(request, "/version")) {
-        version(pages, request);
-    } else if (pages->more == NULL || !pages->more(pages->more_owner, request)) {
+    const struct access_page *page = access_find_page(pages->port, request->path);
+    if (page == NULL || (admit(pages, page, request) && !serve(pages, page, request))) {
         http1_not_found(request);
     }
+}
+
+bool endpoints_take(void *owner, struct http1_request *request)
+{
+    const struct pages *pages = owner;
+    const struct access_page *page = access_find_page(pages->port, request->path);
+    return page != NULL && page->handler == PAGE_RAFT && delegate(&pages->raft_take, request);
 }

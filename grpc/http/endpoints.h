@@ -1,29 +1,35 @@
-/* The plain HTTP endpoints: /health, /livez, /readyz, /version, /metrics (http.tsv) and /status, with CORS and the
- * host whitelist. Used on the client port, the metrics port and the peer port (with grpc/http/peer_endpoints.h). */
+/* Serves the plain HTTP routes of the client, metrics and peer ports (http.tsv). A request reaches a handler only
+ * through its row in the access table. CORS and the host whitelist apply on the client port. */
 #ifndef GRPC_HTTP_ENDPOINTS_H
 #define GRPC_HTTP_ENDPOINTS_H
 
 #include "base/net/http/http1.h"
 #include "core/core.h"
+#include "grpc/service/access_table.h"
 
-enum pages_port { PAGES_CLIENT, PAGES_METRICS, PAGES_PEER };
+/* A handler in another module. It returns false if it does not know the path. */
+struct pages_delegate {
+    bool (*handle)(void *owner, struct http1_request *request); /* NULL = disabled */
+    void *owner;
+};
 
 struct pages {
     struct core *core;
-    enum pages_port port;
-    struct metrics_endpoint *metrics; /* NULL = no such page: the peer port */
-    struct status_page *status;       /* the same */
-    const char *const *cors;          /* allowed origins; "*" = all. Client port */
+    struct services *services;
+    enum access_port port;
+    bool has_api; /* whoever can connect to this port can also call the API on it */
+    struct metrics_endpoint *metrics;
+    struct status_page *status;
+    const char *const *cors; /* allowed origins; "*" = all. Client port */
     size_t cors_count;
     const char *const *hosts; /* allowed hosts; "*" or none = all. Client port */
     size_t host_count;
-    /* Asked last, true if it took the request: the JSON gateway on the client port, raft's pages on the peer port. NULL
-     * = there is nothing more. */
-    bool (*more)(void *owner, struct http1_request *request);
-    void *more_owner;
+    struct pages_delegate gateway, backup, raft;
+    struct pages_delegate raft_take; /* for requests whose bodies are streamed */
 };
 
-/* For http1_options.handle; owner is a struct pages. */
+/* For http1_options.handle and http1_options.take; owner is a struct pages. */
 void endpoints_handle(void *owner, struct http1_request *request);
+bool endpoints_take(void *owner, struct http1_request *request);
 
 #endif

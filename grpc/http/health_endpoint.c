@@ -271,7 +271,7 @@ void health_metrics_add(struct metrics_endpoint *page)
     metrics_endpoint_add(page, &source);
 }
 
-/* The checks that a path asks for; 0 = it is none of these pages. */
+/* The checks that a path asks for; 0 = it is /health. */
 static unsigned checks_of(struct bytes path)
 {
     static const struct {
@@ -294,23 +294,15 @@ static unsigned checks_of(struct bytes path)
     return 0;
 }
 
-bool health_endpoint(struct core *core, struct http1_request *request)
+void health_endpoint(struct core *core, struct http1_request *request)
 {
     unsigned checks = checks_of(request->path);
-    bool health_path = bytes_equal(request->path, bytes_str("/health"));
-    if (checks == 0 && !health_path) {
-        return false;
-    }
-    if (!http1_is_only(request, "GET")) {
-        return true;
-    }
     struct health *health = arena_zalloc(&request->arena, sizeof *health);
     health->core = core;
     health->request = request;
-    if (health_path) {
+    if (checks == 0) {
         health_get(health);
     } else {
         checks_get(health, checks);
     }
-    return true;
 }

@@ -6,8 +6,8 @@
 #include "core/core.h"
 #include "grpc/metrics/metrics_endpoint.h"
 
-/* False if the path is none of them. Checks that need a linearizable read answer in a later turn, within 5 s. */
-bool health_endpoint(struct core *core, struct http1_request *request);
+/* Checks that need a linearizable read answer in a later turn, within 5 s. */
+void health_endpoint(struct core *core, struct http1_request *request);
 
 /* What came of them. Once in a process. */
 void health_metrics_add(struct metrics_endpoint *page);

@@ -1,7 +1,7 @@
 /* Renders the cluster status as text or HTML. */
 #include "grpc/http/overview.h"
 
-#include "base/text/gotext.h"
+#include "base/text/escape.h"
 #include "base/text/human.h"
 #include "core/health/diagnosis.h"
 #include <inttypes.h>
@@ -12,6 +12,7 @@
 #define COLUMNS 9
 #define ROWS 64
 #define TEXT_EVENTS 10
+#define TEXT_BYTES 4096
 
 /* What is printed on. */
 struct paper {
@@ -52,18 +53,15 @@ static void put(struct paper *p, const char *text)
     buffer_append(p->out, text, strlen(text));
 }
 
-/* Names of keys and members are anybody's. */
+/* For anything that can contain the name of a key, a client or a member. */
 static void put_text(struct paper *p, const char *text)
 {
-    for (; *text != '\0'; text++) {
-        const char *special = !p->html       ? NULL
-                              : *text == '<' ? "&lt;"
-                              : *text == '>' ? "&gt;"
-                              : *text == '&' ? "&amp;"
-                              : *text == '"' ? "&quot;"
-                                             : NULL;
-        buffer_append(p->out, special != NULL ? special : text, special != NULL ? strlen(special) : 1);
-    }
+    (p->html ? escape_html : escape_text)(p->out, bytes_str(text), TEXT_BYTES);
+}
+
+static const char *printable(struct paper *p, const char *text)
+{
+    return escape_text_into(arena_alloc(&p->arena, ESCAPE_NAME + 1), ESCAPE_NAME + 1, bytes_str(text));
 }
 
 static void begin_table(struct paper *p, const char *const *headings, size_t columns)
@@ -130,6 +128,11 @@ static void print_html_table(struct paper *p)
 
 static void end_table(struct paper *p, const char *title)
 {
+    for (size_t r = 0; r < p->rows; r++) {
+        for (size_t c = 0; c < p->columns; c++) {
+            p->cells[r][c] = printable(p, p->cells[r][c]);
+        }
+    }
     if (p->rows > 0) {
         heading(p, title);
         (p->html ? print_html_table : print_text_table)(p);
@@ -151,7 +154,7 @@ void overview_sort_members(Kedgepb__Overview *o)
 static const char *quoted(struct paper *p, ProtobufCBinaryData key)
 {
     struct buffer text = {0};
-    gotext_quote(&text, bytes_of(key.data, key.len < 200 ? key.len : 200));
+    escape_quoted(&text, bytes_of(key.data, key.len), ESCAPE_NAME);
     const char *kept = arena_printf(&p->arena, "%.*s", (int)text.len - 2, (const char *)text.data + 1);
     buffer_free(&text);
     return kept;
@@ -362,17 +365,19 @@ static void print_evidence(struct paper *p, const Kedgepb__Overview *o)
     print_events(p, o);
     if (o->restricted) {
         put(p, p->html ? "<p>" : "\n");
-        put(p, "Authentication is enabled, so keys and clients are hidden. To see them, run kedgectl top as root.\n");
+        put(p, "Clients must authenticate, so keys and clients are hidden. To see them, run kedgectl top as root.\n");
     }
 }
 
 void overview_text(const Kedgepb__Overview *o, struct buffer *out)
 {
     struct paper p = {.out = out};
-    put(&p, o->sentence);
+    put_text(&p, o->sentence);
     put(&p, "\n");
     if (*o->next != '\0') {
-        buffer_printf(out, "Next: %s\n", o->next);
+        put(&p, "Next: ");
+        put_text(&p, o->next);
+        put(&p, "\n");
     }
     print_evidence(&p, o);
     arena_free(&p.arena);

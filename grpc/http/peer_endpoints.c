@@ -1,8 +1,7 @@
-/* Routes HTTP requests on the peer port, and serves those about membership and versions. */
+/* Serves the requests about membership and versions on the peer port, and checks which member sent a request. */
 #include "grpc/http/peer_endpoints.h"
 
 #include "base/error.h"
-#include "grpc/gateway/clean_path.h"
 #include "kv/cluster/members_json.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -27,6 +26,34 @@ bool peer_endpoints_same_cluster(struct core *core, const struct http1_request *
     return bytes_equal(sent, bytes_str(own));
 }
 
+static bool is_from_member(struct core *core, struct http1_request *request)
+{
+    size_t count;
+    const struct kv_member *members = kv_members(core_kv(core), &count);
+    struct bytes from = http1_header(request, "x-server-from");
+    for (size_t i = 0; i < count; i++) {
+        if (bytes_equal(from, bytes_str(arena_printf(&request->arena, "%" PRIx64, members[i].id)))) {
+            return true;
+        }
+    }
+    /* A new member cannot tell until it has applied its own addition. Its status matters most if it never does. */
+    return kv_member(core_kv(core), core_member_id(core)) == NULL;
+}
+
+bool peer_endpoints_admit_member(struct core *core, struct http1_request *request)
+{
+    peer_endpoints_cluster_id(core, request);
+    if (!peer_endpoints_same_cluster(core, request, false)) {
+        http1_error(request, 412, "cluster ID mismatch");
+        return false;
+    }
+    if (!is_from_member(core, request)) {
+        http1_error(request, 403, "the sender is not a member of this cluster");
+        return false;
+    }
+    return true;
+}
+
 /* --- /members ----------------------------------------------------------------------------------------------------- */
 
 static void answer_members(struct core *core, struct http1_request *request)
@@ -40,7 +67,7 @@ static void answer_members(struct core *core, struct http1_request *request)
     buffer_free(&out);
 }
 
-static void members(struct core *core, struct http1_request *request)
+void peer_members(struct core *core, struct http1_request *request)
 {
     peer_endpoints_cluster_id(core, request);
     answer_members(core, request);
@@ -107,7 +134,7 @@ static int may_promote(struct core *core, const struct http1_request *request)
 }
 
 /* A member that does not lead asks the leader in its turn, as etcd does. */
-static void promote(struct core *core, struct http1_request *request)
+void peer_promote(struct core *core, struct http1_request *request)
 {
     size_t prefix = strlen("/members/promote/");
     struct bytes text = bytes_skip(request->path, prefix);
@@ -162,7 +189,7 @@ static void downgrade_aborted(struct http1_request *request)
     core_cancel(downgrade->core, &downgrade->barrier);
 }
 
-static void downgrade_enabled(struct core *core, struct http1_request *request)
+void peer_downgrade_enabled(struct core *core, struct http1_request *request)
 {
     struct downgrade *downgrade = arena_zalloc(&request->arena, sizeof *downgrade);
     *downgrade = (struct downgrade){.core = core, .request = request};
@@ -178,9 +205,8 @@ static void downgrade_enabled(struct core *core, struct http1_request *request)
 
 /* --- /raft/probing: for round trip times and clock differences ---------------------------------------------------- */
 
-static void probing(struct core *core, struct http1_request *request)
+void peer_probing(struct http1_request *request)
 {
-    (void)core;
     struct timespec now;
     struct tm utc;
     char second[32];
@@ -189,61 +215,4 @@ static void probing(struct core *core, struct http1_request *request)
     strftime(second, sizeof second, "%Y-%m-%dT%H:%M:%S", &utc);
     http1_respond_text(request, 200, "text/plain; charset=utf-8",
                        arena_printf(&request->arena, "{\"OK\":true,\"Now\":\"%s.%09ldZ\"}\n", second, now.tv_nsec));
-}
-
-/* --- the table ---------------------------------------------------------------------------------------------------- */
-
-static const struct page {
-    const char *path;   /* with a '/' at the end: all paths below it too */
-    const char *method; /* NULL: any */
-    const char *allow;  /* header of a 405; NULL: none, as /leases has it */
-    void (*answer)(struct core *core, struct http1_request *request);
-} pages[] = {
-    {"/members", "GET", "GET", members},
-    {"/members/promote/", "POST", "POST", promote},
-    {"/members/hashkv", "GET", "GET", peer_hash_kv},
-    {"/leases", "POST", NULL, peer_lease_renew},
-    {"/leases/internal", "POST", NULL, peer_lease_time_to_live},
-    {"/downgrade/enabled", "GET", "GET", downgrade_enabled},
-    {"/raft/probing", NULL, NULL, probing},
-};
-
-/* A path that only lacks the last '/' is sent on to where it should have gone, as Go's server does. */
-static bool redirect(const struct page *page, struct http1_request *request)
-{
-    size_t len = strlen(page->path);
-    if (page->path[len - 1] != '/' || !bytes_equal(request->path, bytes_of(page->path, len - 1))) {
-        return false;
-    }
-    clean_path_send(request, page->path);
-    return true;
-}
-
-static bool matches(const struct page *page, struct bytes path)
-{
-    const struct bytes own = bytes_str(page->path);
-    return own.data[own.len - 1] == '/' ? bytes_has_prefix(path, own) : bytes_equal(path, own);
-}
-
-bool peer_endpoints_handle(struct core *core, struct http1_request *request)
-{
-    for (size_t i = 0; i < sizeof pages / sizeof pages[0]; i++) {
-        const struct page *page = &pages[i];
-        if (redirect(page, request)) {
-            return true;
-        }
-        if (!matches(page, request->path)) {
-            continue;
-        }
-        if (page->method == NULL || http1_method_is(request, page->method)) {
-            page->answer(core, request);
-            return true;
-        }
-        if (page->allow != NULL) {
-            http1_set(request, "Allow", page->allow);
-        }
-        http1_error(request, 405, "Method Not Allowed");
-        return true;
-    }
-    return false;
 }

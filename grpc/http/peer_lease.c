@@ -25,6 +25,10 @@ static void too_late(struct http1_request *request)
 /* The request's message; NULL: it was refused. */
 static const ProtobufCMessage *read_body(struct http1_request *request, const ProtobufCMessageDescriptor *type)
 {
+    if (!http1_method_is(request, "POST")) {
+        http1_error(request, 405, "Method Not Allowed"); /* etcd sends no Allow header here */
+        return NULL;
+    }
     if (request->body.len > PEER_LEASES_BODY_BYTES) {
         http1_last(request);
         http1_error(request, 413, "request body too large");

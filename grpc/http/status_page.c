@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/pb/pb.h"
+#include "base/text/escape.h"
 #include "grpc/gateway/json.h"
 #include "grpc/http/health_endpoint.h"
 #include "grpc/http/overview.h"
@@ -16,6 +17,7 @@
 #define FRESH_MS 1000
 #define SECONDS_A_LOOK 10
 #define MOST_ROWS 20
+#define MOST_KEY_BYTES (ESCAPE_NAME + 1) /* one more, so that the text and HTML show that a key was cut */
 
 /* Another member that is asked. */
 struct status_peer {
@@ -28,9 +30,16 @@ struct status_peer {
 struct viewer {
     struct list node;
     struct http1_request *request;
+    bool sees_names;
 };
 
 /* --- what this member knows of its clients ------------------------------------------------------------------------ */
+
+/* JSON has keys in base64, which needs no escaping, but a bound. */
+static void shorten(ProtobufCBinaryData *key)
+{
+    key->len = key->len < MOST_KEY_BYTES ? key->len : MOST_KEY_BYTES;
+}
 
 static void tell_clients(struct status_page *page)
 {
@@ -41,6 +50,16 @@ static void tell_clients(struct status_page *page)
     overview->n_clients = activity.n_clients;
     overview->watches = activity.watches;
     overview->n_watches = activity.n_watches;
+    for (size_t i = 0; i < overview->n_clients; i++) {
+        char **name = &overview->clients[i]->common_name;
+        char *shown = arena_alloc(&page->arena, ESCAPE_NAME);
+        escape_text_into(shown, ESCAPE_NAME, bytes_str(*name));
+        *name = shown;
+    }
+    for (size_t i = 0; i < overview->n_watches; i++) {
+        shorten(&overview->watches[i]->key);
+        shorten(&overview->watches[i]->range_end);
+    }
 }
 
 static void tell_stages(struct status_page *page)
@@ -77,21 +96,38 @@ static void print_json(const Kedgepb__Overview *overview, struct buffer *out)
     buffer_free(&json);
 }
 
-static void respond(const struct status_page *page, struct http1_request *request)
+/* A shallow copy. Other members may have sent names: their settings or their version can differ. */
+static Kedgepb__Overview without_names(const Kedgepb__Overview *all, struct arena *arena)
 {
+    Kedgepb__Overview copy = *all;
+    copy.restricted = true;
+    copy.n_groups = copy.n_clients = copy.n_watches = 0;
+    copy.members = arena_alloc(arena, (all->n_members + 1) * sizeof *copy.members);
+    for (size_t i = 0; i < all->n_members; i++) {
+        Kedgepb__MemberOverview *member = copy.members[i] = arena_alloc(arena, sizeof *member);
+        *member = *all->members[i];
+        member->said = member->said == NULL ? NULL : vitals_without_names(member->said, arena);
+    }
+    return copy;
+}
+
+static void respond(const struct status_page *page, struct http1_request *request, bool sees_names)
+{
+    Kedgepb__Overview overview = sees_names ? *page->overview : without_names(page->overview, &request->arena);
+    overview_diagnose(&overview, &request->arena);
     struct buffer out = {0};
     struct bytes format = http1_query(request, "format", 0);
     const char *type = "text/plain; charset=utf-8";
     if (bytes_equal(format, bytes_str("json"))) {
         type = "application/json";
-        print_json(page->overview, &out);
+        print_json(&overview, &out);
     } else if (wants_html(request, format)) {
         type = "text/html; charset=utf-8";
         http1_set(request, "Content-Security-Policy",
                   "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; connect-src 'self'");
-        overview_html(page->overview, &out);
+        overview_html(&overview, &out);
     } else {
-        overview_text(page->overview, &out);
+        overview_text(&overview, &out);
     }
     http1_set(request, "Cache-Control", "no-store");
     http1_set(request, "X-Content-Type-Options", "nosniff");
@@ -102,12 +138,12 @@ static void respond(const struct status_page *page, struct http1_request *reques
 /* All that was asked for is there. */
 static void conclude(struct status_page *page)
 {
-    overview_diagnose(page->overview, &page->arena);
     page->gathering = false;
     page->gathered_ms = loop_now_ms(page->services->loop);
     struct list *node;
     while ((node = list_pop_front(&page->viewers)) != NULL) {
-        respond(page, container_of(node, struct viewer, node)->request);
+        const struct viewer *viewer = container_of(node, struct viewer, node);
+        respond(page, viewer->request, viewer->sees_names);
     }
 }
 
@@ -132,7 +168,8 @@ static void heard(struct core_peer_call *call)
         peer->member->said = said;
         peer->member->clock_ahead_ms =
             said == NULL ? 0 : said->wall_ms - core_wall_ms(page->core) + (int64_t)(took_ms / 2);
-    } else if (call->error == 0) { /* an etcd, say: it is there, and that is all that is known */
+    } else if (call->error == 0 && call->status != 403 && call->status != 412) {
+        /* An etcd, say: it is there, and that is all that is known. A server that refuses this member does not count. */
         peer->member->said = vitals_new(&page->arena, Vitals, vitals);
     }
     one_less(page);
@@ -199,6 +236,9 @@ static void used(struct usage *usage, bool too_many)
     usage_sort(usage, KEDGEPB__USAGE_REQUEST__ORDER__BYTES);
     page->overview->groups = usage->groups;
     page->overview->n_groups = too_many ? 0 : usage->count < MOST_ROWS ? usage->count : MOST_ROWS;
+    for (size_t i = 0; i < page->overview->n_groups; i++) {
+        shorten(&usage->groups[i]->name);
+    }
     one_less(page);
 }
 
@@ -206,21 +246,23 @@ static void gather(struct status_page *page)
 {
     arena_free(&page->arena);
     page->gathering = true;
-    page->open = 1; /* this function's */
+    page->has_names = false;
     page->overview = vitals_new(&page->arena, Overview, overview);
-    page->overview->restricted = kv_auth(core_kv(page->core))->enabled;
     ask_members(page);
     ask_self(page);
     tell_stages(page);
-    if (!page->overview->restricted) {
-        tell_clients(page);
-        page->usage =
-            (struct usage){.services = page->services, .arena = &page->arena, .prefix = bytes_str(""), .done = used};
-        page->using = true;
-        page->open++;
-        usage_begin(&page->usage);
-    }
-    one_less(page);
+}
+
+/* Only for a viewer who may see them, because this walks the index. */
+static void gather_names(struct status_page *page)
+{
+    page->has_names = true;
+    tell_clients(page);
+    page->usage =
+        (struct usage){.services = page->services, .arena = &page->arena, .prefix = bytes_str(""), .done = used};
+    page->using = true;
+    page->open++;
+    usage_begin(&page->usage);
 }
 
 /* --- the pages ---------------------------------------------------------------------------------------------------- */
@@ -237,39 +279,32 @@ static void aborted(struct http1_request *request)
     list_remove(&((struct viewer *)request->state)->node);
 }
 
-bool status_page(struct status_page *page, struct http1_request *request)
+void status_page(struct status_page *page, struct http1_request *request, bool sees_names)
 {
-    if (!bytes_equal(request->path, bytes_str("/status"))) {
-        return false;
-    }
-    if (!http1_is_only(request, "GET")) {
-        return true;
-    }
-    if (is_fresh(page)) {
-        respond(page, request);
-        return true;
+    if (is_fresh(page) && (page->has_names || !sees_names)) {
+        respond(page, request, sees_names);
+        return;
     }
     struct viewer *viewer = arena_zalloc(&request->arena, sizeof *viewer);
-    viewer->request = request;
+    *viewer = (struct viewer){.request = request, .sees_names = sees_names};
     request->state = viewer;
     request->on_abort = aborted;
     list_push_back(&page->viewers, &viewer->node);
+    page->open++; /* this function's */
     if (!page->gathering) {
         gather(page);
     }
-    return true;
+    if (sees_names && !page->has_names) {
+        gather_names(page);
+    }
+    one_less(page);
 }
 
-bool status_peer_endpoint(struct status_page *page, struct http1_request *request)
+void status_peer_endpoint(struct status_page *page, struct http1_request *request, bool sees_names)
 {
-    if (!bytes_equal(request->path, bytes_str(PEER_PATH))) {
-        return false;
-    }
-    if (http1_is_only(request, "GET")) {
-        http1_respond(request, 200, "application/protobuf",
-                      pb_pack(&vitals_tell(&page->vitals, &request->arena)->base, &request->arena));
-    }
-    return true;
+    const Kedgepb__Vitals *said = vitals_tell(&page->vitals, &request->arena);
+    said = sees_names ? said : vitals_without_names(said, &request->arena);
+    http1_respond(request, 200, "application/protobuf", pb_pack(&said->base, &request->arena));
 }
 
 /* --- each second -------------------------------------------------------------------------------------------------- */

@@ -2,7 +2,8 @@
  * Browsers get HTML, curl gets text, and ?format=json returns JSON. It needs no leader, Raft log or disk: each
  * member reports from memory, and the others are queried on their peer ports with a timeout of one second.
  *
- * The members are queried at most once per second, however many requests arrive.
+ * The members are queried at most once per second, however many requests arrive, and once more for the first caller
+ * who may see the names of keys and clients.
  *
  * Thread: event loop only. */
 #ifndef GRPC_HTTP_STATUS_PAGE_H
@@ -30,6 +31,7 @@ struct status_page {
     size_t peer_count, open;
     struct usage usage;
     bool gathering, using; /* using: usage is open */
+    bool has_names;        /* the overview has, or will have, the tables of keys and clients */
     uint64_t gathered_ms;
 };
 
@@ -37,9 +39,9 @@ struct status_page {
 void status_page_start(struct status_page *page);
 void status_page_stop(struct status_page *page); /* before services_close */
 
-/* False if the path is another one. */
-bool status_page(struct status_page *page, struct http1_request *request);
-/* The same on the peer port, where other members ask how this one is. */
-bool status_peer_endpoint(struct status_page *page, struct http1_request *request);
+/* sees_names: the caller may see the names of keys and clients. */
+void status_page(struct status_page *page, struct http1_request *request, bool sees_names);
+/* On the peer port: this member's health stats, for another member's page. */
+void status_peer_endpoint(struct status_page *page, struct http1_request *request, bool sees_names);
 
 #endif

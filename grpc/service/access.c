@@ -1,99 +1,11 @@
-/* The table of permissions that each method requires, and the wrapper that enforces it. */
+/* Identifies callers, and enforces the access table for gRPC methods. */
 #include "grpc/service/access.h"
 
 #include "base/check.h"
-#include "base/text/url.h"
+#include "base/net/http/http1.h"
 #include "grpc/service/observe/audit_hold.h"
 #include "grpc/service/services.h"
 #include <stdlib.h>
-
-/* --- what each method needs --------------------------------------------------------------------------------------- */
-
-/* What etcd refuses before it asks who it is. */
-static int member_urls(const ProtobufCMessage *message)
-{
-    const Etcdserverpb__MemberAddRequest *request = (const Etcdserverpb__MemberAddRequest *)message;
-    struct arena arena = {0};
-    struct url_list urls;
-    bool good = url_list_of(&arena, request->peerurls, request->n_peerurls, &urls) == NULL;
-    arena_free(&arena);
-    return good ? 0 : ERR_MEMBER_BAD_URLS;
-}
-
-static const struct access_rule rules[] = {
-    {"/etcdserverpb.KV/Range", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.KV/RangeStream", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.KV/Put", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.KV/DeleteRange", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.KV/Txn", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.KV/Compact", ACCESS_ROOT, NULL},
-    {"/etcdserverpb.Watch/Watch", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.Lease/LeaseGrant", ACCESS_USER, NULL},
-    {"/etcdserverpb.Lease/LeaseRevoke", ACCESS_USER, NULL},
-    {"/etcdserverpb.Lease/LeaseKeepAlive", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.Lease/LeaseTimeToLive", ACCESS_USER, NULL},
-    {"/etcdserverpb.Lease/LeaseLeases", ACCESS_USER, NULL},
-    {"/etcdserverpb.Cluster/MemberList", ACCESS_USER, NULL},
-    {"/etcdserverpb.Cluster/MemberAdd", ACCESS_ROOT, member_urls},
-    {"/etcdserverpb.Cluster/MemberRemove", ACCESS_ROOT, NULL},
-    {"/etcdserverpb.Cluster/MemberUpdate", ACCESS_ROOT, NULL},
-    {"/etcdserverpb.Cluster/MemberPromote", ACCESS_ROOT, NULL},
-    {"/etcdserverpb.Maintenance/Alarm", ACCESS_ALARM, NULL},
-    {"/etcdserverpb.Maintenance/Status", ACCESS_USER, NULL},
-    {"/etcdserverpb.Maintenance/Defragment", ACCESS_LOCAL, NULL},
-    {"/etcdserverpb.Maintenance/Hash", ACCESS_LOCAL, NULL},
-    {"/etcdserverpb.Maintenance/HashKV", ACCESS_LOCAL, NULL},
-    {"/etcdserverpb.Maintenance/Snapshot", ACCESS_LOCAL, NULL},
-    {"/etcdserverpb.Maintenance/MoveLeader", ACCESS_ROOT, NULL},
-    {"/etcdserverpb.Maintenance/Downgrade", ACCESS_ROOT, NULL},
-    {"/etcdserverpb.Auth/AuthStatus", ACCESS_BY_PERMISSIONS,
-     NULL}, /* nobody needs to be anybody, but a bad token is one */
-    {"/etcdserverpb.Auth/Authenticate", ACCESS_FREE, NULL},
-    {"/etcdserverpb.Auth/AuthEnable", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.Auth/AuthDisable", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.Auth/UserAdd", ACCESS_ROOT, NULL}, /* before a password is hashed for nothing */
-    {"/etcdserverpb.Auth/UserGet", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.Auth/UserList", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.Auth/UserDelete", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.Auth/UserChangePassword", ACCESS_ROOT, NULL},
-    {"/etcdserverpb.Auth/UserGrantRole", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.Auth/UserRevokeRole", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.Auth/RoleAdd", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.Auth/RoleGet", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.Auth/RoleList", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.Auth/RoleDelete", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.Auth/RoleGrantPermission", ACCESS_BY_PERMISSIONS, NULL},
-    {"/etcdserverpb.Auth/RoleRevokePermission", ACCESS_BY_PERMISSIONS, NULL},
-    /* Their steps are requests to this member's own KV, Lease and Watch, for whoever calls. */
-    {"/v3lockpb.Lock/Lock", ACCESS_BY_PERMISSIONS, NULL},
-    {"/v3lockpb.Lock/Unlock", ACCESS_BY_PERMISSIONS, NULL},
-    {"/v3electionpb.Election/Campaign", ACCESS_BY_PERMISSIONS, NULL},
-    {"/v3electionpb.Election/Proclaim", ACCESS_BY_PERMISSIONS, NULL},
-    {"/v3electionpb.Election/Leader", ACCESS_BY_PERMISSIONS, NULL},
-    {"/v3electionpb.Election/Observe", ACCESS_BY_PERMISSIONS, NULL},
-    {"/v3electionpb.Election/Resign", ACCESS_BY_PERMISSIONS, NULL},
-    {"/grpc.health.v1.Health/Check", ACCESS_FREE, NULL},
-    {"/grpc.health.v1.Health/List", ACCESS_FREE, NULL},
-    {"/grpc.health.v1.Health/Watch", ACCESS_FREE, NULL},
-    {"/kedgepb.Backup/List", ACCESS_LOCAL, NULL},
-    {"/kedgepb.Backup/Now", ACCESS_ROOT, NULL},
-    {"/kedgepb.Backup/Verify", ACCESS_LOCAL, NULL},
-    {"/kedgepb.Backup/Status", ACCESS_LOCAL, NULL},
-    {"/kedgepb.Insight/Usage", ACCESS_LOCAL, NULL}, /* names of keys */
-    {"/kedgepb.Insight/History", ACCESS_LOCAL, NULL},
-    {"/kedgepb.Insight/Activity", ACCESS_LOCAL, NULL},
-    {"/kedgepb.Insight/Vitals", ACCESS_USER, NULL}, /* as Maintenance/Status, and it names no keys then */
-};
-
-const struct access_rule *access_find(const char *method)
-{
-    for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
-        if (strcmp(rules[i].method, method) == 0) {
-            return &rules[i];
-        }
-    }
-    return NULL;
-}
 
 /* --- who asks ----------------------------------------------------------------------------------------------------- */
 
@@ -202,6 +114,46 @@ struct auth_who access_known(const struct services *services, const struct call 
 {
     return call->user == NULL ? (struct auth_who){.name = ""}
                               : (struct auth_who){call->user, users(services)->revision};
+}
+
+/* --- who sees the names of keys and clients ----------------------------------------------------------------------- */
+
+bool access_sees_names(struct services *services, struct call *call)
+{
+    struct auth_who who;
+    return access_who(services, call, &who) == 0 && auth_root(users(services), &who) == 0;
+}
+
+/* As in a gRPC call, a token takes precedence over the certificate, even if it is invalid. */
+static bool page_caller_is_root(struct services *services, const struct access_page *page,
+                                const struct http1_request *request)
+{
+    struct auth *auth = users(services);
+    struct auth_who who = {.name = ""};
+    struct arena arena = {0};
+    struct bytes token = http1_header(request, "authorization"), name = request->common_name;
+    int error = 0;
+    if (page->names == NAMES_BY_TOKEN_OR_CERTIFICATE && token.data != NULL) {
+        error = auth_token(auth, token, core_now_ms(services->core), &who);
+    } else if (page->names != NAMES_IF_OPEN && services->client_cert_auth_users && name.len > 0) {
+        who = (struct auth_who){arena_printf(&arena, "%.*s", (int)name.len, (const char *)name.data), auth->revision};
+    }
+    bool is_root = error == 0 && auth_root(auth, &who) == 0;
+    arena_free(&arena);
+    return is_root;
+}
+
+bool access_page_sees_names(struct services *services, const struct access_page *page,
+                            const struct http1_request *request, bool has_api)
+{
+    if (page->names == NAMES_NONE) {
+        return false;
+    }
+    if (users(services)->enabled) {
+        return page_caller_is_root(services, page, request);
+    }
+    /* Where certificates are required, a TLS handshake with a client succeeds only with a valid one. */
+    return !services->client_certs_required || has_api || (request->secure && page->names != NAMES_IF_OPEN);
 }
 
 /* --- the door ----------------------------------------------------------------------------------------------------- */

@@ -74,17 +74,14 @@ static void activity(void *service, struct call *call, const ProtobufCMessage *r
 
 static void vitals(void *service, struct call *call, const ProtobufCMessage *request)
 {
-    const struct services *services = service;
+    struct services *services = service;
     (void)request;
     if (services->vitals == NULL) {
         call_fail_text(call, GRPC_UNIMPLEMENTED, "this server does not collect health statistics");
         return;
     }
     Kedgepb__Vitals *said = vitals_tell(services->vitals, &call->arena);
-    if (kv_auth(core_kv(services->core))->enabled) {
-        said->flood->group.len = 0;
-    }
-    call_reply(call, &said->base);
+    call_reply(call, &(access_sees_names(services, call) ? said : vitals_without_names(said, &call->arena))->base);
 }
 
 static const struct call_route routes[] = {

@@ -24,6 +24,7 @@ struct services {
     uint32_t election_ms;        /* --election-timeout; 0 = 1000 */
     unsigned bcrypt_cost;        /* --bcrypt-cost; 0 = PASSWORD_COST */
     bool client_cert_auth_users; /* --client-cert-auth: without a token, the certificate names the user */
+    bool client_certs_required;  /* some client listener accepts only clients with a certificate */
     struct slow slow;            /* its limits: --warning-apply-duration, --warning-unary-request-duration */
 
     struct trace trace;          /* zeroed: nothing is traced */

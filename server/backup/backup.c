@@ -3,7 +3,6 @@
 
 #include "base/os/clock.h"
 #include "base/text/size.h"
-#include "grpc/http/peer_endpoints.h"
 #include <sys/statvfs.h>
 
 #define BYTES_PER_SECOND ((uint64_t)128 << 20)
@@ -93,25 +92,19 @@ static void room_due(struct loop_timer *timer)
 
 /* --- the peer port ------------------------------------------------------------------------------------------------ */
 
-bool backup_handle_peer_request(struct backup *backup, struct http1_request *request)
+bool backup_handle_peer_request(void *owner, struct http1_request *request)
 {
+    struct backup *backup = owner;
     struct bytes response;
     bool is_order = bytes_equal(request->path, bytes_str(BACKUP_ORDER_PATH));
     if (!is_order && !bytes_equal(request->path, bytes_str(BACKUP_REQUEST_PATH))) {
         return false;
     }
-    peer_endpoints_cluster_id(backup->member->core, request);
-    int status = !http1_method_is(request, "POST") ? 400
-                 : !peer_endpoints_same_cluster(backup->member->core, request, false)
-                     ? 412
-                     : backup_agent_serve(backup->agent, is_order, request->body, &request->arena, &response);
+    int status = backup_agent_serve(backup->agent, is_order, request->body, &request->arena, &response);
     if (status == 200) {
         http1_respond(request, 200, "application/protobuf", response);
     } else {
-        http1_error(request, status,
-                    status == 409   ? "the request is not from this member's leader"
-                    : status == 412 ? "cluster ID mismatch"
-                                    : "bad request");
+        http1_error(request, status, status == 409 ? "the request is not from this member's leader" : "bad request");
     }
     return true;
 }

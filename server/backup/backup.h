@@ -48,8 +48,8 @@ void backup_abort(struct backup *backup);
 /* The loop has ended. */
 void backup_stop(struct backup *backup);
 
-/* A request on the peer port: false if it is not about backups. */
-bool backup_handle_peer_request(struct backup *backup, struct http1_request *request);
+/* For struct pages: another member's request on the peer port. owner is the struct backup. */
+bool backup_handle_peer_request(void *owner, struct http1_request *request);
 
 /* backup_calls.c */
 void backup_calls_register(struct backup *backup, struct services *services);

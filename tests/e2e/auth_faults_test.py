@@ -296,7 +296,7 @@ def test_a_page_for_everybody_has_no_names_of_keys():
         for line in ("user add root:r", "user grant-role root root", "auth enable"):
             said(member, *line.split())
         check(not tells(member.endpoint), "the client port names keys")
-        check(tells(metrics), "the port for metrics does not")
+        check(not tells(metrics), "the metrics port names keys")
     finally:
         member.close()
 

@@ -90,6 +90,30 @@ static void test_what_is_wrong_has_a_sentence(void **state)
     c.writes.ms = 420;
     check(&c, false, "Writes take 420 ms: 9000 writes per second go to /registry/x/.");
 
+    c.flood.group = (ProtobufCBinaryData){.data = (uint8_t *)"a\033[2J\nNext: x/", .len = 14};
+    c.flood.writes_per_s = 9000;
+    c.writes.ms = 420;
+    check(&c, false, "Writes take 420 ms: 9000 writes per second go to a\\x1b[2J\\nNext: x/.");
+
+    c.members[1].name = "b\r\033";
+    c.said[1].size = 1700000000;
+    check(&c, false, "The database of b\\r\\x1b is close to its quota: 85% used.");
+
+    /* A caller who may not see the prefix still learns of the flood. */
+    c.flood.writes_per_s = c.flood.new_keys_per_s = 950;
+    c.flood.full_in_s = 600;
+    check(&c, false,
+          "One key prefix fills the store at 950 new keys per second: the quota will be reached in 11 minutes.");
+
+    /* Peers hide the prefix, and the member that was asked knows it. */
+    Kedgepb__Flood named = c.flood;
+    named.group = (ProtobufCBinaryData){.data = (uint8_t *)"/x/", .len = 3};
+    named.writes_per_s = 8000;
+    c.said[1].flood = &named;
+    c.flood.writes_per_s = 9000;
+    c.writes.ms = 420;
+    check(&c, false, "Writes take 420 ms: 8000 writes per second go to /x/.");
+
     Kedgepb__Pace slow = KEDGEPB__PACE__INIT;
     slow.ms = 500;
     c.said[2].syncs = &slow;

@@ -23,12 +23,10 @@ struct fixture {
     bool gone;
 };
 
+/* Stands in for the gateway, and answers every request that reaches it. */
 static bool more(void *owner, struct http1_request *request)
 {
     (void)owner;
-    if (!bytes_equal(request->path, bytes_str("/more"))) {
-        return false;
-    }
     http1_respond_text(request, 200, "text/plain", "more");
     return true;
 }
@@ -49,7 +47,7 @@ static int set_up(void **state)
     struct fixture *f = mem_zalloc(sizeof *f);
     char reason[256];
     assert_int_equal(loop_init(&f->loop), 0);
-    f->pages = (struct pages){.port = PAGES_CLIENT, .more = more};
+    f->pages = (struct pages){.port = PORT_CLIENT, .gateway = {more, NULL}, .raft = {more, NULL}};
     f->options = (struct http1_options){.handle = endpoints_handle, .owner = &f->pages};
     f->listener = (struct listener){.on_accept = on_accept, .on_gone = on_gone, .owner = f};
     assert_int_equal(listener_open(&f->listener, &f->loop, "127.0.0.1", 0, reason, sizeof reason), 0);
@@ -118,7 +116,7 @@ static void test_paths_are_cleaned_as_gos_server_does(void **state)
         snprintf(line, sizeof line, "POST %s", rows[i].path);
         expect(f, line, "Host: a\r\n", "307", location, "text/html");
     }
-    for (const char *const *path = (const char *const[]){"/more", "/mo%72e", NULL}; *path != NULL; path++) {
+    for (const char *const *path = (const char *const[]){"/v3/more", "/v%33/more", NULL}; *path != NULL; path++) {
         char line[64];
         snprintf(line, sizeof line, "GET %s", *path);
         expect(f, line, "Host: a\r\n", "200", "more", "Location");
@@ -132,7 +130,7 @@ static void test_any_origin(void **state)
     struct fixture *f = *state;
     f->pages.cors = (const char *const[]){"*"};
     f->pages.cors_count = 1;
-    expect(f, "GET /more", "Host: a\r\n", "200", "Access-Control-Allow-Origin: *\r\n", "");
+    expect(f, "GET /v3/more", "Host: a\r\n", "200", "Access-Control-Allow-Origin: *\r\n", "");
     expect(f, "GET /nosuch", "Host: a\r\n", "404",
            "Access-Control-Allow-Headers: accept, content-type, authorization\r\n", "");
     expect(f, "OPTIONS /nosuch", "Host: a\r\n", "200",
@@ -144,10 +142,10 @@ static void test_listed_origins(void **state)
     struct fixture *f = *state;
     f->pages.cors = (const char *const[]){"http://a:1", "http://b:2"};
     f->pages.cors_count = 2;
-    expect(f, "GET /more", "Host: a\r\nOrigin: http://b:2\r\n", "200", "Access-Control-Allow-Origin: http://b:2\r\n",
+    expect(f, "GET /v3/more", "Host: a\r\nOrigin: http://b:2\r\n", "200", "Access-Control-Allow-Origin: http://b:2\r\n",
            "");
-    expect(f, "GET /more", "Host: a\r\nOrigin: http://c:3\r\n", "200", "more", "Access-Control");
-    expect(f, "GET /more", "Host: a\r\n", "200", "more", "Access-Control");
+    expect(f, "GET /v3/more", "Host: a\r\nOrigin: http://c:3\r\n", "200", "more", "Access-Control");
+    expect(f, "GET /v3/more", "Host: a\r\n", "200", "more", "Access-Control");
 }
 
 static void test_listed_hosts(void **state)
@@ -159,15 +157,27 @@ static void test_listed_hosts(void **state)
          *host != NULL; host++) {
         char header[64];
         snprintf(header, sizeof header, "Host: %s\r\n", *host);
-        expect(f, "GET /more", header, "200", "more", "Rebinding");
+        expect(f, "GET /v3/more", header, "200", "more", "Rebinding");
     }
     for (const char *const *host =
              (const char *const[]){"b.example", "a.example.b", "xa.example", "[::2]:1", "[::1", ":80", NULL};
          *host != NULL; host++) {
         char header[64];
         snprintf(header, sizeof header, "Host: %s\r\n", *host);
-        expect(f, "GET /more", header, "421", "DNS Rebinding", "");
+        expect(f, "GET /v3/more", header, "421", "DNS Rebinding", "");
     }
+}
+
+static void test_no_handler_is_reached_without_a_row_for_the_port(void **state)
+{
+    struct fixture *f = *state;
+    expect(f, "GET /more", "Host: a\r\n", "404", "404 page not found", "");
+    expect(f, "POST /raft", "Host: a\r\n", "404", "404 page not found", "");
+    f->pages.port = PORT_PEER;
+    expect(f, "POST /raft", "Host: a\r\n", "200", "more", "");
+    expect(f, "GET /raft", "Host: a\r\n", "405", "Allow: POST", "");
+    expect(f, "POST /raft/more", "Host: a\r\n", "404", "404 page not found", "");
+    expect(f, "GET /v3/more", "Host: a\r\n", "404", "404 page not found", "");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -179,6 +189,7 @@ int main(void)
         TEST(test_any_origin),
         TEST(test_listed_origins),
         TEST(test_listed_hosts),
+        TEST(test_no_handler_is_reached_without_a_row_for_the_port),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
