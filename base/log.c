@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/write_all.h"
-#include "base/pb/pb.h"
+#include "base/text/escape.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -28,6 +28,7 @@ static void (*_Atomic at_end)(void);
 static atomic_uint_least64_t lost_lines;
 
 #define LAST_LINE_MS 1000
+#define FIELD_BYTES 8192 /* a message or a field may hold a caller's text of any length */
 
 void log_configure(enum log_level level, enum log_format format)
 {
@@ -63,54 +64,9 @@ static void append_text(struct buffer *b, const char *text)
     buffer_append(b, text, strlen(text));
 }
 
-/* One byte that can't stand in a JSON string as it is. */
-static void append_escape(struct buffer *b, uint8_t c)
-{
-    static const char short_forms[] = "\"\"\\\\\nn\rr\tt";
-    for (const char *s = short_forms; *s != '\0'; s += 2) {
-        if ((uint8_t)s[0] == c) {
-            append_char(b, '\\');
-            append_char(b, s[1]);
-            return;
-        }
-    }
-    buffer_printf(b, "\\u%04x", c);
-}
-
-static size_t character_length(const uint8_t *p, size_t left)
-{
-    for (size_t n = 2; n <= 4 && n <= left; n++) {
-        if (utf8_valid(bytes_of(p, n))) {
-            return n;
-        }
-    }
-    return 0;
-}
-
 static void append_json_string(struct buffer *b, struct bytes text)
 {
-    append_char(b, '"');
-    for (size_t i = 0; i < text.len;) {
-        uint8_t c = text.data[i];
-        if (c >= 0x80) {
-            size_t n = character_length(text.data + i, text.len - i);
-            if (n == 0) {
-                append_text(b, "\\ufffd");
-                n = 1;
-            } else {
-                buffer_append(b, text.data + i, n);
-            }
-            i += n;
-            continue;
-        }
-        if (c < 0x20 || c == '"' || c == '\\') {
-            append_escape(b, c);
-        } else {
-            append_char(b, (char)c);
-        }
-        i++;
-    }
-    append_char(b, '"');
+    escape_json(b, text, FIELD_BYTES);
 }
 
 /* A fraction of up to nine digits without its trailing zeros: 1500000000 / 10^9 -> "1.5". */
@@ -160,9 +116,14 @@ static void append_duration(struct buffer *b, int64_t ns)
 
 static void append_strings(struct buffer *b, const char *const *texts, const char *separator)
 {
+    size_t start = b->len;
     append_char(b, '[');
     for (size_t i = 0; texts != NULL && texts[i] != NULL; i++) {
         append_text(b, i == 0 ? "" : separator);
+        if (b->len - start > FIELD_BYTES) {
+            append_text(b, "\"...\"");
+            break;
+        }
         append_json_string(b, bytes_str(texts[i]));
     }
     append_char(b, ']');
@@ -290,7 +251,8 @@ static void append_console_line(struct buffer *b, enum log_level level, const ch
         fields++;
         count--;
     }
-    buffer_printf(b, "%s:%d\t%s", caller_path(file), line, message);
+    buffer_printf(b, "%s:%d\t", caller_path(file), line);
+    escape_text(b, bytes_str(message), FIELD_BYTES);
     for (size_t i = 0; i < count; i++) {
         append_text(b, i == 0 ? "\t{" : ", ");
         append_json_string(b, bytes_str(fields[i].name));

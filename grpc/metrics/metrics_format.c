@@ -93,22 +93,6 @@ void metrics_histogram(struct buffer *out, const char *name, const char *labels,
     put_row(out, name, "_count", labels, (double)count);
 }
 
-void metrics_label(struct buffer *out, struct bytes value)
-{
-    for (size_t i = 0; i < value.len; i++) {
-        uint8_t c = value.data[i];
-        if (c == '"' || c == '\\') {
-            buffer_printf(out, "\\%c", c);
-        } else if (c == '\n') {
-            buffer_printf(out, "\\n");
-        } else if (c < 0x80) {
-            buffer_append(out, &c, 1);
-        } else {
-            buffer_printf(out, "\\\\x%02x", c);
-        }
-    }
-}
-
 void metrics_counter(struct buffer *out, const char *name, const char *help, uint64_t value)
 {
     metrics_head(out, name, "counter", help);

@@ -5,13 +5,11 @@
 #include "base/bytes.h"
 #include "base/containers/histogram.h"
 
-/* Of a metric with labels: its head once, then its rows. labels: `a="b",c="d"`, "" = none. */
+/* Of a metric with labels: its head once, then its rows. labels: `a="b",c="d"`, "" = none. A value that
+ * comes from a caller goes through escape_label. */
 void metrics_head(struct buffer *out, const char *name, const char *type, const char *help);
 void metrics_row(struct buffer *out, const char *name, const char *labels, double value);
 void metrics_histogram(struct buffer *out, const char *name, const char *labels, const struct histogram *histogram);
-
-/* The value of a label that is not known beforehand, with what has a meaning there escaped; what is no ASCII too. */
-void metrics_label(struct buffer *out, struct bytes value);
 
 /* Metrics without labels, head and row. */
 void metrics_counter(struct buffer *out, const char *name, const char *help, uint64_t value);

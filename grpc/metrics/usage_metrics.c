@@ -1,6 +1,7 @@
 /* Collects and prints the per-prefix usage metrics. */
 #include "grpc/metrics/usage_metrics.h"
 
+#include "base/text/escape.h"
 #include <inttypes.h>
 
 #define GROUPS 50               /* more labels than that are a burden to who stores them */
@@ -9,7 +10,7 @@
 static void print_row(struct buffer *out, const char *name, const Kedgepb__UsageGroup *group, uint64_t value)
 {
     buffer_printf(out, "%s{prefix=\"", name);
-    metrics_label(out, bytes_of(group->name.data, group->name.len));
+    escape_label(out, bytes_of(group->name.data, group->name.len), ESCAPE_NAME);
     buffer_printf(out, "\",direct=\"%s\"} %" PRIu64 "\n", group->direct ? "true" : "false", value);
 }
 

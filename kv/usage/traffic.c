@@ -51,7 +51,7 @@ struct bytes traffic_group(struct bytes key, size_t skip, unsigned parts, bool *
     bool by_kind = parts == 0;
     size_t end = skip, part = skip;
     parts = by_kind ? 2 : parts;
-    for (size_t i = skip; i < key.len && parts > 0; i++) {
+    for (size_t i = skip; i < key.len && i < TRAFFIC_NAME_MAX && parts > 0; i++) {
         if (key.data[i] != '/') {
             continue;
         }
@@ -170,7 +170,8 @@ bool traffic_of(const struct traffic *traffic, struct bytes prefix, bool direct,
 {
     bool shorter;
     *out = (struct traffic_counts){0};
-    if (traffic == NULL || (traffic_group(prefix, 0, 0, &shorter).len < prefix.len && !shorter)) {
+    if (traffic == NULL || prefix.len > TRAFFIC_NAME_MAX ||
+        (traffic_group(prefix, 0, 0, &shorter).len < prefix.len && !shorter)) {
         return false;
     }
     for (size_t i = 0; i < traffic->count; i++) {

@@ -8,6 +8,9 @@
 
 #include "base/bytes.h"
 
+/* Slashes beyond this many bytes of a key do not start a group. That bounds the names in every table of groups. */
+#define TRAFFIC_NAME_MAX 512
+
 struct traffic_counts {
     uint64_t writes, written_bytes, reads, read_bytes;
 };

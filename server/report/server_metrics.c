@@ -1,6 +1,7 @@
 /* Prints the server's etcd_* counters and gauges. */
 #include "server/report/server_metrics.h"
 
+#include "base/text/escape.h"
 #include "base/version.h"
 #include "kv/cluster/alarm_name.h"
 #include "kv/lease/lease.h"
@@ -159,7 +160,7 @@ static void print_version(struct buffer *out, const struct client_version *versi
     struct buffer labels = {0};
     if (calls > 0) {
         buffer_printf(&labels, "type=\"%s\",client_api_version=\"", type);
-        metrics_label(&labels, bytes_str(version->name));
+        escape_label(&labels, bytes_str(version->name), ESCAPE_NAME);
         buffer_printf(&labels, "\"%c", 0);
         metrics_row(out, "etcd_server_client_requests_total", (const char *)labels.data, (double)calls);
         buffer_free(&labels);

@@ -25,7 +25,8 @@ static const char *who_of(struct arena *arena, const Kedgepb__Change *change)
                    : "not known";
     }
     const char *name = *change->user != '\0' ? change->user : change->common_name;
-    return arena_printf(arena, "%s%s%s from %s", name, *name == '\0' ? "" : ", ", change->agent, change->address);
+    return arena_printf(arena, "%s%s%s from %s", usage_text(arena, name), *name == '\0' ? "" : ", ",
+                        usage_text(arena, change->agent), usage_text(arena, change->address));
 }
 
 static void print_changes(struct printer *p, const Kedgepb__HistoryResponse *r, bool several)
@@ -100,7 +101,8 @@ static Kedgepb__HistoryResponse *merged(struct session *s, struct endpoint_resul
         const Kedgepb__HistoryResponse *r = (const Kedgepb__HistoryResponse *)answers[i].response;
         if (answers[i].error != NULL) {
             *error = arena_printf(&s->call->arena, "%s", answers[i].error);
-            fprintf(stderr, "Client information from %s is missing (%s)\n", answers[i].endpoint, answers[i].error);
+            fprintf(stderr, "Client information from %s is missing (%s)\n",
+                    usage_text(&s->call->arena, answers[i].endpoint), usage_text(&s->call->arena, answers[i].error));
             continue;
         }
         add_all(&s->call->arena, all, r, (size_t)cli_number(s->call, "limit"));

@@ -1,7 +1,7 @@
 /* The quota set, list and rm commands, which limit the keys under a prefix. A quota is stored as an ordinary key
  * (kv/usage/quota.h). */
 #include "kv/usage/quota.h"
-#include "base/pb/pb.h"
+#include "base/text/escape.h"
 #include "base/text/gotext.h"
 #include "base/text/human.h"
 #include "base/text/size.h"
@@ -10,6 +10,8 @@
 #include "cmd/kedgectl/verbs.h"
 #include <inttypes.h>
 #include <stdio.h>
+
+#define NAME_BYTES 1024 /* longer than any key of Kubernetes */
 
 /* --- what a server says ------------------------------------------------------------------------------------------- */
 
@@ -26,18 +28,24 @@ const char *usage_ask(struct session *s, struct arena *arena, const Kedgepb__Usa
 
 const char *usage_name(struct arena *arena, struct bytes name)
 {
-    bool plain = utf8_valid(name);
-    for (size_t i = 0; i < name.len && plain; i++) {
-        plain = name.data[i] >= ' ' && name.data[i] != 0x7f;
+    struct buffer shown = {0};
+    escape_text(&shown, name, NAME_BYTES);
+    bool plain = name.len > NAME_BYTES ? bytes_has_prefix(name, bytes_of(shown.data, shown.len - strlen("...")))
+                                       : bytes_equal(name, buffer_bytes(&shown));
+    if (!plain) {
+        shown.len = 0;
+        escape_quoted(&shown, name, NAME_BYTES);
     }
-    if (plain) {
-        return arena_printf(arena, "%.*s", (int)name.len, (const char *)name.data);
-    }
-    struct buffer quoted = {0};
-    gotext_quote(&quoted, name);
-    const char *text = arena_printf(arena, "%.*s", (int)quoted.len, (const char *)quoted.data);
-    buffer_free(&quoted);
+    buffer_append(&shown, "", 1);
+    const char *text = arena_printf(arena, "%s", (const char *)shown.data);
+    buffer_free(&shown);
     return text;
+}
+
+const char *usage_text(struct arena *arena, const char *text)
+{
+    char shown[NAME_BYTES];
+    return arena_printf(arena, "%s", escape_text_into(shown, sizeof shown, bytes_str(text)));
 }
 
 /* How much of it is taken. NULL: this server doesn't know. */

@@ -71,6 +71,15 @@ static struct view view_of(struct arena *arena, const Kedgepb__UsageResponse *no
 
 /* --- print -------------------------------------------------------------------------------------------------------- */
 
+/* The start of the character that contains this byte. */
+static size_t character_start(const char *text, size_t at)
+{
+    while (at > 0 && ((uint8_t)text[at] & 0xc0) == 0x80) {
+        at--;
+    }
+    return at;
+}
+
 /* Of a name only what fits; one that is no text is quoted. */
 static void print_name(struct buffer *out, struct arena *arena, const Kedgepb__UsageGroup *group, size_t room)
 {
@@ -80,7 +89,8 @@ static void print_name(struct buffer *out, struct arena *arena, const Kedgepb__U
     if (len <= room) {
         buffer_printf(out, "%s\n", name);
     } else {
-        buffer_printf(out, "%.*s…%s\n", (int)(room / 3), name, name + len - (room - room / 3 - 1));
+        buffer_printf(out, "%.*s…%s\n", (int)character_start(name, room / 3), name,
+                      name + character_start(name, len - (room - room / 3 - 1)));
     }
 }
 

@@ -92,8 +92,9 @@ static const char *ask_activity(struct top *top, struct top_answer *answer)
         const Kedgepb__ActivityResponse *one = (const Kedgepb__ActivityResponse *)answers[i].response;
         if (answers[i].error != NULL) {
             error = answers[i].error;
-            answer->missing =
-                arena_printf(&answer->arena, "Data from %s is missing (%s)", answers[i].endpoint, answers[i].error);
+            answer->missing = arena_printf(&answer->arena, "Data from %s is missing (%s)",
+                                           usage_text(&answer->arena, answers[i].endpoint),
+                                           usage_text(&answer->arena, answers[i].error));
         } else if (!is_there(answers, i)) {
             all->header = one->header;
             add(&answer->arena, all, one);
@@ -187,8 +188,9 @@ static void print_clients(const struct top *top, const struct top_answer *now, c
     for (size_t i = 0; i < r->n_clients; i++) {
         const Kedgepb__Client *c = r->clients[i];
         buffer_printf(&text, "%9s %9s %9" PRIu64 "  %-10s  %s%s%s\n", human_number(screen->arena, c->calls_per_s),
-                      human_bytes(screen->arena, (uint64_t)c->bytes_per_s), c->streams, c->member, c->address,
-                      *c->common_name == '\0' ? "" : "  ", usage_name(screen->arena, bytes_str(c->common_name)));
+                      human_bytes(screen->arena, (uint64_t)c->bytes_per_s), c->streams,
+                      usage_text(screen->arena, c->member), c->address, *c->common_name == '\0' ? "" : "  ",
+                      usage_name(screen->arena, bytes_str(c->common_name)));
     }
     show(screen, &text);
 }
@@ -205,7 +207,7 @@ static void print_watchers(const struct top *top, const struct top_answer *now, 
     for (size_t i = 0; i < r->n_watches; i++) {
         const Kedgepb__WatchStream *w = r->watches[i];
         buffer_printf(&text, "%8" PRIu64 " %8" PRIu64 " %8s  %-8s  %-21s  %s\n", w->watchers, w->behind,
-                      human_bytes(screen->arena, w->waiting_bytes), w->member, w->address,
+                      human_bytes(screen->arena, w->waiting_bytes), usage_text(screen->arena, w->member), w->address,
                       usage_name(screen->arena, bytes_of(w->key.data, w->key.len)));
     }
     show(screen, &text);
@@ -221,7 +223,8 @@ static void print_events(const struct top *top, const struct top_answer *now, co
     buffer_printf(&text, "%-20s  %-10s  %s\n", "TIME", "SEEN BY", "WHAT HAPPENED");
     for (size_t i = 0; i < r->n_events; i++) {
         const Kedgepb__Event *event = r->events[i];
-        buffer_printf(&text, "%-20s  %-10s  %s\n", human_time(screen->arena, event->time), event->member, event->text);
+        buffer_printf(&text, "%-20s  %-10s  %s\n", human_time(screen->arena, event->time),
+                      usage_text(screen->arena, event->member), usage_text(screen->arena, event->text));
     }
     show(screen, &text);
 }

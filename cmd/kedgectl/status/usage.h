@@ -8,7 +8,9 @@
 /* Sends a Usage request. Returns NULL or an error message. */
 const char *usage_ask(struct session *s, struct arena *arena, const Kedgepb__UsageRequest *request,
                       const Kedgepb__UsageResponse **out);
-/* Formats a key prefix for display, quoted if it is not printable text. */
+/* Formats a key prefix for display, quoted if it is not printable text, and cut if it is very long. */
 const char *usage_name(struct arena *arena, struct bytes name);
+/* Formats other text from a server for display, such as a user agent: escaped and cut, but never quoted. */
+const char *usage_text(struct arena *arena, const char *text);
 
 #endif

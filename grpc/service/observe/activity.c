@@ -1,8 +1,11 @@
 /* Ranks this member's clients and watch streams by activity. */
 #include "grpc/service/observe/activity.h"
 
+#include "base/text/escape.h"
 #include "core/health/vitals.h"
 #include "kv/watch/watch.h"
+
+#define KEY_BYTES 1024
 
 /* Those with the highest score, in order. */
 struct best {
@@ -47,8 +50,9 @@ static void take_client(void *arg, const struct server_client *client)
     if (at != SIZE_MAX) {
         Kedgepb__Client *message = vitals_new(best->arena, Client, client);
         message->address = arena_printf(best->arena, "%s", client->peer);
+        char name[ESCAPE_NAME];
         message->common_name =
-            arena_printf(best->arena, "%.*s", (int)client->common_name.len, (const char *)client->common_name.data);
+            arena_printf(best->arena, "%s", escape_text_into(name, sizeof name, client->common_name));
         message->calls_per_s = client->calls_per_s;
         message->bytes_per_s = client->bytes_per_s;
         message->calls = client->calls;
@@ -58,19 +62,29 @@ static void take_client(void *arg, const struct server_client *client)
     }
 }
 
+/* A longer key is cut, and ends with "...". */
+static ProtobufCBinaryData bounded_key(struct arena *arena, struct bytes key)
+{
+    struct bytes copy = arena_copy(arena, bytes_of(key.data, key.len < KEY_BYTES ? key.len : KEY_BYTES));
+    uint8_t *data = (uint8_t *)(uintptr_t)copy.data;
+    if (copy.len < key.len) {
+        memset(data + copy.len - 3, '.', 3);
+    }
+    return (ProtobufCBinaryData){.data = data, .len = copy.len};
+}
+
 static void take_watch(void *arg, const char *peer, const struct watch_stream_info *facts)
 {
     struct best *best = arg;
     size_t at = best_place(best, (double)facts->waiting_bytes * 1e6 + (double)facts->watchers);
     if (at != SIZE_MAX) {
         Kedgepb__WatchStream *message = vitals_new(best->arena, WatchStream, watch_stream);
-        struct bytes key = arena_copy(best->arena, facts->key), end = arena_copy(best->arena, facts->end);
         message->address = arena_printf(best->arena, "%s", peer);
         message->watchers = facts->watchers;
         message->behind = facts->behind;
         message->waiting_bytes = facts->waiting_bytes;
-        message->key = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)key.data, .len = key.len};
-        message->range_end = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)end.data, .len = end.len};
+        message->key = bounded_key(best->arena, facts->key);
+        message->range_end = bounded_key(best->arena, facts->end);
         best->rows[at].message = &message->base;
     }
 }

@@ -13,7 +13,8 @@ void client_counts_init(struct client_counts *counts)
 
 static struct client_version *find(struct client_counts *counts, struct bytes name)
 {
-    for (size_t i = 1; i < CLIENT_VERSIONS && name.len > 0 && name.len < sizeof counts->versions[0].name; i++) {
+    /* The search includes "unknown": a client that sends that word must not add a second series of the same name. */
+    for (size_t i = 0; i < CLIENT_VERSIONS && name.len > 0 && name.len < sizeof counts->versions[0].name; i++) {
         struct client_version *version = &counts->versions[i];
         if (version->name[0] == '\0') {
             memcpy(version->name, name.data, name.len);

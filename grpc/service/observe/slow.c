@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/pb/pb_text.h"
+#include "base/text/escape.h"
 #include "kv/kv.h"
 #include "kv/raft_internal.pb-c.h"
 #include <stdio.h>
@@ -121,7 +122,9 @@ static const char *operation_of(const ProtobufCMessage *message)
 
 static void put_key(struct buffer *out, const char *name, ProtobufCBinaryData key)
 {
-    buffer_printf(out, "%s:%.*s; ", name, (int)(key.len < TEXT_BYTES ? key.len : TEXT_BYTES), (const char *)key.data);
+    buffer_printf(out, "%s:", name);
+    escape_text(out, bytes_of(key.data, key.len), TEXT_BYTES);
+    buffer_printf(out, "; ");
 }
 
 static char *trace_detail(const struct call *call)

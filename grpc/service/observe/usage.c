@@ -61,6 +61,13 @@ static void add(struct usage *u, const struct kv_group *piece)
     add_traffic(u, group);
 }
 
+/* Locks and leased keys come and go, so a group can be busy and have no live key at the moment. */
+static bool was_written(const struct usage *u, const struct kv_group *piece)
+{
+    struct traffic_counts counts;
+    return kv_traffic(core_kv(u->services->core), piece->name, piece->direct, &counts) && counts.writes > 0;
+}
+
 static void end(struct usage *u, bool too_many)
 {
     usage_cancel(u);
@@ -78,7 +85,7 @@ static void step(struct service_task *task)
             end(u, false);
             return;
         }
-        if (piece.keys > 0) { /* else they were deleted, and not compacted yet */
+        if (piece.keys > 0 || was_written(u, &piece)) {
             add(u, &piece);
         }
     }
@@ -120,9 +127,23 @@ static int compare(const void *a, const void *b, void *order)
                     : bytes_compare(bytes_of(x->name.data, x->name.len), bytes_of(y->name.data, y->name.len));
 }
 
+static void drop_empty_groups(struct usage *u)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < u->count; i++) {
+        if (u->groups[i]->keys > 0) {
+            u->groups[kept++] = u->groups[i];
+        }
+    }
+    u->count = kept;
+}
+
 void usage_sort(struct usage *u, Kedgepb__UsageRequest__Order order)
 {
     order = order > KEDGEPB__USAGE_REQUEST__ORDER__READS ? KEDGEPB__USAGE_REQUEST__ORDER__BYTES : order;
+    if (order != KEDGEPB__USAGE_REQUEST__ORDER__WRITES) {
+        drop_empty_groups(u);
+    }
     if (u->count > 1) {
         qsort_r(u->groups, u->count, sizeof *u->groups, compare, &order);
     }

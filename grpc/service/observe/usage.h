@@ -31,7 +31,7 @@ struct usage {
 
 void usage_begin(struct usage *usage);  /* with the first five fields set, the rest zeroed */
 void usage_cancel(struct usage *usage); /* no effect after done */
-/* The largest first. */
+/* The largest first. Groups whose keys were all deleted are kept only in the order by writes. */
 void usage_sort(struct usage *usage, Kedgepb__UsageRequest__Order order);
 
 #endif

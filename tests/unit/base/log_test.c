@@ -12,7 +12,7 @@
 #include <cmocka.h>
 
 /* What one call writes to stderr. */
-static char written[4096];
+static char written[32768];
 static int saved_stderr = -1;
 static int pipe_ends[2];
 
@@ -71,7 +71,8 @@ static void test_text_is_escaped_as_zap_escapes_it(void **state)
     struct log_field field = log_bytes("v", bytes_of("\"\\\n\t\1\x7f\xc3\xa4\xff<", 10));
     capture_begin();
     log_write(LOG_WARN, "b/c.c", 7, "m\r", &field, 1);
-    assert_string_equal(capture_end(), HEAD("warn") "\"m\\r\",\"v\":\"\\\"\\\\\\n\\t\\u0001\x7f\xc3\xa4\\ufffd<\"}\n");
+    assert_string_equal(capture_end(),
+                        HEAD("warn") "\"m\\r\",\"v\":\"\\\"\\\\\\n\\t\\u0001\\u007f\xc3\xa4\\ufffd<\"}\n");
 }
 
 static void test_the_loggers_name_stands_before_the_caller(void **state)
@@ -95,6 +96,34 @@ static void test_a_console_line_is_tabs_and_a_json_object(void **state)
     assert_string_equal(capture_end(), "2026-01-02T15:04:05.000042Z\terror\tb/c.c:7\tm\t{\"a\": \"b\", \"n\": 1}\n"
                                        "2026-01-02T15:04:05.000042Z\tinfo\traft\tb/c.c:7\tm\n");
     log_configure(LOG_INFO, LOG_JSON);
+}
+
+static void test_a_callers_text_cannot_forge_a_console_line(void **state)
+{
+    (void)state;
+    static const char hostile[] = "\x1b[2J\n\"\xc2\x9b\xff";
+    struct log_field field = log_str("key", hostile);
+    log_configure(LOG_INFO, LOG_CONSOLE);
+    capture_begin();
+    log_write(LOG_INFO, "b/c.c", 7, hostile, &field, 1);
+    assert_string_equal(capture_end(), "2026-01-02T15:04:05.000042Z\tinfo\tb/c.c:7\t\\x1b[2J\\n\"\\u009b\\xff\t"
+                                       "{\"key\": \"\\u001b[2J\\n\\\"\\u009b\\ufffd\"}\n");
+    log_configure(LOG_INFO, LOG_JSON);
+}
+
+static void test_long_text_is_cut(void **state)
+{
+    (void)state;
+    static char megabyte[1 << 20];
+    const char *list[] = {megabyte, megabyte, megabyte, NULL};
+    struct log_field fields[] = {log_str("key", megabyte), log_strs("list", list)};
+    memset(megabyte, 'a', sizeof megabyte - 1);
+    capture_begin();
+    log_write(LOG_INFO, "b/c.c", 7, megabyte, fields, 2);
+    const char *line = capture_end();
+    assert_in_range(strlen(line), 3 * 8192, 3 * 8192 + 200);
+    assert_non_null(strstr(line, "a...\",\"key\":\"a"));
+    assert_non_null(strstr(line, "a...\",\"...\"]}\n"));
 }
 
 static void check_duration(int64_t ns, const char *expected)
@@ -168,6 +197,8 @@ int main(void)
         cmocka_unit_test(test_the_loggers_name_stands_before_the_caller),
         cmocka_unit_test(test_a_console_line_is_tabs_and_a_json_object),
         cmocka_unit_test(test_durations_are_gos),
+        cmocka_unit_test(test_a_callers_text_cannot_forge_a_console_line),
+        cmocka_unit_test(test_long_text_is_cut),
         cmocka_unit_test(test_a_line_below_the_level_costs_nothing_and_writes_nothing),
         cmocka_unit_test(test_a_log_that_nobody_reads_loses_lines_and_says_so), /* last: it goes on not waiting */
     };

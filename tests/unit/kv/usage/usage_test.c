@@ -136,6 +136,23 @@ static void test_busy_groups_stay(void **state)
     traffic_free(traffic);
 }
 
+static void test_a_long_key_makes_no_long_group(void **state)
+{
+    (void)state;
+    static char key[1 << 20];
+    struct kv_fixture bed;
+    struct traffic *traffic = traffic_new(3);
+    uint64_t writes = 0;
+    memset(key, 'a', sizeof key - 1);
+    key[0] = key[2] = key[sizeof key - 3] = '/';
+    kv_fixture_open(&bed, &(struct kv_config){.traffic = traffic});
+    kv_fixture_put(&bed, key, "v", 0);
+    assert_string_equal(usage_of(bed.kv, "", 0).text, "/a/!=1 ");
+    assert_true(bytes_equal(traffic_busiest(traffic, &writes), bytes_str("/a/")));
+    kv_fixture_close(&bed);
+    traffic_free(traffic);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -144,6 +161,7 @@ int main(void)
         cmocka_unit_test(test_pieces_add_up),
         cmocka_unit_test(test_traffic_is_counted_by_group),
         cmocka_unit_test(test_busy_groups_stay),
+        cmocka_unit_test(test_a_long_key_makes_no_long_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
