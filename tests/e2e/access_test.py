@@ -25,9 +25,10 @@ KEY, OWNER = b"/" + SECRET + b"/plans/k", SECRET.decode() + "-client"
 
 ROOT = {"root by token", "root by certificate"}
 READERS = ROOT | {"owner by token", "owner by certificate"}  # the owner has a role on the prefix /hush
-USERS = READERS | {"user without roles", "user of another prefix"}
+USERS = READERS | {"user without roles", "user of another prefix", "certificate without a name"}
 NO_BAD_TOKEN = USERS | {"nobody"}
 ANYONE = NO_BAD_TOKEN | {"bad token"}
+CERTIFICATES = {"root by certificate": "root", "owner by certificate": OWNER, "certificate without a name": "nameless"}
 
 HUSH = {"1 key": b"/hush", "2 range_end": b"/husi"}
 PUT = {"1 key": b"/hush/put"}
@@ -108,8 +109,7 @@ PAGES = {(port, path): ("GET", "", 200) for port in ("client", "metrics") for pa
     ("client", "/version"): ("GET", "", 200),
     ("client", "/debug/vars"): ("GET", "", 200),
     ("client", "/v3"): ("GET", "", 307),
-    ("client", "/v3/"): ("POST", "auth/user/list", {"root by token": 200, "bad token": 401, "nobody": 400, "root by certificate": 400,
-                                                    "owner by certificate": 400, "": 403}),
+    ("client", "/v3/"): ("POST", "auth/user/list", {"root by token": 200, "bad token": 401, "nobody": 400, "": 403} | dict.fromkeys(CERTIFICATES, 400)),
     ("peer", "/version"): ("GET", "", 200),
     ("peer", "/members"): ("GET", "", 200),
     ("peer", "/members/promote"): ("POST", "", 307),
@@ -154,8 +154,7 @@ class Server(contextlib.ExitStack):
             self.secure["grpc"] = f"127.0.0.1:{free_port()}"
             self.member.flags += ["--enable-grpc-gateway=false", f"--listen-client-urls=https://{self.secure['grpc']}",
                                   f"--listen-client-http-urls=http://{self.plain['client']},https://{self.secure['client']}"]
-        self.callers = {name: Caller() for name in ANYONE} | {"root by certificate": Caller(certificate=(authority, "root")),
-                                                              "owner by certificate": Caller(certificate=(authority, OWNER))}
+        self.callers = {name: Caller() for name in ANYONE} | {name: Caller(certificate=(authority, file)) for name, file in CERTIFICATES.items()}
         for caller in self.callers.values():
             self.callback(caller.close)
         self.member.begin()
@@ -183,7 +182,7 @@ class Server(contextlib.ExitStack):
 
     def flood(self):
         """Makes the secret prefix the busiest one."""
-        self.admin("KV/Txn", {"2 success": [{"2 request_put": {"1 key": KEY + b"%d" % i}} for i in range(20)]})
+        self.admin("KV/Txn", {"2 success": [{"2 request_put": {"1 key": KEY + b"%d" % i}} for i in range(100)]})
 
     def add_users(self):
         for role, key, end in (("hush", b"/hush", b"/husi"), ("public", b"/public/", b"/public0")):
@@ -279,7 +278,9 @@ def test_gateway(server):
         for row in (row for row in METHODS if row.split()[0] == short(method)):
             for name, caller in sorted(server.callers.items()):
                 answer = caller.post(server.address(caller), path, server.request(row))
-                judge(server, path, row, name, answer, name in METHODS[row][0] and not caller.certificate)
+                # The gateway refuses a certificate with a name, and ignores one without.
+                acts_as = "nobody" if name == "certificate without a name" else None if caller.certificate else name
+                judge(server, path, row, name, answer, acts_as in METHODS[row][0])
 
 
 def test_pages(server):
@@ -321,8 +322,7 @@ def test_only_root_sees_names(server):
 
 def test_without_users_a_certificate_is_enough(server):
     """This member's plain HTTP port has no gateway, so nobody can read keys there."""
-    holders = {"root by certificate", "owner by certificate"}
-    check_names(server, {"client": holders, "metrics": holders})
+    check_names(server, {"client": set(CERTIFICATES), "metrics": set(CERTIFICATES)})
 
 
 def test_the_busiest_prefix(with_users, with_certificates):
@@ -385,6 +385,63 @@ def test_a_key_stays_text(server):
     stream.cancel()
 
 
+def proxy_to(server, certificate, *flags):
+    return Proxy(programs.KEDGE, f"--endpoints=https://{server.secure['client']}", *certificates.client_flags(server.authority, certificate), *flags)
+
+
+def test_the_proxy_grants_what_the_member_grants(server):
+    names = {name for name, caller in server.callers.items() if not caller.certificate}
+    with Proxy(programs.KEDGE, f"--endpoints={server.plain['client']}") as proxy:
+        call_methods(server, "proxy", [row for row in METHODS if not row.startswith(("Backup/", "Cluster/MemberList"))], names, proxy.endpoint)
+        for name in names:
+            caller = server.callers[name]
+            listed = caller.call(proxy.endpoint, FULL["Cluster/MemberList"], {})
+            expect(f"the proxy lists itself to {name}, not the members", listed.error is None and b"http" not in listed.body, listed)
+            for row in (row for row in METHODS if row.startswith("Backup/")):
+                error = caller.call(proxy.endpoint, FULL[row], {}).error
+                expect(f"the proxy does not serve {row} to {name}", "unknown service" in (error or ""), error)
+            for path in {path + row[1] for (_, path), row in PAGES.items()} | {"/proxy/health", "/proxy/metrics"}:
+                status, body = caller.http(proxy.endpoint, "GET", path)
+                # A health check fails if a busy machine takes more than a second.
+                wanted = (200, 503) if path.endswith("/health") else (200,) if path.endswith("/metrics") else (404,)
+                expect(f"proxy {path} as {name}", status in wanted, status)
+                expect(f"proxy {path} as {name} keeps the secret", not contains(body, SECRET))
+
+
+def test_the_proxy_lends_nobody_its_certificate(server):
+    """It starts with root's certificate only to relay metrics. The member sends it the prefixes."""
+    wait_for("the prefix metrics", lambda: sees_names(server, "root by certificate", "client", "/metrics"))
+    metrics, nobody = f"127.0.0.1:{free_port()}", server.callers["nobody"]
+    with proxy_to(server, "root", f"--metrics-addr=http://{metrics}") as proxy:
+        for address in (proxy.endpoint, metrics):
+            status, body = nobody.http(address, "GET", "/metrics")
+            check(status == 200 and b"etcd_server_has_leader" in body and SECRET not in body, f"/metrics: {status}")
+        answer = nobody.call(proxy.endpoint, FULL["KV/Range"], HUSH)
+        check(answer.error and not contains(answer.body, SECRET), answer)
+
+
+def test_an_opened_backup_is_for_local_programs_only(server, folder):
+    """It has no users, so every method is open. A web page can reach it through a browser, and must not be able to read it."""
+    backup, address = f"{folder}/backup.db", f"127.0.0.1:{free_port()}"
+    programs.said(server.member, "--user=root:pw", "snapshot", "save", backup)
+    with programs.begin(programs.KEDGEUTL, "open", backup, f"--listen={address}", env=programs.environment(TMPDIR=folder)) as view:
+        try:
+            check("until Ctrl-C" in view.stdout.readline(), "kedgeutl open does not serve the backup")
+            local = server.callers["nobody"]
+            check(contains(local.call(address, FULL["KV/Range"], HUSH).body, SECRET), "a local program cannot read the key")
+            for row in (row for row in METHODS if row not in ("Auth/AuthEnable", "Cluster/MemberAdd")):
+                answer = local.call(address, FULL[row.split()[0]], server.request(row))
+                expect(f"opened backup {row} needs no user", not REFUSALS.search(answer.error or ""), answer)
+            routes = dict.fromkeys(entry_points.gateway_routes(), "OPTIONS")  # a browser's preflight request
+            for path, method in (routes | {path + row[1]: row[0] for (_, path), row in PAGES.items()}).items():
+                equal(f"opened backup {path} under another host name", local.http(address, "POST", path, "{}", {"Host": "page.example"})[0], 421)
+                expect(f"opened backup {path} for another origin", not local.is_readable_by("http://page.example", address, method, path))
+            check(local.is_readable_by("http://page.example", server.plain["client"], "GET", "/status"), "a member allows every origin by default")
+        finally:
+            view.terminate()
+            view.communicate(timeout=90)
+
+
 def test_etcd_agrees_with_the_table(authority):
     if not programs.is_there(programs.ETCD):
         raise tally.Skipped("etcd is not built")
@@ -399,22 +456,31 @@ def main():
         authority = certificates.Authority(folder)
         for name in ("server", "root", OWNER):
             authority.sign(name)
+        authority.sign("nameless", subject="/O=proxies")
         with_users = stack.enter_context(Server(authority, *SECRET_FLAGS))
         with_certificates = stack.enter_context(Server(authority, plain_api=False))
         for server in (with_users, with_certificates):
             server.plant()
         with_users.add_users()
-        tally.scenario(test_every_entry_point_has_a_row)
-        for test in (test_methods, test_gateway):
-            tally.scenario(test, with_users, state=with_users.member.output)
-        for server in (with_users, with_certificates):
-            server.watch()
+        with_certificates.watch()
+
+        def run(test, *arguments):
+            tally.scenario(test, *arguments, state=with_users.member.output)
+            for server in (with_users, with_certificates):
+                server.flood()  # so that the last scenario need not wait for two periods
+
+        run(test_every_entry_point_has_a_row)
+        for test in (test_methods, test_gateway, test_the_proxy_grants_what_the_member_grants, test_the_proxy_lends_nobody_its_certificate):
+            run(test, with_users)
+        with_users.watch()
         for test in (test_pages, test_only_root_sees_names, test_a_key_stays_text, test_the_command_line_has_no_secrets,
                      test_a_backup_order_from_a_later_term_changes_nothing):
-            tally.scenario(test, with_users, state=with_users.member.output)
-        tally.scenario(test_without_users_a_certificate_is_enough, with_certificates)
-        tally.scenario(test_etcd_agrees_with_the_table, authority)
-        tally.scenario(test_the_busiest_prefix, with_users, with_certificates)
+            run(test, with_users)
+        run(test_without_users_a_certificate_is_enough, with_certificates)
+        run(test_an_opened_backup_is_for_local_programs_only, with_users, folder)
+        if not programs.has_sanitizer():  # it runs none of kedge's code
+            run(test_etcd_agrees_with_the_table, authority)
+        run(test_the_busiest_prefix, with_users, with_certificates)
     tally.end()
 
 

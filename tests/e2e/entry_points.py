@@ -2,6 +2,7 @@
 
 import base64
 import collections
+import contextlib
 import glob
 import http.client
 import json
@@ -146,6 +147,12 @@ class Caller:
             return response.status, response.readline() if first_line else response.read()
         finally:
             connection.close()
+
+    def is_readable_by(self, origin, address, method, path):
+        """Whether a browser would give the response to a page from this origin."""
+        with contextlib.closing(http.client.HTTPConnection(address, timeout=TIMEOUT)) as connection:
+            connection.request(method, path, headers={"Origin": origin})
+            return connection.getresponse().getheader("Access-Control-Allow-Origin") in ("*", origin)
 
     def post(self, address, path, request):
         """The first response of a gateway route."""
