@@ -85,14 +85,38 @@ static void change_members(struct core *core)
     }
 }
 
-/* Nobody waits for this entry: it is another member's, or somebody's here who has given up. */
-static void tell_late(const struct core *core)
+void core_observe_own_writes(struct core *core, own_write_observer *observer, void *arg)
 {
-    uint64_t id = core->apply.entry.request_id;
-    int64_t revision = kv_revision(core->kv);
-    if (id >> 48 == (core->config.member_id & 0xffff) && revision > core->apply.revision &&
-        core->env->applied_late != NULL) {
-        core->env->applied_late(core->env, id, revision);
+    core->own_writes.observer = observer;
+    core->own_writes.arg = arg;
+    core->own_writes.after_id = core->proposals.next_id;
+}
+
+const struct own_write *core_claim_own_write(struct core *core, const struct core_request *request)
+{
+    if (!core->own_writes.unclaimed || core->own_writes.current.request_id != request->id) {
+        return NULL;
+    }
+    core->own_writes.unclaimed = false;
+    return &core->own_writes.current;
+}
+
+static void offer_own_write(struct core *core)
+{
+    const struct kv_apply *apply = &core->apply.entry;
+    bool own = apply->request_id > core->own_writes.after_id && apply->request_id <= core->proposals.next_id;
+    if (own && core->own_writes.observer != NULL && kv_revision(core->kv) > core->apply.revision) {
+        core->own_writes.current =
+            (struct own_write){apply->request_id, apply->request, kv_revision(core->kv), apply->error};
+        core->own_writes.unclaimed = true;
+    }
+}
+
+static void report_unclaimed_write(struct core *core)
+{
+    if (core->own_writes.unclaimed) {
+        core->own_writes.unclaimed = false;
+        core->own_writes.observer(core->own_writes.arg, &core->own_writes.current);
     }
 }
 
@@ -101,7 +125,6 @@ static void answer(struct core *core)
     struct kv_apply *apply = &core->apply.entry;
     struct core_request *request = apply->request_id == 0 ? NULL : propose_take(core, apply->request_id);
     if (request == NULL) {
-        tell_late(core);
         return;
     }
     if (apply->response != NULL) {
@@ -170,7 +193,9 @@ static void finish(struct core *core)
     if (apply->effects & KV_EFFECT_CLUSTER_VERSION) {
         kv_update_storage_version(core->kv);
     }
+    offer_own_write(core);
     answer(core);
+    report_unclaimed_write(core);
     shared_unref(core->apply.data);
     core->apply.data = NULL;
     clear_arena(core);

@@ -2,6 +2,7 @@
 #ifndef CORE_CORE_IMPL_H
 #define CORE_CORE_IMPL_H
 
+#include "core/own_writes.h"
 #include "core/parts_impl.h"
 #include <stdlib.h>
 
@@ -65,6 +66,13 @@ struct core {
     struct log_read log_read;
     struct forget forget;
     struct apply apply;
+    struct {
+        own_write_observer *observer;
+        void *arg;
+        uint64_t after_id;        /* request ids up to this one are from before the start */
+        struct own_write current; /* while its request is answered */
+        bool unclaimed;
+    } own_writes;
 
     struct commits commits;
     struct checkpoints checkpoints;

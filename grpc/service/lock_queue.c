@@ -2,6 +2,8 @@
 #include "grpc/service/lock_queue.h"
 
 #include "base/check.h"
+#include "grpc/service/observe/write_attribution.h"
+#include "grpc/service/observe/write_record.h"
 #include "kv/raft_internal.pb-c.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -148,7 +150,9 @@ static void withdraw(struct lock_queue *queue)
     request->who = access_known(queue->services, queue->call);
     if (core_propose(queue->services->core, request, &internal) != 0) {
         free(request);
+        return;
     }
+    write_attribution_doubt(queue->services->authors, request->id, queue->call, "LockCleanup");
 }
 
 /* --- the end ------------------------------------------------------------------------------------------------------ */
@@ -173,6 +177,7 @@ void lock_queue_reply(struct lock_queue *queue, const ProtobufCMessage *message)
 static void fail(struct lock_queue *queue, enum grpc_code code, const char *text)
 {
     struct arena scratch;
+    queue->call->audited = false; /* the record of its write does not show that the call failed later */
     if (queue->placed) {
         withdraw(queue);
     }
@@ -196,6 +201,8 @@ static void cancelled(struct call *call, int reason)
     (void)reason;
     struct lock_queue *queue = call->state;
     struct arena scratch;
+    call->audited = false;
+    write_record_abandoned(queue->services, call, &queue->write);
     core_cancel(queue->services->core, &queue->write);
     core_txn_read_cancel(&queue->read);
     if (queue->placed) {
@@ -236,6 +243,7 @@ struct lock_queue *lock_queue_new(struct services *services, struct call *call, 
 static void written(struct core_request *request, int error, ProtobufCMessage *response)
 {
     struct lock_queue *queue = request->owner;
+    write_record_done(queue->services, queue->call, request, error);
     if (error != 0) {
         lock_queue_fail(queue, error);
     } else {
@@ -368,6 +376,7 @@ void lock_queue_watch(struct lock_queue *queue, const struct watch_request *requ
         return;
     }
     queue->watch.on_response = on_response;
+    queue->call->audited = false; /* a second record shows when the wait ended */
     call_wait(queue->call);
     local_watch_open(&queue->watch, queue->services, request);
     local_watch_hold(&queue->watch, queue->call->route->kind != CALL_UNARY && !call_writable(queue->call));

@@ -4,6 +4,7 @@
 #include "grpc/insight.pb-c.h"
 #include "grpc/service/observe/write_attribution.h"
 #include "grpc/service/services.h"
+#include <inttypes.h>
 #include <stdlib.h>
 
 #define DEFAULT_LIMIT 50
@@ -104,6 +105,9 @@ static void complete(struct history_call *h, Kedgepb__Change *change)
         change->common_name = arena_printf(&h->call->arena, "%s", author->name);
         change->address = arena_printf(&h->call->arena, "%s", author->address);
         change->agent = arena_printf(&h->call->arena, "%s", author->agent);
+    }
+    if (author == &AUTHOR_CLUSTER) {
+        change->agent = arena_printf(&h->call->arena, "expiry of lease %016" PRIx64, (uint64_t)change->lease);
     }
 }
 

@@ -1,41 +1,7 @@
 /* The common path of write calls: proposes the request to Raft and responds with the result of applying it. */
 #include "grpc/service/long_reply.h"
-#include "grpc/service/observe/write_attribution.h"
+#include "grpc/service/observe/write_record.h"
 #include "grpc/service/service_range.h"
-
-/* The revision that this answer brought about; 0 = it has changed nothing, or nobody can tell. */
-static int64_t made(const ProtobufCMessage *message)
-{
-    if (message->descriptor == &etcdserverpb__put_response__descriptor) {
-        return ((const Etcdserverpb__PutResponse *)message)->header->revision;
-    }
-    if (message->descriptor == &etcdserverpb__delete_range_response__descriptor) {
-        const Etcdserverpb__DeleteRangeResponse *response = (const Etcdserverpb__DeleteRangeResponse *)message;
-        return response->deleted > 0 ? response->header->revision : 0;
-    }
-    if (message->descriptor != &etcdserverpb__txn_response__descriptor) {
-        return 0;
-    }
-    const Etcdserverpb__TxnResponse *txn = (const Etcdserverpb__TxnResponse *)message;
-    for (size_t i = 0; i < txn->n_responses; i++) {
-        const Etcdserverpb__ResponseOp *op = txn->responses[i];
-        bool wrote = op->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_PUT ||
-                     (op->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_DELETE_RANGE &&
-                      op->response_delete_range->deleted > 0);
-        if (wrote) {
-            return txn->header->revision;
-        }
-    }
-    return 0;
-}
-
-static void note_author(const struct service_write *write, const ProtobufCMessage *response)
-{
-    write->call->revision = response == NULL ? 0 : made(response);
-    if (write->call->revision > 0) {
-        write_attribution_note(write->services->authors, write->call->revision, write->call);
-    }
-}
 
 /* Most puts are answered with a header alone. */
 static bool reply_header(const struct service_write *write, const ProtobufCMessage *message)
@@ -55,10 +21,7 @@ static void written(struct core_request *request, int error, ProtobufCMessage *r
     struct service_write *write = request->owner;
     service_agreed(write->call, request->agreed_ns);
     write->call->stage_ns[CALL_LOGGED] = request->logged_ns;
-    note_author(write, response);
-    if (error != 0 && request->agreed_ns == 0) { /* else it was applied, and has changed nothing */
-        write_attribution_doubt(write->services->authors, request->id, write->call);
-    }
+    write_record_done(write->services, write->call, request, error);
     if (error != 0) {
         call_fail(write->call, error);
     } else if (write->after != NULL) {
@@ -72,7 +35,7 @@ static void write_cancelled(struct call *call, int reason)
 {
     (void)reason;
     struct service_write *write = call->state;
-    write_attribution_doubt(write->services->authors, write->request.id, call);
+    write_record_abandoned(write->services, call, &write->request);
     core_cancel(write->services->core, &write->request);
 }
 

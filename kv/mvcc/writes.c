@@ -110,13 +110,12 @@ size_t writes_of_request(const ProtobufCMessage *request, const ProtobufCMessage
     return operations;
 }
 
-void writes_of_revocation(struct kv *kv, int64_t revision, writes_visit *visit, void *arg)
+void writes_of_last_revision(const struct kv *kv, void (*visit)(void *arg, struct bytes key), void *arg)
 {
-    uint64_t end = pending_seek(&kv->pending, (struct revision){revision + 1, 0});
-    for (uint64_t at = pending_seek(&kv->pending, (struct revision){revision, 0}); at < end; at++) {
-        struct row_fields fields;
-        if (row_decode(row_bytes(pending_row(&kv->pending, at)), &fields) == 0) {
-            visit(arg, &(struct key_write){.key = fields.key});
-        }
+    if (kv->purge.main == kv->revision) {
+        return;
+    }
+    for (uint64_t at = pending_seek(&kv->pending, (struct revision){kv->revision, 0}); at < kv->pending.end; at++) {
+        visit(arg, row_key(pending_row(&kv->pending, at)));
     }
 }

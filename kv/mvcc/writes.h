@@ -26,8 +26,9 @@ typedef void writes_visit(void *arg, const struct key_write *write);
 size_t writes_of_request(const ProtobufCMessage *request, const ProtobufCMessage *response, writes_visit *visit,
                          void *arg);
 
-/* Visits each key that a lease revocation deleted. Its request does not name them, so they are read from the store.
- * Call it right after the revocation was applied, with the revision that it created. */
-void writes_of_revocation(struct kv *kv, int64_t revision, writes_visit *visit, void *arg);
+/* Visits each key that the entry just applied has put or deleted. The keys come from the store, so they include those
+ * that the request does not name: the keys of a revoked lease and of a deleted range. A bulk deletion
+ * (kv/mvcc/bulk_delete.h) has no such list yet, and nothing is visited. */
+void writes_of_last_revision(const struct kv *kv, void (*visit)(void *arg, struct bytes key), void *arg);
 
 #endif

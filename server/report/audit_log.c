@@ -132,6 +132,12 @@ static void add_waiting(struct audit_log *log, struct buffer *lines)
     }
 }
 
+/* The revocation of one lease with very many keys must not count as a slow destination. */
+static uint64_t waiting_limit(const struct audit_log *log)
+{
+    return WAITING_BYTES + log->audit.longest_record;
+}
+
 static void hand_over(struct audit_log *log)
 {
     struct buffer lines = log->audit.lines;
@@ -139,7 +145,7 @@ static void hand_over(struct audit_log *log)
     log->audit.lines = (struct buffer){0};
     log->audit.count = 0;
     pthread_mutex_lock(&log->lock);
-    if (!log->audit.strict && log->waiting.len + lines.len > WAITING_BYTES) {
+    if (!log->audit.strict && log->waiting.len + lines.len > waiting_limit(log)) {
         lose(log, count);
     } else {
         add_waiting(log, &lines);
@@ -181,9 +187,10 @@ static const char *obstacle(struct audit_log *log, uint64_t safe)
         log->safe_before = safe;
         log->safe_ms = now_ms;
     }
-    return error != 0                                                                   ? address_error(error)
-           : behind > WAITING_BYTES || (behind > 0 && now_ms > log->safe_ms + STUCK_MS) ? "the destination is too slow"
-                                                                                        : NULL;
+    return error != 0 ? address_error(error)
+           : behind > waiting_limit(log) || (behind > 0 && now_ms > log->safe_ms + STUCK_MS)
+               ? "the destination is too slow"
+               : NULL;
 }
 
 /* Each turn: lines go out at once, and what waited for them goes on. */

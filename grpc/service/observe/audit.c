@@ -2,16 +2,21 @@
  * are cached as text and numbers are formatted without printf. */
 #include "grpc/service/observe/audit.h"
 
-#include "base/text/gojson.h"
+#include "base/os/clock.h"
+#include "base/text/escape.h"
+#include "grpc/service/observe/audit_select.h"
 #include "grpc/service/observe/trace.h"
-#include "kv/kv.h"
+#include "grpc/service/observe/write_attribution.h"
+#include "kv/mvcc/writes.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
-#define KEYS_SHOWN 8
-#define KEY_BYTES 512 /* of each; a key may have a megabyte */
+#define KEY_BYTES 512    /* of each; a key may have a megabyte */
+#define NAMED_BYTES 1024 /* "keys" gets no further key once it is this long */
+/* Cleanups and lease expiry go on while a strict log is not writable. Their records wait in this much memory. */
+#define BACKLOG_BYTES ((uint64_t)64 << 20)
 
 /* --- numbers and texts -------------------------------------------------------------------------------------------- */
 
@@ -76,10 +81,10 @@ static bool is_plain(struct bytes text)
     return !special && !is_special(text.data + text.len - 16, 16);
 }
 
-static void put_text(struct buffer *out, struct bytes text)
+static void put_text(struct buffer *out, struct bytes text, size_t limit)
 {
-    if (!is_plain(text)) {
-        gojson_string(out, text);
+    if (text.len > limit || !is_plain(text)) {
+        escape_json(out, text, limit);
         make_room(out, 0);
         return;
     }
@@ -95,143 +100,8 @@ static void put_field(struct buffer *out, const char *name, struct bytes text)
         put_constant(out, ",\"");
         put(out, name, strlen(name));
         put_constant(out, "\":");
-        put_text(out, text);
+        put_text(out, text, ESCAPE_NAME);
     }
-}
-
-/* --- what is audited ---------------------------------------------------------------------------------------------- */
-
-/* Methods whose names begin so change nothing. */
-static const char *const readers[] = {
-    "Range",   "Watch",    "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases", "MemberList",
-    "Status",  "Hash",     "Snapshot",       "AuthStatus",      "UserGet",     "UserList",
-    "RoleGet", "RoleList", "Authenticate",   "Check",           "Usage",       "History",
-    "Vitals",  "List",     "Leader",         "Observe",         "Verify",      "Activity",
-};
-static const char *const takers[] = {"Delete", "Remove", "Revoke", "Compact", "Resign", "Unlock"};
-
-static const char *method_of(const struct call *call)
-{
-    const char *slash = strrchr(call->route->path, '/');
-    return slash == NULL ? call->route->path : slash + 1;
-}
-
-static bool is_reader(const char *method)
-{
-    for (size_t i = 0; i < sizeof readers / sizeof readers[0]; i++) {
-        if (strncmp(method, readers[i], strlen(readers[i])) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool is_taker(const char *method)
-{
-    for (size_t i = 0; i < sizeof takers / sizeof takers[0]; i++) {
-        if (strstr(method, takers[i]) != NULL) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* The keys that a request names: as many as are shown, and how many there are. */
-struct named {
-    struct {
-        struct bytes key, end;
-    } keys[KEYS_SHOWN];
-    size_t count, operations;
-    bool writes, deletes, quiet; /* quiet: all that it writes begins with AUDIT_QUIET */
-};
-
-static void name(struct named *named, ProtobufCBinaryData key, ProtobufCBinaryData end)
-{
-    if (named->count < KEYS_SHOWN) {
-        named->keys[named->count].key = bytes_of(key.data, key.len < KEY_BYTES ? key.len : KEY_BYTES);
-        named->keys[named->count].end = bytes_of(end.data, end.len < KEY_BYTES ? end.len : KEY_BYTES);
-    }
-    named->quiet &= bytes_has_prefix(bytes_of(key.data, key.len), bytes_of(AUDIT_QUIET, sizeof AUDIT_QUIET - 1));
-    named->count++;
-}
-
-static void name_put(struct named *named, const Etcdserverpb__PutRequest *put_request)
-{
-    named->writes = true;
-    name(named, put_request->key, (ProtobufCBinaryData){0});
-}
-
-static void name_delete(struct named *named, const Etcdserverpb__DeleteRangeRequest *request)
-{
-    named->writes = named->deletes = true;
-    name(named, request->key, request->range_end);
-}
-
-static void name_all(struct named *named, const Etcdserverpb__TxnRequest *txn, unsigned depth);
-
-static void name_op(struct named *named, const Etcdserverpb__RequestOp *op, unsigned depth)
-{
-    named->operations++;
-    if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
-        name_put(named, op->request_put);
-    } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
-        name_delete(named, op->request_delete_range);
-    } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN && depth < 4) {
-        name_all(named, op->request_txn, depth + 1);
-    }
-}
-
-/* Of both branches: which one it was, the number of operations and the revision tell. */
-static void name_all(struct named *named, const Etcdserverpb__TxnRequest *txn, unsigned depth)
-{
-    for (size_t i = 0; i < txn->n_success; i++) {
-        name_op(named, txn->success[i], depth);
-    }
-    for (size_t i = 0; i < txn->n_failure; i++) {
-        name_op(named, txn->failure[i], depth);
-    }
-}
-
-/* False: it is none of the requests that name keys. */
-static bool name_keys(struct named *named, const ProtobufCMessage *request)
-{
-    named->count = named->operations = 0; /* the keys are not cleared: that is most of it */
-    named->writes = named->deletes = false;
-    named->quiet = true;
-    if (request == NULL) {
-        return false;
-    }
-    if (request->descriptor == &etcdserverpb__txn_request__descriptor) {
-        name_all(named, (const Etcdserverpb__TxnRequest *)request, 0);
-    } else if (request->descriptor == &etcdserverpb__put_request__descriptor) {
-        name_put(named, (const Etcdserverpb__PutRequest *)request);
-    } else if (request->descriptor == &etcdserverpb__delete_range_request__descriptor) {
-        name_delete(named, (const Etcdserverpb__DeleteRangeRequest *)request);
-    } else if (request->descriptor == &etcdserverpb__range_request__descriptor) {
-        name(named, ((const Etcdserverpb__RangeRequest *)request)->key,
-             ((const Etcdserverpb__RangeRequest *)request)->range_end);
-    } else {
-        return false;
-    }
-    return true;
-}
-
-static bool is_wanted(const struct audit *audit, const struct call *call, const struct named *named, bool keyed)
-{
-    if (audit->level == AUDIT_ALL) {
-        return true;
-    }
-    if (keyed) {
-        return audit->level == AUDIT_DELETES ? named->deletes : named->writes && !named->quiet;
-    }
-    return audit->level == AUDIT_DELETES ? is_taker(method_of(call)) : !is_reader(method_of(call));
-}
-
-bool audit_changes(const struct audit *audit, const struct call *call, const ProtobufCMessage *request)
-{
-    struct named named;
-    bool keyed = name_keys(&named, request);
-    return is_wanted(audit, call, &named, keyed) && (keyed ? named.writes : !is_reader(method_of(call)));
 }
 
 /* --- who ---------------------------------------------------------------------------------------------------------- */
@@ -240,17 +110,22 @@ struct audit_client {
     uint64_t mark; /* call_same_client */
     size_t key_len, fields_len;
     const char *fields; /* ,"user":"ann","from":"10.0.0.4:53122","agent":"grpc-go/1.82.0" */
-    char key[];         /* call_client_key's, and the fields behind it */
+    char key[];         /* author_key's, and the fields behind it */
 };
+
+static void put_client(struct buffer *out, const char *user, struct bytes name, const char *address, struct bytes agent)
+{
+    make_room(out, 0);
+    put_field(out, "user", bytes_str(user == NULL ? "" : user));
+    put_field(out, "certificate", name);
+    put_field(out, "from", bytes_str(address));
+    put_field(out, "agent", agent);
+}
 
 static struct audit_client *client_new(const struct call *call, struct bytes key)
 {
     struct buffer fields = {0};
-    make_room(&fields, 0);
-    put_field(&fields, "user", bytes_str(call->user == NULL ? "" : call->user));
-    put_field(&fields, "certificate", call->common_name);
-    put_field(&fields, "from", bytes_str(call->peer));
-    put_field(&fields, "agent", call_agent(call));
+    put_client(&fields, call->user, call->common_name, call->peer, call_agent(call));
     struct audit_client *client = mem_alloc(sizeof *client + key.len + fields.len);
     memcpy(client->key, key.data, key.len);
     client->mark = 0;
@@ -268,7 +143,7 @@ static const struct audit_client *client_of(struct audit *audit, const struct ca
     if (*slot != NULL && call_same_client(call, &(*slot)->mark)) {
         return *slot;
     }
-    call_client_key(call, &audit->key);
+    author_key(call, &audit->key);
     struct bytes key = buffer_bytes(&audit->key);
     if (*slot == NULL || !bytes_equal(bytes_of((*slot)->key, (*slot)->key_len), key)) {
         free(*slot);
@@ -290,7 +165,7 @@ static void begin_millisecond(struct audit *audit, int64_t wall_ms)
         audit->start.len = 0;
         make_room(&audit->start, 0);
         put_constant(&audit->start, "{\"member\":");
-        put_text(&audit->start, bytes_str(audit->member));
+        put_text(&audit->start, bytes_str(audit->member), ESCAPE_NAME);
         gmtime_r(&second, &utc);
         strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &utc);
         buffer_printf(&audit->start, ",\"time\":\"%s.000Z\"", text);
@@ -328,26 +203,29 @@ static void put_method(struct audit *audit, const struct call *call)
 {
     if (audit->path != call->route->path) {
         audit->path = call->route->path;
-        audit->method = bytes_str(method_of(call));
+        audit->method = bytes_str(audit_method(call));
     }
     put_constant(&audit->lines, ",\"method\":\"");
     put(&audit->lines, audit->method.data, audit->method.len);
     put_constant(&audit->lines, "\"");
 }
 
-static void put_keys(struct buffer *out, const struct named *named)
+/* Returns how many keys it shows. */
+static size_t put_keys(struct buffer *out, const struct audit_named *named)
 {
-    for (size_t i = 0; i < named->count && i < KEYS_SHOWN; i++) {
-        i == 0 ? put_constant(out, ",\"keys\":[") : put_constant(out, ",");
-        put_text(out, named->keys[i].key);
+    size_t shown = 0, begin = out->len;
+    for (; shown < named->count && shown < AUDIT_KEYS_NAMED && out->len - begin < NAMED_BYTES; shown++) {
+        shown == 0 ? put_constant(out, ",\"keys\":[") : put_constant(out, ",");
+        put_text(out, named->keys[shown].key, KEY_BYTES);
     }
     if (named->count > 0) {
         put_constant(out, "]");
     }
     if (named->count == 1 && named->keys[0].end.len > 0) {
-        put_field(out, "range_end", named->keys[0].end);
+        put_constant(out, ",\"range_end\":");
+        put_text(out, named->keys[0].end, KEY_BYTES);
     }
-    if (named->count > KEYS_SHOWN) {
+    if (named->count > shown) {
         put_constant(out, ",\"key_count\":");
         put_number(out, named->count);
     }
@@ -355,6 +233,7 @@ static void put_keys(struct buffer *out, const struct named *named)
         put_constant(out, ",\"operations\":");
         put_number(out, named->operations);
     }
+    return shown;
 }
 
 /* Users, roles and members have names and ids. Their passwords are fields of other names. */
@@ -387,7 +266,7 @@ static void put_trace(struct buffer *out, const struct call *call)
 }
 
 /* Where most of the time went. */
-static void put_times(struct buffer *out, const struct call *call)
+static void put_times(struct buffer *out, const struct call *call, uint64_t answered_ns)
 {
     static const char *const stages[CALL_STAGES] = {
         [CALL_READ] = "read",    [CALL_STARTED] = "wait",   [CALL_LOGGED] = "log",
@@ -396,7 +275,7 @@ static void put_times(struct buffer *out, const struct call *call)
     uint64_t from = call->stage_ns[CALL_RECEIVED], before = from, longest = 0;
     int slowest = 0;
     for (int i = CALL_RECEIVED + 1; i < CALL_STAGES; i++) {
-        uint64_t at = call->stage_ns[i];
+        uint64_t at = i == CALL_ANSWERED ? answered_ns : call->stage_ns[i];
         if (at > before) {
             slowest = at - before > longest ? i : slowest;
             longest = at - before > longest ? at - before : longest;
@@ -413,14 +292,36 @@ static void put_times(struct buffer *out, const struct call *call)
     }
 }
 
+static void put_result(struct buffer *out, int64_t revision, enum grpc_code code)
+{
+    if (revision != 0) {
+        put_constant(out, ",\"revision\":");
+        put_number(out, (uint64_t)revision);
+    }
+    if (code != GRPC_OK) {
+        put_field(out, "code", bytes_str(grpc_code_name(code)));
+    }
+}
+
+static void put_caller(struct audit *audit, const struct call *call)
+{
+    const struct audit_client *client = client_of(audit, call);
+    make_room(&audit->lines, client->fields_len);
+    put(&audit->lines, client->fields, client->fields_len);
+}
+
+static void put_call_details(struct buffer *out, const struct call *call, uint64_t answered_ns)
+{
+    put_trace(out, call);
+    put_constant(out, ",\"bytes\":");
+    put_number(out, call->request_bytes);
+    put_times(out, call, answered_ns);
+}
+
 void audit_call(struct audit *audit, const struct call *call, enum grpc_code code, int64_t wall_ms)
 {
-    struct named named;
-    if (audit->level == AUDIT_NONE) {
-        return;
-    }
-    bool keyed = name_keys(&named, call->request);
-    if (!is_wanted(audit, call, &named, keyed)) {
+    struct audit_named named;
+    if (!audit_selects_call(audit->level, call, call->request, &named)) {
         return;
     }
     if (audit->broken != NULL && !call->audited) {
@@ -428,24 +329,110 @@ void audit_call(struct audit *audit, const struct call *call, enum grpc_code cod
         return;
     }
     begin_line(audit, wall_ms);
-    struct buffer *out = &audit->lines;
-    const struct audit_client *client = client_of(audit, call);
     put_method(audit, call);
-    keyed ? put_keys(out, &named) : put_subject(out, call->request);
-    if (call->revision != 0) {
-        put_constant(out, ",\"revision\":");
-        put_number(out, (uint64_t)call->revision);
+    if (named.keyed) {
+        put_keys(&audit->lines, &named);
+    } else {
+        put_subject(&audit->lines, call->request);
     }
-    if (code != GRPC_OK) {
-        put_field(out, "code", bytes_str(grpc_code_name(code)));
-    }
-    make_room(out, client->fields_len);
-    put(out, client->fields, client->fields_len);
-    put_trace(out, call);
-    put_constant(out, ",\"bytes\":");
-    put_number(out, call->request_bytes);
-    put_times(out, call);
+    put_result(&audit->lines, 0, code);
+    put_caller(audit, call);
+    put_call_details(&audit->lines, call, call->stage_ns[CALL_ANSWERED]);
     end_line(audit);
+}
+
+/* --- the keys that a write changed -------------------------------------------------------------------------------- */
+
+struct changed {
+    struct audit *audit;
+    const struct audit_write *write;
+    int64_t wall_ms;
+    const struct audit_named *named;
+    size_t count;
+    bool as_named; /* all keys so far are those that "keys" shows */
+};
+
+static void put_author(struct audit *audit, const struct audit_write *write)
+{
+    if (write->call != NULL) {
+        put_caller(audit, write->call);
+    } else {
+        const struct author *author = write->author;
+        put_client(&audit->lines, author->user, bytes_str(author->name), author->address, bytes_str(author->agent));
+    }
+}
+
+static void compare_changed(void *arg, struct bytes key)
+{
+    struct changed *changed = arg;
+    const struct audit_named *named = changed->named;
+    size_t i = changed->count++;
+    changed->as_named =
+        changed->as_named && i < named->count && named->keys[i].end.len == 0 && bytes_equal(named->keys[i].key, key);
+}
+
+static void put_changed_key(void *arg, struct bytes key)
+{
+    struct changed *changed = arg;
+    struct audit *audit = changed->audit;
+    struct buffer *out = &audit->lines;
+    if (changed->count > 0 && out->len - audit->begin + KEY_BYTES + sizeof ",\"\"]}\n" > AUDIT_LINE_BYTES) {
+        put_constant(out, "]");
+        end_line(audit);
+        begin_line(audit, changed->wall_ms);
+        put_constant(out, ",\"continues\":");
+        put_number(out, (uint64_t)changed->write->revision);
+        put_author(audit, changed->write);
+        changed->count = 0;
+    }
+    changed->count++ == 0 ? put_constant(out, ",\"changed\":[") : put_constant(out, ",");
+    put_text(out, key, KEY_BYTES);
+}
+
+/* Most writes change just the keys that they name, and those are not repeated. */
+static void put_changed(struct changed *changed)
+{
+    writes_of_last_revision(changed->write->kv, compare_changed, changed);
+    if (changed->count > 0 && !(changed->as_named && changed->count == changed->named->count)) {
+        changed->count = 0;
+        writes_of_last_revision(changed->write->kv, put_changed_key, changed);
+        put_constant(&changed->audit->lines, "]");
+    }
+}
+
+void audit_write(struct audit *audit, const struct audit_write *write, int64_t wall_ms)
+{
+    struct audit_named named;
+    struct call *call = write->call;
+    if (!audit_selects_write(audit->level, write->request, &named)) {
+        return;
+    }
+    if (call == NULL && audit->broken != NULL && audit->end - audit->safe > BACKLOG_BYTES) {
+        audit->unmade++;
+        return;
+    }
+    uint64_t begin = audit->end;
+    struct buffer *out = &audit->lines;
+    begin_line(audit, wall_ms);
+    call != NULL ? put_method(audit, call) : put_field(out, "method", bytes_str(write->method));
+    if (call == NULL || call->route->request != &etcdserverpb__txn_request__descriptor) {
+        named.operations = 0; /* the transaction behind a lock is not the client's */
+    }
+    bool all_shown = put_keys(out, &named) == named.count;
+    if (write->request->lease_revoke != NULL) {
+        put_subject(out, &write->request->lease_revoke->base);
+    }
+    put_result(out, write->revision, write->code);
+    put_author(audit, write);
+    if (call != NULL) {
+        call->audited = true;
+        put_call_details(out, call, clock_monotonic_ns());
+    }
+    put_changed(&(struct changed){audit, write, wall_ms, &named, .as_named = all_shown});
+    end_line(audit);
+    if (audit->end - begin > audit->longest_record) {
+        audit->longest_record = audit->end - begin;
+    }
 }
 
 void audit_event(struct audit *audit, int64_t wall_ms, const char *what, const char *detail)

@@ -7,6 +7,7 @@
 
 #include "base/containers/list.h"
 #include "grpc/call.h"
+#include "kv/raft_internal.pb-c.h"
 
 enum audit_level {
     AUDIT_NONE,
@@ -17,9 +18,12 @@ enum audit_level {
 #define AUDIT_QUIET "/registry/leases/"
 
 struct audit_client;
+struct author;
+struct kv;
 
 enum {
     AUDIT_CLIENTS = 2048,
+    AUDIT_LINE_BYTES = 4096, /* no line is longer, so that one write to a pipe or a page of a file holds it whole */
     AUDIT_MANY_BYTES = 192 << 10, /* lines are best written while the processor's cache still has them */
 };
 
@@ -30,12 +34,14 @@ struct audit {
     void (*begun)(struct audit *audit);
 
     struct buffer lines;
-    uint64_t count; /* of lines in it */
-    uint64_t end;   /* bytes of all lines ever made */
+    uint64_t count;          /* of lines in it */
+    uint64_t end;            /* bytes of all lines ever made */
+    uint64_t longest_record; /* in bytes; a queue of lines needs this much extra room */
 
     /* For audit_hold.h: */
     bool strict;        /* the owner's to set: no change is answered before its line is safe */
     const char *broken; /* why lines don't get to where they belong; what is no change has none then */
+    uint64_t safe;      /* the lines up to this value of `end` are written */
     uint64_t unmade;    /* so many were left out for that */
     struct list held;   /* answers that wait, in the order of their lines */
 
@@ -49,9 +55,24 @@ struct audit {
     size_t begin; /* of the line that is being made, in `lines` */
 };
 
+/* The write that was just applied to `kv`. */
+struct audit_write {
+    const Etcdserverpb__InternalRaftRequest *request;
+    const struct kv *kv;
+    int64_t revision;
+    enum grpc_code code;
+    struct call *call; /* NULL if no call waits for it; then `method` and `author` are set */
+    const char *method;
+    const struct author *author;
+};
+
+/* The last part of the call's path, such as "Put". */
+const char *audit_method(const struct call *call);
+/* Records the write with every key that it changed, and marks its call as audited. */
+void audit_write(struct audit *audit, const struct audit_write *write, int64_t wall_ms);
 /* Does it change something that the log is to have? */
 bool audit_changes(const struct audit *audit, const struct call *call, const ProtobufCMessage *request);
-/* A call is over. */
+/* Records a call that has ended and is not marked as audited. */
 void audit_call(struct audit *audit, const struct call *call, enum grpc_code code, int64_t wall_ms);
 /* Something else has happened. what: a constant; detail: "" = nothing more is to be said. */
 void audit_event(struct audit *audit, int64_t wall_ms, const char *what, const char *detail);

@@ -29,8 +29,10 @@ static void keep(struct call *call, struct bytes answer)
     call->handler = &handler;
     call->state = held;
     call->stage_ns[CALL_ANSWERED] = clock_monotonic_ns();
-    call->audited = true;
-    audit_call(audit, call, GRPC_OK, core_wall_ms(held->services->core));
+    if (!call->audited) {
+        call->audited = true;
+        audit_call(audit, call, GRPC_OK, core_wall_ms(held->services->core));
+    }
     held->answer = answer;
     held->end = audit->end;
     list_push_back(&audit->held, &held->node);
@@ -72,6 +74,7 @@ bool audit_admit(const struct services *services, struct call *call, const Proto
 void audit_mark_written(struct audit *audit, uint64_t safe, const char *broken)
 {
     audit->broken = broken;
+    audit->safe = safe;
     while (!list_empty(&audit->held)) {
         struct held *held = list_first(&audit->held, struct held, node);
         if (held->end > safe && broken == NULL) {

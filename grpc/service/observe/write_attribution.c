@@ -2,13 +2,17 @@
 #include "grpc/service/observe/write_attribution.h"
 
 #include "base/containers/keymap.h"
+#include "base/text/escape.h"
 #include <stdlib.h>
 
 #define REVISIONS ((size_t)1 << 18)
 #define AUTHORS 4096
-#define NAME_BYTES 128
-#define DOUBTS 1024
-#define RECENT 512 /* connections whose author is found without a search */
+#define KEY_BYTES 2048 /* far more than is shown of a client */
+#define DOUBTS 65536
+#define CLUSTER UINT32_MAX /* the number of AUTHOR_CLUSTER */
+#define RECENT 512         /* connections whose author is found without a search */
+
+const struct author AUTHOR_CLUSTER = {.user = "", .name = "", .address = "cluster", .agent = ""};
 
 struct note {
     int64_t revision;
@@ -18,6 +22,7 @@ struct note {
 /* Of a request whose client has left, or was told that nobody knows. */
 struct doubt {
     uint64_t request_id;
+    const char *method;
     uint32_t author;
 };
 
@@ -37,8 +42,7 @@ struct write_attribution {
     struct note *notes; /* a ring, ascending by revision; it grows as it is needed, then the oldest is overwritten */
     size_t capacity;
     uint64_t count;              /* ever */
-    struct doubt doubts[DOUBTS]; /* a ring */
-    uint64_t doubt_count;
+    struct doubt doubts[DOUBTS]; /* by request id, which counts up */
     struct keymap by_key;
     struct known *known[AUTHORS]; /* by number: the oldest goes */
     struct recent recent[RECENT]; /* by call_client_slot */
@@ -76,6 +80,9 @@ static const struct note *at(const struct write_attribution *a, uint64_t i)
 
 static void add(struct write_attribution *a, struct note note)
 {
+    if (a->count > 0 && at(a, a->count - 1)->revision >= note.revision) {
+        return;
+    }
     if (a->capacity == 0 || (a->count == a->capacity && a->capacity < REVISIONS)) {
         a->capacity = a->capacity == 0 ? 1024 : a->capacity * 2;
         a->notes = mem_realloc(a->notes, a->capacity * sizeof *a->notes);
@@ -100,74 +107,95 @@ static const struct note *find(const struct write_attribution *a, int64_t revisi
 
 /* --- authors ------------------------------------------------------------------------------------------------------ */
 
-static const char *keep(char **at, struct bytes text)
+/* Appends the text and a NUL. Returns its offset. */
+static size_t keep(struct buffer *texts, struct bytes text)
 {
-    char *begin = *at;
-    if (text.len > 0) {
-        memcpy(begin, text.data, text.len);
-    }
-    begin[text.len] = '\0';
-    *at = begin + text.len + 1;
-    return begin;
+    size_t offset = texts->len;
+    escape_text(texts, text, ESCAPE_NAME);
+    buffer_append(texts, "", 1);
+    return offset;
 }
 
 static struct known *learn(struct write_attribution *a, const struct call *call)
 {
-    struct bytes agent = call_agent(call), peer = bytes_str(call->peer), key = buffer_bytes(&a->key);
-    struct bytes user = bytes_str(call->user == NULL ? "" : call->user), name = call->common_name;
-    name.len = name.len < NAME_BYTES ? name.len : NAME_BYTES;
     struct known **slot = &a->known[a->numbers % AUTHORS];
     if (*slot != NULL) {
         keymap_remove(&a->by_key, &(*slot)->by_key);
         memset(a->recent, 0, sizeof a->recent);
         free(*slot);
     }
-    struct known *k = mem_alloc(sizeof *k + key.len + user.len + name.len + peer.len + agent.len + 5);
-    char *at = k->texts;
-    const char *kept = keep(&at, key);
-    k->author = (struct author){keep(&at, user), keep(&at, name), keep(&at, peer), keep(&at, agent)};
+    struct buffer *texts = &a->key;
+    size_t key_len = texts->len;
+    size_t user = keep(texts, bytes_str(call->user == NULL ? "" : call->user));
+    size_t name = keep(texts, call->common_name);
+    size_t address = keep(texts, bytes_str(call->peer));
+    size_t agent = keep(texts, call_agent(call));
+    struct known *k = mem_alloc(sizeof *k + texts->len);
+    memcpy(k->texts, texts->data, texts->len);
+    k->author = (struct author){k->texts + user, k->texts + name, k->texts + address, k->texts + agent};
     k->number = a->numbers++;
-    keymap_insert(&a->by_key, &k->by_key, bytes_of(kept, key.len));
+    keymap_insert(&a->by_key, &k->by_key, bytes_of(k->texts, key_len));
     *slot = k;
     return k;
+}
+
+void author_key(const struct call *call, struct buffer *out)
+{
+    call_client_key(call, out);
+    out->len = out->len < KEY_BYTES ? out->len : KEY_BYTES;
 }
 
 static uint32_t author_of(struct write_attribution *a, const struct call *call)
 {
     struct recent *recent = &a->recent[call_client_slot(call, RECENT)];
     if (!call_same_client(call, &recent->mark)) {
-        call_client_key(call, &a->key);
+        author_key(call, &a->key);
         struct keymap_node *node = keymap_find(&a->by_key, buffer_bytes(&a->key));
         recent->author = (node != NULL ? container_of(node, struct known, by_key) : learn(a, call))->number;
     }
     return recent->author;
 }
 
+static const struct author *author_by_number(const struct write_attribution *a, uint32_t number)
+{
+    if (number == CLUSTER) {
+        return &AUTHOR_CLUSTER;
+    }
+    const struct known *known = a->known[number % AUTHORS];
+    return known == NULL || known->number != number ? NULL : &known->author;
+}
+
 void write_attribution_note(struct write_attribution *a, int64_t revision, const struct call *call)
 {
-    if (a->count == 0 || at(a, a->count - 1)->revision < revision) {
-        add(a, (struct note){revision, author_of(a, call)});
+    add(a, (struct note){revision, author_of(a, call)});
+}
+
+void write_attribution_expiry(struct write_attribution *a, int64_t revision)
+{
+    add(a, (struct note){revision, CLUSTER});
+}
+
+void write_attribution_doubt(struct write_attribution *a, uint64_t request_id, const struct call *call,
+                             const char *method)
+{
+    struct doubt *doubt = &a->doubts[request_id % DOUBTS];
+    if (doubt->request_id < request_id) {
+        *doubt = (struct doubt){request_id, method, author_of(a, call)};
     }
 }
 
-void write_attribution_doubt(struct write_attribution *a, uint64_t request_id, const struct call *call)
+struct late_write write_attribution_late(struct write_attribution *a, uint64_t request_id, int64_t revision)
 {
-    a->doubts[a->doubt_count++ % DOUBTS] = (struct doubt){request_id, author_of(a, call)};
-}
-
-void write_attribution_late(struct write_attribution *a, uint64_t request_id, int64_t revision)
-{
-    for (size_t i = 0; i < DOUBTS; i++) {
-        if (a->doubts[i].request_id == request_id && (a->count == 0 || at(a, a->count - 1)->revision < revision)) {
-            add(a, (struct note){revision, a->doubts[i].author});
-            return;
-        }
+    const struct doubt *doubt = &a->doubts[request_id % DOUBTS];
+    if (doubt->request_id != request_id) {
+        return (struct late_write){.forgotten = doubt->request_id > request_id};
     }
+    add(a, (struct note){revision, doubt->author});
+    return (struct late_write){.method = doubt->method, .author = author_by_number(a, doubt->author)};
 }
 
 const struct author *write_attribution_find(const struct write_attribution *a, int64_t revision)
 {
     const struct note *note = find(a, revision);
-    const struct known *known = note == NULL ? NULL : a->known[note->author % AUTHORS];
-    return known == NULL || known->number != note->author ? NULL : &known->author;
+    return note == NULL ? NULL : author_by_number(a, note->author);
 }

@@ -5,11 +5,25 @@
 
 #include "grpc/call.h"
 
+/* The texts are printable and at most ESCAPE_NAME bytes long. */
 struct author {
     const char *user;    /* "" = authentication was off */
     const char *name;    /* common name of the verified certificate; "" = none */
     const char *address; /* "10.0.0.4:53122" */
     const char *agent;   /* "grpc-go/1.82.0" */
+};
+
+/* Like call_client_key, but of bounded length, for keys that are stored. */
+void author_key(const struct call *call, struct buffer *out);
+
+/* The author of the deletions that the expiry of a lease causes. */
+extern const struct author AUTHOR_CLUSTER;
+
+/* What is known about a request that was applied after its call had ended. */
+struct late_write {
+    const char *method;          /* NULL if the request was not noted, or is forgotten */
+    const struct author *author; /* the same, or if too many other clients have written since */
+    bool forgotten;              /* a newer request has taken its place */
 };
 
 struct write_attribution;
@@ -18,9 +32,12 @@ void write_attribution_free(struct write_attribution *authors);
 
 /* Ascending revisions. */
 void write_attribution_note(struct write_attribution *authors, int64_t revision, const struct call *call);
-/* The call ends, and nobody knows yet what comes of its request; and then something has come of it. */
-void write_attribution_doubt(struct write_attribution *authors, uint64_t request_id, const struct call *call);
-void write_attribution_late(struct write_attribution *authors, uint64_t request_id, int64_t revision);
+void write_attribution_expiry(struct write_attribution *authors, int64_t revision);
+/* Notes the author of a request that may be applied after its call has ended. `method` must be a constant. */
+void write_attribution_doubt(struct write_attribution *authors, uint64_t request_id, const struct call *call,
+                             const char *method);
+/* Such a request has created this revision. */
+struct late_write write_attribution_late(struct write_attribution *authors, uint64_t request_id, int64_t revision);
 
 /* NULL: nobody who is still known. */
 const struct author *write_attribution_find(const struct write_attribution *authors, int64_t revision);

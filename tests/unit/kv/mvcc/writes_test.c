@@ -32,6 +32,11 @@ static void record(void *arg, const struct key_write *write)
     }
 }
 
+static void record_key(void *arg, struct bytes key)
+{
+    buffer_append(arg, key.data, key.len);
+}
+
 static void assert_seen(const char *expected)
 {
     buffer_append(&seen, "", 1);
@@ -153,8 +158,8 @@ static void test_a_revocation_has_the_keys_of_its_lease(void **state)
     internal.lease_grant = NULL;
     internal.lease_revoke = &revoke;
     assert_non_null(kv_fixture_apply(&bed, &internal, &error));
-    writes_of_revocation(bed.kv, kv_revision(bed.kv), record, &seen);
-    assert_seen("-a-b");
+    writes_of_last_revision(bed.kv, record_key, &seen);
+    assert_seen("ab");
 }
 
 int main(void)

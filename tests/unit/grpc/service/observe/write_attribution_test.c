@@ -1,5 +1,6 @@
 #include "grpc/service/observe/write_attribution.h"
 
+#include "base/text/escape.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -71,8 +72,8 @@ static void test_an_address_is_not_one_client(void **state)
     assert_string_equal(write_attribution_find(a, 1)->name, "ann");
     assert_string_equal(write_attribution_find(a, 2)->name, "bob");
     assert_string_equal(write_attribution_find(a, 3)->name, "");
-    assert_string_equal(write_attribution_find(a, 4)->user, long_name[0]);
-    assert_string_equal(write_attribution_find(a, 5)->user, long_name[1]);
+    assert_int_equal(strlen(write_attribution_find(a, 4)->user), ESCAPE_NAME);
+    assert_ptr_not_equal(write_attribution_find(a, 4), write_attribution_find(a, 5));
     assert_string_equal(write_attribution_find(a, 5)->agent, "tester");
     assert_string_equal(write_attribution_find(a, 6)->agent, "another");
     write_attribution_free(a);
@@ -102,12 +103,28 @@ static void test_what_was_in_doubt_has_its_author_too(void **state)
     (void)state;
     struct write_attribution *a = write_attribution_new(1);
     const struct call call = {.ops = &ops, .peer = "10.0.0.3:1"};
-    write_attribution_doubt(a, 77, &call);
+    write_attribution_doubt(a, 77, &call, "Put");
     note(a, 20, "10.0.0.1:1", NULL);
-    write_attribution_late(a, 78, 21); /* somebody's of an earlier life */
-    write_attribution_late(a, 77, 22);
+    assert_null(write_attribution_late(a, 78, 21).author);
+    assert_string_equal(write_attribution_late(a, 77, 22).method, "Put");
     assert_null(write_attribution_find(a, 21));
     assert_string_equal(write_attribution_find(a, 22)->address, "10.0.0.3:1");
+    write_attribution_expiry(a, 23);
+    assert_ptr_equal(write_attribution_find(a, 23), &AUTHOR_CLUSTER);
+    write_attribution_free(a);
+}
+
+static void test_many_requests_can_be_in_doubt(void **state)
+{
+    (void)state;
+    struct write_attribution *a = write_attribution_new(1);
+    const struct call call = {.ops = &ops, .peer = "10.0.0.3:1"};
+    for (uint64_t id = 1; id <= 70000; id++) {
+        write_attribution_doubt(a, id, &call, "Put");
+    }
+    assert_true(write_attribution_late(a, 1, 2).forgotten);
+    assert_non_null(write_attribution_late(a, 10000, 3).author);
+    assert_false(write_attribution_late(a, 70001, 4).forgotten);
     write_attribution_free(a);
 }
 
@@ -118,6 +135,7 @@ int main(void)
         cmocka_unit_test(test_an_address_is_not_one_client),
         cmocka_unit_test(test_the_oldest_are_forgotten),
         cmocka_unit_test(test_what_was_in_doubt_has_its_author_too),
+        cmocka_unit_test(test_many_requests_can_be_in_doubt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
