@@ -263,7 +263,9 @@ static void propose(struct lock_queue *queue, Etcdserverpb__InternalRaftRequest 
     queue->write = (struct core_request){.done = written, .owner = queue};
     int error = who_asks(queue, &queue->write.who);
     error = error != 0 ? error : core_propose(queue->services->core, &queue->write, internal);
-    if (error != 0) {
+    if (error != 0 && queue->write.refusal != NULL) {
+        fail(queue, error_code(error), arena_printf(&queue->scratch, "%s", queue->write.refusal));
+    } else if (error != 0) {
         lock_queue_fail(queue, error);
     }
 }

@@ -3,7 +3,8 @@
  * other contender waits for the deletion of the key created just before its own.
  *
  * One call makes a few consecutive requests to this member's KV and Lease services, and then waits. Every error ends
- * the call with the code Unknown, as in etcd, where these services are clients of their own server.
+ * the call with the code Unknown, as in etcd, where these services are clients of their own server. Only a
+ * full prefix quota, which etcd does not have, keeps its own code.
  *
  * A call that is canceled or fails while waiting deletes its key. If it is canceled earlier, the key expires with
  * the lease.

@@ -59,12 +59,11 @@ void service_propose(struct services *services, struct call *call, Etcdserverpb_
     write->request.owner = write;
     write->request.encoded = as_sent(call, internal);
     int error = access_who(services, call, &write->request.who);
-    const char *over_quota = error != 0 ? NULL : kv_over_quota(core_kv(services->core), internal, &call->arena);
-    if (over_quota != NULL) {
-        call_fail_text(call, GRPC_RESOURCE_EXHAUSTED, "%s", over_quota);
+    error = error != 0 ? error : core_propose(services->core, &write->request, internal);
+    if (error != 0 && write->request.refusal != NULL) {
+        call_finish(call, error_code(error), write->request.refusal);
         return;
     }
-    error = error != 0 ? error : core_propose(services->core, &write->request, internal);
     if (error != 0) {
         call_fail(call, error);
         return;
