@@ -80,7 +80,8 @@ static int pass(struct work *w, const char *path, const struct age_keys *keys)
         if (*reason != '\0') {
             snprintf(w->out->reason, sizeof w->out->reason, "%s", reason);
         } else {
-            snprintf(w->out->reason, sizeof w->out->reason, "%s: %s", path, kv_validation_reason(w->content));
+            snprintf(w->out->reason, sizeof w->out->reason, "%s: %s", snapshot_input_name(input),
+                     kv_validation_reason(w->content));
         }
     }
     snapshot_input_close(input);

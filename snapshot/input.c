@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/text/redact.h"
 #include "kv/backend/lmdb/lmdb_file.h"
 #include "snapshot/bbolt/checksum.h"
 #include "snapshot/fetch.h"
@@ -19,6 +20,7 @@ enum { LARGE = 16 << 20 };
 
 struct snapshot_input {
     char *path;
+    char *name; /* for messages: the path without a URL's secrets */
     enum snapshot_input_kind kind;
     struct snapshot_file file;
     struct snapshot_source *source; /* of the file, or the caller's, or what is in it: */
@@ -50,7 +52,7 @@ struct scan {
 
 static int fail(struct snapshot_input *input, int error, const char *what)
 {
-    snprintf(input->reason, sizeof input->reason, "%s: %s", input->path, what);
+    snprintf(input->reason, sizeof input->reason, "%s: %s", input->name, what);
     return error;
 }
 
@@ -127,7 +129,10 @@ int snapshot_input_open(const char *path, struct snapshot_source *source, const 
     struct snapshot_input *input = mem_zalloc(sizeof *input);
     int ignored; /* what can't be read now is read again below */
     *out = input;
+    struct arena arena = {0};
     input->path = mem_strdup(path);
+    input->name = mem_strdup(redact_url(&arena, path));
+    arena_free(&arena);
     input->file.fd = -1;
     input->source = source;
     int error = source == NULL ? open_file(input) : 0;
@@ -169,6 +174,7 @@ void snapshot_input_close(struct snapshot_input *input)
     snapshot_file_close(&input->file);
     buffer_free(&input->cursor);
     free(input->path);
+    free(input->name);
     free(input);
 }
 
@@ -264,11 +270,16 @@ int snapshot_input_step(struct snapshot_input *input, struct snapshot_visitor *v
 void snapshot_input_map(struct snapshot_input *input)
 {
     if (input->source == &input->file.source && input->reader != NULL) {
-        snapshot_file_map(&input->file, input->path);
+        snapshot_file_map(&input->file, input->name);
     }
 }
 
 /* --- facts -------------------------------------------------------------------------------------------------------- */
+
+const char *snapshot_input_name(const struct snapshot_input *input)
+{
+    return input->name;
+}
 
 const char *snapshot_input_reason(const struct snapshot_input *input)
 {

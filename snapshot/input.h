@@ -54,5 +54,7 @@ uint64_t snapshot_input_bytes(const struct snapshot_input *input);
 void snapshot_input_progress(const struct snapshot_input *input, uint64_t *done, uint64_t *all);
 
 const char *snapshot_input_kind_text(enum snapshot_input_kind kind); /* "a snapshot file", … */
+/* The path for messages, without a URL's secrets. Valid until the input is closed. */
+const char *snapshot_input_name(const struct snapshot_input *input);
 
 #endif

@@ -57,7 +57,7 @@ static int fail_open(struct snapshot_restore *r, int error, int number)
     char text[128];
     snprintf(text, sizeof text, "%s", strerror(number));
     text[0] = (char)tolower((unsigned char)text[0]);
-    return fail(r, error, "open %s: %s", r->config.file, text);
+    return fail(r, error, "open %s: %s", snapshot_input_name(r->input), text);
 }
 
 static int open_input(struct snapshot_restore *r)
@@ -100,7 +100,7 @@ static int begin(struct snapshot_restore *r)
 /* Only when the first bucket comes: a file whose checksum is wrong is refused before anything is made. */
 static int begin_build(struct snapshot_restore *r)
 {
-    const struct snapshot_build_config config = {.image = r->config.file,
+    const struct snapshot_build_config config = {.image = snapshot_input_name(r->input),
                                                  .store = r->config.into != NULL ? "the database" : r->place.store,
                                                  .into = r->config.into,
                                                  .new_cluster = true,
@@ -164,17 +164,18 @@ static int judge(struct snapshot_restore *r, const struct kv_validation_facts *f
 {
     uint64_t by = r->config.bump_revision;
     if (!r->seen[BACKEND_KEY] || !r->seen[BACKEND_META]) {
-        return fail(r, ERR_CORRUPT_DATA, "%s: it has no bucket %s", r->config.file,
+        return fail(r, ERR_CORRUPT_DATA, "%s: it has no bucket %s", snapshot_input_name(r->input),
                     r->seen[BACKEND_KEY] ? "meta" : "key");
     }
     if (facts->cluster_too_new) {
         return fail(r, ERR_INVALID, "%s: the snapshot has cluster version %s, which is newer than this binary supports",
-                    r->config.file, facts->cluster_version);
+                    snapshot_input_name(r->input), facts->cluster_version);
     }
     int64_t at = r->config.at_revision;
     if (r->cut != NULL && (at > kv_as_of_last(r->cut) || at < facts->compact_revision)) {
-        return fail(r, ERR_INVALID, "%s: it has no revision %lld: it covers revisions %lld to %lld", r->config.file,
-                    (long long)at, (long long)(facts->compact_revision > 0 ? facts->compact_revision : 1),
+        return fail(r, ERR_INVALID, "%s: it has no revision %lld: it covers revisions %lld to %lld",
+                    snapshot_input_name(r->input), (long long)at,
+                    (long long)(facts->compact_revision > 0 ? facts->compact_revision : 1),
                     (long long)kv_as_of_last(r->cut));
     }
     if (by > (uint64_t)(INT64_MAX - facts->revision)) {
@@ -311,12 +312,12 @@ static void find_reason(struct snapshot_restore *r)
                        : r->build == NULL           ? ""
                                                     : snapshot_build_reason(r->build);
     if (r->input != NULL && snapshot_input_is_no_database(r->input)) {
-        fail(r, 0, "%s: invalid database", r->config.file);
-    } else if (*text != '\0') {
+        fail(r, 0, "%s: invalid database", snapshot_input_name(r->input));
+    } else if (*text != '\0' || r->input == NULL) {
         fail(r, 0, "%s", text);
     } else {
         text = r->status.reason != NULL ? r->status.reason : kv_validation_reason(r->content);
-        fail(r, 0, "%s: %s", r->config.file, text);
+        fail(r, 0, "%s: %s", snapshot_input_name(r->input), text);
     }
 }
 

@@ -4,6 +4,8 @@
 #include "base/net/loop.h"
 #include "base/net/srv.h"
 #include "base/os/clock.h"
+#include "base/text/redact.h"
+#include "cmd/common/printable.h"
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,8 +29,21 @@ static int compare_values(const void *a, const void *b)
     return strcmp((*(const struct cli_value *const *)a)->flag->name, (*(const struct cli_value *const *)b)->flag->name);
 }
 
+/* etcdctl prints passwords and tokens here, but this output ends up in logs. */
+static const char *shown_value(struct arena *arena, const struct cli_value *value)
+{
+    const char *name = value->flag->name, *text = value->text, *colon = strchr(text, ':');
+    if (*text != '\0' && (strcmp(name, "password") == 0 || strcmp(name, "auth-jwt-token") == 0)) {
+        return REDACTED;
+    }
+    if (strcmp(name, "user") == 0 && colon != NULL) {
+        return arena_printf(arena, "%.*s:" REDACTED, (int)(colon - text), text);
+    }
+    return redact_url(arena, text);
+}
+
 /* --debug: what the settings are, as variables. */
-static void tell_settings(const struct cli_call *call)
+static void tell_settings(struct cli_call *call)
 {
     const struct cli_value *sorted[64];
     size_t count = 0;
@@ -44,7 +59,7 @@ static void tell_settings(const struct cli_call *call)
             fputc(*p == '-' ? '_' : *p - (*p >= 'a' && *p <= 'z' ? 'a' - 'A' : 0), stderr);
         }
         bool list = sorted[i]->flag->type == CLI_STRINGS;
-        fprintf(stderr, list ? "=[%s]\n" : "=%s\n", sorted[i]->text);
+        fprintf(stderr, list ? "=[%s]\n" : "=%s\n", shown_value(&call->arena, sorted[i]));
     }
 }
 
@@ -79,14 +94,18 @@ static bool good_scheme(const char *endpoint)
 int session_check_endpoints(const char *const *endpoints)
 {
     for (; *endpoints != NULL; endpoints++) {
-        const char *wrong = is_socket(*endpoints)               ? NULL /* whose name may have anything */
-                            : strcmp(*endpoints, "=") == 0      ? "remove the spaces around the flag's \"=\""
-                            : strpbrk(*endpoints, " ;") != NULL ? "separate endpoints with commas"
-                            : !good_scheme(*endpoints)          ? "the URL must start with http:// or https://"
-                            : !good_port(*endpoints)            ? "the port must be a number from 1 to 65535"
-                                                                : NULL;
+        const char *wrong = is_socket(*endpoints)                 ? NULL /* whose name may have anything */
+                            : strcmp(*endpoints, "=") == 0        ? "remove the spaces around the flag's \"=\""
+                            : strpbrk(*endpoints, " ;") != NULL   ? "separate endpoints with commas"
+                            : !good_scheme(*endpoints)            ? "the URL must start with http:// or https://"
+                            : redact_url_has_userinfo(*endpoints) ? "pass the user name and password with --user"
+                            : !good_port(*endpoints)              ? "the port must be a number from 1 to 65535"
+                                                                  : NULL;
         if (wrong != NULL) {
-            return cli_fail(CLI_ERROR, "endpoint %s: %s", *endpoints, wrong);
+            struct arena arena = {0};
+            int status = cli_fail(CLI_ERROR, "endpoint %s: %s", redact_url(&arena, *endpoints), wrong);
+            arena_free(&arena);
+            return status;
         }
     }
     return 0;
@@ -308,7 +327,7 @@ static bool is_etcd_error(const char *text)
 
 const char *session_status(struct arena *arena, enum grpc_code code, const char *text)
 {
-    return arena_printf(arena, "rpc error: code = %s desc = %s", grpc_code_name(code), text);
+    return arena_printf(arena, "rpc error: code = %s desc = %s", grpc_code_name(code), printable(arena, text));
 }
 
 const char *session_error(struct arena *arena, enum grpc_code code, const char *text, bool timed)

@@ -1,6 +1,7 @@
 /* backup list: the lineages in a destination, their backups, the time spans that can be restored, and the gaps. */
 #include "base/text/gojson.h"
 #include "base/text/human.h"
+#include "cmd/common/printable.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/destination.h"
 #include "cmd/kedgeutl/formats.h"
@@ -136,12 +137,12 @@ static void add_backup(const struct listing *l, struct table *table, const struc
     struct backup_reach reach = backup_reach(lineage, backup, NULL);
     uint64_t first, last;
     const char **row = table_row(table);
-    row[0] = backup->name;
+    row[0] = printable(l->arena, backup->name);
     row[1] = arena_printf(l->arena, "%" PRId64, backup->revision);
     row[2] = human_bytes(l->arena, backup->stored_size);
     row[3] = reach.count == 0 ? "" : backup_time_text(l->arena, reach.end.time_s);
     row[4] = reach.count == 0 ? "" : arena_printf(l->arena, "%" PRId64, reach.end.revision);
-    row[5] = !backup_manifest_is_good(backup)                       ? backup->damage
+    row[5] = !backup_manifest_is_good(backup)                       ? printable(l->arena, backup->damage)
              : backup_missing_after(lineage, backup, &first, &last) ? "WAL segment missing"
                                                                     : "good";
 }
@@ -156,7 +157,7 @@ static void print_lineage(struct listing *l, const struct backup_lineage *lineag
 {
     static const char *const headings[] = {"backup", "revision", "size", "wal until", "wal revision", "state"};
     struct table table = {.columns = 6, .headings = headings, .arena = l->arena};
-    const char *urls = lineage->backup_count > 0 ? lineage->backups[0].peer_urls : "";
+    const char *urls = lineage->backup_count > 0 ? printable(l->arena, lineage->backups[0].peer_urls) : "";
     const struct backup_lineage *successor = backup_successor(l->catalog, lineage);
     struct backup_span *spans;
     size_t count = find_spans(l, lineage, &spans);
@@ -196,7 +197,7 @@ static void print_tables(struct listing *l)
         }
     }
     for (size_t i = 0; i < catalog->orphan_count; i++) {
-        buffer_printf(&l->out, "Unfinished, without a manifest: %s\n", catalog->orphans[i]);
+        buffer_printf(&l->out, "Unfinished, without a manifest: %s\n", printable(l->arena, catalog->orphans[i]));
     }
     if (catalog->count == 0 && catalog->unreadable_count == 0) {
         buffer_printf(&l->out, "The destination has no backups.\n");

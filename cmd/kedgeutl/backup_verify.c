@@ -1,5 +1,6 @@
 /* backup verify: reads the backups of a destination with their WAL segments, as a restore would. Writes nothing. */
 #include "base/text/gojson.h"
+#include "cmd/common/printable.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/destination.h"
 #include "cmd/kedgeutl/identity.h"
@@ -48,7 +49,7 @@ static void verify_one(struct verifying *v, const struct backup_lineage *lineage
     if (v->json) {
         print_json(v, backup, &found, error != 0 ? v->store->reason : "");
     } else if (error != 0) {
-        printf("FAILED  %s\n", v->store->reason);
+        printf("FAILED  %s\n", printable(v->arena, v->store->reason));
     } else {
         printf("ok      %s and %s%s\n", backup->name, destination_count(v->arena, found.segments, "WAL segment"),
                found.encrypted > 0 ? " (checksums only: pass --identity to decrypt)" : "");

@@ -1,5 +1,6 @@
 /* kedgeutl check: verifies every page and record of a stopped member's database. */
 #include "base/error.h"
+#include "base/text/redact.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/data.h"
 #include "kv/backend/backend.h"
@@ -27,7 +28,7 @@ static int lock_store(struct cli_call *call, const char *path)
     int64_t wait_ns = cli_number(call, "timeout");
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
-        return cli_fail(CLI_ERROR, "%s: %s", path, strerror(errno));
+        return cli_fail(CLI_ERROR, "%s: %s", redact_url(&call->arena, path), strerror(errno));
     }
     while (flock(fd, LOCK_SH | LOCK_NB) != 0) {
         if (errno != EWOULDBLOCK || wait_ns <= 0) {

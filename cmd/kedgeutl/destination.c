@@ -2,6 +2,7 @@
 #include "cmd/kedgeutl/destination.h"
 
 #include "base/text/gotext.h"
+#include "cmd/common/printable.h"
 #include "snapshot/s3/object_credentials.h"
 #include "snapshot/s3/object_url.h"
 #include <stdio.h>
@@ -28,7 +29,7 @@ const char *destination_open(struct arena *arena, const char *where, struct dest
         return wrong;
     }
     out->error = backup_catalog_read(&out->store, &out->catalog);
-    return out->error == 0 ? NULL : arena_printf(arena, "%s", out->store.reason);
+    return out->error == 0 ? NULL : printable(arena, out->store.reason);
 }
 
 void destination_close(struct destination *destination)
@@ -82,7 +83,8 @@ int destination_command(struct cli_call *call, int (*run)(struct cli_call *call,
         status = run(call, &destination, only, strcmp(cli_string(call, "write-out"), "json") == 0);
         fflush(stdout);
         for (size_t i = 0; i < destination.catalog.unreadable_count; i++) {
-            status = cli_fail(CLI_ERROR, "cannot read the manifest %s", destination.catalog.unreadable[i]);
+            status = cli_fail(CLI_ERROR, "cannot read the manifest %s",
+                              printable(&call->arena, destination.catalog.unreadable[i]));
         }
     }
     destination_close(&destination);

@@ -1,5 +1,6 @@
 /* kedgeutl diff: shows which keys were created, deleted and changed between two points in time. Each point comes
  * from a backup or from a running server. */
+#include "base/text/escape.h"
 #include "base/text/gojson.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/diff_side.h"
@@ -75,12 +76,19 @@ static const char *when(int64_t time_s, char text[BACKUP_TIME_BYTES])
     return time_s == 0 ? "" : text;
 }
 
+/* Keys and values are escaped, but never cut: the difference may be at the end. */
+static void print_stored(struct printing *p, struct bytes text)
+{
+    enum { ESCAPED_BYTE = 4 }; /* the length of \xff */
+    escape_text(&p->out, text, text.len * ESCAPED_BYTE + ESCAPE_MIN);
+}
+
 static void print_line(struct printing *p, enum change change, const struct pair *pair, int64_t time_s)
 {
     const struct diff_key *key = lives(pair->after) ? pair->after : pair->before;
     char time[BACKUP_TIME_BYTES];
     buffer_printf(&p->out, "%s  ", names[change]);
-    buffer_append(&p->out, key->key.data, key->key.len);
+    print_stored(p, key->key);
     if (change == CREATED) {
         buffer_printf(&p->out, "  at %lld", (long long)key->created);
         if (key->changed != key->created) {
@@ -99,7 +107,7 @@ static void print_line(struct printing *p, enum change change, const struct pair
         const struct diff_key *side = i == 0 ? pair->before : pair->after;
         if (lives(side)) {
             buffer_printf(&p->out, "%s ", i == 0 ? "-" : "+");
-            buffer_append(&p->out, side->value.data, side->value.len);
+            print_stored(p, side->value);
             buffer_append(&p->out, "\n", 1);
         }
     }

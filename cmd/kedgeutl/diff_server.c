@@ -1,6 +1,7 @@
 /* Reads one side of a diff from an etcd or kedge server, with paginated range requests that all use the revision of
  * the first. */
 #include "base/hash128.h"
+#include "base/text/redact.h"
 #include "cmd/common/session.h"
 #include "cmd/kedgeutl/diff_side.h"
 #include "grpc/insight.pb-c.h"
@@ -28,7 +29,7 @@ static int open_session(struct cli_call *call, const char *url, struct session *
     login_apply(&s->login, &options);
     s->client = client_new(NULL, &options);
     const char *error = login_begin(s);
-    return error == NULL ? 0 : cli_fail(CLI_BAD_CONNECTION, "%s: %s", url, error);
+    return error == NULL ? 0 : cli_fail(CLI_BAD_CONNECTION, "%s: %s", redact_url(&call->arena, url), error);
 }
 
 static void take(struct cli_call *call, const Mvccpb__KeyValue *kv, bool values, struct diff_side *out)
@@ -159,5 +160,5 @@ int diff_server_read(struct cli_call *call, const char *url, int64_t revision, s
         read_times(&s, prefix, out);
     }
     session_close(&s);
-    return error == NULL ? status : cli_fail(CLI_ERROR, "%s: %s", url, error);
+    return error == NULL ? status : cli_fail(CLI_ERROR, "%s: %s", redact_url(&call->arena, url), error);
 }

@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "base/hash128.h"
 #include "base/text/gotext.h"
+#include "base/text/redact.h"
 #include "cmd/kedgeutl/formats.h"
 #include "cmd/kedgeutl/restore_point.h"
 #include "snapshot/input.h"
@@ -131,7 +132,8 @@ int diff_side_scan(struct cli_call *call, const struct restore_point *past, diff
     kv_validation_facts(scan.content, facts);
     const char *reason = snapshot_input_reason(input);
     if (result < 0 && *reason == '\0') {
-        reason = arena_printf(&call->arena, "%s: %s", past->file, kv_validation_reason(scan.content));
+        reason = arena_printf(&call->arena, "%s: %s", redact_url(&call->arena, past->file),
+                              kv_validation_reason(scan.content));
     }
     int status = result >= 0 ? CLI_OK : cli_fail(CLI_ERROR, "%s", reason);
     snapshot_input_close(input);
@@ -147,7 +149,7 @@ static int by_name(const void *a, const void *b)
 static int read_backup(struct cli_call *call, const struct restore_point *past, struct bytes prefix, bool values,
                        struct diff_side *out)
 {
-    const char *path = past->file;
+    const char *path = redact_url(&call->arena, past->file);
     int64_t revision = past->at_revision;
     struct reading r = {.call = call, .prefix = prefix, .values = values, .side = out};
     struct kv_validation_facts facts;

@@ -41,7 +41,8 @@ const struct cli_flag commands_open_flags[] = {
 
 const char commands_open_about[] =
     "Serves a backup to etcdctl, kedgectl or a separate API server until you interrupt it, then removes its\n"
-    "temporary data. The copy accepts writes. Leases never expire in it, and authentication is disabled.\n\n"
+    "temporary data. The copy accepts writes. Leases never expire in it, and authentication is disabled.\n"
+    "The server ignores ETCD_* and KEDGE_* variables, and accepts only loopback host names and its own origin.\n\n"
     "    kedgeutl open /backups --at=2026-11-23T03:14:05Z &\n"
     "    kedgectl --endpoints=127.0.0.1:12379 get --prefix /registry/secrets/default/\n\n"
     "With a backup directory or bucket, you can open any point in time that the WAL archive (--backup-log) covers.\n"

@@ -5,6 +5,7 @@
 #include "base/text/gojson.h"
 #include "base/text/gotext.h"
 #include "base/text/human.h"
+#include "base/text/redact.h"
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/formats.h"
 #include "cmd/kedgeutl/identity.h"
@@ -122,7 +123,8 @@ static void log_restore(struct cli_call *call, const struct snapshot_restore_con
 {
     const char *wal =
         config->wal_dir != NULL ? config->wal_dir : arena_printf(&call->arena, "%s/member/wal", config->data_dir);
-    log_info(message, log_str("path", config->file), log_str("wal-dir", wal), log_str("data-dir", config->data_dir),
+    log_info(message, log_str("path", redact_url(&call->arena, config->file)), log_str("wal-dir", wal),
+             log_str("data-dir", config->data_dir),
              log_str("snap-dir", arena_printf(&call->arena, "%s/member/snap", config->data_dir)),
              log_uint("initial-memory-map-size", cli_number(call, "initial-memory-map-size")));
 }
@@ -166,7 +168,8 @@ static void print_dry(struct cli_call *call, const struct snapshot_restore_confi
     if (format == PRINT_JSON) {
         struct buffer out = {0};
         buffer_printf(&out, "{\"restorable\":true,\"file\":");
-        gojson_string(&out, bytes_str(past->plan.segment_count > 0 ? call->args[0] : config->file));
+        gojson_string(&out,
+                      bytes_str(redact_url(&call->arena, past->plan.segment_count > 0 ? call->args[0] : config->file)));
         buffer_printf(&out, ",\"kind\":");
         gojson_string(&out, bytes_str(snapshot_input_kind_text(r->kind)));
         buffer_printf(&out, ",\"hashChecked\":%s,\"hash\":%u,\"revision\":%lld,\"totalKey\":%llu,\"totalSize\":%llu,",
@@ -187,9 +190,9 @@ static void print_dry(struct cli_call *call, const struct snapshot_restore_confi
         return;
     }
     printf("%s can be restored: %s, hash %x%s, %llu keys at revision %lld, %llu leases, %llu users, %s\n",
-           call->args[0], snapshot_input_kind_text(r->kind), s->hash, r->hash_checked ? " and SHA-256 checked" : "",
-           (unsigned long long)s->keys, (long long)r->revision, (unsigned long long)r->leases,
-           (unsigned long long)r->users, human_bytes(&call->arena, s->size));
+           redact_url(&call->arena, call->args[0]), snapshot_input_kind_text(r->kind), s->hash,
+           r->hash_checked ? " and SHA-256 checked" : "", (unsigned long long)s->keys, (long long)r->revision,
+           (unsigned long long)r->leases, (unsigned long long)r->users, human_bytes(&call->arena, s->size));
     if (past->backup != NULL) {
         printf("Restore point: %s.\n", restore_point_describe(&call->arena, past, r->source_revision));
     }

@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "base/text/gotext.h"
+#include "base/text/redact.h"
 #include "base/text/rfc3339.h"
 #include "cmd/kedgeutl/identity.h"
 #include "snapshot/s3/object_url.h"
@@ -56,14 +57,14 @@ static const char *read_manifest(struct arena *arena, const char *path, struct b
     struct destination destination;
     struct buffer text = {0};
     if (!backup_manifest_name_of(name, manifest)) {
-        return arena_printf(arena, "%s has no manifest", path);
+        return arena_printf(arena, "%s has no manifest", redact_url(arena, path));
     }
     const char *wrong = destination_connect(arena, where, &destination);
     struct backup_target *target = destination.store.target;
     if (wrong == NULL && target->ops->get(target, manifest, BACKUP_MANIFEST_MAX_BYTES, &text) != 0) {
         wrong = arena_printf(arena, "%s", target->reason);
     } else if (wrong == NULL && !backup_manifest_parse(buffer_bytes(&text), out)) {
-        wrong = arena_printf(arena, "the manifest of %s is corrupt", path);
+        wrong = arena_printf(arena, "the manifest of %s is corrupt", redact_url(arena, path));
     }
     destination_close(&destination);
     buffer_free(&text);
@@ -75,11 +76,11 @@ static const char *cut_at_time(struct arena *arena, struct restore_point *past)
     const struct backup_manifest *backup = past->backup;
     if (backup->state_s == 0) {
         return arena_printf(arena, "the manifest of %s has no times, so --at cannot be used: pass --revision",
-                            past->file);
+                            redact_url(arena, past->file));
     }
     past->at_revision = backup_manifest_revision_at(backup, past->aim.time_s, &past->reached.time_s);
     return past->at_revision != 0 ? NULL
-                                  : arena_printf(arena, "%s covers only %s to %s", past->file,
+                                  : arena_printf(arena, "%s covers only %s to %s", redact_url(arena, past->file),
                                                  backup_time_text(arena, backup_manifest_since_s(backup)),
                                                  backup_time_text(arena, backup->state_s));
 }
@@ -99,8 +100,9 @@ static const char *find_in_file(struct arena *arena, const char *path, const str
                                    : backup_manifest_state_s(manifest);
     }
     if (request->backup != NULL || request->lineage != 0 || past->aim.index != 0) {
-        return arena_printf(
-            arena, "%s is a single file: --lineage, --backup and --raft-index need a directory or a bucket", path);
+        return arena_printf(arena,
+                            "%s is a single file: --lineage, --backup and --raft-index need a directory or a bucket",
+                            redact_url(arena, path));
     }
     return past->aim.time_s == 0 ? NULL
            : unknown != NULL     ? arena_printf(arena, "%s, so --at cannot be used: pass --revision", unknown)

@@ -1,6 +1,7 @@
 /* Prints the summary after a restore, and the restore commands for the other members. */
 #include "cmd/kedgeutl/restore_report.h"
 
+#include "base/text/redact.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -66,8 +67,8 @@ static void append_command(struct buffer *out, struct cli_call *call, const stru
         urls = arena_printf(&call->arena, "%s,%s", urls, member->peer_urls[i]);
     }
     buffer_printf(out, "  kedgeutl snapshot restore");
-    if (strncmp(source, "http", 4) == 0 && strpbrk(source, "?@") != NULL) {
-        buffer_printf(out, " \"$URL\""); /* it may carry a signature or a password */
+    if (strcmp(redact_url(&call->arena, source), source) != 0) {
+        buffer_printf(out, " \"$URL\""); /* it has a signature or a password */
     } else {
         append_word(out, source);
     }

@@ -69,7 +69,7 @@ static void print(struct cli_call *call, enum print_format format, const struct 
 static int fail_read(struct cli_call *call, const struct snapshot_input *input,
                      const struct snapshot_status_visitor *visitor)
 {
-    const char *path = call->args[0];
+    const char *path = snapshot_input_name(input);
     if (snapshot_input_errno(input) != 0) {
         return cli_fail(CLI_ERROR, "stat %s: %s", path, formats_errno(call, snapshot_input_errno(input)));
     }

@@ -51,12 +51,22 @@ static void on_retry(struct loop_timer *timer)
     client_begin(call);
 }
 
-/* The pause gives the other endpoints time to connect. */
+static bool is_connecting(const struct client *c)
+{
+    for (size_t i = 0; i < c->link_count; i++) {
+        if (c->links[i]->phase == LINK_DIALING || c->links[i]->phase == LINK_GREETING) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The pause gives the other endpoints time to connect. Refusals do not count while one of them still may. */
 static void retry_elsewhere(struct client_call *call)
 {
     struct loop *loop = call->client->loop;
     client_link_avoid(call->link);
-    call->learner_refusals++;
+    call->learner_refusals += !is_connecting(call->client);
     rewind_call(call);
     client_wait(call);
     call->retry.fire = on_retry;

@@ -3,6 +3,7 @@
 
 #include "base/net/http/http1_parse.h"
 #include "base/text/gotext.h"
+#include "base/text/redact.h"
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,13 +45,17 @@ const char *object_endpoint_parse(struct arena *arena, const char *text, struct 
 {
     static const char http[] = "http://", https[] = "https://";
     *out = (struct object_endpoint){.tls = strncmp(text, https, sizeof https - 1) == 0};
+    const char *shown = redact_url(arena, text);
     if (!out->tls && strncmp(text, http, sizeof http - 1) != 0) {
-        return arena_printf(arena, "%s must start with https:// or http://", gotext_quoted(arena, text));
+        return arena_printf(arena, "%s must start with https:// or http://", gotext_quoted(arena, shown));
+    }
+    if (redact_url_has_userinfo(text)) {
+        return arena_printf(arena, "%s must not contain a user name or password", gotext_quoted(arena, shown));
     }
     const char *authority = text + (out->tls ? sizeof https : sizeof http) - 1;
     out->port = out->tls ? HTTPS_PORT : HTTP_PORT;
     *rest = authority + strcspn(authority, "/?#");
-    return parse_authority(arena, text, arena_printf(arena, "%.*s", (int)(*rest - authority), authority), out);
+    return parse_authority(arena, shown, arena_printf(arena, "%.*s", (int)(*rest - authority), authority), out);
 }
 
 void object_endpoint_print(const struct object_endpoint *place, struct buffer *out)

@@ -3,6 +3,7 @@
 
 #include "base/net/http/http1_parse.h"
 #include "base/text/gotext.h"
+#include "base/text/redact.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -111,16 +112,21 @@ static const char *check(struct arena *arena, const struct object_url *url)
 const char *object_url_parse(struct arena *arena, const char *text, struct object_url *out)
 {
     *out = (struct object_url){.endpoint = "", .region = "", .sse = "", .kms_key = ""};
+    const char *shown = redact_url(arena, text);
     if (!begins(text, s3)) {
         struct object_endpoint place;
         for (const char *p = text; *p != '\0'; p++) {
             if (*p <= ' ' || *p == 0x7f) {
                 return arena_printf(arena, "%s contains a space: write it as %%20 in a URL",
-                                    gotext_quoted(arena, text));
+                                    gotext_quoted(arena, shown));
             }
         }
         return begins(text, https) ? object_endpoint_parse(arena, text, &place, &out->path)
-                                   : arena_printf(arena, "%s: the URL must start with s3:// or https://", text);
+                                   : arena_printf(arena, "%s: the URL must start with s3:// or https://", shown);
+    }
+    if (redact_url_has_userinfo(text)) {
+        return arena_printf(arena, "%s: pass the keys in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, not in the URL",
+                            shown);
     }
     const char *bucket = text + sizeof s3 - 1, *end = bucket + strcspn(bucket, "/?");
     const char *path = end + (*end == '/'), *query = strchr(path, '?');
@@ -142,7 +148,7 @@ const char *object_url_parse(struct arena *arena, const char *text, struct objec
         out->path_style = *out->endpoint != '\0' || strchr(out->bucket, '.') != NULL;
     }
     error = error != NULL ? error : check(arena, out);
-    return error == NULL ? NULL : arena_printf(arena, "%s: %s", text, error);
+    return error == NULL ? NULL : arena_printf(arena, "%s: %s", shown, error);
 }
 
 const char *object_url_of_service(struct arena *arena, const char *service, const char *region)
@@ -164,7 +170,7 @@ const char *object_url_place(struct arena *arena, const struct object_url *url, 
     const char *rest, *endpoint = *url->endpoint != '\0' ? url->endpoint : object_url_of_service(arena, "s3", region);
     const char *error = object_endpoint_parse(arena, endpoint, out, &rest);
     if (error == NULL && *rest != '\0' && strcmp(rest, "/") != 0) {
-        error = arena_printf(arena, "the endpoint %s must contain only a host and a port", endpoint);
+        error = arena_printf(arena, "the endpoint %s must contain only a host and a port", redact_url(arena, endpoint));
     }
     if (error != NULL) {
         return error;

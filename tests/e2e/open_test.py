@@ -53,9 +53,21 @@ def test_each_revision(member, backup, folder, first, last):
         expect(f"revision {revision} has the hash that the member says", made.status == 0 and found[0] == found[1], found)
 
 
-def opened(backup, port, temporary, *args):
+def opened(backup, port, temporary, *args, **variables):
     return subprocess.Popen([programs.KEDGEUTL, "open", backup, f"--listen=127.0.0.1:{port}", *args], text=True,
-                            stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=programs.environment(TMPDIR=temporary))
+                            stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=programs.environment(TMPDIR=temporary, **variables))
+
+
+def test_web_pages_are_refused(here):
+    def ask(header="Accept: */*"):
+        return programs.run("curl", "-si", "-H", header, f"http://{here}/v3/kv/range", "-d", '{"key":"bWluZQ=="}').out
+
+    expect("curl can read it", '"count":"1"' in ask(), ask())
+    expect("no other origin may read it", "access-control-allow-origin" not in ask("Origin: https://elsewhere.example").lower())
+    expect("nor another host name", " 421 " in ask("Host: elsewhere.example"))
+    socket = programs.run("curl", "-si", "-H", "Origin: https://elsewhere.example", "-H", "Connection: Upgrade", "-H", "Upgrade: websocket",
+                          "-H", "Sec-WebSocket-Version: 13", "-H", "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==", f"http://{here}/v3/watch")
+    expect("nor a websocket", " 403 " in socket.out, socket)
 
 
 def test_open(member, backup, folder):
@@ -66,11 +78,14 @@ def test_open(member, backup, folder):
     equal("a backup behind the mistake", ctl(member, "snapshot", "save", backup).status, 0)
     temporary, port = os.path.join(folder, "tmp"), free_port()
     os.mkdir(temporary)
-    view = opened(backup, port, temporary, f"--revision={before}")
+    view = opened(backup, port, temporary, f"--revision={before}", ETCD_CONFIG_FILE=os.path.join(folder, "absent.yml"),
+                  ETCD_NAME="real", KEDGE_BACKUP_DIR=os.path.join(folder, "real-backups"), KEDGE_BACKUP_LOG="1s")
     equal("it says where", view.stdout.readline(), f"Revision {before} is at http://127.0.0.1:{port} until Ctrl-C\n")
     here = f"127.0.0.1:{port}"
     equal("all keys are there again", ctl(here, "get", "--prefix", "/registry/", "--keys-only").out, keys)
     equal("and it may be written to", ctl(here, "put", "mine", "1").status, 0)
+    test_web_pages_are_refused(here)
+    expect("a member's variables do not reach its server", not os.path.exists(os.path.join(folder, "real-backups")))
     equal("one folder is in use", len(glob.glob(f"{temporary}/kedge-open.*")), 1)
 
     killed = opened(backup, free_port(), temporary)
@@ -147,6 +162,9 @@ def test_diff(member, backup, last):
     expect("a kedge says when it was", re.search(r"deleted  \S+  last modified at \d+, deleted at \d+  20\d\d-\S+Z\n", text.out), text.out)
     expect("for people", "created  /registry/new" in text.out and "hidden" not in text.out, text)
     expect("with values only when asked", "+ hidden" in kedgeutl("diff", backup, live, "--values").out)
+    ctl(member, "put", "/text/\x1b[2J", "a\ndeleted  /forged")
+    text = kedgeutl("diff", backup, live, "--values", "--prefix=/text/").out
+    expect("keys and values stay text", "/text/\\x1b[2J" in text and "+ a\\ndeleted  /forged\n" in text, text)
     result = kedgeutl("diff", backup, live.removeprefix("http://"))
     expect("a server without http://", f"use its URL: {live}" in result.errors, result)
     result = kedgeutl("diff", backup, f"http://127.0.0.1:{free_port()}", timeout=10)

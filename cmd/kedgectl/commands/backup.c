@@ -6,6 +6,7 @@
 #include "cmd/common/endpoints.h"
 #include "cmd/common/output/json.h"
 #include "cmd/common/output/table.h"
+#include "cmd/common/printable.h"
 #include "cmd/kedgectl/verbs.h"
 #include "grpc/backup.pb-c.h"
 #include <inttypes.h>
@@ -33,16 +34,16 @@ static struct table note_table(struct arena *arena)
 static void note_row(struct table *table, const Kedgepb__BackupNote *note)
 {
     const char **row = table_row(table);
-    row[0] = note->name;
+    row[0] = printable(table->arena, note->name);
     row[1] = moment(table->arena, note->time);
     row[2] = arena_printf(table->arena, "%" PRId64, note->revision);
     row[3] = arena_printf(table->arena, "%x", note->hash);
     row[4] = human_bytes(table->arena, note->size);
     row[5] = human_bytes(table->arena, note->stored_size);
-    row[6] = note->version;
-    row[7] = note->member;
-    row[8] = *note->damage == '\0' ? "good" : note->damage;
-    row[9] = note->recipients;
+    row[6] = printable(table->arena, note->version);
+    row[7] = printable(table->arena, note->member);
+    row[8] = *note->damage == '\0' ? "good" : printable(table->arena, note->damage);
+    row[9] = printable(table->arena, note->recipients);
     row[10] = moment(table->arena, note->log_time);
 }
 
@@ -117,7 +118,7 @@ static void tell_spans(struct printer *p, const Kedgepb__BackupListResponse *r)
                 r->other_backups == 1 ? "backup in the destination belongs" : "backups in the destination belong");
     }
     for (size_t i = 0; i < r->n_unreadable; i++) {
-        fprintf(stderr, "Warning: cannot read the manifest %s\n", r->unreadable[i]);
+        fprintf(stderr, "Warning: cannot read the manifest %s\n", printable(p->arena, r->unreadable[i]));
     }
 }
 
@@ -210,15 +211,15 @@ static int print_one(struct printer *p, bool verified, const ProtobufCMessage *m
         break;
     default:
         buffer_printf(&p->out, "%s %s: revision %" PRId64 ", hash %x, %s, member %s\n", verified ? "Verified" : "Took",
-                      r->backup->name, r->backup->revision, r->backup->hash, human_bytes(p->arena, r->backup->size),
-                      r->backup->member);
+                      printable(p->arena, r->backup->name), r->backup->revision, r->backup->hash,
+                      human_bytes(p->arena, r->backup->size), printable(p->arena, r->backup->member));
         if (verified && segments_of(message) > 0) {
             buffer_printf(&p->out, "Verified %" PRIu64 " WAL segment%s after it\n", segments_of(message),
                           segments_of(message) == 1 ? "" : "s");
         }
         if (verified && *r->backup->recipients != '\0') {
             buffer_printf(&p->out, "Only the stored bytes were verified: the backup is encrypted for %s\n",
-                          r->backup->recipients);
+                          printable(p->arena, r->backup->recipients));
         }
         break;
     }
@@ -284,14 +285,14 @@ static void status_row(struct table *table, const struct answer *answer)
     const Kedgepb__BackupStatusResponse *r = answer->status;
     const char **row = table_row(table);
     row[0] = answer->endpoint;
-    row[1] = r->target;
-    row[2] = r->schedule;
+    row[1] = printable(table->arena, r->target);
+    row[2] = printable(table->arena, r->schedule);
     row[3] = state_of(r);
     row[4] = moment(table->arena, r->next);
     row[5] = r->last != NULL ? moment(table->arena, r->last->time) : "";
     row[6] = r->last != NULL ? arena_printf(table->arena, "%" PRId64, r->last->revision) : "";
     row[7] = arena_printf(table->arena, "%" PRIu64, r->failures);
-    row[8] = r->last_error;
+    row[8] = printable(table->arena, r->last_error);
 }
 
 static void status_fields(struct printer *p, const struct answer *answer)

@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "base/log.h"
+#include "base/text/redact.h"
 #include "snapshot/backup/backup_bucket.h"
 #include "snapshot/s3/object_credentials.h"
 #include "snapshot/s3/object_url.h"
@@ -43,7 +44,8 @@ const char *save_bucket_open(struct save_bucket *b, struct arena *arena, const c
     error = error != NULL ? error : object_credentials_chosen(arena, &credentials);
     const char *folder = object_url_parent(arena, url, &name);
     if (error == NULL && (parsed.bucket == NULL || *parsed.path == '\0' || *name == '\0')) {
-        error = arena_printf(arena, "%s: the destination must be a file or s3://BUCKET/PREFIX/NAME", url);
+        error = arena_printf(arena, "%s: the destination must be a file or s3://BUCKET/PREFIX/NAME",
+                             redact_url(arena, url));
     }
     if (error != NULL) {
         return error;

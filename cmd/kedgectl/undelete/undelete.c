@@ -3,6 +3,7 @@
 
 #include "base/os/clock.h"
 #include "base/text/gotext.h"
+#include "base/text/redact.h"
 #include "cmd/common/output/json.h"
 #include "cmd/kedgectl/status/usage.h"
 #include "cmd/kedgectl/verbs.h"
@@ -116,7 +117,8 @@ static void print_simple(struct undelete *u, bool dry_run)
         lost += lost_its_lease(&u->keys.items[i]);
     }
     buffer_printf(&p->out, "%s %zu key%s from revision %" PRId64 "%s%s", dry_run ? "Would restore" : "Restored",
-                  restored, plural(restored), u->revision, *u->from != '\0' ? " of " : "", u->from);
+                  restored, plural(restored), u->revision, *u->from != '\0' ? " of " : "",
+                  redact_url(u->arena, u->from));
     if (u->deleted_at != 0) {
         buffer_printf(&p->out, " (deleted at revision %" PRId64 ")", u->deleted_at);
     }

@@ -1,4 +1,5 @@
 /* Finds deleted keys in a snapshot file or a backup destination (--from). */
+#include "base/text/redact.h"
 #include "cmd/kedgectl/undelete/undelete.h"
 #include "cmd/kedgeutl/diff_side.h"
 #include "cmd/kedgeutl/restore_point.h"
@@ -104,8 +105,8 @@ static int state_read(struct undelete *u, struct backup_restore_goal aim, struct
     s->older_backup = cli_given(u->session.call, "backup") ? 0 : backup_before(past.plan.lineage, s->compacted);
     restore_point_end(&past);
     if (status == CLI_OK && s->revision > facts.revision) {
-        return cli_fail(CLI_ERROR, "%s has no revision %" PRId64 ": it ends at revision %" PRId64, u->from, s->revision,
-                        facts.revision);
+        return cli_fail(CLI_ERROR, "%s has no revision %" PRId64 ": it ends at revision %" PRId64,
+                        redact_url(u->arena, u->from), s->revision, facts.revision);
     }
     return status;
 }
@@ -195,10 +196,10 @@ static int fail_not_found(const struct undelete *u, int64_t deleted_at, int64_t 
                                  : "Check the key and --prefix, or pass a backup that was taken while the keys existed";
     if (deleted_at != 0) {
         return cli_fail(CLI_ERROR, "%s has a deletion for %s at revision %" PRId64 ", but not the deleted values. %s",
-                        u->from, u->range, deleted_at, next);
+                        redact_url(u->arena, u->from), u->range, deleted_at, next);
     }
     return cli_fail(CLI_ERROR, "found no deletion for %s in %s (searched revisions %" PRId64 " to %" PRId64 "). %s",
-                    u->range, u->from, oldest > 1 ? oldest : 1, newest, next);
+                    u->range, redact_url(u->arena, u->from), oldest > 1 ? oldest : 1, newest, next);
 }
 
 static int find_latest_deletion(struct undelete *u, struct state *s)
@@ -232,7 +233,7 @@ static int take_state(struct undelete *u, const struct state *s)
         return cli_fail(CLI_ERROR,
                         "%s has no revision %" PRId64 ": the backup is compacted at revision %" PRId64
                         ". Pass the revision of an older backup, or omit --at and --revision",
-                        u->from, s->revision, s->compacted);
+                        redact_url(u->arena, u->from), s->revision, s->compacted);
     }
     int status = collect(s, 0, &live);
     choose(u, &live, s->revision);

@@ -27,10 +27,18 @@ static void test_a_range_of_all_keys_ends_with_the_namespace(void **state)
     }
 }
 
+static void test_a_method_without_a_row_is_refused(void **state)
+{
+    (void)state;
+    assert_int_equal(namespace_rule_of("/etcdserverpb.KV/Range"), NAMESPACE_TRANSLATE);
+    assert_int_equal(namespace_rule_of("/etcdserverpb.KV/RangeOfTheFuture"), NAMESPACE_REFUSE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_range_of_all_keys_ends_with_the_namespace),
+        cmocka_unit_test(test_a_method_without_a_row_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
