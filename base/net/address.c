@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <errno.h>
+#include <net/if.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
@@ -58,13 +59,24 @@ static void pick(const struct addrinfo *found, struct address *out)
     out->len = best->ai_addrlen;
 }
 
+/* URLs write the '%' before the zone of an IPv6 address as "%25" (RFC 6874). */
+static const char *decode_zone(const char *host, char *out, size_t size)
+{
+    const char *zone = strchr(host, ':') == NULL ? NULL : strchr(host, '%');
+    if (zone == NULL || strncmp(zone, "%25", 3) != 0 || zone[3] == '\0' || strlen(host) >= size) {
+        return host;
+    }
+    snprintf(out, size, "%.*s%%%s", (int)(zone - host), host, zone + 3);
+    return out;
+}
+
 static int ask(const char *host, int port, int flags, struct address *out)
 {
-    char service[16];
+    char service[16], decoded[INET6_ADDRSTRLEN + IF_NAMESIZE + 3];
     snprintf(service, sizeof service, "%d", port);
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV | flags};
     struct addrinfo *found;
-    int error = getaddrinfo(host[0] == 0 ? NULL : host, service, &hints, &found);
+    int error = getaddrinfo(host[0] == 0 ? NULL : decode_zone(host, decoded, sizeof decoded), service, &hints, &found);
     if (error == 0) {
         pick(found, out);
         freeaddrinfo(found);

@@ -21,8 +21,9 @@ struct address {
 /* "127.0.0.1:53412", "[::1]:53412"; "@" for an unnamed Unix socket, else its path. */
 void address_format(const struct address *address, char *out, size_t size);
 
-/* host as getaddrinfo takes it, "" = every address (dual-stack); port -1 = host is the path of a Unix socket. IPv4 is
- * preferred where a name has both. May ask the resolver, and so may block. 0, or a getaddrinfo error (EAI_...). */
+/* host as getaddrinfo takes it, "" = every address (dual-stack); port -1 = host is the path of a Unix socket. The zone
+ * of an IPv6 address may follow "%25", as in a URL, or "%".
+ * IPv4 is preferred where a name has both. May ask the resolver, and so may block. 0, or a getaddrinfo error (EAI_...). */
 int address_resolve(const char *host, int port, bool passive, struct address *out);
 /* The same without asking anybody: numeric addresses and paths only, EAI_NONAME for names. */
 int address_literal(const char *host, int port, struct address *out);

@@ -3,6 +3,7 @@
 #include "base/text/gotext.h"
 #include <arpa/inet.h>
 #include <ctype.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 static const char *const scheme_names[] = {"http", "https", "unix", "unixs"};
@@ -186,6 +187,8 @@ bool url_list_equal(const struct url_list *a, const struct url_list *b)
 bool url_can_bind(const struct url *url)
 {
     unsigned char address[sizeof(struct in6_addr)];
+    char without_zone[INET6_ADDRSTRLEN + 1];
+    snprintf(without_zone, sizeof without_zone, "%.*s", (int)strcspn(url->host, "%"), url->host);
     return url->scheme == URL_UNIX || url->scheme == URL_UNIXS || strcmp(url->host, "localhost") == 0 ||
-           inet_pton(AF_INET, url->host, address) == 1 || inet_pton(AF_INET6, url->host, address) == 1;
+           inet_pton(AF_INET, url->host, address) == 1 || inet_pton(AF_INET6, without_zone, address) == 1;
 }

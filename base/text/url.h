@@ -30,7 +30,8 @@ const char *url_list_text(struct arena *arena, const struct url_list *list);
 bool url_list_has(const struct url_list *list, const char *text);
 bool url_list_equal(const struct url_list *a, const struct url_list *b);
 
-/* Is the host an IP address or "localhost", as etcd demands of an address to listen on? */
+/* Is the host an IP address or "localhost", as etcd demands of an address to listen on? Unlike etcd, this accepts an
+ * IPv6 address with a zone. */
 bool url_can_bind(const struct url *url);
 
 #endif

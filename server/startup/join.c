@@ -10,6 +10,7 @@
 #include "kv/cluster/members_json.h"
 #include "server/security/certificates.h"
 #include "server/startup/advice.h"
+#include "server/startup/local_address.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -105,9 +106,11 @@ static struct question *ask(struct config *c, const char *const *urls, size_t co
                             uint64_t timeout_ms, bool (*enough)(const struct question *question))
 {
     struct loop loop;
+    struct address source;
     struct tls *tls = certificates_to_members(c);
     struct question *questions = arena_zalloc(&c->arena, (count + 1) * sizeof *questions);
     CHECK(loop_init(&loop) == 0);
+    loop.dial_from = local_address_find(c, &source) != NULL ? &source : NULL;
     for (size_t i = 0; i < count; i++) {
         questions[i].url = urls[i];
         questions[i].arena = &c->arena;

@@ -522,7 +522,11 @@ void tls_start(struct tls *tls, struct connection *connection, const char *host)
     t->tls = tls;
     tls->users++;
     t->connection = connection;
-    t->diagnosis.host = host == NULL ? NULL : mem_strdup(host);
+    if (host != NULL) {
+        /* The zone of an IPv6 address names a local interface, so no certificate has it. */
+        size_t len = strchr(host, ':') != NULL ? strcspn(host, "%") : strlen(host);
+        t->diagnosis.host = mem_printf("%.*s", (int)len, host);
+    }
     t->diagnosis.tls = tls;
     t->again.fire = on_again;
     t->step.run = shake_hands;
