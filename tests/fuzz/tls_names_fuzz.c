@@ -1,6 +1,7 @@
 /* Certificates of strangers: whatever their names are, they are compared and written down. */
 #include "base/check.h"
 #include "base/net/tls/tls_impl.h"
+#include "base/net/tls/tls_x509.h"
 #include <openssl/err.h>
 #include <stdlib.h>
 
@@ -14,6 +15,19 @@ static void refuse(X509 *certificate, const char *host)
         CHECK(diagnosis.failure != NULL);
     }
     free(diagnosis.failure);
+}
+
+/* The certificate is its own issuer, so its constraints and policies apply to it. */
+static void verify(struct arena *arena, X509 *certificate)
+{
+    X509 *const chain[] = {certificate, certificate, certificate};
+    int64_t budget = 10000;
+    if (tls_syntax_error(certificate) == NULL) {
+        tls_has_unhandled_extension(certificate);
+        tls_signature_error(certificate, certificate);
+        tls_constraints_error(arena, chain, 3, &budget);
+        tls_policies_valid(chain, 3, &budget);
+    }
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -30,6 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         refuse(certificate, "localhost");
         refuse(certificate, "127.0.0.1");
         refuse(certificate, "");
+        verify(&arena, certificate);
     }
     X509_free(certificate);
     arena_free(&arena);

@@ -3,13 +3,8 @@
 #include "base/log.h"
 #include "base/net/tls/tls_impl.h"
 #include "base/os/clock.h"
-#include <errno.h>
-#include <openssl/err.h>
-#include <openssl/pem.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define LOOK_MS 1000 /* files are looked at no more often */
 
@@ -20,135 +15,23 @@
     "RSA-PSS+SHA256:ECDSA+SHA256:ed25519:RSA-PSS+SHA384:RSA-PSS+SHA512:RSA+SHA256:RSA+SHA384:RSA+SHA512:"              \
     "ECDSA+SHA384:ECDSA+SHA512"
 
-/* --- reading files ------------------------------------------------------------------------------------------------ */
-
-__attribute__((format(printf, 2, 3))) static bool refuse(char **reason, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    if (vasprintf(reason, format, args) < 0) {
-        abort();
-    }
-    va_end(args);
-    ERR_clear_error();
-    return false;
-}
-
-static bool readable(const char *path, char **reason)
-{
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return refuse(reason, "open %s: %s", path, errno == ENOENT ? "no such file or directory" : strerror(errno));
-    }
-    fclose(file);
-    return true;
-}
-
-/* Nobody is there to be asked for a password. */
-static int no_password(char *out, int size, int writing, void *arg)
-{
-    (void)out, (void)size, (void)writing, (void)arg;
-    return -1;
-}
-
-static bool read_key(SSL_CTX *context, const char *path)
-{
-    BIO *file = BIO_new_file(path, "r");
-    EVP_PKEY *key = file == NULL ? NULL : PEM_read_bio_PrivateKey(file, NULL, no_password, NULL);
-    bool good = key != NULL && SSL_CTX_use_PrivateKey(context, key) == 1;
-    EVP_PKEY_free(key);
-    BIO_free(file);
-    return good;
-}
-
-static bool read_pair(SSL_CTX *context, const struct tls_options *o, char **reason)
-{
-    if (*o->cert_file == '\0') {
-        return true;
-    }
-    if (!readable(o->cert_file, reason) || !readable(o->key_file, reason)) {
-        return false;
-    }
-    if (SSL_CTX_use_certificate_chain_file(context, o->cert_file) != 1) {
-        return refuse(reason, "tls: failed to find any PEM data in certificate input (%s)", o->cert_file);
-    }
-    if (!read_key(context, o->key_file)) {
-        bool other = ERR_GET_REASON(ERR_peek_last_error()) == X509_R_KEY_VALUES_MISMATCH;
-        return other ? refuse(reason, "tls: private key does not match public key (%s, %s)", o->cert_file, o->key_file)
-                     : refuse(reason, "tls: failed to parse private key (%s)", o->key_file);
-    }
-    return SSL_CTX_check_private_key(context) == 1 ||
-           refuse(reason, "tls: private key does not match public key (%s, %s)", o->cert_file, o->key_file);
-}
-
-/* All blocks of the file have to be certificates: with one left out, clients would be refused whom its owner trusts. */
-static size_t add_authorities(SSL_CTX *context, BIO *file, bool server)
-{
-    char *name, *header;
-    unsigned char *data;
-    size_t count = 0;
-    for (long len; PEM_read_bio(file, &name, &header, &data, &len) == 1; count++) {
-        const unsigned char *at = data;
-        X509 *authority = X509_new_ex(tls_library(), NULL);
-        bool whole = d2i_X509(&authority, &at, len) != NULL && at == data + len &&
-                     X509_STORE_add_cert(SSL_CTX_get_cert_store(context), authority) == 1 &&
-                     (!server || SSL_CTX_add_client_CA(context, authority) == 1);
-        X509_free(authority);
-        OPENSSL_free(name);
-        OPENSSL_free(header);
-        OPENSSL_free(data);
-        if (!whole) {
-            return 0;
-        }
-    }
-    return ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE ? count : 0;
-}
-
-/* OpenSSL knows where the system has them that it was built for. A static program may find itself in another one, and
- * Debian without the package openssl has only the file: then they are where Go looks. */
-static bool read_system_authorities(SSL_CTX *context, char **reason)
-{
-    static const char *const bundles[] = {
-        "/etc/ssl/certs/ca-certificates.crt",                /* Debian, Alpine */
-        "/etc/pki/tls/certs/ca-bundle.crt",                  /* Fedora */
-        "/etc/ssl/ca-bundle.pem",                            /* SUSE */
-        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Red Hat */
-        "/etc/ssl/cert.pem",
-    };
-    bool told = getenv(X509_get_default_cert_file_env()) != NULL || getenv(X509_get_default_cert_dir_env()) != NULL;
-    if (SSL_CTX_set_default_verify_paths(context) != 1) {
-        return refuse(reason, "x509: no system certificates");
-    }
-    for (size_t i = 0; !told && access(X509_get_default_cert_dir(), F_OK) != 0 && i < sizeof bundles / sizeof *bundles;
-         i++) {
-        told = SSL_CTX_load_verify_file(context, bundles[i]) == 1;
-    }
-    ERR_clear_error();
-    return true;
-}
-
-static bool read_authorities(SSL_CTX *context, const struct tls_options *o, char **reason)
-{
-    if (*o->ca_file == '\0') {
-        return read_system_authorities(context, reason);
-    }
-    if (!readable(o->ca_file, reason)) {
-        return false;
-    }
-    BIO *file = BIO_new_file(o->ca_file, "r");
-    size_t count = file == NULL ? 0 : add_authorities(context, file, o->server);
-    BIO_free(file);
-    return count > 0 ||
-           refuse(reason,
-                  "x509: malformed certificate (%s: the file must contain certificates and no other PEM blocks)",
-                  o->ca_file);
-}
-
 /* --- what is spoken ----------------------------------------------------------------------------------------------- */
 
 static int version_of(int version, int preset)
 {
     return version == 0 ? preset : version == 12 ? TLS1_2_VERSION : TLS1_3_VERSION;
+}
+
+static int (*_Atomic default_is_secure)(const SSL *, const SSL_CTX *, int, int, int, void *, void *);
+
+/* OpenSSL's security level 1, without its refusal to send a chain that has a weak certificate in it. The other side may
+ * not need that certificate, and decides for itself. */
+static int is_secure(const SSL *ssl, const SSL_CTX *context, int operation, int bits, int nid, void *other, void *arg)
+{
+    if (operation == SSL_SECOP_CA_MD || operation == SSL_SECOP_CA_KEY) {
+        return 1;
+    }
+    return default_is_secure(ssl, context, operation, bits, nid, other, arg);
 }
 
 static void configure(SSL_CTX *context, const struct tls_options *o)
@@ -161,6 +44,8 @@ static void configure(SSL_CTX *context, const struct tls_options *o)
     SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
                                   SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
     SSL_CTX_set_security_level(context, 1);
+    default_is_secure = SSL_CTX_get_security_callback(context);
+    SSL_CTX_set_security_callback(context, is_secure);
     CHECK(SSL_CTX_set_min_proto_version(context, version_of(o->min_version, TLS1_2_VERSION)) == 1);
     CHECK(SSL_CTX_set_max_proto_version(context, version_of(o->max_version, TLS1_3_VERSION)) == 1);
     CHECK(SSL_CTX_set_ciphersuites(context, SUITES_13) == 1);
@@ -187,7 +72,7 @@ static SSL_CTX *make_context(struct tls *tls, char **reason)
     if (o->verify) {
         tls_verify_init(tls, context);
     }
-    if (!read_pair(context, o, reason) || (o->verify && !read_authorities(context, o, reason))) {
+    if (!tls_files_load(context, o, reason)) {
         SSL_CTX_free(context);
         return NULL;
     }

@@ -4,7 +4,6 @@
 #include "base/text/gotext.h"
 #include <arpa/inet.h>
 #include <netdb.h>
-#include <openssl/x509v3.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -110,7 +109,7 @@ bool tls_address_fits(struct tls_verify_result *diagnosis)
         count++;
     }
     bool fits = (*addresses == NULL && *names == NULL) || !parse(diagnosis->peer, &remote) ||
-                X509_check_ip_asc(diagnosis->shown, remote.text, 0) == 1 || any_name_fits(names, &remote, &failed);
+                tls_names_have(diagnosis->shown, remote.text) || any_name_fits(names, &remote, &failed);
     if (!fits && *names == NULL) {
         tls_refuse(diagnosis, NET_FAILURE_CERTIFICATE, "x509: certificate is valid for %s, not %s",
                    tls_names_text(&arena, addresses), remote.text);

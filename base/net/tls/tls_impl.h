@@ -85,6 +85,11 @@ uint64_t tls_step_patience(const struct tls *tls); /* ms */
 /* Lets the context judge certificates as Go does. */
 void tls_verify_init(struct tls *tls, SSL_CTX *context);
 
+/* --- tls_files.c -------------------------------------------------------------------------------------------------- */
+
+/* On failure, *reason is a text that the caller frees. */
+bool tls_files_load(SSL_CTX *context, const struct tls_options *options, char **reason);
+
 /* --- tls_library.c ------------------------------------------------------------------------------------------------ */
 
 /* What contexts are made with; NULL = the process's own. */
@@ -104,7 +109,7 @@ struct bytes tls_common_name(const X509 *certificate);
 /* The certificate's addresses, or its DNS names; NULL-terminated. */
 const char *const *tls_names(struct arena *arena, const X509 *certificate, bool addresses);
 /* Is it valid for this host, a name or an address? The common name never counts. */
-bool tls_names_have(X509 *certificate, const char *host);
+bool tls_names_have(const X509 *certificate, const char *host);
 /* Is it one of those that the options let in? */
 bool tls_names_allowed(X509 *certificate, const struct tls_options *options);
 /* It is not valid for this host: the verdict says what it is valid for. */

@@ -1,6 +1,9 @@
 /* The names in a certificate (Common Name and SANs), and host name verification. */
 #include "base/net/tls/tls_impl.h"
+#include "base/net/tls/tls_x509.h"
 #include <arpa/inet.h>
+#include <ctype.h>
+#include <stdio.h>
 #include <strings.h>
 
 /* Names are C strings elsewhere: one with a NUL in it would be taken for what stands before that. */
@@ -35,12 +38,59 @@ static bool common_name_is(const X509 *certificate, const char *name)
     return same;
 }
 
-bool tls_names_have(X509 *certificate, const char *host)
+/* Letters, digits, '_' and '-' in labels that are not empty and do not start with '-'. */
+static bool is_host_name(struct bytes name)
 {
-    const unsigned flags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
+    uint8_t previous = '.';
+    for (size_t i = 0; i < name.len; i++) {
+        uint8_t c = name.data[i];
+        if (c == '.' || c == '-' ? previous == '.' : !(c < 0x80 && isalnum(c)) && c != '_') {
+            return false;
+        }
+        previous = c;
+    }
+    return previous != '.';
+}
+
+/* A wildcard stands for exactly the first label. Names that are not valid host names only match literally. */
+static bool name_matches(struct bytes pattern, struct bytes host)
+{
+    struct bytes name = bytes_of(host.data, host.len - (host.len > 0 && host.data[host.len - 1] == '.'));
+    bool wildcard = bytes_has_prefix(pattern, bytes_str("*."));
+    if (!is_host_name(name) || !is_host_name(bytes_skip(pattern, wildcard ? 2 : 0))) {
+        return name.len > 0 && tls_equal_ignoring_case(pattern, host);
+    }
+    return wildcard ? tls_equal_ignoring_case(bytes_skip(pattern, 1), tls_parent_domain(name))
+                    : tls_equal_ignoring_case(pattern, name);
+}
+
+/* Returns the address in `storage`, or nothing if host is a name. */
+static struct bytes parse_address(const char *host, uint8_t storage[16])
+{
+    char text[INET6_ADDRSTRLEN];
     size_t len = strlen(host);
-    len -= len > 0 && host[len - 1] == '.';
-    return X509_check_host(certificate, host, len, flags, NULL) == 1 || X509_check_ip_asc(certificate, host, 0) == 1;
+    if (len > 2 && len - 2 < sizeof text && host[0] == '[' && host[len - 1] == ']') {
+        snprintf(text, sizeof text, "%.*s", (int)len - 2, host + 1);
+        host = text;
+    }
+    len = inet_pton(AF_INET, host, storage) == 1 ? 4 : inet_pton(AF_INET6, host, storage) == 1 ? 16 : 0;
+    return tls_unmapped(bytes_of(storage, len));
+}
+
+bool tls_names_have(const X509 *certificate, const char *host)
+{
+    uint8_t storage[16];
+    struct bytes address = parse_address(host, storage);
+    GENERAL_NAMES *all = tls_extension(certificate, NID_subject_alt_name);
+    bool found = false;
+    for (int i = 0; i < sk_GENERAL_NAME_num(all) && !found; i++) {
+        const GENERAL_NAME *name = sk_GENERAL_NAME_value(all, i);
+        found = address.len > 0
+                    ? name->type == GEN_IPADD && bytes_equal(tls_unmapped(tls_bytes(name->d.iPAddress)), address)
+                    : name->type == GEN_DNS && name_matches(tls_bytes(name->d.dNSName), bytes_str(host));
+    }
+    GENERAL_NAMES_free(all);
+    return found;
 }
 
 bool tls_names_allowed(X509 *leaf, const struct tls_options *o)
@@ -74,7 +124,7 @@ static const char *text_of(struct arena *arena, const GENERAL_NAME *name, bool a
 
 const char *const *tls_names(struct arena *arena, const X509 *certificate, bool addresses)
 {
-    GENERAL_NAMES *all = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    GENERAL_NAMES *all = tls_extension(certificate, NID_subject_alt_name);
     int count = all == NULL ? 0 : sk_GENERAL_NAME_num(all);
     const char **out = arena_zalloc(arena, ((size_t)count + 1) * sizeof *out);
     for (int i = 0, used = 0; i < count; i++) {
@@ -87,10 +137,13 @@ const char *const *tls_names(struct arena *arena, const X509 *certificate, bool 
 
 const char *tls_names_text(struct arena *arena, const char *const *names)
 {
-    const char *text = "";
+    struct buffer list = {0};
     for (; *names != NULL; names++) {
-        text = arena_printf(arena, "%s%s%s", text, *text == '\0' ? "" : ", ", *names);
+        buffer_printf(&list, "%s%s", list.len == 0 ? "" : ", ", *names);
     }
+    buffer_append(&list, "", 1);
+    const char *text = (const char *)arena_copy(arena, buffer_bytes(&list)).data;
+    buffer_free(&list);
     return text;
 }
 
