@@ -13,14 +13,14 @@ import random
 import signal
 import urllib.request
 
-import grpc
-from etcd3.etcdrpc import rpc_pb2 as pb
-from etcd3.etcdrpc import rpc_pb2_grpc as stubs
-
 import tally
 from cluster import Cluster, Stubs
+from etcd3.etcdrpc import rpc_pb2 as pb
+from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 from programs import said
 from tally import check, check_equal, wait_for
+
+import grpc
 
 TIMEOUT = 60
 QUIET = "/registry/leases/"
