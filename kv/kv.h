@@ -148,9 +148,6 @@ void kv_changes_end(struct kv_changes *changes);
 int64_t kv_time_of(struct kv *kv, int64_t revision);
 int kv_moment_at(struct kv *kv, int64_t time_s, struct moment *out);
 
-/* A request that would create keys where a quota has no room for more (kv/usage/quota.h): why, in the arena. Else NULL. */
-const char *kv_over_quota(struct kv *kv, const Etcdserverpb__InternalRaftRequest *request, struct arena *arena);
-
 int64_t kv_revision(const struct kv *kv);
 int64_t kv_compact_revision(const struct kv *kv);
 uint64_t kv_applied_index(const struct kv *kv);

@@ -178,12 +178,3 @@ int quota_admit(struct kv *kv, struct quota_admission *admission)
     }
     return c.error == 0 ? 0 : refuse(&c);
 }
-
-const char *kv_over_quota(struct kv *kv, const Etcdserverpb__InternalRaftRequest *request, struct arena *arena)
-{
-    struct quota_admission admission = {.request = request};
-    (void)arena;
-    (void)quota_admit(kv, &admission);
-    quota_release(kv, 0);
-    return admission.refusal;
-}
