@@ -6,10 +6,9 @@ import json
 import queue
 import urllib.request
 
-from etcd3.etcdrpc import rpc_pb2 as pb
-
 import tally
 from cluster import Cluster, Stubs
+from etcd3.etcdrpc import rpc_pb2 as pb
 from gateway import b64, post
 from metrics_page import Page
 from programs import said
