@@ -7,6 +7,7 @@
 #include "base/text/gotext.h"
 #include "base/text/size.h"
 #include "server/config/flags.h"
+#include "server/config/ignored.h"
 #include "server/report/audit_target.h"
 #include "server/report/log_outputs.h"
 #include "snapshot/backup/backup_policy.h"
@@ -154,12 +155,18 @@ static const char *read_retention(struct config *c, bool by_revision)
     }
     if (gotext_int(&c->arena, text, 10, 64, &number) != NULL || number < 0) {
         error = gotext_duration(&c->arena, text, &number);
+        if (error == NULL && by_revision && number > 0) {
+            log_warn("--auto-compaction-retention is a duration, but --auto-compaction-mode is revision; as in etcd, "
+                     "each nanosecond counts as a revision, so compaction may never run",
+                     log_str("auto-compaction-retention", text), log_int("revisions", number),
+                     log_str("advice", "set --auto-compaction-mode=periodic, or give a number of revisions"));
+        }
     } else if (!by_revision && number > INT64_MAX / HOUR) {
         error = "value out of range";
     } else if (!by_revision) {
         number *= HOUR;
     }
-    if (error != NULL || number < 0 || (by_revision && number >= MS)) {
+    if (error != NULL || number < 0) {
         return arena_printf(&c->arena,
                             "error parsing CompactionRetention: %s (--auto-compaction-retention %s: expected %s)",
                             error == NULL ? "value out of range" : error, text,
@@ -185,14 +192,19 @@ static const char *check_compaction(struct config *c)
 static const char *check_bucket(struct config *c)
 {
     struct object_url url;
-    const char *error = object_credentials_check(&c->arena, c->backup_credentials);
-    if (error != NULL) {
-        return arena_printf(&c->arena, "--backup-credentials: %s", error);
+    if (object_credentials_check(&c->arena, c->backup_credentials) !=
+        NULL) { /* its error quotes what may be a secret */
+        return "--backup-credentials: the value is not one of env, file:PATH, web-identity, container, imds";
     }
     if (!object_url_is_remote(c->backup_dir)) {
         return NULL;
     }
-    error = object_url_parse(&c->arena, c->backup_dir, &url);
+    const char *error = object_url_parse(&c->arena, c->backup_dir, &url);
+    char *shown = arena_printf(&c->arena, "%s", c->backup_dir);
+    flags_hide_in_text(shown);
+    if (error != NULL && strcmp(shown, c->backup_dir) != 0) { /* the error may quote any part of the URL */
+        error = "the URL must not contain credentials; use --backup-credentials";
+    }
     if (error == NULL && url.bucket == NULL) {
         error = "the destination must be a directory or s3://BUCKET/PREFIX";
     }
@@ -371,6 +383,17 @@ static void print_help(void)
     buffer_free(&help);
 }
 
+/* etcd accepts and ignores --config, a flag of etcd 0.4. */
+static const char *check_old_config_flag(struct config *c, const struct flags_given *given)
+{
+    const char *path = given->values[flags_find("config", strlen("config")) - flag_table];
+    return path == NULL || given->file || access(path, F_OK) != 0
+               ? NULL
+               : arena_printf(&c->arena,
+                              "--config has no effect, so the settings in %s would be ignored: use --config-file",
+                              path);
+}
+
 static const char *check(struct config *c, const struct flags_given *given)
 {
     bool advertise_missing =
@@ -390,6 +413,8 @@ static const char *check(struct config *c, const struct flags_given *given)
     if (error == NULL && c->listen_client_urls.count > 0 && c->advertise_client_urls.count == 0) {
         error = "--advertise-client-urls is required when --listen-client-urls is set explicitly";
     }
+    error = error != NULL ? error : check_old_config_flag(c, given);
+    error = error != NULL ? error : ignored_check(c, given);
     error = error != NULL ? error : config_check_tls(c);
     error = error != NULL ? error : check_compaction(c);
     error = error != NULL ? error : check_upkeep(c);
@@ -416,9 +441,11 @@ static void log_arguments(struct config *c, int argc, char **argv)
     log_info("Running: ", log_strs("args", (const char *const *)args));
 }
 
-static int give_up(const char *error)
+static int give_up(struct config *c, const char *error)
 {
-    log_warn("failed to verify flags", log_str("error", error));
+    char *shown = arena_printf(&c->arena, "%s", error);
+    flags_hide_in_text(shown);
+    log_warn("failed to verify flags", log_str("error", shown));
     return 1;
 }
 
@@ -454,7 +481,11 @@ static const char *take_file(struct config *c, const char *path, struct flags_gi
     given->file = true;
     flags_set_defaults(c, false);
     for (size_t i = 0; i < flag_count; i++) {
-        given->set[i] &= flag_table[i].state == FLAG_OWN;
+        if (given->set[i] && flag_table[i].state != FLAG_OWN) {
+            given->set[i] = false;
+            ignored_note(c, given, &flag_table[i], given->values[i],
+                         arena_printf(&c->arena, "--%s next to a configuration file", flag_table[i].name));
+        }
     }
     const char *error = flags_from_file(c, path, given);
     if (error == NULL) {
@@ -501,11 +532,11 @@ int config_load(struct config *c, int argc, char **argv, char **env)
     c->discovery.user = arena_printf(&c->arena, "%s", c->discovery.user); /* main.c hides the arguments' */
     c->discovery.password = arena_printf(&c->arena, "%s", c->discovery.password);
     if (error != NULL) {
-        return give_up(error);
+        return give_up(c, error);
     }
     fill_defaults(c);
     error = config_parse_members(c);
-    return error != NULL ? give_up(error) : CONFIG_SERVE;
+    return error != NULL ? give_up(c, error) : CONFIG_SERVE;
 }
 
 void config_free(struct config *c)

@@ -1,7 +1,8 @@
 /* Reads --config-file, with etcd's keys, nesting and types (beside.md, "Configuration file"). Each key maps to a
  * flag. Its value is converted to text and parsed as that flag's value. */
 #include "base/net/address.h"
-#include "server/config/flags.h"
+#include "server/config/file_keys.h"
+#include "server/config/ignored.h"
 #include "server/config/yaml.h"
 #include <errno.h>
 #include <stdio.h>
@@ -9,122 +10,13 @@
 #include <strings.h>
 
 #define MAX_FILE_BYTES ((size_t)128 << 10)
-
-/* Maps that keys stand in, and the struct of etcd's that an error names. */
-static const struct section {
-    const char *path, *owner;
-} sections[] = {
-    {"client-transport-security", "securityConfig.configJSON"},
-    {"peer-transport-security", "securityConfig.configJSON"},
-    {"ClientTLSInfo", "TLSInfo.Config"},
-    {"PeerTLSInfo", "TLSInfo.Config"},
-    {"socket-options", "SocketOpts.Config"},
-    {"discovery-config", "DiscoveryConfig.Config"},
-    {"discovery-config.client", "ConfigSpec.Config"},
-    {"discovery-config.client.secure", "SecureConfig.Config"},
-    {"discovery-config.client.auth", "AuthConfig.Config"},
-};
-
-/* Keys in sections; at the top a key has its flag's name. */
-static const struct key {
-    const char *path, *flag;
-} keys[] = {
-    {"client-transport-security.cert-file", "cert-file"},
-    {"client-transport-security.key-file", "key-file"},
-    {"client-transport-security.client-cert-file", "client-cert-file"},
-    {"client-transport-security.client-key-file", "client-key-file"},
-    {"client-transport-security.client-cert-auth", "client-cert-auth"},
-    {"client-transport-security.trusted-ca-file", "trusted-ca-file"},
-    {"client-transport-security.auto-tls", "auto-tls"},
-    {"client-transport-security.allowed-hostname", "client-cert-allowed-hostname"},
-    {"peer-transport-security.cert-file", "peer-cert-file"},
-    {"peer-transport-security.key-file", "peer-key-file"},
-    {"peer-transport-security.client-cert-file", "peer-client-cert-file"},
-    {"peer-transport-security.client-key-file", "peer-client-key-file"},
-    {"peer-transport-security.client-cert-auth", "peer-client-cert-auth"},
-    {"peer-transport-security.trusted-ca-file", "peer-trusted-ca-file"},
-    {"peer-transport-security.auto-tls", "peer-auto-tls"},
-    {"peer-transport-security.allowed-cn", "peer-cert-allowed-cn"},
-    {"peer-transport-security.allowed-hostname", "peer-cert-allowed-hostname"},
-    {"peer-transport-security.skip-client-san-verification", "peer-skip-client-san-verification"},
-    {"ClientTLSInfo.CRLFile", "client-crl-file"},
-    {"PeerTLSInfo.CRLFile", "peer-crl-file"},
-    {"socket-options.reuse-port", "socket-reuse-port"},
-    {"socket-options.reuse-address", "socket-reuse-address"},
-    {"discovery-config.token", "discovery-token"},
-    {"discovery-config.client.endpoints", "discovery-endpoints"},
-    {"discovery-config.client.dial-timeout", "discovery-dial-timeout"},
-    {"discovery-config.client.request-timeout", "discovery-request-timeout"},
-    {"discovery-config.client.keepalive-time", "discovery-keepalive-time"},
-    {"discovery-config.client.keepalive-timeout", "discovery-keepalive-timeout"},
-    {"discovery-config.client.secure.cert", "discovery-cert"},
-    {"discovery-config.client.secure.key", "discovery-key"},
-    {"discovery-config.client.secure.cacert", "discovery-cacert"},
-    {"discovery-config.client.secure.insecure-transport", "discovery-insecure-transport"},
-    {"discovery-config.client.secure.insecure-skip-tls-verify", "discovery-insecure-skip-tls-verify"},
-    {"discovery-config.client.auth.username", "discovery-user"},
-    {"discovery-config.client.auth.password", "discovery-password"},
-};
-
-/* Flags that etcd takes on the command line alone. */
-static const char *const no_keys[] = {"config-file", "version", "discovery-fallback", "raft-read-timeout",
-                                      "raft-write-timeout"};
-
-/* The one key without a flag. */
-static const struct flag_info client_allowed_cn = {
-    "allowed-cn", FLAG_STRINGS, FLAG_WORKS, "", NULL, offsetof(struct config, client_tls.allowed_cn), NULL, NULL};
+#define MAX_KEY_SHOWN 200
 
 struct reading {
     struct config *config;
     struct flags_given *given;
-    size_t line; /* of what was looked at last */
-    struct yaml_file file;
+    size_t line; /* of the current key */
 };
-
-/* --- which flag a key is ------------------------------------------------------------------------------------------ */
-
-static const struct section *find_section(const char *path)
-{
-    for (size_t i = 0; i < sizeof sections / sizeof sections[0]; i++) {
-        if (strcasecmp(path, sections[i].path) == 0) {
-            return &sections[i];
-        }
-    }
-    return NULL;
-}
-
-static const struct flag_info *find_top(const char *path)
-{
-    for (size_t i = 0; i < sizeof no_keys / sizeof no_keys[0]; i++) {
-        if (strcasecmp(path, no_keys[i]) == 0) {
-            return NULL;
-        }
-    }
-    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
-        if (strcasecmp(path, keys[i].flag) == 0) {
-            return NULL; /* its key stands in a section */
-        }
-    }
-    for (size_t i = 0; i < flag_count; i++) {
-        if (strcasecmp(path, flag_table[i].name) == 0 && flag_table[i].type != FLAG_IGNORED) {
-            return &flag_table[i];
-        }
-    }
-    return NULL;
-}
-
-static const struct flag_info *find_flag(const char *path)
-{
-    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
-        if (strcasecmp(path, keys[i].path) == 0) {
-            return flags_find(keys[i].flag, strlen(keys[i].flag));
-        }
-    }
-    if (strcasecmp(path, "client-transport-security.allowed-cn") == 0) {
-        return &client_allowed_cn;
-    }
-    return strchr(path, '.') == NULL ? find_top(path) : NULL;
-}
 
 /* --- a value as the flag's text ----------------------------------------------------------------------------------- */
 
@@ -159,7 +51,8 @@ static struct type type_of(const struct flag_info *flag)
     default:
         break;
     }
-    return (struct type){YAML_TEXT, "string", "a string; quote numbers, and separate multiple values with commas"};
+    return (struct type){YAML_TEXT, "string",
+                         "a string; quote words such as yes and no, and separate multiple values with commas"};
 }
 
 static const char *kind_name(const struct yaml_value *value)
@@ -176,8 +69,8 @@ static const char *field_name(struct arena *arena, const char *path, const struc
 {
     const char *dot = strrchr(path, '.');
     if (dot != NULL) {
-        const struct section *section = find_section(arena_printf(arena, "%.*s", (int)(dot - path), path));
-        return arena_printf(arena, "%s.%s", section->owner, path);
+        const char *owner = file_keys_section(arena_printf(arena, "%.*s", (int)(dot - path), path));
+        return arena_printf(arena, "%s.%s", owner, path);
     }
     bool apart = flag->type == FLAG_URLS || flag->type == FLAG_ORIGINS || flag->type == FLAG_GATES ||
                  strcmp(flag->name, "host-whitelist") == 0;
@@ -197,18 +90,17 @@ static const char *wrong_kind(struct arena *arena, const char *path, const struc
                         type.name, type.right);
 }
 
-/* "a,b"; NULL = one of them is no text, which *wrong is then. */
-static const char *joined(struct reading *r, const struct yaml_value *list, struct yaml_value *wrong)
+/* Returns a scalar's text, or a list's items separated by commas. */
+static const char *joined(struct arena *arena, const struct yaml_value *value)
 {
+    if (value->kind != YAML_LIST) {
+        return value->written;
+    }
     struct buffer text = {0};
-    const char *none, *copy = NULL;
-    size_t i = 0;
-    while (yaml_item(&r->file, list, i, &none, wrong) && wrong->kind == YAML_TEXT) {
-        buffer_printf(&text, "%s%s", i++ == 0 ? "" : ",", wrong->text);
+    for (size_t i = 0; i < value->count; i++) {
+        buffer_printf(&text, "%s%s", i == 0 ? "" : ",", value->items[i].value->written);
     }
-    if (!yaml_item(&r->file, list, i, &none, wrong)) {
-        copy = arena_printf(&r->config->arena, "%.*s", (int)text.len, (const char *)text.data);
-    }
+    const char *copy = arena_printf(arena, "%.*s", (int)text.len, text.len == 0 ? "" : (const char *)text.data);
     buffer_free(&text);
     return copy;
 }
@@ -223,93 +115,248 @@ static const char *refused(struct arena *arena, const struct flag_info *flag, co
     if (flag->type == FLAG_GATES) {
         return error;
     }
-    return type_of(flag).kind == YAML_NUMBER ? wrong_kind(arena, path, flag, value)
-                                             : arena_printf(arena, "%s: %s", path, error);
+    return value->kind == YAML_NUMBER && type_of(flag).kind == YAML_NUMBER ? wrong_kind(arena, path, flag, value)
+                                                                           : arena_printf(arena, "%s: %s", path, error);
 }
 
-/* No etcd reads kedge's own keys, so they also take what the command line takes: 30s for a duration, 7 for a text. NULL = the
- * value is not of that kind. */
-static const char *own_text(const struct flag_info *flag, const struct yaml_value *value)
+static const char *nul_error(struct arena *arena, const char *path)
 {
-    if (flag->state != FLAG_OWN) {
+    return arena_printf(arena, "%s: the value contains a NUL character", path);
+}
+
+static const char *take_list(struct config *c, const char *path, const struct flag_info *flag,
+                             const struct yaml_value *list)
+{
+    const char **names = arena_alloc(&c->arena, (list->count + 1) * sizeof *names);
+    for (size_t i = 0; i < list->count; i++) {
+        const struct yaml_value *item = list->items[i].value;
+        if (item->kind != YAML_TEXT && item->kind != YAML_NUMBER && item->kind != YAML_NULL) {
+            return wrong_kind(&c->arena, path, flag, item);
+        }
+        if (item->has_nul) {
+            return nul_error(&c->arena, path);
+        }
+        names[i] = item->written;
+    }
+    const char *text = joined(&c->arena, list);
+    if (list->count == 1 && *text == '\0' && strstr(flag->name, "allowed-") != NULL) {
+        return arena_printf(&c->arena, "%s: the only name is empty; list the names to allow, or use [] to allow all",
+                            path);
+    }
+    if (list->count > 0 && strstr(flag->name, "allowed-cn") != NULL) { /* a common name may contain a comma */
+        *(struct string_list *)((char *)c + flag->field) = flags_sorted_strings(names, list->count);
         return NULL;
     }
-    if (value->kind == YAML_NUMBER && flag->type == FLAG_STRING) {
-        return (const char *)value->node->data.scalar.value; /* as it was written: 010 is not 8 */
+    return flags_set(c, flag, list->count == 0 ? flag->preset : text);
+}
+
+/* In a file, but not on the command line, etcd takes these values to mean the default. */
+static bool means_default(const struct flag_info *flag, const char *text)
+{
+    if (strcmp(flag->name, "initial-cluster-state") == 0 || strcmp(flag->name, "host-whitelist") == 0) {
+        return *text == '\0';
     }
-    return value->kind == YAML_TEXT ? value->text : NULL;
+    return strcmp(flag->name, "v2-deprecation") == 0 ||
+           (strcmp(flag->name, "self-signed-cert-validity") == 0 && strcmp(text, "0") == 0);
+}
+
+/* Returns a scalar in the flag's syntax, or NULL if it has the wrong type. */
+static const char *flag_text(struct arena *arena, const struct flag_info *flag, const struct yaml_value *value)
+{
+    enum yaml_kind wanted = type_of(flag).kind;
+    if (value->kind == YAML_NUMBER && wanted == YAML_TEXT) {
+        return value->written; /* a token 010 is not 8 */
+    }
+    if (value->kind == YAML_NUMBER && wanted == YAML_NUMBER) {
+        bool whole = value->text[strspn(value->text, "-0123456789")] == '\0';
+        return whole ? arena_printf(arena, "%s%s", value->text, flag->type == FLAG_DURATION ? "ns" : "") : NULL;
+    }
+    /* etcd never reads kedge's own keys, so they also take the command line's syntax, such as 30s. */
+    return value->kind == wanted || (value->kind == YAML_TEXT && flag->state == FLAG_OWN) ? value->text : NULL;
 }
 
 static const char *take(struct reading *r, const char *path, const struct flag_info *flag,
                         const struct yaml_value *value)
 {
     struct arena *arena = &r->config->arena;
-    struct yaml_value wrong = *value;
     bool given = flag->state == FLAG_OWN && r->given->set[flag - flag_table];
     r->given->empty_encryption |= flag->field == offsetof(struct config, backup_encrypt) && *value->text == '\0';
     if (value->kind == YAML_NULL || given) {
         return NULL;
     }
-    const char *own = own_text(flag, value);
-    if (own != NULL) {
-        const char *error = flags_set(r->config, flag, own);
-        return error == NULL ? NULL : arena_printf(arena, "%s: %s", path, error);
+    if (value->kind == YAML_LIST && type_of(flag).kind == YAML_LIST) {
+        return take_list(r->config, path, flag, value);
     }
-    bool whole = value->text[strspn(value->text, "-0123456789")] == '\0';
-    const char *text = value->kind != type_of(flag).kind || (value->kind == YAML_NUMBER && !whole) ? NULL
-                       : value->kind == YAML_LIST    ? joined(r, value, &wrong)
-                       : flag->type == FLAG_DURATION ? arena_printf(arena, "%sns", value->text)
-                                                     : value->text;
-    if (text == NULL) {
-        return wrong_kind(arena, path, flag, &wrong);
+    const char *text = flag_text(arena, flag, value);
+    if (text == NULL || value->has_nul) {
+        return text == NULL ? wrong_kind(arena, path, flag, value) : nul_error(arena, path);
     }
-    const char *error = flags_set(r->config, flag, text);
+    const char *error = flags_set(r->config, flag, means_default(flag, text) ? flag->preset : text);
     return error == NULL ? NULL : refused(arena, flag, path, value, error);
+}
+
+/* --- keys that have no effect ------------------------------------------------------------------------------------- */
+
+static const char *path_of(struct arena *arena, const char *above, const char *key)
+{
+    return arena_printf(arena, "%.*s%s%.*s", MAX_KEY_SHOWN, above, *above == '\0' ? "" : ".", MAX_KEY_SHOWN, key);
+}
+
+/* Without the space after the colon, "password:secret" is one key. The log gets only the part before the value. */
+static const char *name_in(struct arena *arena, const char *key)
+{
+    return arena_printf(arena, "%.*s", (int)strcspn(key, ":= "), key);
+}
+
+static bool asks_for_nothing(const struct yaml_value *value)
+{
+    return value->count == 0 && (*value->text == '\0' || strcmp(value->text, "false") == 0);
+}
+
+/* Notes the security settings in an item that has no effect, at any depth. */
+static void note_ignored(struct reading *r, const char *above, const struct yaml_item *item, const char *where)
+{
+    struct arena *arena = &r->config->arena;
+    const char *name = name_in(arena, item->key), *path = path_of(arena, above, name);
+    const struct flag_info *flag = ignored_guess(above, name);
+    const char *attached = item->key + strlen(name);
+    bool is_template = item->value->aliased && !item->alias && file_keys_section(above) == NULL;
+    if (is_template && !ignored_is_tls_section(name)) {
+        return; /* it has its effect where the alias is */
+    }
+    if (ignored_protects(flag)) {
+        const char *value = *attached != '\0' && item->value->kind == YAML_NULL ? attached + strspn(attached, ":= ")
+                            : item->value->kind == YAML_MAP && item->value->count > 0 ? "a map"
+                                                                                      : joined(arena, item->value);
+        ignored_note(r->config, r->given, flag, value,
+                     arena_printf(arena, "the key %s in line %zu%s", path, item->line, where));
+    }
+    for (size_t i = 0; i < item->value->count; i++) {
+        note_ignored(r, *name == '\0' ? above : path, &item->value->items[i], where);
+    }
+}
+
+static bool contains_any(const char *text, const char *const *words)
+{
+    while (*words != NULL && strcasestr(text, *words) == NULL) {
+        words++;
+    }
+    return *words != NULL;
+}
+
+/* Does an unknown key in a section about TLS or credentials sound like a restriction? */
+static bool sounds_restrictive(const char *section, const char *name)
+{
+    static const char *const sections[] = {"security", "TLSInfo", ".secure", ".auth", NULL};
+    static const char *const restrictions[] = {"allow",  "auth",   "trust",       "verif",      "requir", "revo",
+                                               "mutual", "cacert", "server-name", "servername", "token",  NULL};
+    static const char *const relaxations[] = {"skip", "insecure", NULL};
+    return contains_any(section, sections) && contains_any(name, restrictions) && !contains_any(name, relaxations);
+}
+
+static const char *take_unknown(struct reading *r, const char *above, const struct yaml_item *item)
+{
+    struct arena *arena = &r->config->arena;
+    const char *name = name_in(arena, item->key), *path = path_of(arena, above, name);
+    if (sounds_restrictive(above, name) && !asks_for_nothing(item->value) &&
+        !ignored_protects(ignored_guess(above, name))) {
+        return arena_printf(
+            arena,
+            "the key %s in line %zu is not supported, and ignoring it could weaken security: correct or remove it",
+            path, item->line);
+    }
+    log_warn("unknown key in the configuration file", log_str("key", path));
+    flags_note_unknown_key(r->config, r->given, path);
+    note_ignored(r, above, item, "");
+    return NULL;
+}
+
+static void note_other_documents(struct reading *r, const struct yaml_value *documents)
+{
+    for (size_t i = 0; i < documents->count; i++) {
+        const struct yaml_item *document = &documents->items[i];
+        if (document->value->kind != YAML_NULL) {
+            log_warn("ignored a YAML document after the first one in the configuration file",
+                     log_uint("line", document->line));
+            note_ignored(r, "", document, " (after the first YAML document)");
+        }
+    }
 }
 
 /* --- the file ----------------------------------------------------------------------------------------------------- */
 
 static const char *take_map(struct reading *r, const char *above, const struct yaml_value *map);
 
-static const char *take_old(struct reading *r, const char *path, const struct yaml_value *value)
+static const char *take_old(struct reading *r, const char *path, const struct flag_info *flag,
+                            const struct yaml_value *value)
 {
-    bool plain = value->kind == YAML_TRUTH || value->kind == YAML_NUMBER || value->kind == YAML_TEXT;
-    const char *prefix = NULL;
-    const struct flag_info *flag = plain ? flags_find_old(path, strlen(path), &prefix) : NULL;
-    if (flag == NULL) {
-        log_warn("unknown key in the configuration file", log_str("key", path));
-        flags_note_unknown_key(r->config, r->given, path);
-        return NULL;
-    }
     const char *unit = flag->type == FLAG_DURATION && value->kind == YAML_NUMBER ? "ns" : "";
     const char *text = arena_printf(&r->config->arena, "%s%s", value->text, unit);
     const char *error = flags_set_old(r->config, r->given, path, text);
     return error == NULL ? NULL : arena_printf(&r->config->arena, "%s: %s", path, error);
 }
 
-static const char *take_key(struct reading *r, const char *path, const struct yaml_value *value)
+static const char *take_section(struct reading *r, const char *path, const struct yaml_value *value)
 {
-    const struct section *section = find_section(path);
-    if (section != NULL && value->kind == YAML_NULL) {
-        return strcmp(section->path, "peer-transport-security") == 0 ? "invalid peer-transport-security" : NULL;
+    if (value->kind == YAML_NULL) {
+        return strcmp(path, "peer-transport-security") == 0 ? "invalid peer-transport-security" : NULL;
     }
-    if (section != NULL && value->kind == YAML_MAP) {
-        return take_map(r, path, value);
-    }
-    if (section != NULL) {
-        return arena_printf(&r->config->arena, "%s: expected a map, not a %s", path, kind_name(value));
-    }
-    const struct flag_info *flag = find_flag(path);
-    return flag != NULL ? take(r, path, flag, value) : take_old(r, path, value);
+    return value->kind == YAML_MAP
+               ? take_map(r, path, value)
+               : arena_printf(&r->config->arena, "%s: expected a map, not a %s", path, kind_name(value));
 }
 
+static const char *take_item(struct reading *r, const char *above, const struct yaml_item *item)
+{
+    const struct yaml_value *value = item->value;
+    const char *path = path_of(&r->config->arena, above, item->key), *prefix;
+    const struct flag_info *flag = file_keys_flag(path);
+    bool section = file_keys_section(path) != NULL;
+    if (item->overridden != NULL && (section || flag != NULL)) {
+        const char *what = arena_printf(&r->config->arena, "the key %s above a merge key (<<) that overrides it", path);
+        const struct yaml_item lost = {.key = item->key, .value = item->overridden, .line = item->line, .alias = true};
+        log_warn("a merge key (<<) overrides a key above it in the configuration file", log_str("key", path));
+        if (section) {
+            note_ignored(r, above, &lost, " (a merge key overrides its section)");
+        } else {
+            ignored_note(r->config, r->given, flag, joined(&r->config->arena, lost.value), what);
+        }
+    }
+    if (section || flag != NULL) {
+        return section ? take_section(r, path, value) : take(r, path, flag, value);
+    }
+    bool scalar = value->kind == YAML_TRUTH || value->kind == YAML_NUMBER || value->kind == YAML_TEXT;
+    flag = scalar ? flags_find_old(path, strlen(path), &prefix) : NULL;
+    return flag != NULL ? take_old(r, path, flag, value) : take_unknown(r, above, item);
+}
+
+/* A key can appear in two spellings that differ in case. Only the last string may be applied, because feature gates would
+ * add up, and an empty list of URLs would keep the earlier one. */
+static bool is_superseded(const struct yaml_value *map, size_t place)
+{
+    const struct yaml_item *item = &map->items[place];
+    const struct flag_info *flag = item->value->kind == YAML_TEXT ? file_keys_flag(item->key) : NULL;
+    for (size_t i = place + 1; flag != NULL && (flag->type == FLAG_GATES || flag->type == FLAG_URLS) && i < map->count;
+         i++) {
+        if (map->items[i].value->kind == YAML_TEXT && strcasecmp(item->key, map->items[i].key) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Old names come first, so that a current name wins over an old one that etcd would ignore. */
 static const char *take_map(struct reading *r, const char *above, const struct yaml_value *map)
 {
-    const char *key, *error = NULL;
-    struct yaml_value value;
-    for (size_t i = 0; error == NULL && yaml_item(&r->file, map, i, &key, &value); i++) {
-        r->line = value.node->start_mark.line + 1;
-        error = take_key(r, arena_printf(&r->config->arena, "%s%s%s", above, *above == '\0' ? "" : ".", key), &value);
+    const char *error = NULL, *prefix;
+    for (int old = 1; old >= 0; old--) {
+        for (size_t i = 0; error == NULL && i < map->count; i++) {
+            const struct yaml_item *item = &map->items[i];
+            if ((flags_find_old(item->key, strlen(item->key), &prefix) != NULL) == old && !is_superseded(map, i)) {
+                r->line = item->line;
+                error = take_item(r, above, item);
+            }
+        }
     }
     return error;
 }
@@ -339,23 +386,24 @@ static const char *strange_line(struct arena *arena, struct bytes text)
 const char *flags_from_text(struct config *c, const char *path, struct bytes text, struct flags_given *given)
 {
     struct reading r = {.config = c, .given = given, .line = 1};
-    const char *error = yaml_parse(&r.file, &c->arena, text);
+    struct yaml_file file;
+    const char *error = yaml_parse(&file, &c->arena, text);
     if (error != NULL) {
         log_warn("failed to read the configuration file", log_str("path", path),
                  log_str("advice", strange_line(&c->arena, text)));
         return error;
     }
-    if (r.file.root.kind == YAML_MAP) {
-        error = take_map(&r, "", &r.file.root);
-    } else if (r.file.root.kind == YAML_NULL) {
+    if (file.root->kind == YAML_MAP) {
+        error = take_map(&r, "", file.root);
+    } else if (file.root->kind == YAML_NULL) {
         log_warn("the configuration file is empty", log_str("path", path));
     } else {
         error = arena_printf(&c->arena,
                              "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal %s into Go value of "
                              "type embed.configYAML (expected a map: NAME: VALUE)",
-                             kind_name(&r.file.root));
+                             kind_name(file.root));
     }
-    yaml_close(&r.file);
+    note_other_documents(&r, file.rest);
     flags_note_file(c, given, text);
     if (error != NULL) { /* a line of its own: the one with the error is etcd's */
         log_warn("invalid configuration file", log_str("path", path), log_uint("line", r.line));

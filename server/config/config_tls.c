@@ -3,6 +3,7 @@
 #include "base/net/tls/tls.h"
 #include "base/text/gotext.h"
 #include "server/security/auto_tls.h"
+#include <arpa/inet.h>
 
 #define wrong(c, ...) arena_printf(&(c)->arena, __VA_ARGS__)
 
@@ -91,6 +92,85 @@ static const char *check_urls(struct config *c, const struct url_list *urls, con
     return NULL;
 }
 
+static bool uses_tls(const struct url_list *urls)
+{
+    for (size_t i = 0; i < urls->count; i++) {
+        if (urls->items[i].scheme == URL_HTTPS || urls->items[i].scheme == URL_UNIXS) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the first http URL that other hosts can reach, or NULL. */
+static const char *exposed_url(const struct url_list *urls)
+{
+    for (size_t i = 0; i < urls->count; i++) {
+        const struct url *url = &urls->items[i];
+        struct in6_addr v6;
+        bool loopback = strcmp(url->host, "localhost") == 0 || strncmp(url->host, "127.", 4) == 0 ||
+                        (inet_pton(AF_INET6, url->host, &v6) == 1 && IN6_IS_ADDR_LOOPBACK(&v6));
+        if (url->scheme == URL_HTTP && !loopback) {
+            return url->text;
+        }
+    }
+    return NULL;
+}
+
+/* Returns a flag that restricts which certificates are accepted, or NULL. */
+static const char *restriction(const struct config_tls *tls, bool peer)
+{
+    return tls->cert_auth                  ? (peer ? "--peer-client-cert-auth" : "--client-cert-auth")
+           : *tls->trusted_ca_file != '\0' ? (peer ? "--peer-trusted-ca-file" : "--trusted-ca-file")
+           : *tls->crl_file != '\0'        ? (peer ? "--peer-crl-file" : "--client-crl-file")
+           : tls->allowed_cn.count > 0     ? (peer ? "--peer-cert-allowed-cn" : "allowed-cn")
+           : tls->allowed_hostname.count > 0
+               ? (peer ? "--peer-cert-allowed-hostname" : "--client-cert-allowed-hostname")
+               : NULL;
+}
+
+/* etcd starts with these combinations, and does not enforce the restriction. */
+static const char *check_enforced(struct config *c, const struct config_tls *tls, bool any_tls, const char *exposed)
+{
+    const bool peer = tls == &c->peer_tls;
+    const char *flag = restriction(tls, peer), *side = peer ? "peer-" : "";
+    if (flag == NULL) {
+        return NULL;
+    }
+    if (!any_tls) { /* the other peer settings also apply to outgoing connections */
+        return exposed == NULL || (peer && !tls->cert_auth)
+                   ? NULL
+                   : wrong(c,
+                           "%s has no effect, because no %s URL uses TLS: anyone can connect to %s. Listen on an https "
+                           "URL, or remove the setting",
+                           flag, peer ? "peer" : "client", exposed);
+    }
+    if (tls->automatic && *tls->cert_file == '\0') {
+        return wrong(c,
+                     "%s has no effect with --%sauto-tls, which does not verify certificates: set --%scert-file and "
+                     "--%skey-file, or remove the setting",
+                     flag, side, side, side);
+    }
+    return tls->cert_auth || *tls->trusted_ca_file != '\0'
+               ? NULL
+               : wrong(c,
+                       "%s has no effect, because no certificate is requested: set --%strusted-ca-file, or remove the "
+                       "setting",
+                       flag, side);
+}
+
+static const char *check_both_enforced(struct config *c)
+{
+    const char *exposed = exposed_url(&c->listen_client_urls);
+    bool any_tls =
+        uses_tls(&c->listen_client_urls) || uses_tls(&c->listen_client_http_urls) || uses_tls(&c->listen_metrics_urls);
+    const char *error = check_enforced(c, &c->client_tls, any_tls,
+                                       exposed != NULL ? exposed : exposed_url(&c->listen_client_http_urls));
+    return error != NULL
+               ? error
+               : check_enforced(c, &c->peer_tls, uses_tls(&c->listen_peer_urls), exposed_url(&c->listen_peer_urls));
+}
+
 const char *config_check_tls(struct config *c)
 {
     const char *error = check_side(c, &c->client_tls);
@@ -113,8 +193,9 @@ const char *config_check_tls(struct config *c)
                           : check_urls(c, &c->listen_metrics_urls, &c->client_tls,
                                        "client TLS key/cert (--cert-file, --key-file) must be provided for metrics "
                                        "secure url %s");
-    return error != NULL ? error
-                         : check_urls(c, &c->listen_peer_urls, &c->peer_tls,
-                                      "cannot listen on TLS for %s: KeyFile and CertFile are not presented "
-                                      "(--peer-cert-file, --peer-key-file)");
+    error = error != NULL ? error
+                          : check_urls(c, &c->listen_peer_urls, &c->peer_tls,
+                                       "cannot listen on TLS for %s: KeyFile and CertFile are not presented "
+                                       "(--peer-cert-file, --peer-key-file)");
+    return error != NULL ? error : check_both_enforced(c);
 }

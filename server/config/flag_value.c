@@ -20,6 +20,18 @@ static int compare_texts(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
+struct string_list flags_sorted_strings(const char **items, size_t count)
+{
+    qsort(items, count, sizeof *items, compare_texts);
+    size_t kept = 1;
+    for (size_t i = 1; i < count; i++) {
+        if (strcmp(items[i], items[kept - 1]) != 0) {
+            items[kept++] = items[i];
+        }
+    }
+    return (struct string_list){items, kept};
+}
+
 static void parse_strings(struct arena *arena, const char *text, struct string_list *out)
 {
     size_t room = 1;
@@ -36,14 +48,7 @@ static void parse_strings(struct arena *arena, const char *text, struct string_l
             break;
         }
     }
-    qsort(out->items, out->count, sizeof *out->items, compare_texts);
-    size_t kept = 1;
-    for (size_t i = 1; i < out->count; i++) {
-        if (strcmp(out->items[i], out->items[kept - 1]) != 0) {
-            out->items[kept++] = out->items[i];
-        }
-    }
-    out->count = kept;
+    *out = flags_sorted_strings(out->items, out->count);
 }
 
 static const char *parse_origins(struct arena *arena, const char *text, struct string_list *out)

@@ -1,11 +1,14 @@
 /* Parses flags from the command line and the environment, as Go's flag package and etcd's pkg/flags do. Also prints
  * the usage and help texts. */
 #include "server/config/flags.h"
+#include "base/check.h"
 #include "base/cli/wrap.h"
 #include "base/text/gotext.h"
+#include "server/config/ignored.h"
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 static const size_t NONE = (size_t)-1;
 
@@ -40,11 +43,14 @@ __attribute__((format(printf, 1, 2))) static int refuse(const char *format, ...)
 {
     struct buffer usage = {0};
     va_list args;
+    char *message = NULL;
     va_start(args, format);
-    vfprintf(stderr, format, args);
+    CHECK(vasprintf(&message, format, args) >= 0);
     va_end(args);
+    flags_hide_in_text(message);
     flags_print_usage(&usage);
-    fprintf(stderr, "\n%.*s", (int)usage.len, (const char *)usage.data);
+    fprintf(stderr, "%s\n%.*s", message, (int)usage.len, (const char *)usage.data);
+    free(message);
     buffer_free(&usage);
     return 2;
 }
@@ -104,35 +110,14 @@ static int parse_one(struct config *c, int argc, char **argv, int *at, struct fl
         return parse_old(c, full_name, value, given);
     }
     given->set[flag - flag_table] = true;
+    given->values[flag - flag_table] = value;
     given->empty_encryption |= flag->field == offsetof(struct config, backup_encrypt) && *value == '\0';
     return set_given(c, flag, value);
 }
 
-char *flags_secret(const char *name, size_t len, char *value)
-{
-    static const char user[] = "discovery-user", password[] = "discovery-password";
-    if (len == sizeof user - 1 && strncmp(name, user, len) == 0) {
-        char *colon = strchr(value, ':');
-        return colon == NULL ? NULL : colon + 1;
-    }
-    return len == sizeof password - 1 && strncmp(name, password, len) == 0 ? value : NULL;
-}
-
-void flags_hide_secrets(int argc, char **argv)
-{
-    for (int i = 1; i < argc; i++) {
-        const char *name = argv[i] + strspn(argv[i], "-");
-        size_t len = strcspn(name, "=");
-        char *value = name[len] == '=' ? argv[i] + (name - argv[i]) + len + 1 : i + 1 < argc ? argv[i + 1] : NULL;
-        char *secret = value == NULL ? NULL : flags_secret(name, len, value);
-        if (secret != NULL) {
-            memset(secret, '*', strlen(secret));
-        }
-    }
-}
-
 int flags_parse(struct config *c, int argc, char **argv, struct flags_given *given, const char **error)
 {
+    given->values = arena_zalloc(&c->arena, flag_count * sizeof *given->values);
     for (int at = 1; at < argc && !given->help; at++) {
         const char *arg = argv[at];
         if (strcmp(arg, "--") == 0) {
@@ -194,10 +179,8 @@ static const char *take_variable(struct config *c, const struct flag_info *flag,
     if (error != NULL) {
         return arena_printf(&c->arena, "invalid value %s for %s: %s", gotext_quoted(&c->arena, value), variable, error);
     }
-    char *shown = arena_printf(&c->arena, "%s", value), *secret = flags_secret(flag->name, strlen(flag->name), shown);
-    if (secret != NULL) {
-        memset(secret, '*', strlen(secret));
-    }
+    char *shown = arena_printf(&c->arena, "%s", value);
+    flags_hide_in_value(flag->name, strlen(flag->name), shown);
     log_info("recognized and used environment variable", log_str("variable-name", variable),
              log_str("variable-value", shown));
     return NULL;
@@ -254,6 +237,19 @@ const char *flags_from_backup_aliases(struct config *c, char **env, struct flags
     return error;
 }
 
+/* entry is "NAME=value". */
+static void note_unused_variable(struct config *c, struct flags_given *given, const char *entry)
+{
+    flags_note_unused_variable(c, given, entry);
+    size_t len = strcspn(entry, "=");
+    if ((strncmp(entry, "ETCD_", 5) != 0 && strncmp(entry, "KEDGE_", 6) != 0) || entry[len] != '=') {
+        return;
+    }
+    const char *variable = arena_printf(&c->arena, "%.*s", (int)len, entry);
+    ignored_note(c, given, ignored_guess("", strchr(variable, '_') + 1), entry + len + 1,
+                 arena_printf(&c->arena, "the environment variable %s", variable));
+}
+
 static void warn_of_others(struct config *c, char **env, struct flags_given *given, bool *conflict, const char **error)
 {
     for (; *env != NULL; env++) {
@@ -263,7 +259,7 @@ static void warn_of_others(struct config *c, char **env, struct flags_given *giv
         }
         size_t place = foreign ? NONE : place_of_variable(&c->arena, *env);
         if (place == NONE) {
-            flags_note_unused_variable(c, given, *env);
+            note_unused_variable(c, given, *env);
         }
         if (foreign || strncmp(*env, "ETCD_VERSION=", 13) == 0) {
             continue;
@@ -279,7 +275,8 @@ static void warn_of_others(struct config *c, char **env, struct flags_given *giv
         } else if (place == NONE && take_old_variable(c, variable, *env + strlen(variable) + 1, given, error)) {
             continue;
         } else if (place == NONE || (*env)[strlen(variable) + 1] == '\0') {
-            log_warn("unrecognized environment variable", log_str("environment-variable", *env));
+            /* etcd logs the value too, but it may be a password, as in ETCD_ROOT_PASSWORD. */
+            log_warn("unrecognized environment variable", log_str("environment-variable", variable));
         }
     }
 }

@@ -46,8 +46,10 @@ extern const struct flag_info flag_table[];
 extern const size_t flag_count;
 
 const struct flag_info *flags_find(const char *name, size_t len);
-/* The part of a flag's value that is a password; NULL = none of it. */
-char *flags_secret(const char *name, size_t len, char *value);
+/* Overwrites what is recognizable as a secret in any text: credentials in a URL, and private age keys. */
+void flags_hide_in_text(char *text);
+/* Overwrites the secret parts of a flag's value. */
+void flags_hide_in_value(const char *name, size_t len, char *value);
 /* Overwrites passwords with asterisks, because the arguments are visible in the process list and in /debug/vars. */
 void flags_hide_secrets(int argc, char **argv);
 /* "ETCD_LISTEN_CLIENT_URLS" */
@@ -57,6 +59,8 @@ extern const char FLAG_UNSUPPORTED[]; /* the error for a valid value that is not
 
 /* Stores the flag's value in the config. NULL, or what is wrong with it (package flag's or etcd's text). */
 const char *flags_set(struct config *c, const struct flag_info *flag, const char *text);
+/* Sorts at least one string in place, and drops duplicates. */
+struct string_list flags_sorted_strings(const char **items, size_t count);
 /* Resets every field to its flag's default. If own is false, kedge's own flags are skipped. */
 void flags_set_defaults(struct config *c, bool own);
 
@@ -64,10 +68,12 @@ void flags_set_defaults(struct config *c, bool own);
 struct flags_given {
     bool *set; /* flag_count long, in the config's arena */
     bool help;
-    bool file;                    /* a configuration file replaces etcd's flags and variables */
-    struct string_list old;       /* warnings about former names */
-    const char *maybe_encryption; /* the first setting that must not be ignored if backups are in plain text */
-    bool empty_encryption;        /* --backup-encrypt was set to "" somewhere */
+    struct ignored_setting *ignored; /* see ignored.h */
+    const char **values;             /* what argv set each flag to; flag_count long */
+    bool file;                       /* a configuration file replaces etcd's flags and variables */
+    struct string_list old;          /* warnings about former names */
+    const char *maybe_encryption;    /* the first setting that must not be ignored if backups are in plain text */
+    bool empty_encryption;           /* --backup-encrypt was set to "" somewhere */
 };
 
 /* Looks up an "experimental-NAME" flag of etcd 3.6. Returns the current flag, or NULL. *prefix is set to the text to

@@ -1,5 +1,6 @@
 /* Generates docs/reference/kedge.md from the flag table. */
 #include "server/config/flags.h"
+#include "server/config/yaml.h"
 #include "server/proxy/proxy.h"
 
 static void print_flag(struct buffer *out, const struct flag_info *flag)
@@ -70,7 +71,7 @@ static void print_file(struct buffer *out)
         "name: m1\n"
         "data-dir: /var/lib/etcd\n"
         "listen-client-urls: http://127.0.0.1:2379,http://10.0.0.1:2379   # one comma-separated string\n"
-        "auto-compaction-retention: \"8\"                                   # quote a number that is a string\n"
+        "auto-compaction-retention: 8\n"
         "corrupt-check-time: 3600000000000                                # durations are in nanoseconds\n"
         "log-outputs: [stderr]                                            # lists: log-outputs, cipher-suites, "
         "allowed-*\n"
@@ -80,7 +81,50 @@ static void print_file(struct buffer *out)
         "```\n\n"
         "Each key has the same name as its flag, except in the sections `client-transport-security`,\n"
         "`peer-transport-security`, `socket-options` and `discovery-config`. Unknown keys are ignored with a warning.\n"
-        "kedge's own keys also accept the command-line syntax: `backup-log: 30s`, `backup-keep: 7`.\n");
+        "kedge's own keys also accept the command-line syntax: `backup-log: 30s`, `backup-keep: 7`.\n\n"
+        "- Anchors, aliases, tags and merge keys (`<<: *tls`) work as in etcd. Put `<<` first in its map, because it "
+        "overrides\n"
+        "  the keys above it.\n"
+        "- The case of a key does not matter. Only the first YAML document counts.\n"
+        "- If a key is repeated, the last value wins. Unlike in etcd, an empty value does not erase an earlier one, "
+        "and\n"
+        "  repeated sections are combined.\n"
+        "- Unlike etcd, kedge accepts a number where it expects a string, and uses it as written.\n"
+        "- A file can have up to 128 KiB. With aliases expanded, it can have %d levels, %d keys and values, and %zu "
+        "MiB of text.\n",
+        YAML_MAX_DEPTH, YAML_MAX_NODES, YAML_MAX_TEXT_BYTES >> 20);
+}
+
+static void print_security_settings(struct buffer *out)
+{
+    buffer_printf(
+        out, "\n## Security settings that would have no effect\n\n"
+             "etcd ignores the settings below. kedge refuses to start, and the error says what to change.\n\n"
+             "| setting | example |\n"
+             "|---|---|\n"
+             "| a misspelled or misplaced key | `client-cert-auth` at the top level, or `trusted_ca_file` in a TLS "
+             "section |\n"
+             "| a key after the first YAML document, or above a merge key that overrides it | `client-cert-auth: true` "
+             "above `<<: *open` |\n"
+             "| a misspelled variable | `ETCD_CLIENT_CERT_AUHT`, `ETCD_AUDIT_LOG` |\n"
+             "| an etcd flag or variable next to a configuration file | `--config-file FILE --client-cert-auth` |\n"
+             "| a file given with the obsolete flag `--config` | `--config=etcd.yaml` instead of "
+             "`--config-file=etcd.yaml` |\n"
+             "| a restriction on certificates with auto TLS | `--auto-tls --trusted-ca-file FILE` |\n"
+             "| a CRL or allowed names, when no certificate is requested | `--peer-cert-allowed-cn` without "
+             "`--peer-trusted-ca-file` |\n"
+             "| client certificate authentication, when no URL uses TLS and other hosts can connect | "
+             "`--client-cert-auth --listen-client-urls http://0.0.0.0:2379` |\n\n"
+             "The first four rows apply to client certificate authentication, CA files, CRLs, allowed names, "
+             "`cipher-suites`,\n"
+             "`tls-min-version`, `cors`, `host-whitelist`, `enable-grpc-gateway`, `auth-token`, `auth-token-ttl`, "
+             "`bcrypt-cost`,\n"
+             "`discovery-cacert`, `discovery-insecure-transport`, `audit`, `audit-log` and `audit-strict`. The member "
+             "still starts if\n"
+             "the ignored value is the default, or is in effect anyway.\n\n"
+             "An `http` URL never asks for a certificate. If it is on loopback or next to an `https` URL, kedge logs "
+             "etcd's warning\n"
+             "and starts.\n");
 }
 
 static void print_backup_settings(struct buffer *out)
@@ -126,6 +170,7 @@ void flags_print_markdown(struct buffer *out)
     print_sections(out);
     print_gates(out);
     print_file(out);
+    print_security_settings(out);
     print_backup_settings(out);
     print_moot(out);
     cli_print_markdown_commands(&proxy_commands, out);

@@ -1,161 +1,299 @@
-/* Builds a tree of typed values with libyaml. */
+/* Builds the tree from libyaml's events, and checks the limits at each event. libyaml's own loader has no limits and
+ * knows no merge keys. */
 #include "server/config/yaml.h"
 
-#include "base/text/gotext.h"
-#include <ctype.h>
-#include <inttypes.h>
-#include <math.h>
+#include "server/config/yaml_scalar.h"
 #include <stdlib.h>
+#include <yaml.h>
 
-/* --- plain texts that are none ------------------------------------------------------------------------------------ */
+#define ERROR_PREFIX "error converting YAML to JSON: yaml: "
 
-static bool is_one_of(const char *text, const char *words)
+struct anchor {
+    struct anchor *previous;
+    const char *name;
+    struct yaml_value *value;
+    bool complete;
+    size_t nodes, bytes, height; /* what each alias adds */
+};
+
+struct parsing {
+    struct arena *arena;
+    yaml_parser_t parser;
+    yaml_event_t event;
+    struct anchor *anchors; /* newest first, because a name can be defined again */
+    size_t nodes, bytes;
+    size_t deepest; /* the greatest depth within the current node */
+    const char *error;
+};
+
+static void fail(struct parsing *p, const char *problem)
 {
-    size_t len = strlen(text);
-    for (const char *p = words; *p != '\0'; p += strspn(p, " ")) {
-        size_t n = strcspn(p, " ");
-        if (n == len && memcmp(p, text, n) == 0) {
-            return true;
-        }
-        p += n;
-    }
-    return false;
-}
-
-static bool is_float(const char *p)
-{
-    p += *p == '-' || *p == '+';
-    size_t whole = strspn(p, "0123456789");
-    p += whole;
-    size_t part = *p == '.' ? strspn(p + 1, "0123456789") : 0;
-    p += *p == '.' ? part + 1 : 0;
-    if (whole + part == 0) {
-        return false;
-    }
-    if (*p == 'e' || *p == 'E') {
-        p += 1 + (p[1] == '-' || p[1] == '+');
-        size_t exponent = strspn(p, "0123456789");
-        p += exponent;
-        return exponent > 0 && *p == '\0';
-    }
-    return *p == '\0';
-}
-
-/* In decimal, as JSON would have it; NULL = no number. */
-static const char *number(struct arena *arena, const char *text)
-{
-    char *plain = arena_printf(arena, "%s", text), *to = plain;
-    int64_t whole;
-    uint64_t natural;
-    if (strchr("0123456789+-.", *text) == NULL) {
-        return NULL;
-    }
-    for (const char *p = text; *p != '\0'; p++) {
-        *to = *p;
-        to += *p != '_';
-    }
-    *to = '\0';
-    if (gotext_int(arena, plain, 0, 64, &whole) == NULL) {
-        return arena_printf(arena, "%" PRId64, whole);
-    }
-    if (gotext_uint(arena, plain, 0, 64, &natural) == NULL) {
-        return arena_printf(arena, "%" PRIu64, natural);
-    }
-    if (!is_float(plain)) {
-        return NULL;
-    }
-    double value = strtod(plain, NULL);
-    return arena_printf(arena, fabs(value) < 1e21 && value == floor(value) ? "%.0f" : "%.17g", value);
-}
-
-static struct yaml_value scalar(struct arena *arena, const yaml_node_t *node)
-{
-    const char *text = (const char *)node->data.scalar.value, *digits;
-    struct yaml_value value = {.kind = YAML_TEXT, .text = text, .node = node};
-    if (node->data.scalar.style != YAML_PLAIN_SCALAR_STYLE) {
-        return value;
-    }
-    if (*text == '\0' || is_one_of(text, "~ null Null NULL")) {
-        return (struct yaml_value){.kind = YAML_NULL, .text = "", .node = node};
-    }
-    bool yes = is_one_of(text, "y Y yes Yes YES true True TRUE on On ON");
-    if (yes || is_one_of(text, "n N no No NO false False FALSE off Off OFF")) {
-        return (struct yaml_value){.kind = YAML_TRUTH, .text = yes ? "true" : "false", .node = node};
-    }
-    if ((digits = number(arena, text)) != NULL) {
-        return (struct yaml_value){.kind = YAML_NUMBER, .text = digits, .node = node};
-    }
-    return value;
-}
-
-static struct yaml_value value_of(struct arena *arena, const yaml_node_t *node)
-{
-    switch (node == NULL ? YAML_NO_NODE : node->type) {
-    case YAML_SCALAR_NODE:
-        return scalar(arena, node);
-    case YAML_SEQUENCE_NODE:
-        return (struct yaml_value){.kind = YAML_LIST, .text = "", .node = node};
-    case YAML_MAPPING_NODE:
-        return (struct yaml_value){.kind = YAML_MAP, .text = "", .node = node};
-    default:
-        return (struct yaml_value){.kind = YAML_NULL, .text = "", .node = node};
+    if (p->error == NULL) {
+        p->error = arena_printf(p->arena, ERROR_PREFIX "line %zu: %s", p->event.start_mark.line + 1, problem);
     }
 }
 
-/* --- texts -------------------------------------------------------------------------------------------------------- */
-
-/* With the line that etcd's library counts. */
 static const char *parser_error(struct arena *arena, const yaml_parser_t *parser)
 {
     const char *problem = parser->problem == NULL ? "unknown problem parsing YAML content" : parser->problem;
     size_t line = parser->context_mark.line != 0 ? parser->context_mark.line : parser->problem_mark.line;
-    if (line == 0) {
-        return arena_printf(arena, "error converting YAML to JSON: yaml: %s", problem);
+    if (parser->error == YAML_READER_ERROR) {
+        return arena_printf(arena, ERROR_PREFIX "%s (at byte %zu; save the file as UTF-8)", problem,
+                            parser->problem_offset);
     }
-    return arena_printf(arena, "error converting YAML to JSON: yaml: line %zu: %s",
-                        line + (parser->error == YAML_SCANNER_ERROR), problem);
+    if (line == 0) {
+        return arena_printf(arena, ERROR_PREFIX "%s", problem);
+    }
+    return arena_printf(arena, ERROR_PREFIX "line %zu: %s", line + (parser->error == YAML_SCANNER_ERROR), problem);
+}
+
+/* Reads the next event. Returns false after an error, or if the event is `end`. */
+static bool next(struct parsing *p, yaml_event_type_t end)
+{
+    yaml_event_delete(&p->event);
+    if (p->error == NULL && yaml_parser_parse(&p->parser, &p->event) == 0) {
+        p->error = parser_error(p->arena, &p->parser);
+    }
+    return p->error == NULL && p->event.type != end;
+}
+
+static bool count(struct parsing *p, size_t nodes, size_t bytes, size_t depth)
+{
+    p->nodes += nodes;
+    p->bytes += bytes;
+    p->deepest = depth > p->deepest ? depth : p->deepest;
+    if (depth > YAML_MAX_DEPTH) {
+        fail(p, arena_printf(p->arena, "exceeded max depth of %d", YAML_MAX_DEPTH));
+    } else if (p->nodes > YAML_MAX_NODES) {
+        fail(p, arena_printf(p->arena, "more than %d keys and values, with aliases expanded", YAML_MAX_NODES));
+    } else if (p->bytes > YAML_MAX_TEXT_BYTES) {
+        fail(p, arena_printf(p->arena, "more than %zu MiB of text, with aliases expanded", YAML_MAX_TEXT_BYTES >> 20));
+    }
+    return p->error == NULL;
+}
+
+static struct yaml_value *new_value(struct parsing *p, enum yaml_kind kind)
+{
+    struct yaml_value *value = arena_alloc(p->arena, sizeof *value);
+    *value = (struct yaml_value){.kind = kind, .text = "", .written = ""};
+    return value;
+}
+
+static void append(struct parsing *p, struct yaml_value *to, struct yaml_item item)
+{
+    if ((to->count & (to->count - 1)) == 0) { /* the capacity is a power of two */
+        struct yaml_item *items = arena_alloc(p->arena, (to->count == 0 ? 1 : 2 * to->count) * sizeof *items);
+        for (size_t i = 0; i < to->count; i++) {
+            items[i] = to->items[i];
+        }
+        to->items = items;
+    }
+    to->items[to->count++] = item;
+}
+
+/* --- maps --------------------------------------------------------------------------------------------------------- */
+
+static bool same(const struct yaml_value *a, const struct yaml_value *b)
+{
+    bool equal = a->kind == b->kind && a->count == b->count && strcmp(a->text, b->text) == 0;
+    for (size_t i = 0; equal && i < a->count; i++) {
+        equal = strcmp(a->items[i].key, b->items[i].key) == 0 && same(a->items[i].value, b->items[i].value);
+    }
+    return equal;
+}
+
+/* Items with the same key keep their order. */
+static int compare_items(const void *a, const void *b)
+{
+    const struct yaml_item *x = *(const struct yaml_item *const *)a, *y = *(const struct yaml_item *const *)b;
+    int order = strcmp(x->key, y->key);
+    return order != 0 ? order : (x > y) - (x < y);
+}
+
+static bool replaces(const struct yaml_item *later, const struct yaml_item *earlier)
+{
+    enum yaml_kind kind = later->value->kind;
+    bool adds = kind == YAML_NULL || (kind == YAML_MAP && earlier->value->kind == YAML_MAP);
+    bool same_map = later->merged == earlier->merged;
+    return strcmp(later->key, earlier->key) == 0 && !(adds && same_map && (!later->merged || later->repeats));
+}
+
+static void finish_map(struct parsing *p, struct yaml_value *map)
+{
+    const struct yaml_item **sorted = arena_alloc(p->arena, (map->count + 1) * sizeof *sorted);
+    struct yaml_item *kept = arena_alloc(p->arena, (map->count + 1) * sizeof *kept);
+    size_t n = 0;
+    for (size_t i = 0; i < map->count; i++) {
+        sorted[i] = &map->items[i];
+    }
+    qsort(sorted, map->count, sizeof *sorted, compare_items);
+    for (size_t i = 0; i < map->count; i++) {
+        struct yaml_item item = *sorted[i];
+        for (; n > 0 && replaces(&item, &kept[n - 1]); n--) {
+            const struct yaml_value *own = kept[n - 1].merged ? kept[n - 1].overridden : kept[n - 1].value;
+            if (item.merged && own != NULL && !same(own, item.value)) {
+                item.overridden = own;
+            }
+        }
+        item.repeats = n > 0 && strcmp(item.key, kept[n - 1].key) == 0;
+        kept[n++] = item;
+    }
+    map->items = kept;
+    map->count = n;
+}
+
+static void merge_one(struct parsing *p, struct yaml_value *map, const struct yaml_value *from)
+{
+    if (from->kind != YAML_MAP) {
+        fail(p, "map merge requires map or sequence of maps as the value");
+        return;
+    }
+    for (size_t i = 0; i < from->count; i++) {
+        struct yaml_item item = from->items[i];
+        item.merged = true;
+        append(p, map, item);
+    }
+}
+
+static void merge(struct parsing *p, struct yaml_value *map, const struct yaml_item *from)
+{
+    if (from->value->kind != YAML_LIST || from->alias) {
+        merge_one(p, map, from->value);
+        return;
+    }
+    for (size_t i = from->value->count; i > 0; i--) { /* the first map of the list wins */
+        merge_one(p, map, from->value->items[i - 1].value);
+    }
+}
+
+static bool is_merge_key(const yaml_event_t *event)
+{
+    if (event->type != YAML_SCALAR_EVENT || strcmp((const char *)event->data.scalar.value, "<<") != 0) {
+        return false;
+    }
+    const char *tag = (const char *)event->data.scalar.tag;
+    return event->data.scalar.plain_implicit != 0 || (tag != NULL && strcmp(tag, YAML_STANDARD_TAG "merge") == 0);
+}
+
+/* --- nodes: each function starts at the node's first event, and returns what it has read even after an error ------ */
+
+static struct yaml_item read_node(struct parsing *p, size_t depth);
+
+static void read_map(struct parsing *p, struct yaml_value *map, size_t depth)
+{
+    while (next(p, YAML_MAPPING_END_EVENT)) {
+        bool merges = is_merge_key(&p->event);
+        struct yaml_item key = read_node(p, depth);
+        if (!next(p, YAML_NO_EVENT)) {
+            break;
+        }
+        struct yaml_item item = read_node(p, depth);
+        item.key = key.value->written;
+        item.line = key.line;
+        if (merges) {
+            merge(p, map, &item);
+        } else {
+            append(p, map, item);
+        }
+    }
+    finish_map(p, map);
+}
+
+static void read_scalar(struct parsing *p, struct yaml_value *value, size_t depth)
+{
+    const char *tag = (const char *)p->event.data.scalar.tag;
+    struct bytes text = bytes_of(p->event.data.scalar.value, p->event.data.scalar.length);
+    if (count(p, 1, text.len + (tag == NULL ? 0 : strlen(tag)), depth) &&
+        !yaml_scalar(p->arena, text, tag, p->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE, value)) {
+        fail(p, arena_printf(p->arena, "cannot decode the value as a !!%s", tag + strlen(YAML_STANDARD_TAG)));
+    }
+}
+
+static struct yaml_value *read_alias(struct parsing *p, size_t depth)
+{
+    struct anchor *anchor = p->anchors;
+    while (anchor != NULL && strcmp(anchor->name, (const char *)p->event.data.alias.anchor) != 0) {
+        anchor = anchor->previous;
+    }
+    if (anchor == NULL) {
+        fail(p, "unknown anchor referenced (quote a string that starts with *)");
+    } else if (!anchor->complete) {
+        fail(p, "anchor value contains itself");
+    } else if (count(p, anchor->nodes, anchor->bytes, depth + anchor->height)) {
+        anchor->value->aliased = true;
+        return anchor->value;
+    }
+    return new_value(p, YAML_NULL);
+}
+
+static struct yaml_value *read_value(struct parsing *p, size_t depth)
+{
+    bool scalar = p->event.type == YAML_SCALAR_EVENT, list = p->event.type == YAML_SEQUENCE_START_EVENT;
+    const yaml_char_t *name = scalar ? p->event.data.scalar.anchor
+                              : list ? p->event.data.sequence_start.anchor
+                                     : p->event.data.mapping_start.anchor;
+    struct yaml_value *value = new_value(p, scalar ? YAML_NULL : list ? YAML_LIST : YAML_MAP);
+    const size_t nodes = p->nodes, bytes = p->bytes, deepest = p->deepest;
+    struct anchor *anchor = name == NULL ? NULL : arena_alloc(p->arena, sizeof *anchor);
+    if (anchor != NULL) {
+        *anchor = (struct anchor){.previous = p->anchors, .name = arena_printf(p->arena, "%s", name), .value = value};
+        p->anchors = anchor;
+    }
+    p->deepest = depth;
+    if (scalar) {
+        read_scalar(p, value, depth);
+    } else if (count(p, 1, 0, depth + 1) && !list) {
+        read_map(p, value, depth + 1);
+    }
+    while (list && next(p, YAML_SEQUENCE_END_EVENT)) {
+        append(p, value, read_node(p, depth + 1));
+    }
+    if (anchor != NULL) {
+        anchor->complete = true;
+        anchor->nodes = p->nodes - nodes;
+        anchor->bytes = p->bytes - bytes;
+        anchor->height = p->deepest - depth;
+    }
+    p->deepest = deepest > p->deepest ? deepest : p->deepest;
+    return value;
+}
+
+static struct yaml_item read_node(struct parsing *p, size_t depth)
+{
+    struct yaml_item item = {
+        .key = "", .line = p->event.start_mark.line + 1, .alias = p->event.type == YAML_ALIAS_EVENT};
+    item.value = item.alias ? read_alias(p, depth) : read_value(p, depth);
+    return item;
+}
+
+/* Returns false if there is no further document. */
+static bool read_document(struct parsing *p, struct yaml_item *out)
+{
+    if (!next(p, YAML_STREAM_END_EVENT) || p->event.type == YAML_NO_EVENT || !next(p, YAML_NO_EVENT)) {
+        return false;
+    }
+    *out = read_node(p, 0);
+    next(p, YAML_DOCUMENT_END_EVENT);
+    return true;
 }
 
 const char *yaml_parse(struct yaml_file *file, struct arena *arena, struct bytes text)
 {
-    yaml_parser_t parser;
-    if (yaml_parser_initialize(&parser) == 0) {
+    struct parsing p = {.arena = arena};
+    if (yaml_parser_initialize(&p.parser) == 0) {
         return "out of memory";
     }
-    yaml_parser_set_input_string(&parser, text.data, text.len);
-    const char *error = NULL;
-    file->arena = arena;
-    if (yaml_parser_load(&parser, &file->document) == 0) {
-        error = parser_error(arena, &parser);
-    } else {
-        file->root = value_of(arena, yaml_document_get_root_node(&file->document));
+    yaml_parser_set_input_string(&p.parser, text.len == 0 ? (const uint8_t *)"" : text.data, text.len);
+    struct yaml_value *rest = new_value(&p, YAML_LIST);
+    struct yaml_item document = {.value = new_value(&p, YAML_NULL)};
+    next(&p, YAML_STREAM_START_EVENT);
+    read_document(&p, &document);
+    *file = (struct yaml_file){.root = document.value, .rest = rest};
+    const char *error = p.error; /* etcd does not look past the first document, so a later one may be invalid */
+    while (read_document(&p, &document)) {
+        append(&p, rest, document);
     }
-    yaml_parser_delete(&parser);
+    yaml_event_delete(&p.event);
+    yaml_parser_delete(&p.parser);
     return error;
-}
-
-void yaml_close(struct yaml_file *file)
-{
-    yaml_document_delete(&file->document);
-}
-
-bool yaml_item(struct yaml_file *file, const struct yaml_value *of, size_t place, const char **key,
-               struct yaml_value *out)
-{
-    if (of->kind == YAML_LIST) {
-        const yaml_node_item_t *items = of->node->data.sequence.items.start;
-        if (place >= (size_t)(of->node->data.sequence.items.top - items)) {
-            return false;
-        }
-        *out = value_of(file->arena, yaml_document_get_node(&file->document, items[place]));
-        return true;
-    }
-    const yaml_node_pair_t *pairs = of->node->data.mapping.pairs.start;
-    if (place >= (size_t)(of->node->data.mapping.pairs.top - pairs)) {
-        return false;
-    }
-    const yaml_node_t *name = yaml_document_get_node(&file->document, pairs[place].key);
-    *key = name != NULL && name->type == YAML_SCALAR_NODE ? (const char *)name->data.scalar.value : "";
-    *out = value_of(file->arena, yaml_document_get_node(&file->document, pairs[place].value));
-    return true;
 }

@@ -1,32 +1,49 @@
-/* Parses YAML or JSON with libyaml. Values get the same types as in etcd's YAML library (YAML 1.1: yes and on are
- * true, 1_000 and 0x10 are numbers). */
+/* Parses YAML or JSON into a tree, with the meaning that etcd's YAML library gives it (YAML 1.1: yes and on are true,
+ * 1_000 and 0x10 are numbers). Tags, aliases and merge keys are resolved. */
 #ifndef SERVER_CONFIG_YAML_H
 #define SERVER_CONFIG_YAML_H
 
 #include "base/arena.h"
-#include <yaml.h>
+
+/* These limits count an alias as a copy of its anchor's value, so any walk over the tree is bounded too. */
+#define YAML_MAX_DEPTH 32
+#define YAML_MAX_NODES 10000
+#define YAML_MAX_TEXT_BYTES ((size_t)1 << 20)
 
 enum yaml_kind { YAML_NULL, YAML_TRUTH, YAML_NUMBER, YAML_TEXT, YAML_LIST, YAML_MAP };
 
 struct yaml_value {
     enum yaml_kind kind;
-    /* "true", "false"; a number in decimal ("7500000000" of 7.5e9, "7.5"); a text; "" of the rest */
-    const char *text;
-    const yaml_node_t *node;
+    const char *text;    /* "true" or "false", a number in decimal ("7500000000" for 7.5e9), a string, or else "" */
+    const char *written; /* a number as the file spells it ("010"); otherwise the same as text */
+    bool has_nul;        /* the string had NUL bytes, which are "?" in text */
+    bool aliased;        /* an alias refers to this value */
+    /* A map's items are sorted by key, which is the order in which etcd applies them. Only the last value of a
+     * repeated key is there, with two exceptions that would lose settings: a null does not remove an earlier value,
+     * and a map does not remove an earlier map. */
+    struct yaml_item *items;
+    size_t count;
+};
+
+struct yaml_item {
+    const char *key; /* "" in a list */
+    const struct yaml_value *value;
+    size_t line;
+    bool alias;   /* the value is written as an alias */
+    bool merged;  /* the item came from a merge key */
+    bool repeats; /* the previous item has the same key */
+    /* The different value that the map itself gave this key above the merge key. etcd lets the merge key win, although
+     * the YAML specification does not. */
+    const struct yaml_value *overridden;
 };
 
 struct yaml_file {
-    struct arena *arena; /* for texts */
-    yaml_document_t document;
-    struct yaml_value root; /* YAML_NULL of an empty file */
+    const struct yaml_value *root; /* the first document; YAML_NULL for an empty file */
+    const struct yaml_value *rest; /* a list of the other documents, as far as they can be parsed */
 };
 
-/* Returns NULL, or an error with the line number. Call yaml_close only after success. */
+/* Returns NULL, or an error with the line number. Errors never quote the text, which may contain a password. The tree
+ * lives in the arena. */
 const char *yaml_parse(struct yaml_file *file, struct arena *arena, struct bytes text);
-void yaml_close(struct yaml_file *file);
-
-/* Gets an item of a map or a list by its index, from 0. Returns false past the end. key is NULL for a list. */
-bool yaml_item(struct yaml_file *file, const struct yaml_value *of, size_t place, const char **key,
-               struct yaml_value *out);
 
 #endif

@@ -53,19 +53,17 @@ static const char *take(struct arena *arena, struct log_rotation *out, const cha
 const char *log_rotation_parse(struct arena *arena, const char *json, struct log_rotation *out)
 {
     struct yaml_file file;
-    struct yaml_value value;
-    const char *key, *error = yaml_parse(&file, arena, bytes_str(json));
+    const char *error = yaml_parse(&file, arena, bytes_str(json));
     *out = (struct log_rotation){.enabled = true, .max_bytes = 100};
     if (error != NULL) {
         return arena_printf(arena, "invalid log rotation config: %s", error);
     }
-    if (file.root.kind != YAML_MAP) {
+    if (file.root->kind != YAML_MAP) {
         error = "invalid log rotation config: expected an object such as {\"maxsize\": 100}";
     }
-    for (size_t i = 0; error == NULL && yaml_item(&file, &file.root, i, &key, &value); i++) {
-        error = take(arena, out, key, &value);
+    for (size_t i = 0; error == NULL && i < file.root->count; i++) {
+        error = take(arena, out, file.root->items[i].key, file.root->items[i].value);
     }
-    yaml_close(&file);
     out->max_bytes = (out->max_bytes == 0 ? 100 : out->max_bytes) * MIB;
     return error;
 }

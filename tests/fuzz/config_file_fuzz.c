@@ -1,7 +1,7 @@
 /* --config-file: whatever stands in it is taken or refused with a reason, and never more than a little is allocated. */
 #include "base/check.h"
 #include "base/log.h"
-#include "server/config/flags.h"
+#include "server/config/ignored.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -12,7 +12,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     log_configure(LOG_FATAL, LOG_JSON);
     flags_set_defaults(&config, true);
     const char *error = flags_from_text(&config, "fuzz.yaml", bytes_of(data, size), &given);
+    error = error != NULL ? error : ignored_check(&config, &given);
     CHECK(error == NULL || *error != '\0');
+    CHECK(config.arena.total < (size_t)64 << 20);
     arena_free(&config.arena);
     return 0;
 }

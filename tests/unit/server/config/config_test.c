@@ -180,6 +180,7 @@ static void test_retention_is_hours_a_time_or_revisions(void **state)
         {"periodic", "", 0, 0},
         {"revision", "1000", 0, 1000},
         {"revision", "0s", 0, 0},
+        {"revision", "5000000", 0, 5000000},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         assert_int_equal(LOAD("--auto-compaction-mode", rows[i].mode, "--auto-compaction-retention", rows[i].retention),
@@ -189,8 +190,9 @@ static void test_retention_is_hours_a_time_or_revisions(void **state)
     }
     assert_int_equal(LOAD("--auto-compaction-retention=x"), 1);
     assert_says("error parsing CompactionRetention: time: invalid duration \\\"x\\\"");
-    assert_int_equal(LOAD("--auto-compaction-retention=5m", "--auto-compaction-mode=revision"), 1);
-    assert_says("expected a number of revisions");
+    assert_int_equal(LOAD("--auto-compaction-retention=5m", "--auto-compaction-mode=revision"), CONFIG_SERVE);
+    assert_says("compaction may never run");
+    assert_int_equal(config.auto_compaction_revisions, INT64_C(300000000000));
     assert_int_equal(LOAD("--auto-compaction-retention=-1h"), 1);
 }
 
@@ -366,7 +368,7 @@ static void test_mistakes_in_a_configuration_file_are_named(void **state)
 {
     (void)state;
     static const char *const rows[][2] = {
-        {"name: 12", "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal number into Go struct field "
+        {"name: no", "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal bool into Go struct field "
                      "configYAML.Config.name of type string"},
         {"corrupt-check-time: 7s", "json: cannot unmarshal string into Go struct field "
                                    "configYAML.Config.corrupt-check-time of type time.Duration (expected nanoseconds"},
@@ -389,8 +391,9 @@ static void test_mistakes_in_a_configuration_file_are_named(void **state)
         {"x: 1\na: [", "yaml: line 2: did not find expected node content"},
         {"- a", "json: cannot unmarshal array into Go value of type embed.configYAML"},
         {"peer-transport-security:", "invalid peer-transport-security"},
-        {"client-transport-security: {key-file: 1}", "cannot unmarshal number into Go struct field "
-                                                     "securityConfig.configJSON.client-transport-security.key-file of"},
+        {"client-transport-security: {key-file: on}",
+         "cannot unmarshal bool into Go struct field "
+         "securityConfig.configJSON.client-transport-security.key-file of"},
     };
     char path[] = "/tmp/kedge-config.XXXXXX", flag[64];
     close(mkstemp(path));

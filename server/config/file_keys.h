@@ -1,0 +1,17 @@
+/* The keys of a configuration file, and the flags that they stand for. A path joins keys with dots, and is compared
+ * without regard to case. */
+#ifndef SERVER_CONFIG_FILE_KEYS_H
+#define SERVER_CONFIG_FILE_KEYS_H
+
+#include "server/config/flags.h"
+
+/* The only key that has no flag: client-transport-security.allowed-cn. */
+extern const struct flag_info file_keys_client_allowed_cn;
+
+/* If the path is a section, returns the name of etcd's struct for it, as etcd's errors print it. Otherwise NULL. */
+const char *file_keys_section(const char *path);
+/* Returns NULL for an unknown key. */
+const struct flag_info *file_keys_flag(const char *path);
+const char *file_keys_path(const struct flag_info *flag);
+
+#endif

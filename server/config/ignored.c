@@ -1,0 +1,230 @@
+/* Decides whether a setting that has no effect leaves the member less secure than its author intended. */
+#include "server/config/ignored.h"
+
+#include "server/config/file_keys.h"
+#include <ctype.h>
+
+#define MAX_NAME 64
+
+struct ignored_setting {
+    struct ignored_setting *next;
+    const struct flag_info *flag;
+    const char *value, *what;
+};
+
+/* Certificates and keys are not listed, because an https URL without them is already an error. flags_encryption.c
+ * covers --backup-encrypt. */
+static const struct protection {
+    const char *flag;
+    const char *peer_flag;    /* its counterpart for peers, if there is one */
+    const char *spellings[6]; /* other names that it has in a section, in etcd's Go API or in older versions */
+} protections[] = {
+    {"client-cert-auth", "peer-client-cert-auth", {"cert-auth", "client-auth", "client-certificate-auth"}},
+    {"trusted-ca-file", "peer-trusted-ca-file", {"trusted-ca", "ca-file", "client-ca-file", "client-trusted-ca-file"}},
+    {"client-crl-file", "peer-crl-file", {"crl-file", "crl"}},
+    {"client-cert-allowed-hostname", "peer-cert-allowed-hostname", {"allowed-hostname", "cert-allowed-hostname"}},
+    {"allowed-cn", "peer-cert-allowed-cn", {"cert-allowed-cn", "client-cert-allowed-cn"}},
+    {"cipher-suites", NULL, {"tls-cipher-suites", "ciphers"}},
+    {"tls-min-version", NULL, {"min-version", "min-tls-version"}},
+    {"cors", NULL, {NULL}},
+    {"host-whitelist", NULL, {"host-allowlist"}},
+    {"enable-grpc-gateway", NULL, {NULL}},
+    {"auth-token", NULL, {NULL}},
+    {"auth-token-ttl", NULL, {NULL}},
+    {"bcrypt-cost", NULL, {NULL}},
+    {"discovery-cacert", NULL, {NULL}},
+    {"discovery-insecure-transport", NULL, {"insecure-transport"}},
+    {"audit", NULL, {NULL}},
+    {"audit-log", NULL, {"audit-file", "audit-log-file", "audit-log-path"}},
+    {"audit-strict", NULL, {"audit-log-strict"}},
+};
+#define PROTECTIONS (sizeof protections / sizeof protections[0])
+
+static const struct flag_info *flag_named(const char *name)
+{
+    return strcmp(name, "allowed-cn") == 0 ? &file_keys_client_allowed_cn : flags_find(name, strlen(name));
+}
+
+static const struct protection *protection_of(const char *flag)
+{
+    for (size_t i = 0; i < PROTECTIONS; i++) {
+        const struct protection *p = &protections[i];
+        if (strcmp(flag, p->flag) == 0 || (p->peer_flag != NULL && strcmp(flag, p->peer_flag) == 0)) {
+            return p;
+        }
+    }
+    return NULL;
+}
+
+bool ignored_protects(const struct flag_info *flag)
+{
+    return flag != NULL && protection_of(flag->name) != NULL;
+}
+
+/* --- what a name was meant to be ---------------------------------------------------------------------------------- */
+
+static size_t letters_of(const char *name, char out[MAX_NAME])
+{
+    size_t len = 0;
+    for (; *name != '\0' && len < MAX_NAME; name++) {
+        if (isalnum((unsigned char)*name)) {
+            out[len++] = (char)tolower((unsigned char)*name);
+        }
+    }
+    return len;
+}
+
+static size_t least(size_t a, size_t b)
+{
+    return a < b ? a : b;
+}
+
+/* Counts the letters to add, drop, change or swap to turn a name into a known one, regardless of case and punctuation.
+ * Returns SIZE_MAX if there are too many for a typo. */
+static size_t typos(const char *name, const char *known)
+{
+    char a[MAX_NAME], b[MAX_NAME];
+    uint8_t d[MAX_NAME + 1][MAX_NAME + 1];
+    const size_t n = letters_of(name, a), m = letters_of(known, b), most = m < 5 ? 0 : m < 10 ? 1 : 2;
+    if (n > m + most || m > n + most) {
+        return SIZE_MAX;
+    }
+    for (size_t i = 0; i <= n; i++) {
+        for (size_t j = 0; j <= m; j++) {
+            size_t edits = i + j;
+            if (i > 0 && j > 0) {
+                edits = least(least(d[i - 1][j], d[i][j - 1]) + 1, d[i - 1][j - 1] + (a[i - 1] != b[j - 1]));
+            }
+            if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1]) {
+                edits = least(edits, d[i - 2][j - 2] + 1);
+            }
+            d[i][j] = (uint8_t)edits;
+        }
+    }
+    return d[n][m] <= most ? d[n][m] : SIZE_MAX;
+}
+
+struct guess {
+    const char *flag;
+    size_t typos;
+};
+
+static void consider(struct guess *best, const char *name, const char *known, const char *flag)
+{
+    size_t n = typos(name, known);
+    if (n < best->typos) {
+        *best = (struct guess){flag, n};
+    }
+}
+
+static const char *after(const char *name, const char *prefix)
+{
+    size_t len = strlen(prefix);
+    return strncasecmp(name, prefix, len) == 0 ? name + len + strspn(name + len, "-_") : name;
+}
+
+const struct flag_info *ignored_guess(const char *above, const char *name)
+{
+    struct guess best = {NULL, SIZE_MAX};
+    name = after(name + strspn(name, "-"), "experimental");
+    const char *bare = after(name, "peer");
+    /* Every flag competes, so that client-cert-file is not taken for a misspelled client-crl-file. */
+    for (size_t i = 0; i < flag_count; i++) {
+        consider(&best, name, flag_table[i].name, flag_table[i].name);
+    }
+    for (size_t i = 0; i < PROTECTIONS; i++) {
+        consider(&best, bare, protections[i].flag, protections[i].flag);
+        for (const char *const *spelling = protections[i].spellings; *spelling != NULL; spelling++) {
+            consider(&best, bare, *spelling, protections[i].flag);
+        }
+    }
+    const struct protection *p = best.flag == NULL ? NULL : protection_of(best.flag);
+    bool peer = bare != name || strcasestr(above, "peer") != NULL;
+    return best.flag == NULL ? NULL : flag_named(p != NULL && p->peer_flag != NULL && peer ? p->peer_flag : best.flag);
+}
+
+bool ignored_is_tls_section(const char *name)
+{
+    return typos(name, "client-transport-security") != SIZE_MAX || typos(name, "peer-transport-security") != SIZE_MAX;
+}
+
+/* --- whether the member has the protection anyway ----------------------------------------------------------------- */
+
+void ignored_note(struct config *c, struct flags_given *given, const struct flag_info *flag, const char *value,
+                  const char *what)
+{
+    if (!ignored_protects(flag) || *value == '\0') {
+        return;
+    }
+    if (flag->type == FLAG_BOOL && strchr(value, '/') != NULL) {
+        return; /* ETCD_CLIENT_CERT_PATH only looks like a misspelled ETCD_CLIENT_CERT_AUTH */
+    }
+    struct ignored_setting *setting = arena_alloc(&c->arena, sizeof *setting);
+    *setting = (struct ignored_setting){given->ignored, flag, arena_printf(&c->arena, "%s", value), what};
+    given->ignored = setting;
+}
+
+static bool same_strings(const struct string_list *a, const struct string_list *b)
+{
+    bool same = a->count == b->count;
+    for (size_t i = 0; same && i < a->count; i++) {
+        same = strcmp(a->items[i], b->items[i]) == 0;
+    }
+    return same;
+}
+
+/* Does `c` have the flag's value in `wanted`, or a stricter one? */
+static bool satisfies(const struct config *c, const struct config *wanted, const struct flag_info *flag)
+{
+    const void *have = (const char *)c + flag->field, *want = (const char *)wanted + flag->field;
+    if (have == &c->client_tls.cert_auth || have == &c->peer_tls.cert_auth) {
+        const struct config_tls *tls = have == &c->peer_tls.cert_auth ? &c->peer_tls : &c->client_tls;
+        return !*(const bool *)want || tls->cert_auth || *tls->trusted_ca_file != '\0'; /* a CA implies the flag */
+    }
+    if (have == &c->auth_token_ttl_s) {
+        return c->auth_token_ttl_s <= wanted->auth_token_ttl_s;
+    }
+    if (have == &c->bcrypt_cost) {
+        return c->bcrypt_cost >= wanted->bcrypt_cost;
+    }
+    switch (flag->type) {
+    case FLAG_BOOL:
+        return *(const bool *)have == *(const bool *)want;
+    case FLAG_STRINGS:
+    case FLAG_ORIGINS:
+        return same_strings(have, want);
+    default:
+        return strcmp(*(const char *const *)have, *(const char *const *)want) == 0;
+    }
+}
+
+static bool is_harmless(const struct config *c, const struct ignored_setting *setting)
+{
+    if (strcmp(setting->value, setting->flag->preset) == 0) {
+        return true;
+    }
+    struct config wanted = {0};
+    bool harmless = flags_set(&wanted, setting->flag, setting->value) == NULL && satisfies(c, &wanted, setting->flag);
+    arena_free(&wanted.arena);
+    return harmless;
+}
+
+const char *ignored_check(struct config *c, const struct flags_given *given)
+{
+    const struct ignored_setting *setting = given->ignored;
+    while (setting != NULL && is_harmless(c, setting)) {
+        setting = setting->next;
+    }
+    if (setting == NULL) {
+        return NULL;
+    }
+    const struct flag_info *flag = setting->flag;
+    const char *right = given->file
+                            ? arena_printf(&c->arena, "the key %s in the configuration file", file_keys_path(flag))
+                        : flag == &file_keys_client_allowed_cn
+                            ? "--client-cert-allowed-hostname"
+                            : arena_printf(&c->arena, "--%s or %s", flag->name, flags_variable(&c->arena, flag));
+    return arena_printf(&c->arena,
+                        "%s has no effect, and ignoring it would weaken security: remove it, or use %s instead",
+                        setting->what, right);
+}

@@ -1,0 +1,23 @@
+/* Settings that have no effect: unknown or misplaced keys, unknown variables, and etcd's flags and variables next to a
+ * configuration file. etcd ignores them all. kedge refuses to start if one asks for protection that the member would
+ * not have. */
+#ifndef SERVER_CONFIG_IGNORED_H
+#define SERVER_CONFIG_IGNORED_H
+
+#include "server/config/flags.h"
+
+/* Is it a flag whose loss weakens security? */
+bool ignored_protects(const struct flag_info *flag);
+/* Returns the flag that a misspelled or misplaced name was probably meant to be, or NULL. `above` is the path of the
+ * map that contains the name, or "". */
+const struct flag_info *ignored_guess(const char *above, const char *name);
+/* Is the name a TLS section's, or a misspelling of one? */
+bool ignored_is_tls_section(const char *name);
+
+/* Records that a value for the flag has no effect. flag may be NULL. `what` names the setting in the error. */
+void ignored_note(struct config *c, struct flags_given *given, const struct flag_info *flag, const char *value,
+                  const char *what);
+/* Call this when the configuration is complete. Returns NULL or the error. */
+const char *ignored_check(struct config *c, const struct flags_given *given);
+
+#endif
