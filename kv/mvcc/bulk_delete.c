@@ -44,7 +44,7 @@ static void begin(struct kv *kv, const struct index_range *range)
     kv->counts.deletes++;
     traffic_wrote(kv->config.traffic, range->key, 0);
     if (kv->config.watch != NULL) {
-        watch_publish_later(kv->config.watch, p->main);
+        watch_publish_later(kv->config.watch, p->main, p->range.key, p->range.end);
     }
 }
 

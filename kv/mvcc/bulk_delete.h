@@ -3,7 +3,8 @@
  * steps, while other entries are applied.
  *
  * Until all are written, an entry that puts into the range waits, and the backend stays at the previous revision.
- * Watchers at that revision get the deletions, and later events, from the history. */
+ * Watchers of the range get the deletions from the history, which a compaction keeps until they have read it. Other
+ * watchers stay synced. */
 #ifndef KV_MVCC_BULK_DELETE_H
 #define KV_MVCC_BULK_DELETE_H
 

@@ -74,6 +74,13 @@ void compact_go_on(struct kv *kv, struct interrupted_compaction *begun, int64_t 
     begun->drops = (struct compact_deletes){0};
 }
 
+/* Does anything still read the rows that a compaction at this revision removes? */
+static bool rows_are_needed(struct kv *kv, int64_t revision)
+{
+    return kv_oldest_pin(kv) < revision || (kv_bulk_deleting(kv) && kv->purge.main <= revision) ||
+           kv->index_cache.open || (kv->config.watch != NULL && watch_holds_compaction(kv->config.watch, revision));
+}
+
 enum kv_compact_state kv_compact_state(struct kv *kv)
 {
     const struct compactions *c = &kv->compactions;
@@ -83,11 +90,8 @@ enum kv_compact_state kv_compact_state(struct kv *kv)
     if (c->phase == COMPACTION_HASH) {
         return KV_COMPACT_HASH;
     }
-    int64_t revision = c->queue[0].revision;
-    bool held = c->phase == COMPACTION_MARK
-                    ? kv_oldest_pin(kv) < revision || (kv_bulk_deleting(kv) && kv->purge.main <= revision) ||
-                          kv->index_cache.open
-                    : kv_pending_bytes(kv) > PENDING_BYTES;
+    bool held =
+        c->phase == COMPACTION_MARK ? rows_are_needed(kv, c->queue[0].revision) : kv_pending_bytes(kv) > PENDING_BYTES;
     return held || kv->applying ? KV_COMPACT_WAIT : KV_COMPACT_RUN;
 }
 

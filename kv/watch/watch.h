@@ -39,7 +39,7 @@ struct watch_source {
     /* Visits the rows from *from on, in order of (main, sub), main <= to_main, at most about `budget` of them (a byte
      * limit of the source's own is fine), and moves *from behind the last one visited. END: no more rows up to to_main.
      * WAIT: the rows are being fetched by a worker; the source calls watch_source_ready when it can go on. The hub
-     * never asks for main < compacted. */
+     * asks for main < compacted only while watch_holds_compaction keeps those rows. */
     enum watch_rows (*rows)(void *arg, struct watch_position *from, int64_t to_main, size_t budget, watch_visit *visit,
                             void *visit_arg);
     /* Appends the KeyValue bytes that `key` had at revision `rev` to out: 0, or ERR_ABSENT (no such key then), or
@@ -83,8 +83,12 @@ void watch_publish_put(struct watch_hub *h, struct bytes key, struct bytes kv, b
 void watch_publish_delete(struct watch_hub *h, struct bytes key, struct bytes prev);
 void watch_publish_end(struct watch_hub *h);
 
-/* The revision's rows are in history later: the source says WAIT until then. All who watch go on from there. */
-void watch_publish_later(struct watch_hub *h, int64_t revision);
+/* Publishes the deletion of [key, end) ("\0": to the last key) without its events. They are in history later, and the
+ * source says WAIT until then. Only the watchers of those keys become laggards. */
+void watch_publish_later(struct watch_hub *h, int64_t revision, struct bytes key, struct bytes end);
+/* Those watchers were up to date, so a compaction must not cancel them. The store asks this before it removes the first
+ * row for a compaction at `revision`, and waits while the answer is true. A stalled stream does not hold it up. */
+bool watch_holds_compaction(struct watch_hub *h, int64_t revision);
 
 /* Does slices of the waiting work: fan-out of what was published, catching up, progress notifications that are due,
  * freeing closed streams. budget: about so many watchers or rows are touched (2,000 are well below 1 ms). true = there

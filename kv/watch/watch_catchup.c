@@ -25,6 +25,12 @@ static int64_t compacted(const struct watch_hub *h)
     return h->config.source.compacted(h->config.source.arg);
 }
 
+/* The oldest revision that can be read from history. */
+static int64_t oldest_readable(const struct watch_hub *h)
+{
+    return h->kept_from != 0 && h->kept_from < compacted(h) ? h->kept_from : compacted(h);
+}
+
 /* --- going out of the live set and back --------------------------------------------------------------------------- */
 
 static void to_index(struct watch_group *g, struct watch_index *x)
@@ -181,7 +187,7 @@ static void sweep_abort(struct watch_hub *h)
 static void sweep_gather(struct watch_hub *h)
 {
     struct watch_sweep *s = &h->sweep;
-    int64_t compact_rev = compacted(h);
+    int64_t oldest = oldest_readable(h);
     if (s->gathered == 0) {
         s->number++;
         s->at = (struct watch_position){.main = INT64_MAX};
@@ -191,9 +197,9 @@ static void sweep_gather(struct watch_hub *h)
         s->gathered++;
         s->work += GROUP_WORK;
         list_remove(&g->lag);
-        if (g->next_rev < compact_rev && g->next_rev < h->ring.first) {
-            if (keep_later_watchers(g, compact_rev)) {
-                cancel_compacted(g, compact_rev);
+        if (g->next_rev < oldest && g->next_rev < h->ring.first) {
+            if (keep_later_watchers(g, oldest)) {
+                cancel_compacted(g, compacted(h));
             }
             continue;
         }
@@ -342,7 +348,7 @@ size_t watch_sweep_step(struct watch_hub *h, size_t budget)
                 break; /* in the middle of a batch: after it */
             }
             sweep_rejoin(h);
-        } else if (s->at.main < compacted(h)) {
+        } else if (s->at.main < oldest_readable(h)) {
             sweep_abort(h); /* those below are cancelled when the next sweep begins */
         } else if (!sweep_history(h)) {
             break;
@@ -354,7 +360,14 @@ size_t watch_sweep_step(struct watch_hub *h, size_t budget)
     return s->work;
 }
 
-void watch_lag_all(struct watch_hub *h)
+static bool overlaps(const struct watch_target *t, struct bytes key, struct bytes end)
+{
+    bool starts_before_end = end.len == 0 || bytes_compare(t->key, end) < 0;
+    return starts_before_end &&
+           (t->unbounded || (t->single ? bytes_compare(t->key, key) >= 0 : bytes_compare(t->end, key) > 0));
+}
+
+void watch_lag_range(struct watch_hub *h, struct bytes key, struct bytes end)
 {
     sweep_abort(h);
     list_each(node, &h->streams)
@@ -363,13 +376,72 @@ void watch_lag_all(struct watch_hub *h)
         list_each(in_stream, &s->watchers)
         {
             struct watch_group *g = container_of(in_stream, struct watcher, in_stream)->group;
-            if (g->state == WATCH_LIVE) {
+            if (g->state == WATCH_LIVE && overlaps(g->target, key, end)) {
                 make_lag(g, h->fanned + 1);
                 list_push_back(&h->waiting, &g->lag);
             }
         }
     }
     watch_flush_touched(h, WATCH_BY_SWEEP);
+}
+
+/* --- history that is kept for a bulk delete's watchers ------------------------------------------------------------ */
+
+static bool any_needs_history(const struct watch_hub *h, const struct list *groups)
+{
+    list_each(node, groups)
+    {
+        int64_t next_rev = container_of(node, struct watch_group, lag)->next_rev;
+        if (next_rev >= h->kept_from && next_rev <= h->kept_to) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A stream that had nothing to send for a long time is not stalled: the time counts from when it got something. */
+static bool is_stalled(const struct watch_stream *s)
+{
+    uint64_t since_ms = s->pulled_ms > s->woken_ms ? s->pulled_ms : s->woken_ms;
+    return !s->idle && s->hub->now_ms >= since_ms + STALLED_MS;
+}
+
+/* Has a group yet to read one of the revisions from kept_from to kept_to? A group is parked only while its stream holds
+ * events, so by_pull has all streams that matter. */
+static bool history_is_needed(const struct watch_hub *h)
+{
+    bool swept = h->sweep.active && h->sweep.at.main > h->kept_to;
+    if (any_needs_history(h, &h->waiting) || (!swept && any_needs_history(h, &h->sweeping))) {
+        return true;
+    }
+    list_each(node, &h->by_pull)
+    {
+        const struct watch_stream *s = container_of(node, struct watch_stream, by_pull);
+        if (!is_stalled(s) && any_needs_history(h, &s->parked)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void watch_keep_history(struct watch_hub *h, int64_t revision)
+{
+    if (h->kept_from == 0 || !history_is_needed(h)) {
+        h->kept_from = revision;
+    }
+    h->kept_to = revision;
+}
+
+bool watch_holds_compaction(struct watch_hub *h, int64_t revision)
+{
+    if (h->kept_from == 0 || revision < h->kept_from) {
+        return false;
+    }
+    if (history_is_needed(h)) {
+        return true;
+    }
+    h->kept_from = h->kept_to = 0;
+    return false;
 }
 
 /* --- giving memory back ------------------------------------------------------------------------------------------- */

@@ -314,15 +314,15 @@ void watch_source_ready(struct watch_hub *h)
     h->source_waits = false;
 }
 
-/* All watchers go on from history. What was published goes out first. */
-static void leave_ring(struct watch_hub *h, int64_t published)
+/* The watchers of [key, end) go on from history. What was published goes out first. */
+static void leave_ring(struct watch_hub *h, int64_t published, struct bytes key, struct bytes end)
 {
     while (h->fanned < h->published) {
         h->sweep.rejoining = false;
         fan_step(h, SIZE_MAX);
     }
     CHECK(h->backlog == 0, "%zu bytes are left of what was fanned out", h->backlog);
-    watch_lag_all(h);
+    watch_lag_range(h, key, end);
     sweep_drop(h);
     h->published = h->fanned = published;
     watch_ring_clear(&h->ring, published + 1);
@@ -331,14 +331,18 @@ static void leave_ring(struct watch_hub *h, int64_t published)
 void watch_restore(struct watch_hub *h)
 {
     CHECK(!h->publishing, "the store is replaced while a revision is published");
-    leave_ring(h, watch_now(h)); /* what was published is true in the new store as well */
+    /* What was published is true in the new store as well. */
+    leave_ring(h, watch_now(h), (struct bytes){0}, (struct bytes){0});
+    h->kept_from = h->kept_to = 0;
 }
 
-void watch_publish_later(struct watch_hub *h, int64_t revision)
+void watch_publish_later(struct watch_hub *h, int64_t revision, struct bytes key, struct bytes end)
 {
     CHECK(!h->publishing && revision == h->published + 1, "revision %lld comes after %lld", (long long)revision,
           (long long)h->published);
-    leave_ring(h, revision);
+    bool unbounded = end.len == 1 && end.data[0] == 0;
+    leave_ring(h, revision, key, unbounded ? (struct bytes){0} : end);
+    watch_keep_history(h, revision);
 }
 
 void watch_set_source(struct watch_hub *h, struct watch_source source)

@@ -218,6 +218,7 @@ struct watch_stream {
     struct watch_item *head, **tail;
     size_t cost, control_cost;
     uint64_t pulled_ms;             /* the last pull */
+    uint64_t woken_ms;              /* the last call of `ready` */
     struct list *cursor;            /* the head item's next watcher (its in_group node); NULL = not begun */
     struct watch_group *last_group; /* of the newest watcher: the next one often watches the same */
     uint64_t progress_number;       /* counts the progress responses for the whole stream that were queued */
@@ -273,6 +274,9 @@ struct watch_hub {
     struct watch_sweep sweep;
     struct list waiting, sweeping;
     bool source_waits;
+    /* The first and last revision of watch_publish_later that watchers may still have to read; 0 = none. The store has
+     * all rows from kept_from on, whatever its compacted revision is. */
+    int64_t kept_from, kept_to;
     struct list touched[2], by_pull, progress_wait;
     struct heap progress;
     uint64_t evictions;
@@ -343,6 +347,10 @@ void watch_park(struct watch_group *g, int64_t rev);
 void watch_unpark(struct watch_stream *s);
 size_t watch_sweep_step(struct watch_hub *h, size_t budget); /* work done */
 void watch_evict(struct watch_hub *h);
-void watch_lag_all(struct watch_hub *h); /* live groups and the sweep's go back to their positions */
+/* The sweep's groups, and the live groups that watch a key in [key, end), go back to their positions. An empty end means
+ * to the last key. */
+void watch_lag_range(struct watch_hub *h, struct bytes key, struct bytes end);
+/* Keeps history from this revision on for the groups that watch_lag_range has just made lag. */
+void watch_keep_history(struct watch_hub *h, int64_t revision);
 
 #endif

@@ -130,6 +130,7 @@ void watch_wake(struct watch_stream *s)
 {
     if (s->idle && !s->closed && s->head != NULL) {
         s->idle = false;
+        s->woken_ms = s->hub->now_ms;
         s->hub->config.ready(s, s->arg);
     }
 }

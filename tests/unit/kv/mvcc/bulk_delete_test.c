@@ -1,5 +1,7 @@
 /* A deletion of very many keys: decided at once, carried out beside what comes behind it. */
 #include "base/check.h"
+#include "base/pb/pb.h"
+#include "kv/watch/watch.h"
 #include "tests/support/kv_fixture.h"
 
 #include <setjmp.h>
@@ -117,12 +119,122 @@ static void test_a_crash_in_the_middle_is_made_good_by_the_log(void **state)
     kv_fixture_close(&bed);
 }
 
+/* --- watchers ----------------------------------------------------------------------------------------------------- */
+
+#define WATCHERS 6
+
+struct watched {
+    struct kv_fixture bed;
+    struct watch_hub *hub;
+    struct watch_stream *stream;
+    uint64_t now_ms;
+    size_t events[WATCHERS];
+    bool canceled[WATCHERS];
+};
+
+static void ready(struct watch_stream *stream, void *arg)
+{
+    (void)stream, (void)arg;
+}
+
+static void pull_all(struct watched *w)
+{
+    struct watch_out out = {0};
+    assert_false(watch_pull(w->stream, &out, SIZE_MAX));
+    for (struct bytes rest = buffer_bytes(&out.bytes); rest.len > 0;) {
+        struct bytes message = bytes_of(rest.data + 5, get_be32(rest.data + 1));
+        const Etcdserverpb__WatchResponse *response = (const Etcdserverpb__WatchResponse *)pb_unpack(
+            &etcdserverpb__watch_response__descriptor, message, &w->bed.arena, NULL);
+        w->events[response->watch_id] += response->n_events;
+        w->canceled[response->watch_id] |= response->canceled;
+        rest = bytes_skip(rest, 5 + message.len);
+    }
+    watch_out_free(&out);
+}
+
+/* Compaction runs first, so that it removes whatever it is allowed to. */
+static void run_turns(struct watched *w, bool client_reads)
+{
+    for (unsigned turn = 0; turn < 200; turn++) {
+        kv_bulk_delete_step(w->bed.kv, KEYS / 10);
+        kv_fixture_compact_run(&w->bed);
+        if (client_reads) {
+            pull_all(w);
+        }
+        watch_step(w->hub, w->now_ms, 100);
+    }
+}
+
+/* Watchers 0 to 2 are outside the deleted range. The stream's credit is so small that watchers 4 and 5 are parked. */
+static void delete_put_and_compact(struct watched *w)
+{
+    static const char *const ranges[WATCHERS][2] = {{"a", ""},   {"b", "k"},   {"l", "zz"},
+                                                    {"a", "zz"}, {"k2", "k3"}, {"k299", ""}};
+    *w = (struct watched){.now_ms = 60000};
+    fill(&w->bed, &purging);
+    const struct watch_config config = {
+        .source = kv_watch_source(w->bed.kv), .ready = ready, .stream_credit_bytes = 1000};
+    w->hub = watch_hub_new(&config, 0);
+    kv_set_watch(w->bed.kv, w->hub);
+    w->stream = watch_stream_open(w->hub, NULL, 0);
+    for (size_t i = 0; i < WATCHERS; i++) {
+        watch_create(w->stream,
+                     &(struct watch_request){.key = bytes_str(ranges[i][0]), .range_end = bytes_str(ranges[i][1])});
+    }
+    pull_all(w);
+    kv_fixture_delete(&w->bed, "k", kv_fixture_bytes("l"));
+    assert_int_equal(watch_stats(w->hub).slow_watchers, 3);
+    kv_fixture_put(&w->bed, "a", "after", 0);
+    assert_int_equal(kv_fixture_compact(&w->bed, kv_revision(w->bed.kv)), 0);
+}
+
+static void close_watched(struct watched *w)
+{
+    watch_check(w->hub, true);
+    watch_hub_free(w->hub);
+    kv_set_watch(w->bed.kv, NULL);
+    kv_fixture_close(&w->bed);
+}
+
+static void test_a_compaction_cancels_no_watcher_that_was_synced(void **state)
+{
+    (void)state;
+    static const size_t expected[WATCHERS] = {1, 0, 0, KEYS + 1, 100, 1};
+    struct watched w;
+    delete_put_and_compact(&w);
+    run_turns(&w, true);
+    for (size_t i = 0; i < WATCHERS; i++) {
+        assert_false(w.canceled[i]);
+        assert_int_equal(w.events[i], expected[i]);
+    }
+    assert_int_equal(kv_compact_state(w.bed.kv), KV_COMPACT_IDLE);
+    close_watched(&w);
+}
+
+static void test_a_stalled_stream_does_not_hold_up_the_compaction(void **state)
+{
+    (void)state;
+    struct watched w;
+    delete_put_and_compact(&w);
+    run_turns(&w, false);
+    assert_int_equal(kv_compact_state(w.bed.kv), KV_COMPACT_WAIT);
+    w.now_ms += 1000;
+    run_turns(&w, false);
+    assert_int_equal(kv_compact_state(w.bed.kv), KV_COMPACT_IDLE);
+    run_turns(&w, true);
+    assert_true(w.canceled[4] && w.events[4] == 0);
+    assert_false(w.canceled[0]);
+    close_watched(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_it_is_over_for_everybody_before_it_is_carried_out),
         cmocka_unit_test(test_the_store_is_the_same),
         cmocka_unit_test(test_a_crash_in_the_middle_is_made_good_by_the_log),
+        cmocka_unit_test(test_a_compaction_cancels_no_watcher_that_was_synced),
+        cmocka_unit_test(test_a_stalled_stream_does_not_hold_up_the_compaction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
