@@ -82,13 +82,18 @@ def test_spans_are_as_etcds():
 def test_opentelemetrys_own_variables():
     collector = Collector()
     member = Member("--enable-distributed-tracing", f"--distributed-tracing-address={collector.address}")
-    member.environment = {"OTEL_RESOURCE_ATTRIBUTES": "service.name=other,zone=a%20b,nonsense", "OTEL_EXPORTER_OTLP_HEADERS": "x-token=secret"}
+    member.environment = {"OTEL_RESOURCE_ATTRIBUTES": "service.name=other,zone=a%20b,nonsense, rack = top left ,row=1,row=2",
+                          "OTEL_EXPORTER_OTLP_HEADERS": "x-token=secret, Authorization = Bearer secret==,Bearer secret,bad name=secret,x-line=a%0Ab"}
     try:
         member.start()
         ask(member, context())
         member.stop()
-        check_equal("about", collector.spans[0].resource, {"service.name": "etcd", "zone": "a b"})
+        check_equal("about", collector.spans[0].resource, {"service.name": "etcd", "zone": "a b", "rack": "top left", "row": "2"})
         check_equal("header", collector.headers.get("x-token"), "secret")
+        check_equal("header with a space", collector.headers.get("authorization"), "Bearer secret==")
+        log = member.output(1000)
+        check('"environment-variable":"OTEL_EXPORTER_OTLP_HEADERS","entry":3' in log, "the invalid entry is reported")
+        check("secret" not in log, "a header reached the log")
     finally:
         member.close()
         collector.close()

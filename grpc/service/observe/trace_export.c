@@ -4,7 +4,7 @@
 #include "base/log.h"
 #include "base/version.h"
 #include "grpc/client/client.h"
-#include "grpc/text.h"
+#include "grpc/service/observe/trace_variables.h"
 #include <stdlib.h>
 
 /* As etcd's: a batch goes out when it is full, or has waited so long; so many spans wait at most. */
@@ -15,7 +15,6 @@
 #define SEND_MS 10000
 #define FINISH_MS 3000
 #define QUIET_MS 60000 /* between two lines about a collector that takes nothing */
-#define MAX_PAIRS 32   /* of each of OpenTelemetry's variables */
 
 struct batch {
     struct list node;
@@ -29,7 +28,7 @@ struct trace_export {
     struct client *client;
     const char *address;
     struct arena arena;
-    Otlp__Attribute *about[MAX_PAIRS + 2];
+    Otlp__Attribute *about[TRACE_PAIRS + 2];
     size_t about_count;
     struct batch *filling;
     struct list waiting; /* of batch.node */
@@ -195,34 +194,28 @@ static void time_over(struct loop_timer *timer)
     (void)timer; /* the turn that follows asks again */
 }
 
-/* KEY=VALUE,... with values percent-encoded; what is no pair is passed over. Gives their number. */
-static size_t read_pairs(struct arena *arena, const char *text, struct client_metadata *out)
+static void read_variable(struct trace_export *e, enum trace_variable variable, const char *text,
+                          struct trace_pairs *out)
 {
-    size_t count = 0;
-    char *rest = NULL, *copy = arena_printf(arena, "%s", text == NULL ? "" : text);
-    for (char *pair = strtok_r(copy, ", ", &rest); pair != NULL && count < MAX_PAIRS;
-         pair = strtok_r(NULL, ", ", &rest)) {
-        char *value = strchr(pair, '=');
-        if (value != NULL && value > pair) {
-            *value++ = '\0';
-            struct bytes decoded = text_percent_decode(bytes_str(value), arena);
-            out[count++] = (struct client_metadata){
-                .name = pair,
-                .value = bytes_str(arena_printf(arena, "%.*s", (int)decoded.len, (const char *)decoded.data))};
-        }
+    trace_variable_read(variable, text, &e->arena, out);
+    if (out->first_ignored != 0) {
+        log_warn("ignored an entry of an environment variable: expected KEY=VALUE pairs that commas separate",
+                 log_str("environment-variable",
+                         variable == TRACE_HEADERS ? "OTEL_EXPORTER_OTLP_HEADERS" : "OTEL_RESOURCE_ATTRIBUTES"),
+                 log_uint("entry", out->first_ignored), log_uint("max-entries", TRACE_PAIRS));
     }
-    return count;
 }
 
 static void tell_about(struct trace_export *e, const struct trace_export_options *options)
 {
-    struct client_metadata more[MAX_PAIRS];
-    size_t count = read_pairs(&e->arena, options->attributes, more);
+    struct trace_pairs attributes;
+    read_variable(e, TRACE_ATTRIBUTES, options->attributes, &attributes);
+    const struct client_metadata *more = attributes.items;
     e->about[e->about_count++] = text_attribute(&e->arena, "service.name", options->service);
     if (options->instance[0] != '\0') {
         e->about[e->about_count++] = text_attribute(&e->arena, "service.instance.id", options->instance);
     }
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < attributes.count; i++) {
         bool known = strcmp(more[i].name, "service.name") == 0 ||
                      (options->instance[0] != '\0' && strcmp(more[i].name, "service.instance.id") == 0);
         if (!known) {
@@ -235,10 +228,11 @@ struct trace_export *trace_export_new(struct loop *loop, const struct trace_expo
 {
     struct trace_export *e = mem_zalloc(sizeof *e);
     const char *endpoints[] = {options->address, NULL};
-    struct client_metadata headers[MAX_PAIRS];
+    struct trace_pairs headers;
+    read_variable(e, TRACE_HEADERS, options->headers, &headers);
     const struct client_options client = {.endpoints = endpoints,
-                                          .metadata = headers,
-                                          .metadata_count = read_pairs(&e->arena, options->headers, headers),
+                                          .metadata = headers.items,
+                                          .metadata_count = headers.count,
                                           .on_waiting = not_reached,
                                           .owner = e};
     e->loop = loop;
