@@ -5,6 +5,7 @@
 #include "base/failpoint.h"
 #include "base/os/atomic_file.h"
 #include "base/os/dir.h"
+#include "base/os/owner.h"
 #include "raft/wal/wal.h"
 #include <dirent.h>
 #include <errno.h>
@@ -313,9 +314,19 @@ static void clear_rest(const struct restore_place *p)
     }
 }
 
+/* A data directory that was there before the restore shows which user the member runs as. */
+static int keep_owner(struct restore_place *p)
+{
+    if (owner_copy(p->data_dir, p->member) != 0) {
+        return failed(p, p->member);
+    }
+    return p->wal_dir == NULL || owner_copy(p->data_dir, p->wal) == 0 ? 0 : failed(p, p->wal);
+}
+
 int restore_place_end(struct restore_place *p)
 {
-    int error = sync_dir(p, p->snap);
+    int error = keep_owner(p);
+    error = error != 0 ? error : sync_dir(p, p->snap);
     error = error != 0 ? error : sync_dir(p, p->member);
     error = error != 0 ? error : sync_dir(p, p->stage);
     FAILPOINT(restoreBeforePlace);

@@ -10,6 +10,7 @@
 #include "base/os/atomic_file.h"
 #include "base/os/deferred_unlink.h"
 #include "base/os/dir.h"
+#include "base/os/owner.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -298,7 +299,8 @@ int backend_open_lmdb(const struct backend_lmdb_config *config, struct backend *
 static int rename_durably(struct lmdb *l, const char *path)
 {
     char *lock_from = mem_printf("%s-lock", l->path), *lock_to = mem_printf("%s-lock", path);
-    int rc = rename(l->path, path) == 0 ? 0 : errno;
+    int rc =
+        owner_copy(path, l->path) == 0 && owner_copy(path, lock_from) == 0 && rename(l->path, path) == 0 ? 0 : errno;
     if (rc == 0 && rename(lock_from, lock_to) != 0 && errno != ENOENT) {
         rc = errno;
     }

@@ -2,6 +2,7 @@
 #include "kv/backend/lmdb/lmdb_lock_file.h"
 
 #include "base/arena.h"
+#include "base/os/owner.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdbool.h>
@@ -32,6 +33,7 @@ static bool reserve(const char *open_as, size_t bytes)
     int error = fd < 0 || fallocate(fd, 0, 0, (off_t)bytes) != 0 ? errno : 0;
     if (fd >= 0) {
         close(fd);
+        (void)owner_copy(open_as, path); /* if this fails, the member's start names the file and the remedy */
     }
     free(path);
     return error != ENOSPC && error != EDQUOT;
