@@ -159,12 +159,32 @@ static void role_get(void *service, struct call *call, const ProtobufCMessage *m
 
 /* --- changes ------------------------------------------------------------------------------------------------------ */
 
+static int propose_change(struct auth_call *auth, const struct auth_who *who, Etcdserverpb__ResponseHeader *header)
+{
+    (void)who, (void)header;
+    service_propose(auth->services, auth->call, (Etcdserverpb__InternalRaftRequest *)(uintptr_t)auth->request, NULL);
+    return 0;
+}
+
+/* Applying these entries checks only the user's name. So the token is checked after this member has caught up: a member
+ * that lags would otherwise accept a token of root's previous password. */
+static void propose_when_current(struct services *services, struct call *call,
+                                 Etcdserverpb__InternalRaftRequest *internal)
+{
+    if (kv_auth(core_kv(services->core))->enabled) {
+        ask(services, call, &internal->base, propose_change);
+    } else {
+        service_propose(services, call, internal, NULL);
+    }
+}
+
 #define CHANGE(function, field)                                                                                        \
     static void function(void *service, struct call *call, const ProtobufCMessage *message)                            \
     {                                                                                                                  \
-        Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;                        \
-        internal.field = (void *)(uintptr_t)message;                                                                   \
-        service_propose(service, call, &internal, NULL);                                                               \
+        Etcdserverpb__InternalRaftRequest *internal = arena_alloc(&call->arena, sizeof *internal);                     \
+        etcdserverpb__internal_raft_request__init(internal);                                                           \
+        internal->field = (void *)(uintptr_t)message;                                                                  \
+        propose_when_current(service, call, internal);                                                                 \
     }
 
 CHANGE(enable, auth_enable)

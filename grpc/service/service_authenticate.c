@@ -17,6 +17,7 @@ struct signing {
     size_t *work_count;
     const struct auth_signer *signer;
     struct auth_who who;
+    struct bytes password_hash;
     struct arena arena;
     char *token;
     int error;
@@ -29,7 +30,8 @@ struct authenticate_call {
     struct call *call;
     struct services *services;
     char *name, *password;
-    uint64_t revision; /* of auth, when the password was checked */
+    uint64_t revision;          /* of auth, when the password was checked */
+    struct bytes password_hash; /* the user's at that revision */
 };
 
 static struct auth *users(const struct authenticate_call *a)
@@ -72,7 +74,7 @@ static void check(struct authenticate_call *a);
 static void sign(struct loop_work *work)
 {
     struct signing *s = container_of(work, struct signing, work);
-    s->error = s->signer->sign(s->signer, &s->who, &s->arena, &s->token);
+    s->error = s->signer->sign(s->signer, &s->who, s->password_hash, &s->arena, &s->token);
 }
 
 static void is_signed(struct loop_work *work)
@@ -107,6 +109,7 @@ static void start_signing(struct authenticate_call *a)
     s->work_count = server_work_count(a->services->server);
     s->signer = users(a)->signer;
     s->who = (struct auth_who){.name = arena_printf(&s->arena, "%s", a->name), .revision = a->revision};
+    s->password_hash = arena_copy(&s->arena, a->password_hash);
     a->signing = s;
     ++*s->work_count;
     loop_work_start(a->services->loop, &s->work);
@@ -181,8 +184,9 @@ static void check(struct authenticate_call *a)
                                                                             : 0;
     a->revision = users(a)->revision;
     if (error == 0) {
-        error = password_check(a->services->passwords, a->name, bytes_of(user->password.data, user->password.len),
-                               a->call->peer, a->password, checked, a, &a->job);
+        a->password_hash = bytes_of(user->password.data, user->password.len);
+        error = password_check(a->services->passwords, a->name, a->password_hash, a->call->peer, a->password, checked,
+                               a, &a->job);
     }
     if (error != 0) {
         fail(a, error);

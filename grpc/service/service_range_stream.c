@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "grpc/service/range_fetch.h"
+#include "grpc/service/revocation.h"
 
 #define FIRST_CHUNK_ROWS 10
 #define STALL_MS 30000 /* a client that takes nothing for so long loses its pin (architecture.md "pin") */
@@ -17,6 +18,7 @@ struct stream_call {
     size_t stalled_bytes;    /* what was queued then */
     struct call *call;
     struct services *services;
+    uint64_t checked; /* for revocation_end_call */
     Etcdserverpb__RangeRequest request;
     uint64_t rows; /* of the next chunk */
     /* the chunk under way */
@@ -155,6 +157,9 @@ static void stalled(struct loop_timer *timer)
 static void run(struct service_task *task)
 {
     struct stream_call *stream = container_of(task, struct stream_call, task);
+    if (revocation_end_call(stream->services, stream->call, &stream->checked)) {
+        return;
+    }
     if (!stream->building && !call_writable(stream->call)) {
         service_task_remove(task); /* on_writable adds it again */
         wait_for_client(stream);
@@ -204,6 +209,7 @@ void service_range_stream(void *service, struct call *call, const ProtobufCMessa
     struct stream_call *stream = arena_zalloc(&call->arena, sizeof *stream);
     stream->call = call;
     stream->services = service;
+    stream->checked = revocation_revision(service);
     stream->rows = FIRST_CHUNK_ROWS;
     stream->request = *request;
     stream->request.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY; /* without an order it means nothing */

@@ -6,12 +6,15 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "core/member/snapshot_stream.h"
+#include "grpc/service/revocation.h"
 #include <stdlib.h>
 
 /* Not in the call's arena: the feed may outlive the call. */
 struct snapshot_call {
     struct snapshot_stream feed;
     struct call *call; /* NULL: it is over */
+    struct services *services;
+    uint64_t checked; /* for revocation_end_call */
     bool begun;
     uint64_t remaining, begun_ns;
     struct snapshot_chunk piece;
@@ -68,6 +71,9 @@ static bool next_piece(struct snapshot_call *s)
 /* As much as the stream has room for. */
 static void send_blobs(struct snapshot_call *s)
 {
+    if (revocation_end_call(s->services, s->call, &s->checked)) {
+        return;
+    }
     while (call_writable(s->call)) {
         if (s->sent == s->piece.count && !next_piece(s)) {
             return;
@@ -161,6 +167,8 @@ void service_snapshot(void *service, struct call *call, const ProtobufCMessage *
     }
     struct snapshot_call *s = mem_zalloc(sizeof *s);
     s->call = call;
+    s->services = services;
+    s->checked = revocation_revision(services);
     s->begun_ns = clock_monotonic_ns();
     s->feed = (struct snapshot_stream){.target = &target, .piece_blobs = SNAPSHOT_CHUNK_BLOBS, .checksum = true};
     call->state = s;

@@ -4,6 +4,7 @@
 
 #include "grpc/call_counts.h"
 #include "grpc/frame.h"
+#include "grpc/service/revocation.h"
 #include "kv/watch/watch.h"
 
 #define PULL_BYTES ((size_t)64 * 1024)
@@ -21,6 +22,7 @@ struct watch_call {
     struct list open;  /* in services->watches, or in services->to_reauthorize since users have changed */
     size_t judge_left; /* of its watchers */
     bool judged;       /* false: nothing is pulled */
+    uint64_t checked;  /* for revocation_end_call */
 };
 
 static void enlist(struct watch_call *watch)
@@ -121,6 +123,7 @@ static void users_changed(struct services *services)
     if (now == services->watches_as_of) {
         return;
     }
+    revocation_end_waiters(services, services->watches_as_of);
     services->watches_as_of = now;
     list_splice(&services->to_reauthorize, &services->watches);
     list_each(node, &services->to_reauthorize)
@@ -138,6 +141,9 @@ static void judge_some(struct services *services)
     while (!list_empty(&services->to_reauthorize) && !loop_late(services->loop, LOOP_WORK_NS)) {
         struct watch_call *watch = list_first(&services->to_reauthorize, struct watch_call, open);
         const char *reason = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
+        if (revocation_end_call(services, watch->call, &watch->checked)) {
+            continue;
+        }
         if (!watch->judged &&
             !watch_authorize(watch->stream, &watch->judge_left, may_go_on, watch, reason, JUDGE_AT_ONCE)) {
             continue;
@@ -268,6 +274,10 @@ static void open_watch(void *service, struct call *call)
     watch->services = services;
     list_init(&watch->node);
     watch->judged = true;
+    watch->checked = revocation_revision(services);
+    /* A stream without watchers ends with its user too. A bad token is reported when a watcher is created, as in etcd. */
+    struct auth_who who;
+    (void)access_who(services, call, &who);
     list_push_back(&services->watches, &watch->open);
     watch->watcher.ready = become_ready;
     watch->stream = watch_stream_open(core_watch(services->core), &watch->watcher, core_now_ms(services->core));

@@ -1,6 +1,7 @@
 /* Loads and frees the auth store, and gives access to its tokens. */
 #include "kv/auth/auth_impl.h"
 
+#include "base/check.h"
 #include "base/pb/pb.h"
 
 /* --- begin and end ------------------------------------------------------------------------------------------------ */
@@ -45,7 +46,9 @@ int auth_load(struct auth *auth, enum backend_table table, struct bytes key, str
     if (!readable) {
         return ERR_CORRUPT_DATA;
     }
-    auth_set(auth, table, key, value);
+    struct auth_row *row = auth_set(auth, table, key, value);
+    row->created_revision = row->password_revision = auth->revision;
+    row->estimated = true;
     return 0;
 }
 
@@ -62,11 +65,36 @@ bool auth_has_token(const struct auth *auth, struct bytes token)
     return auth->tokens != NULL && tokens_have(auth->tokens, without_bearer(token));
 }
 
+static struct bytes password_hash(const struct auth_row *row, struct arena *arena)
+{
+    const Authpb__User *user =
+        (const Authpb__User *)pb_unpack(&authpb__user__descriptor, shared_bytes(row->value), arena, NULL);
+    CHECK(user != NULL);
+    return auth_bytes(user->password);
+}
+
+/* A token from a revision that this member has not reached may belong to a user or password that it does not know yet. */
+static bool jwt_is_revoked(struct auth *auth, struct bytes token, const struct auth_who *who)
+{
+    if (who->revision >= auth->revision) {
+        return false;
+    }
+    const struct auth_row *user = auth_find_asker(auth, bytes_str(who->name));
+    if (user == NULL || who->revision >= user->password_revision) {
+        return user == NULL;
+    }
+    struct arena arena = {0};
+    bool current = user->estimated && auth->signer->issued_for(auth->signer, token, password_hash(user, &arena));
+    arena_free(&arena);
+    return !current;
+}
+
 int auth_token(struct auth *auth, struct bytes token, uint64_t now_ms, struct auth_who *who)
 {
     token = without_bearer(token);
     if (auth->signer != NULL) {
-        return auth->signer->read(auth->signer, token, who);
+        int error = auth->signer->read(auth->signer, token, who);
+        return error == 0 && jwt_is_revoked(auth, token, who) ? ERR_AUTH_OLD_REVISION : error;
     }
     uint64_t serial = 0;
     const char *name = auth->tokens == NULL ? NULL : tokens_use(auth->tokens, token, now_ms, &serial);
@@ -78,31 +106,43 @@ int auth_token(struct auth *auth, struct bytes token, uint64_t now_ms, struct au
     return 0;
 }
 
+enum auth_user_change auth_user_change_since(const struct auth *auth, const char *name, uint64_t revision)
+{
+    const struct auth_row *user = auth_find(auth, BACKEND_AUTH_USERS, bytes_str(name));
+    if (user == NULL || user->created_revision > revision) {
+        return AUTH_USER_DELETED;
+    }
+    return user->password_revision > revision ? AUTH_USER_NEW_PASSWORD : AUTH_USER_SAME;
+}
+
 static bool same_password(const struct auth_row *a, const struct auth_row *b)
 {
     struct arena arena = {0};
-    const Authpb__User *x =
-        (const Authpb__User *)pb_unpack(&authpb__user__descriptor, shared_bytes(a->value), &arena, NULL);
-    const Authpb__User *y =
-        (const Authpb__User *)pb_unpack(&authpb__user__descriptor, shared_bytes(b->value), &arena, NULL);
-    bool same = x != NULL && y != NULL && bytes_equal(auth_bytes(x->password), auth_bytes(y->password));
+    bool same = bytes_equal(password_hash(a, &arena), password_hash(b, &arena));
     arena_free(&arena);
     return same;
 }
 
 void auth_take_tokens(struct auth *auth, struct auth *before)
 {
-    if (before->tokens == NULL) {
-        return;
+    if (before->tokens != NULL) {
+        tokens_free(auth->tokens);
+        auth->tokens = before->tokens;
+        before->tokens = NULL;
     }
-    tokens_free(auth->tokens);
-    auth->tokens = before->tokens;
-    before->tokens = NULL;
-    uint64_t all = tokens_serial(auth->tokens);
+    uint64_t all = auth->tokens == NULL ? 0 : tokens_serial(auth->tokens);
     auth->tokens_after = auth->enabled ? before->tokens_after : all;
     for (size_t i = 0; i < auth->users.count; i++) {
         struct auth_row *now = &auth->users.items[i];
         const struct auth_row *then = auth_find(before, BACKEND_AUTH_USERS, shared_bytes(now->name));
-        now->tokens_after = then != NULL && same_password(now, then) ? then->tokens_after : all;
+        now->tokens_after = all;
+        if (then != NULL) {
+            now->created_revision = then->created_revision;
+        }
+        if (then != NULL && same_password(now, then)) {
+            now->tokens_after = then->tokens_after;
+            now->password_revision = then->password_revision;
+            now->estimated = then->estimated;
+        }
     }
 }

@@ -38,6 +38,10 @@ struct auth_row {
     struct auth_rights *rights; /* of rights_revision; NULL = nobody has asked yet */
     uint64_t rights_revision;
     uint64_t tokens_after; /* tokens up to this serial number are of the time before its password */
+    /* The auth revisions that created it and set its password. The tables do not store them. So after a start or a
+     * snapshot they are upper bounds (`estimated`): the revision at which the row was loaded. */
+    uint64_t created_revision, password_revision;
+    bool estimated;
 };
 
 /* By name. */
@@ -52,7 +56,10 @@ struct auth_signer {
     /* As auth_token; the name lives until the next call. On the core's thread. */
     int (*read)(struct auth_signer *signer, struct bytes token, struct auth_who *who);
     /* A new token, in the arena. 0, ERR_VERIFY_ONLY, ERR_AUTH_FAILED. On any thread. */
-    int (*sign)(const struct auth_signer *signer, const struct auth_who *who, struct arena *arena, char **token);
+    int (*sign)(const struct auth_signer *signer, const struct auth_who *who, struct bytes password_hash,
+                struct arena *arena, char **token);
+    /* Was this token, which `read` accepts, signed with this password hash? False for etcd's tokens, which do not say. */
+    bool (*issued_for)(struct auth_signer *signer, struct bytes token, struct bytes password_hash);
 };
 
 struct auth {
@@ -72,7 +79,7 @@ struct auth {
 
 void auth_free(struct auth *auth);
 
-/* Rows of the three tables at start: 0 or ERR_CORRUPT_DATA. */
+/* Rows of the three tables at start, BACKEND_AUTH first: 0 or ERR_CORRUPT_DATA. */
 int auth_load(struct auth *auth, enum backend_table table, struct bytes key, struct bytes value);
 
 /* Applies one of the entries 1000 to 1204 as etcd does, and judges first who proposed it. 0, or the error for the
@@ -122,10 +129,14 @@ int auth_role(const struct auth *auth, const char *name, struct arena *arena, Au
 /* --- tokens ------------------------------------------------------------------------------------------------------- */
 
 /* Whose token this is, as clients send it, with or without "Bearer ". The name is a view that lives until the next entry
- * is applied. 0 or ERR_INVALID_AUTH_TOKEN. */
+ * is applied. 0 or ERR_INVALID_AUTH_TOKEN. A JWT from before its user's deletion or current password gets
+ * ERR_AUTH_OLD_REVISION, which is what etcd answers when such a token is used for keys. */
 int auth_token(struct auth *auth, struct bytes token, uint64_t now_ms, struct auth_who *who);
 /* Has this member assigned this simple token, and not forgotten it? It may be over all the same. */
 bool auth_has_token(const struct auth *auth, struct bytes token);
+/* What has happened to a user after an auth revision. AUTH_USER_DELETED includes a name that was created again. */
+enum auth_user_change { AUTH_USER_SAME, AUTH_USER_NEW_PASSWORD, AUTH_USER_DELETED };
+enum auth_user_change auth_user_change_since(const struct auth *auth, const char *name, uint64_t revision);
 /* This generation follows that one: its tokens go on, but for those of users who are others now. */
 void auth_take_tokens(struct auth *auth, struct auth *before);
 

@@ -63,9 +63,10 @@ static bool remove_role(Authpb__User *user, const char *role)
 /* Whoever has a token of that user's has to authenticate again. */
 static void end_tokens(struct auth *auth, const char *name)
 {
-    if (auth->tokens != NULL) {
-        auth_find(auth, BACKEND_AUTH_USERS, bytes_str(name))->tokens_after = tokens_serial(auth->tokens);
-    }
+    struct auth_row *user = auth_find(auth, BACKEND_AUTH_USERS, bytes_str(name));
+    user->tokens_after = auth->tokens == NULL ? 0 : tokens_serial(auth->tokens);
+    user->password_revision = auth->revision + 1; /* the revision that this entry makes */
+    user->estimated = false;
 }
 
 /* --- users -------------------------------------------------------------------------------------------------------- */
@@ -97,6 +98,7 @@ static int user_add(struct auth *auth, const Etcdserverpb__AuthUserAddRequest *r
     int error = user.options->no_password ? 0 : password_of(r->password, r->hashedpassword, arena, &user.password);
     if (error == 0) {
         put_user(auth, &user);
+        auth_find(auth, BACKEND_AUTH_USERS, bytes_str(r->name))->created_revision = auth->revision + 1;
         end_tokens(auth, r->name);
     }
     return error;

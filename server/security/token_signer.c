@@ -1,6 +1,7 @@
 /* Parses --auth-token, and issues and verifies JWTs. */
 #include "server/security/token_signer.h"
 
+#include "base/check.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "base/os/clock.h"
@@ -11,16 +12,19 @@
 #include "server/security/token_key.h"
 #include <inttypes.h>
 #include <openssl/evp.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
 #define TTL_NS (INT64_C(300) * 1000000000)
 #define REMEMBERED 1024 /* tokens whose signature was right */
 #define TOKEN_BYTES_MAX ((size_t)16 * 1024)
+#define PASSWORD_ID_BYTES 23 /* 128 bits in base64, and a NUL */
 
 struct remembered {
     struct buffer token;
     char *user;
+    char password_id[PASSWORD_ID_BYTES]; /* "" = the token has none */
     uint64_t revision;
     double from_s, until_s; /* until 0 = for ever */
 };
@@ -64,6 +68,18 @@ static bool from_base64(struct bytes text, struct arena *arena, struct bytes *ou
 
 /* --- what a token says -------------------------------------------------------------------------------------------- */
 
+/* The claim "password_id" lets a member that has restarted tell whether a token's password is still the user's. etcd
+ * ignores it. It does not help to guess the password, because it hides the 128-bit salt of the bcrypt hash. */
+static void password_id(struct bytes password_hash, char out[PASSWORD_ID_BYTES])
+{
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    struct buffer text = {0};
+    CHECK(EVP_Digest(password_hash.data, password_hash.len, digest, NULL, EVP_sha256(), NULL) == 1);
+    put_base64(&text, bytes_of(digest, 16));
+    snprintf(out, PASSWORD_ID_BYTES, "%.*s", (int)text.len, (const char *)text.data);
+    buffer_free(&text);
+}
+
 /* False: it is there, and no number. */
 static bool number_of(struct bytes value, struct arena *arena, double *out)
 {
@@ -88,6 +104,8 @@ static bool read_claims(struct bytes claims, struct arena *arena, struct remembe
         return false;
     }
     out->revision = (uint64_t)revision;
+    const char *id = json_field_string(claims, "password_id", arena);
+    snprintf(out->password_id, sizeof out->password_id, "%s", id == NULL ? "" : id);
     return true;
 }
 
@@ -163,9 +181,18 @@ static int read_face(struct auth_signer *face, struct bytes token, struct auth_w
     return 0;
 }
 
+static bool issued_for(struct auth_signer *face, struct bytes token, struct bytes password_hash)
+{
+    const struct remembered *found = look_up(of(face), token);
+    char id[PASSWORD_ID_BYTES];
+    password_id(password_hash, id);
+    return found != NULL && strcmp(found->password_id, id) == 0;
+}
+
 /* --- signing ------------------------------------------------------------------------------------------------------ */
 
-static int sign_face(const struct auth_signer *face, const struct auth_who *who, struct arena *arena, char **token)
+static int sign_face(const struct auth_signer *face, const struct auth_who *who, struct bytes password_hash,
+                     struct arena *arena, char **token)
 {
     const struct token_signer *signer = of(face);
     if (signer->key == NULL || !token_key_can_sign(signer->key)) {
@@ -175,8 +202,10 @@ static int sign_face(const struct auth_signer *face, const struct auth_who *who,
     buffer_printf(&part, "{\"alg\":\"%s\",\"typ\":\"JWT\"}", token_key_method(signer->key));
     put_base64(&text, buffer_bytes(&part));
     part.len = 0;
-    buffer_printf(&part, "{\"exp\":%" PRId64 ",\"revision\":%" PRIu64 ",\"username\":",
-                  (clock_wall_ns() + signer->ttl_ns) / 1000000000, who->revision);
+    char id[PASSWORD_ID_BYTES];
+    password_id(password_hash, id);
+    buffer_printf(&part, "{\"exp\":%" PRId64 ",\"password_id\":\"%s\",\"revision\":%" PRIu64 ",\"username\":",
+                  (clock_wall_ns() + signer->ttl_ns) / 1000000000, id, who->revision);
     gojson_string(&part, bytes_str(who->name));
     buffer_append(&part, "}", 1);
     buffer_append(&text, ".", 1);
@@ -250,7 +279,7 @@ const char *token_signer_open(const char *option, struct arena *arena, struct au
         return arena_printf(arena, "unknown token type \"%s\": use simple or jwt", kind);
     }
     struct token_signer *signer = mem_zalloc(sizeof *signer);
-    signer->face = (struct auth_signer){.read = read_face, .sign = sign_face};
+    signer->face = (struct auth_signer){.read = read_face, .sign = sign_face, .issued_for = issued_for};
     const char *reason = *kind == '\0' ? NULL : read_jwt(signer, options, arena);
     if (reason != NULL) {
         free(signer);

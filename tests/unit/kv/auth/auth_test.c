@@ -180,9 +180,49 @@ static void test_a_member_finds_out_that_authentication_was_enabled(void **state
     kv_fixture_close(&bed);
 }
 
+static void add_three_users(struct kv_fixture *bed)
+{
+    kv_fixture_open(bed, NULL);
+    assert_int_equal(user_add(bed, "same") + user_add(bed, "changed") + user_add(bed, "deleted"), 0);
+}
+
+static void expect_changes_since(struct kv_fixture *bed, uint64_t revision)
+{
+    const struct auth *auth = kv_auth(bed->kv);
+    assert_int_equal(auth_user_change_since(auth, "same", revision), AUTH_USER_SAME);
+    assert_int_equal(auth_user_change_since(auth, "changed", revision), AUTH_USER_NEW_PASSWORD);
+    assert_int_equal(auth_user_change_since(auth, "changed", auth->revision), AUTH_USER_SAME);
+    assert_int_equal(auth_user_change_since(auth, "deleted", revision), AUTH_USER_DELETED);
+}
+
+static void test_changes_to_users_are_found_in_entries_and_in_a_snapshot(void **state)
+{
+    (void)state;
+    struct kv_fixture behind, ahead;
+    add_three_users(&behind);
+    add_three_users(&ahead);
+    uint64_t revision = kv_auth(behind.kv)->revision;
+    assert_int_equal(apply(&ahead, AuthUserChangePassword, auth_user_change_password, AUTH_USER_CHANGE_PASSWORD,
+                           r_.name = "changed", r_.hashedpassword = "bmV3"),
+                     0);
+    assert_int_equal(apply(&ahead, AuthUserDelete, auth_user_delete, AUTH_USER_DELETE, r_.name = "deleted"), 0);
+    expect_changes_since(&ahead, revision);
+
+    kv_fixture_commit(&ahead);
+    kv_fixture_crash(&ahead, 0); /* loads the tables, as the installation of a snapshot does */
+    auth_take_tokens(kv_auth(ahead.kv), kv_auth(behind.kv));
+    expect_changes_since(&ahead, revision);
+
+    assert_int_equal(user_add(&ahead, "deleted"), 0);
+    expect_changes_since(&ahead, revision);
+    kv_fixture_close(&behind);
+    kv_fixture_close(&ahead);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_changes_to_users_are_found_in_entries_and_in_a_snapshot),
         cmocka_unit_test(test_users_and_roles_come_and_go_as_the_log_says_and_survive_a_crash),
         cmocka_unit_test(test_permissions_stand_in_the_order_of_their_keys),
         cmocka_unit_test(test_a_member_finds_out_that_authentication_was_enabled),

@@ -68,7 +68,7 @@ static char *sign(struct bed *bed, const struct auth_signer *signer)
 {
     char *token = NULL;
     const struct auth_who who = {.name = "al\"ice<", .revision = 7};
-    assert_int_equal(signer->sign(signer, &who, &bed->arena, &token), 0);
+    assert_int_equal(signer->sign(signer, &who, bytes_str("hash"), &bed->arena, &token), 0);
     return token;
 }
 
@@ -79,6 +79,7 @@ static int read_token(struct auth_signer *signer, const char *token)
     if (error == 0) {
         assert_string_equal(who.name, "al\"ice<");
         assert_int_equal(who.revision, 7);
+        assert_false(signer->issued_for(signer, bytes_str(token), bytes_str("another hash")));
     }
     return error;
 }
@@ -108,6 +109,7 @@ static void test_each_method_reads_what_it_signs_and_nothing_else(void **state)
             assert_int_equal(read_token(signers[j], token), i == j ? 0 : ERR_INVALID_AUTH_TOKEN);
             assert_int_equal(read_token(signers[j], token), i == j ? 0 : ERR_INVALID_AUTH_TOKEN);
         }
+        assert_true(signers[i]->issued_for(signers[i], bytes_str(token), bytes_str("hash")));
         size_t middle = strlen(token) / 2;
         token[middle] = token[middle] == 'a' ? 'b' : 'a';
         assert_int_equal(read_token(signers[i], token), ERR_INVALID_AUTH_TOKEN);
@@ -131,7 +133,7 @@ static void test_a_public_key_alone_only_reads_and_a_token_ends(void **state)
     const struct auth_who who = {.name = "a", .revision = 1};
     assert_int_equal(read_token(reader, sign(&bed, writer)), 0);
     assert_int_equal(read_token(reader, sign(&bed, late)), ERR_INVALID_AUTH_TOKEN);
-    assert_int_equal(reader->sign(reader, &who, &bed.arena, &none), ERR_VERIFY_ONLY);
+    assert_int_equal(reader->sign(reader, &who, bytes_str("hash"), &bed.arena, &none), ERR_VERIFY_ONLY);
     static const char *const bad[] = {"", ".", "..", "a.b", "........", "aaaaaaaa.bbbbbbbb.cccccccc.d", "e30.e30.e30"};
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         assert_int_equal(read_token(reader, bad[i]), ERR_INVALID_AUTH_TOKEN);
