@@ -66,7 +66,9 @@ void cli_take_variables(struct cli_call *call, const char *const *known)
         if (value != NULL && !value->given && *text != '\0') {
             take_variable(call, value, name, text);
         } else if (value == NULL && !is_known(known, name) && !is_version(*entry)) {
-            log_warn("unrecognized environment variable", log_str("environment-variable", *entry));
+            /* A misspelled variable may hold a password. Only the obsolete ETCDCTL_API is shown as etcdctl shows it. */
+            const char *shown = strcmp(name, "ETCDCTL_API") == 0 ? *entry : name;
+            log_warn("unrecognized environment variable", log_str("environment-variable", shown));
         }
     }
 }

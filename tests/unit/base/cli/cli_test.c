@@ -217,7 +217,7 @@ static void test_variables_stand_in_for_inherited_flags_only(void **state)
     assert_int_equal(run_env(argv, (char *[]){"PROG_TEXT=b", "PROG_NUMBER=1", "OTHER_TEXT=c", NULL}), 0);
     assert_string_equal(seen.text, "b");
     assert_int_equal(seen.number, 7);
-    expect_output("\"environment-variable\":\"PROG_NUMBER=1\"");
+    expect_output("\"environment-variable\":\"PROG_NUMBER\"");
     assert_int_equal(run_env(given, (char *[]){"PROG_TEXT=b", NULL}), 0); /* the flag goes before */
     assert_string_equal(seen.text, "a");
     assert_int_equal(run_env(argv, (char *[]){"PROG_FUTURE=b", NULL}), CLI_ERROR);
