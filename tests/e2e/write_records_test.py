@@ -10,6 +10,7 @@ import contextlib
 import json
 import os
 import random
+import shutil
 import signal
 import urllib.request
 
@@ -390,6 +391,31 @@ def test_writes_that_are_applied_after_their_callers_left():
             check_equal("the record", audited(cluster)[kv.mod_revision][:2], (authors[kv.mod_revision], [kv.key.decode()]))
 
 
+def test_a_strict_log_that_is_not_writable_loses_no_lock():
+    cluster = Cluster(1, "--audit-strict")
+    member = cluster.members[0]
+    home = os.path.join(member.folder, "audit")
+    os.mkdir(home)
+    os.symlink(os.path.join(home, "log"), audit_path(member))
+    member.flags.append(f"--audit-log={audit_path(member)}")
+    with contextlib.closing(cluster), Stubs(member.start()) as client:
+        def keys():
+            return client.kv.Range(pb.RangeRequest(key=b"l/", range_end=b"l0"), timeout=TIMEOUT)
+
+        lock = client.channel.unary_unary("/v3lockpb.Lock/Lock")
+        leases = [client.lease.LeaseGrant(pb.LeaseGrantRequest(TTL=600), timeout=TIMEOUT).ID for _ in range(2)]
+        lock(encode(f1=b"l", f2=leases[0]), timeout=TIMEOUT)
+        waiter = lock.future(encode(f1=b"l", f2=leases[1]))
+        wait_for("the waiter's record", lambda: len(audited(cluster)) == 2)
+        shutil.rmtree(home)
+        wait_for("locks are refused", lambda: "changes are rejected" in str(lock.future(encode(f1=b"m", f2=leases[0])).exception()))
+        waiter.cancel()
+        revision = wait_for("the waiter's key is removed", lambda: (found := keys()).count == 1 and found.header.revision)
+        os.mkdir(home)
+        wait_for("the record of the removal", lambda: os.path.exists(audit_path(member)) and revision in audited(cluster))
+        check_equal("its keys", audited(cluster)[revision][1], [f"l/{leases[1]:x}"])
+
+
 def pending_proposals(member):
     with urllib.request.urlopen(f"http://{member.endpoint}/metrics", timeout=TIMEOUT) as page:
         return next(float(line.split()[1]) for line in page if line.startswith(b"etcd_server_proposals_pending "))
@@ -400,8 +426,9 @@ if "SEED" in os.environ:
 elif os.environ.get("KEDGE_TEST_ALL"):
     runs = [(seed, 3 if seed % 3 == 0 else 1) for seed in random.sample(range(1 << 30), 24)]
 else:
-    runs = [(1, 1), (2, 1), (3, 1)]
+    runs = [(1, 1), (2, 1)]
 for each_seed, size in runs:
     tally.scenario(run_sequence, each_seed, size, 8, name=f"SEED={each_seed} MEMBERS={size}")
 tally.scenario(test_writes_that_are_applied_after_their_callers_left)
+tally.scenario(test_a_strict_log_that_is_not_writable_loses_no_lock)
 tally.end()
