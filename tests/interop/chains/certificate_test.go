@@ -10,6 +10,8 @@ import (
 	"crypto/x509"
 	"encoding/asn1"
 	"slices"
+	"testing"
+	"testing/cryptotest"
 	"time"
 )
 
@@ -73,7 +75,7 @@ type certificate struct {
 	version, serial     int
 	subject, issuer     []byte
 	key, signer         crypto.Signer
-	notBefore, notAfter time.Duration // from now
+	notBefore, notAfter int // years
 	extensions          []extension
 	scheme              scheme
 	corrupt             bool
@@ -133,7 +135,7 @@ func (c *certificate) encode() []byte {
 	if extensions != nil {
 		extensions = tagged(0xa3, sequence(extensions))
 	}
-	date := func(offset time.Duration) []byte { return must(asn1.Marshal(time.Now().UTC().Add(offset))) }
+	date := func(year int) []byte { return must(asn1.Marshal(time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC))) }
 	algorithm, options := c.algorithm()
 	body := sequence(version, integer(c.serial), algorithm, c.issuer, sequence(date(c.notBefore), date(c.notAfter)),
 		c.subject, must(x509.MarshalPKIXPublicKey(c.key.Public())), extensions)
@@ -144,12 +146,14 @@ func (c *certificate) encode() []byte {
 	return sequence(body, algorithm, tagged(3, []byte{0}, signature))
 }
 
-// keys are shared by all chains. No verdict depends on their values, so they do not come from the seed.
+// keys are shared by all chains.
 type keys struct {
 	common, rare []crypto.Signer
 }
 
-func newKeys() *keys {
+// newKeys also seeds all later signatures, because their lengths decide what a damaged PEM file loses.
+func newKeys(t *testing.T) *keys {
+	cryptotest.SetGlobalRandom(t, *seed)
 	k := &keys{}
 	for range 8 {
 		k.common = append(k.common, must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)))

@@ -98,7 +98,7 @@ func goVerdict(s *sample, role string) error {
 }
 
 func TestKedgeAgreesWithGo(t *testing.T) {
-	keys := newKeys()
+	keys := newKeys(t)
 	var samples []*sample
 	for i := range *count {
 		samples = append(samples, newSample(keys, *seed, i))
@@ -135,7 +135,7 @@ func TestKedgeAgreesWithGo(t *testing.T) {
 
 // crypto/tls has this limit, because checking a signature with a huge key is slow.
 func TestHugeRSAKeysAreRejected(t *testing.T) {
-	keys := newKeys()
+	keys := newKeys(t)
 	verdicts := kedgeVerdicts(t, []*sample{withRSAKey(keys, 8192), withRSAKey(keys, 8193)})
 	for i, got := range verdicts {
 		if want := []string{"ok", "RSA key larger than 8192 bits"}[i/len(roles)]; !strings.HasSuffix(got, want) {
@@ -145,7 +145,7 @@ func TestHugeRSAKeysAreRejected(t *testing.T) {
 }
 
 func TestTheSearchStopsWhereGoStops(t *testing.T) {
-	keys := newKeys()
+	keys := newKeys(t)
 	// The intermediate and the root take two of the 100 signature checks.
 	samples := []*sample{withDecoys(keys, 98), withDecoys(keys, 99), withMesh(keys)}
 	for i, got := range kedgeVerdicts(t, samples) {

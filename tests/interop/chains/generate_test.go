@@ -12,11 +12,11 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 )
 
 const (
-	day       = 24 * time.Hour
+	past      = 2010
+	future    = 2200
 	utf8Tag   = 0x0c
 	printable = 0x13
 )
@@ -73,7 +73,7 @@ func ip(addresses ...string) []byte {
 
 // issue makes a CA certificate. Without a parent it is self-signed.
 func (s *sample) issue(commonName string, parent *certificate) *certificate {
-	c := &certificate{version: 3, serial: 1 + s.IntN(1<<20), subject: name(utf8Tag, commonName), key: s.anyKey(), notBefore: -2 * day, notAfter: 2 * day}
+	c := &certificate{version: 3, serial: 1 + s.IntN(1<<20), subject: name(utf8Tag, commonName), key: s.anyKey(), notBefore: past - 1, notAfter: future + 1}
 	if parent == nil {
 		parent = c
 	}
@@ -228,9 +228,9 @@ var mutations = []mutation{
 
 func (s *sample) invalidateDates(c *certificate) {
 	if s.chance(50) {
-		c.notAfter = -day
+		c.notAfter = past
 	} else {
-		c.notBefore = day
+		c.notBefore = future
 	}
 }
 
@@ -383,7 +383,7 @@ func withDecoys(keys *keys, count int) *sample {
 	for i := range count {
 		decoy := intermediate.clone()
 		decoy.serial += i
-		decoy.notAfter = -day
+		decoy.notAfter = past
 		s.sent = append(s.sent, decoy)
 	}
 	s.sent = append(s.sent, intermediate)
