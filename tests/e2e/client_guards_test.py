@@ -9,8 +9,6 @@ import socket
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
-import grpc
-
 import tally
 from certificates import Authority
 from cluster import Cluster, Stubs, pb
@@ -19,6 +17,8 @@ from member import Member
 from ports import free_port
 from programs import KEDGE, kedgectl, kedgeutl, said
 from tally import check, check_equal, wait_for
+
+import grpc
 
 
 class Refusing(grpc.GenericRpcHandler):

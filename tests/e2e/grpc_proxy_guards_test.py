@@ -7,8 +7,6 @@ import signal
 import tempfile
 import urllib.request
 
-import grpc
-
 import programs
 import tally
 from certificates import Authority, client_flags, server_flags
@@ -18,6 +16,8 @@ from member import Member
 from ports import free_port
 from programs import KEDGE, kedgectl, said
 from tally import check, check_equal, wait_for
+
+import grpc
 
 
 def fields(first=b"", second=b""):

@@ -286,7 +286,8 @@ def test_every_flag_of_all_commands_has_its_variable(member):
             if program == ETCDCTL and name == "ETCDCTL_USER":  # would ask for a password
                 continue
             said = run(program, *flags, "endpoint", "health", env={name: value}).errors.decode()
-            check(f"{name}={shown}\n" in said, f"{program}: {name}={value} was not taken:\n{said}")
+            hidden = program == KEDGECTL and name in ("ETCDCTL_PASSWORD", "ETCDCTL_AUTH_JWT_TOKEN")
+            check(f"{name}={'xxxxx' if hidden else shown}\n" in said, f"{program}: {name}={value} was not taken:\n{said}")
     check(count >= 20, f"only {count} variables")
 
 
