@@ -10,16 +10,16 @@ import os
 import signal
 import tempfile
 
-import grpc
-from etcd3.etcdrpc import rpc_pb2 as pb
-
 import programs
 import tally
 from cluster import Cluster, Stubs
+from etcd3.etcdrpc import rpc_pb2 as pb
 from gateway import b64
 from member import Member
 from tally import check, check_equal, wait_for
 from websocket import Websocket
+
+import grpc
 
 SECRET = b"a secret of the members"
 OLD_JWT = (400, "etcdserver: revision of auth store is old")
