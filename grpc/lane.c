@@ -15,14 +15,14 @@ static bool fits(const struct lane *lane, size_t bytes)
 static void take(struct lane *lane, struct stream *s)
 {
     lane->operations++;
-    lane->bytes += s->call.request_bytes;
+    lane->bytes += s->lane_bytes;
     s->lane_taken = true;
 }
 
 bool lane_take(struct stream *s)
 {
     struct lane *lane = &s->http2->server->lanes[s->call.lane];
-    if (list_empty(&lane->waiting) && fits(lane, s->call.request_bytes)) {
+    if (list_empty(&lane->waiting) && fits(lane, s->lane_bytes)) {
         take(lane, s);
         return true;
     }
@@ -42,27 +42,26 @@ void lane_give(struct stream *s)
     if (s->lane_taken) {
         s->lane_taken = false;
         lane->operations--;
-        lane->bytes -= s->call.request_bytes;
+        lane->bytes -= s->lane_bytes;
         if (!list_empty(&lane->waiting)) {
             loop_again(server->loop);
         }
     }
 }
 
-bool lane_run(struct server *server)
+void lane_run(struct server *server, void (*start)(struct stream *stream))
 {
     for (size_t i = 0; i < CALL_LANES; i++) {
         struct lane *lane = &server->lanes[i];
         while (!list_empty(&lane->waiting)) {
             struct stream *s = list_first(&lane->waiting, struct stream, lane_node);
-            if (!fits(lane, s->call.request_bytes)) {
+            if (!fits(lane, s->lane_bytes)) {
                 break;
             }
             list_remove(&s->lane_node);
             lane->waiting_count--;
             take(lane, s);
-            stream_start(s);
+            start(s);
         }
     }
-    return false;
 }

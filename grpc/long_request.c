@@ -3,32 +3,61 @@
 
 #include <stdlib.h>
 
-#define FIRST_FIELDS 500
-#define FREE_AT_ONCE ((size_t)256 * 1024)
+#define UNCOUNTED_BYTES ((size_t)64 * 1024) /* of a decoded small request */
+#define FREE_AT_ONCE ((size_t)1024 * 1024)
 
+static int check(const struct long_request *r, const ProtobufCMessage *message)
+{
+    return message == NULL || r->check == NULL ? 0 : r->check(r->check_owner, message);
+}
+
+/* False: there are more fields, and r->message has those so far. */
 static bool unpack(struct long_request *r, size_t fields)
 {
     ProtobufCMessage *message;
-    if (pb_unpacker_step(r->unpacker, fields, &message, &r->fault) == 1) {
-        return false;
+    if (r->unpacker == NULL) {
+        r->unpacker = pb_unpacker_new(r->type, buffer_bytes(&r->encoded), &r->arena);
     }
+    bool more = pb_unpacker_step(r->unpacker, fields, &message, &r->fault) == 1;
     r->message = message;
-    if (message != NULL && r->check != NULL) {
-        r->error = r->check(r->check_owner, message);
-    }
-    return true;
+    r->error = more ? 0 : check(r, message);
+    return !more;
 }
 
-static void unpack_all(struct loop_work *work)
+/* Later fields only add operations, so a transaction that has too many is refused before the rest is built. The steps
+ * grow, which keeps the repeated checks cheap. */
+static void unpack_all(struct long_request *r)
 {
-    unpack(container_of(work, struct long_request, work), SIZE_MAX);
+    for (size_t fields = FEW_FIELDS; !unpack(r, fields); fields *= 8) {
+        if (check(r, r->message) == ERR_TOO_MANY_OPS) {
+            r->error = ERR_TOO_MANY_OPS;
+            /* etcd reports malformed input first. The scan builds nothing. */
+            if (pb_scan(r->type, buffer_bytes(&r->encoded), (struct pb_limits){0}, &r->fault) != 0) {
+                r->message = NULL;
+            }
+            return;
+        }
+    }
 }
 
-static void unpacked(struct loop_work *work)
+static void decode(struct loop_work *work)
+{
+    struct long_request *r = container_of(work, struct long_request, work);
+    if (r->convert != NULL) {
+        r->convert(r);
+    }
+    if (r->code == GRPC_OK) {
+        unpack_all(r);
+    }
+}
+
+static void decoded(struct loop_work *work)
 {
     struct long_request *r = container_of(work, struct long_request, work);
     r->out = false;
+    r->finished = true;
     --*r->open;
+    claim_keep(&r->claim, sizeof *r + r->arena.total + (r->convert != NULL ? r->encoded.len : 0));
     if (r->owner == NULL) {
         long_request_end(r);
     } else {
@@ -42,16 +71,51 @@ static void hand_out(struct long_request *r, void (*run)(struct loop_work *), vo
     r->work.done = done;
     r->out = true;
     ++*r->open;
-    loop_work_start(r->loop, &r->work);
+    loop_work_start(r->memory->loop, &r->work);
+}
+
+static void on_claim(struct memory_claim *claim, bool granted)
+{
+    struct long_request *r = container_of(claim, struct long_request, claim);
+    if (granted) {
+        hand_out(r, decode, decoded);
+    } else if (r->owner != NULL) {
+        r->revoked(r);
+    }
+}
+
+/* A small request of very many fields grows fifty-fold, and its call may keep it for a long time. */
+static void unpack_small(struct long_request *r)
+{
+    unpack(r, SIZE_MAX);
+    bool kept = r->message != NULL && r->error == 0 && !r->streamed;
+    if (kept && r->arena.total > UNCOUNTED_BYTES && !claim_at_once(r->memory, &r->claim, r->arena.total)) {
+        r->message = NULL;
+        r->code = GRPC_RESOURCE_EXHAUSTED;
+        r->reason = REQUEST_MEMORY_TEXT;
+    }
+}
+
+/* A stream's message may have a packed list, which counts as one field however long it is. */
+static bool unpack_here(struct long_request *r)
+{
+    if (r->encoded.len <= SMALL_REQUEST_BYTES) {
+        unpack_small(r);
+        return true;
+    }
+    return !r->streamed && unpack(r, FEW_FIELDS);
 }
 
 bool long_request_begin(struct long_request *r)
 {
-    r->unpacker = pb_unpacker_new(r->type, buffer_bytes(&r->encoded), &r->arena);
-    if (unpack(r, FIRST_FIELDS)) {
+    r->claim.notify = on_claim;
+    if (r->code != GRPC_OK || (r->convert == NULL && unpack_here(r))) {
+        r->finished = true;
         return true;
     }
-    hand_out(r, unpack_all, unpacked);
+    if (claim_to_decode(r->memory, &r->claim)) {
+        hand_out(r, decode, decoded);
+    }
     return false;
 }
 
@@ -62,12 +126,14 @@ static void free_memory(struct loop_work *work)
     struct long_request *r = container_of(work, struct long_request, work);
     arena_free(&r->arena);
     buffer_free(&r->encoded);
+    buffer_free(&r->input);
 }
 
 static void freed(struct loop_work *work)
 {
     struct long_request *r = container_of(work, struct long_request, work);
     --*r->open;
+    claim_release(&r->claim);
     free(r);
 }
 
@@ -77,11 +143,14 @@ void long_request_end(struct long_request *r)
     if (r->out) {
         return; /* it comes back here */
     }
+    if (r->claim.waiting) {
+        claim_release(&r->claim);
+    }
     if (r->arena.total > FREE_AT_ONCE) {
         hand_out(r, free_memory, freed);
         return;
     }
-    arena_free(&r->arena);
-    buffer_free(&r->encoded);
+    free_memory(&r->work);
+    claim_release(&r->claim);
     free(r);
 }

@@ -123,7 +123,8 @@ static bool run_hook(struct loop_hook *hook)
     while ((node = list_pop_front(&resumed)) != NULL) {
         stream_resume(container_of(node, struct stream, resume_node));
     }
-    return lane_run(server);
+    lane_run(server, stream_start);
+    return false;
 }
 
 static void not_found(void *owner, struct http1_request *request)
@@ -143,6 +144,7 @@ static void set_defaults(struct server *server)
     /* With the answer goes the revision that it pins (architecture.md "pin"). */
     o->answer_timeout_ms = o->answer_timeout_ms == 0 ? 30000 : o->answer_timeout_ms;
     server->http1 = o->http1;
+    server->http1.memory = &server->request_memory;
     if (server->http1.handle == NULL) {
         server->http1.handle = not_found;
     }
@@ -165,6 +167,7 @@ struct server *server_new(struct loop *loop, const struct server_options *option
     list_init(&server->sessions);
     list_init(&server->pool);
     list_init(&server->resumed);
+    request_memory_init(&server->request_memory, loop);
     set_defaults(server);
     http2_globals(server);
     server->grace.fire = grace_over;
@@ -330,6 +333,7 @@ void server_free(struct server *server)
     }
     loop_timer_stop(server->loop, &server->grace);
     loop_hook_remove(server->loop, &server->hook);
+    request_memory_close(&server->request_memory);
     stream_pool_free(server);
     pool_free(&server->memory);
     routes_free(&server->routes);
@@ -364,4 +368,17 @@ void server_stats(const struct server *server, struct server_stats *out)
 size_t *server_work_count(struct server *server)
 {
     return &server->long_requests;
+}
+
+struct request_memory *server_request_memory(struct server *server)
+{
+    return &server->request_memory;
+}
+
+struct long_request *server_long_request(struct server *server)
+{
+    struct long_request *request = mem_zalloc(sizeof *request);
+    request->memory = &server->request_memory;
+    request->open = &server->long_requests;
+    return request;
 }

@@ -14,6 +14,7 @@
 #include "base/net/loop.h"
 #include "grpc/call.h"
 
+struct long_request;
 struct server;
 struct tls;
 
@@ -37,8 +38,8 @@ struct server_options {
      * ends the call. For capability, learner, client-api-version, hasleader. May be NULL. */
     int (*intercept)(void *owner, struct call *call);
     /* Validates a unary request after `intercept`; returns 0 or an error. It is meant for checks that are expensive
-     * for large requests. It may run on any thread, so it may read only the request and immutable state. May be
-     * NULL. */
+     * for large requests. It may run on any thread, so it may read only the request and immutable state. It is
+     * also called with the first fields of a large request; only ERR_TOO_MANY_OPS counts then. May be NULL. */
     int (*check)(const void *owner, const ProtobufCMessage *request);
     /* Called when a call has ended, for metrics, tracing and the slow log. code and text are the status that the
      * client received; sent_bytes counts message bytes. May be NULL. */
@@ -100,5 +101,9 @@ void server_each_client(const struct server *server, void (*visit)(void *arg, co
 void server_check(const struct server *server);
 /* The number of worker-thread jobs (loop_work) running for calls. Count each job here; server_free waits for zero. */
 size_t *server_work_count(struct server *server);
+/* The memory limit for requests in flight. Other ports of the process share it through http1_options.memory. */
+struct request_memory *server_request_memory(struct server *server);
+/* A new request to decode (grpc/long_request.h), with `memory` and `open` set. */
+struct long_request *server_long_request(struct server *server);
 
 #endif

@@ -18,7 +18,7 @@ static void check_session(const struct http2 *h, struct taken *taken)
               "a call waits in no lane, or in one too many");
         taken->waiting[s->call.lane] += s->phase == STREAM_WAITING;
         taken->operations[s->call.lane] += s->lane_taken;
-        taken->bytes[s->call.lane] += s->lane_taken ? s->call.request_bytes : 0;
+        taken->bytes[s->call.lane] += s->lane_taken ? s->lane_bytes : 0;
         partial += s->partial;
         waiting += s->waiting;
         streams++;

@@ -1,5 +1,5 @@
 /* Declarations that are private to the gRPC server: server.c (addresses, start, stop), http2.c (a connection's
- * session), stream.c and stream_send.c (a call over a stream), and lane.c (admission control). */
+ * session), stream.c, stream_message.c and stream_send.c (a call over a stream), and lane.c (admission control). */
 #ifndef GRPC_SERVER_IMPL_H
 #define GRPC_SERVER_IMPL_H
 
@@ -30,6 +30,8 @@
  * before it counts as an attack (HPACK bomb). */
 #define HTTP2_HEADER_BYTES ((size_t)64 * 1024)
 #define HTTP2_HEADER_BOMB_BYTES ((size_t)1024 * 1024)
+/* A request's headers count toward the memory limit if they are longer than this. */
+#define HTTP2_UNCOUNTED_HEADER_BYTES ((size_t)8 * 1024)
 /* Headers of a connection that need not be checked again, and how long their values may be: HPACK's table, from which they
  * come, has 4 KiB. */
 #define HTTP2_KNOWN_HEADERS 8
@@ -54,6 +56,7 @@ struct server {
     struct list pool; /* of stream.node: streams without a call, ready for the next */
     size_t pool_count;
     size_t long_requests; /* that other threads work at */
+    struct request_memory request_memory;
     struct lane lanes[CALL_LANES];
     struct list resumed; /* of stream.resume_node: call_resume was called, or lane credit came */
     struct loop_hook hook;
@@ -168,13 +171,17 @@ struct stream {
     struct buffer unpacked; /* a message out of gzip, or one that waits for its lane */
     struct buffer request;  /* the one message of a call that many answer, until the client has closed its side */
     bool asked;             /* the one message of such a call has come */
+    bool compressed;        /* the message is still in gzip, because it is too large to inflate on the event loop */
     struct long_request *long_request;
-    size_t partial, waiting; /* what this stream adds to the sums of its connection */
-    int32_t window;          /* receive window asked for */
+    struct memory_claim claim;    /* for a message that is not small, and its decoded copy */
+    struct memory_claim buffered; /* for the bytes beyond that */
+    size_t partial, waiting;      /* what this stream adds to the sums of its connection */
+    int32_t window;               /* receive window asked for */
     struct list resume_node;
 
     /* lane */
     struct list lane_node;
+    size_t lane_bytes; /* the size of the request as it arrived */
     bool lane_taken;
 
     /* answer */
@@ -213,12 +220,24 @@ void stream_data(struct stream *stream, struct bytes in);
 void stream_end(struct stream *stream);
 /* The stream is gone, or its connection: ends the call for the service if that is not over, and frees. */
 void stream_closed(struct stream *stream, int reason);
-void stream_start(struct stream *stream); /* a waiting one got its lane's credit */
 void stream_resume(struct stream *stream);
 void stream_cancel(struct stream *stream, int reason); /* tells the service and the client */
 void stream_cut(struct stream *stream, bool (*chosen)(const struct call *call), int error);
 void stream_stop(struct stream *stream); /* the server goes down: ends what would not end by itself */
 void stream_pool_free(struct server *server);
+/* Tells the connection and the memory limit how much this stream keeps of what it received. */
+void stream_recount(struct stream *stream);
+/* The call has ended: frees what it received, except for a request that its service was given. */
+void stream_drop_input(struct stream *stream);
+/* Ends a call for a fault of the client's that a running service has to hear of. */
+void stream_break_off(struct stream *stream, enum grpc_code code, const char *text);
+void stream_out_of_memory(struct stream *stream); /* ends a call in any phase, because its claim was revoked */
+
+/* --- stream_message.c --------------------------------------------------------------------------------------------- */
+void stream_start(struct stream *stream); /* a stream of messages begins, or a waiting call got its lane's credit */
+void stream_deliver(struct stream *stream, struct bytes message, bool compressed);
+void stream_deliver_only(struct stream *stream);    /* the client of a server stream has closed its side */
+void stream_deliver_decoded(struct stream *stream); /* a stream's message in long_request is finished */
 
 /* --- stream_send.c ------------------------------------------------------------------------------------------------ */
 extern const struct call_ops stream_ops;
@@ -233,6 +252,7 @@ void stream_drop_source(struct stream *stream);
 /* --- lane.c ------------------------------------------------------------------------------------------------------- */
 bool lane_take(struct stream *stream); /* false: the stream waits in its lane now */
 void lane_give(struct stream *stream); /* no effect if it has none; also takes a waiting one out */
-bool lane_run(struct server *server);  /* starts those that may; for the server's hook */
+/* Starts the waiting calls that now have credit; for the server's hook. */
+void lane_run(struct server *server, void (*start)(struct stream *stream));
 
 #endif

@@ -1,7 +1,5 @@
-/* A gRPC call over an HTTP/2 stream: its lifecycle and the receiving side. */
+/* A gRPC call over an HTTP/2 stream: its lifecycle, and receiving its bytes within the memory limit. */
 #include "base/check.h"
-#include "base/pb/pb.h"
-#include "grpc/gzip.h"
 #include "grpc/http_request.h"
 #include <stdlib.h>
 
@@ -41,6 +39,10 @@ static void to_pool(struct server *server, struct stream *s)
     buffer_free(&s->unpacked);
     buffer_free(&s->request);
     drop_long_request(s);
+    if (s->claim.share != NULL || s->buffered.share != NULL) {
+        claim_release(&s->claim);
+        claim_release(&s->buffered);
+    }
     arena_free(&s->call.message_arena);
     if (server->pool_count >= POOL_STREAMS) {
         arena_free(&s->call.arena);
@@ -112,8 +114,61 @@ void stream_enter(struct stream *s, enum stream_phase phase)
     s->phase = phase;
 }
 
-/* Tells the connection how much this stream keeps of what it received. May be called at any time. */
-static void recount(struct stream *s)
+/* --- memory ------------------------------------------------------------------------------------------------------- */
+
+void stream_break_off(struct stream *s, enum grpc_code code, const char *text)
+{
+    if (s->phase == STREAM_RUNNING) {
+        stream_cancel(s, ERR_CONTEXT_CANCELED);
+    }
+    stream_finish(s, code, bytes_str(text));
+}
+
+static void reset(struct stream *s)
+{
+    nghttp2_submit_rst_stream(s->http2->session, NGHTTP2_FLAG_NONE, s->id, NGHTTP2_CANCEL);
+    http2_flush(s->http2);
+}
+
+void stream_out_of_memory(struct stream *s)
+{
+    if (s->phase == STREAM_ENDED || s->page != NULL) {
+        reset(s);
+    } else {
+        stream_break_off(s, GRPC_RESOURCE_EXHAUSTED, REQUEST_MEMORY_TEXT);
+    }
+}
+
+static void widen(struct stream *s);
+
+static void on_claim(struct memory_claim *claim, bool granted)
+{
+    struct stream *s = container_of(claim, struct stream, claim);
+    if (!granted) {
+        stream_out_of_memory(s);
+        return;
+    }
+    widen(s);
+    http2_flush(s->http2);
+    stream_resume(s);
+}
+
+static void on_buffered(struct memory_claim *claim, bool granted)
+{
+    (void)granted;
+    stream_out_of_memory(container_of(claim, struct stream, buffered));
+}
+
+/* What the stream keeps beyond its claim. A page's body counts in its HTTP/1 connection. */
+static size_t unclaimed_bytes(const struct stream *s)
+{
+    size_t kept = s->partial + s->waiting, claimed = claim_held(&s->claim);
+    kept += s->compressed && s->phase != STREAM_ENDED && s->call.request == NULL ? SMALL_REQUEST_BYTES : 0;
+    return (kept > claimed ? kept - claimed : 0) +
+           (s->header_bytes > HTTP2_UNCOUNTED_HEADER_BYTES ? s->header_bytes : 0);
+}
+
+void stream_recount(struct stream *s)
 {
     struct http2 *h = s->http2;
     size_t partial = frame_buffered(&s->reader) + s->backlog.len + s->request.len;
@@ -122,239 +177,26 @@ static void recount(struct stream *s)
     h->waiting = h->waiting - s->waiting + waiting;
     s->partial = partial;
     s->waiting = waiting;
+    size_t unclaimed = unclaimed_bytes(s);
+    if (unclaimed != s->buffered.bytes) {
+        s->buffered.notify = on_buffered;
+        claim_buffered(&h->server->request_memory, &s->buffered, unclaimed);
+    }
     http2_renew(h);
 }
 
-/* --- handing over to the service ---------------------------------------------------------------------------------- */
-
-static bool intercepted(struct stream *s)
+void stream_drop_input(struct stream *s)
 {
-    const struct server_options *options = &s->http2->server->options;
-    int error = options->intercept == NULL ? 0 : options->intercept(options->owner, &s->call);
-    if (error != 0) {
-        stream_finish(s, error_code(error), bytes_str(error_text(error)));
-    }
-    return error != 0;
-}
-
-/* The request is there, and its check has said `error`. */
-static void run_checked(struct stream *s, const ProtobufCMessage *request, const struct pb_fault *fault, int error)
-{
-    if (request == NULL) {
-        const char *text = s->call.route->kind == CALL_UNARY ? "grpc: error unmarshalling request"
-                                                             : "grpc: failed to unmarshal the received message";
-        stream_fail_text(s, GRPC_INTERNAL, "%s: %s", text, fault->reason);
-        return;
-    }
-    if (intercepted(s)) {
-        return;
-    }
-    if (error != 0) {
-        stream_finish(s, error_code(error), bytes_str(error_text(error)));
-        return;
-    }
-    stream_enter(s, STREAM_RUNNING);
-    s->call.request = request;
-    s->call.stage_ns[CALL_STARTED] = s->http2->server->loop->now_ns;
-    s->call.route->unary(s->call.service, &s->call, request);
-}
-
-static void run_long(struct long_request *request)
-{
-    struct stream *s = request->owner;
-    stream_enter(s, STREAM_TAKEN);
-    s->call.encoded = buffer_bytes(&request->encoded);
-    run_checked(s, request->message, &request->fault, request->error);
-}
-
-/* The message's bytes, which are in one of the stream's buffers or in the input. */
-static struct buffer take_over(struct stream *s, struct bytes message)
-{
-    struct buffer taken = {0};
-    struct buffer *from = message.data == s->reader.body.data ? &s->reader.body
-                          : message.data == s->unpacked.data  ? &s->unpacked
-                                                              : NULL;
-    if (from == NULL) {
-        buffer_append(&taken, message.data, message.len);
-    } else {
-        taken = *from;
-        *from = (struct buffer){0};
-    }
-    return taken;
-}
-
-static void unpack_long(struct stream *s, struct bytes message)
-{
-    struct server *server = s->http2->server;
-    struct long_request *request = mem_zalloc(sizeof *request);
-    request->loop = server->loop;
-    request->open = &server->long_requests;
-    request->type = s->call.route->request;
-    request->check = server->options.check;
-    request->check_owner = server->options.owner;
-    request->encoded = take_over(s, message);
-    request->done = run_long;
-    request->owner = s;
-    s->long_request = request;
-    stream_enter(s, STREAM_UNPACKING);
-    if (long_request_begin(request)) {
-        run_long(request);
-    }
-}
-
-static void run_unary(struct stream *s, struct bytes message)
-{
-    const struct server_options *options = &s->http2->server->options;
-    if (message.len > LONG_REQUEST_BYTES) {
-        unpack_long(s, message);
-        return;
-    }
-    struct pb_fault fault = {.reason = ""};
-    ProtobufCMessage *request = pb_unpack(s->call.route->request, message, &s->call.arena, &fault);
-    int error = request == NULL || options->check == NULL ? 0 : options->check(options->owner, request);
-    s->call.encoded = message;
-    run_checked(s, request, &fault, error);
-    s->call.encoded = (struct bytes){0};
-}
-
-void stream_start(struct stream *s)
-{
-    if (s->call.route->kind != CALL_STREAM) { /* it waited for its lane */
-        stream_enter(s, STREAM_TAKEN);
-        run_unary(s, buffer_bytes(&s->unpacked));
+    buffer_free(&s->reader.body);
+    buffer_free(&s->backlog);
+    buffer_free(&s->request);
+    if (s->call.request == NULL) {
+        s->call.encoded = (struct bytes){0};
         buffer_free(&s->unpacked);
-        recount(s);
-        return;
+        drop_long_request(s);
+        claim_release(&s->claim);
     }
-    if (s->http2->server->stopping) {
-        stream_finish(s, error_code(ERR_STOPPED), bytes_str(error_text(ERR_STOPPED)));
-        return;
-    }
-    if (intercepted(s)) {
-        return;
-    }
-    stream_enter(s, STREAM_RUNNING);
-    s->call.stage_ns[CALL_STARTED] = s->http2->server->loop->now_ns;
-    s->in_message = true;
-    s->call.route->open(s->call.service, &s->call);
-    s->in_message = false;
-}
-
-/* A unary call's message: to the service, or into the lane's queue. */
-static void unary_message(struct stream *s, struct bytes message)
-{
-    s->call.request_bytes = message.len;
-    s->call.stage_ns[CALL_READ] = s->http2->server->loop->now_ns;
-    if (lane_take(s)) {
-        run_unary(s, message);
-        return;
-    }
-    stream_enter(s, STREAM_WAITING);
-    struct buffer queued = take_over(s, message);
-    buffer_free(&s->unpacked);
-    s->unpacked = queued;
-}
-
-static void break_off(struct stream *s, enum grpc_code code, const char *text);
-
-/* A call that is answered by many messages begins, as in grpc-go, when it is certain that the request is one. */
-static void only_message(struct stream *s, struct bytes message)
-{
-    if (s->asked) {
-        break_off(s, GRPC_INTERNAL,
-                  "cardinality violation: received multiple request messages for non-client-streaming RPC");
-        return;
-    }
-    s->asked = true;
-    s->request = take_over(s, message);
-}
-
-static void only_message_ended(struct stream *s)
-{
-    if (s->reader.in_message) {
-        stream_finish(s, GRPC_INTERNAL, bytes_str("unexpected EOF"));
-    } else if (!s->asked) {
-        stream_finish(s, GRPC_INTERNAL,
-                      bytes_str("cardinality violation: received no request message from non-client-streaming RPC"));
-    } else {
-        struct buffer request = s->request;
-        s->request = (struct buffer){0};
-        unary_message(s, buffer_bytes(&request));
-        buffer_free(&request);
-        recount(s);
-    }
-}
-
-static void stream_message(struct stream *s, struct bytes message)
-{
-    struct pb_fault fault = {.reason = ""};
-    arena_reset(&s->call.message_arena);
-    ProtobufCMessage *request = pb_unpack(s->call.route->request, message, &s->call.message_arena, &fault);
-    if (request == NULL) {
-        stream_cancel(s, ERR_CONTEXT_CANCELED);
-        stream_fail_text(s, GRPC_INTERNAL, "grpc: failed to unmarshal the received message: %s", fault.reason);
-        return;
-    }
-    if (s->call.request_bytes == 0) {
-        s->call.request_bytes = message.len;
-    }
-    if (s->call.handler != NULL && s->call.handler->on_message != NULL) {
-        s->in_message = true;
-        s->call.handler->on_message(&s->call, request);
-        s->in_message = false;
-    }
-}
-
-/* Ends a call for a fault of the client's that a running service has to hear of. */
-static void break_off(struct stream *s, enum grpc_code code, const char *text)
-{
-    if (s->phase == STREAM_RUNNING) {
-        stream_cancel(s, ERR_CONTEXT_CANCELED);
-    }
-    stream_finish(s, code, bytes_str(text));
-}
-
-static void deliver(struct stream *s, struct bytes message, bool compressed)
-{
-    size_t limit = s->reader.limit;
-    if (compressed && !s->gzip) {
-        break_off(s, GRPC_INTERNAL, "grpc: compressed flag set with identity or empty encoding");
-        return;
-    }
-    if (compressed) {
-        const char *reason;
-        s->unpacked.len = 0;
-        int error = gzip_unpack(message, limit, &s->unpacked, &s->call.arena, &reason);
-        if (error == ERR_REQUEST_TOO_LARGE) {
-            break_off(
-                s, GRPC_RESOURCE_EXHAUSTED,
-                arena_printf(&s->call.arena, "grpc: received message after decompression larger than max %zu", limit));
-            return;
-        }
-        if (error != 0) {
-            break_off(s, GRPC_INTERNAL, reason);
-            return;
-        }
-        message = buffer_bytes(&s->unpacked);
-    }
-    call_count_received(&s->call, message.len);
-    switch (s->call.route->kind) {
-    case CALL_UNARY:
-        unary_message(s, message);
-        break;
-    case CALL_SERVER_STREAM:
-        only_message(s, message);
-        break;
-    case CALL_STREAM:
-        stream_message(s, message);
-        break;
-    }
-    if (s->phase != STREAM_WAITING) {
-        buffer_free(&s->unpacked);
-    }
-    if (s->call.route->kind != CALL_STREAM) {
-        buffer_free(&s->reader.body); /* the request was unpacked, or is in the queue: no second copy while it runs */
-    }
+    stream_recount(s);
 }
 
 /* --- bytes -------------------------------------------------------------------------------------------------------- */
@@ -374,29 +216,51 @@ static void widen(struct stream *s)
     }
 }
 
-/* Reads messages until the input is used up, the service holds, or the call is over. Returns what is left. */
+/* Bytes go to the backlog, and the stream's window is not renewed. */
+static bool paused(const struct stream *s)
+{
+    return s->held || s->claim.waiting || (s->long_request != NULL && s->call.route->kind == CALL_STREAM);
+}
+
+/* A message is incomplete. Unless it is small, the rest may come only when there is memory for it and its copy. */
+static void expect_rest(struct stream *s)
+{
+    if (s->reader.length > SMALL_REQUEST_BYTES && s->claim.share == NULL) {
+        s->claim.notify = on_claim;
+        claim_to_receive(&s->http2->server->request_memory, &s->claim, 2 * (size_t)s->reader.length);
+    }
+    if (!s->claim.waiting) {
+        widen(s);
+    }
+}
+
+/* Reads messages until the input is used up, the stream is paused, or the call is over. Returns what is left. */
 static struct bytes read_messages(struct stream *s, struct bytes in)
 {
-    while (takes_messages(s) && !s->held) {
-        struct bytes message;
+    while (in.len > 0 && takes_messages(s) && !paused(s)) {
+        /* In pieces, so that a message that is not small makes its claim even if all of it is in the backlog. */
+        struct bytes piece = bytes_of(in.data, in.len < SMALL_REQUEST_BYTES ? in.len : SMALL_REQUEST_BYTES), message;
         bool compressed;
-        switch (frame_read(&s->reader, &in, &message, &compressed)) {
+        enum frame_result result = frame_read(&s->reader, &piece, &message, &compressed);
+        in = bytes_skip(in, (size_t)(piece.data - in.data));
+        switch (result) {
         case FRAME_MORE:
             if (s->reader.in_message) {
-                widen(s);
+                expect_rest(s);
             }
-            return in;
+            break;
         case FRAME_MESSAGE:
-            deliver(s, message, compressed);
+            stream_deliver(s, message, compressed);
             break;
         case FRAME_TOO_LONG:
-            break_off(s, GRPC_RESOURCE_EXHAUSTED,
-                      arena_printf(&s->call.arena, "grpc: received message larger than max (%u vs. %zu)",
-                                   s->reader.length, s->reader.limit));
+            stream_break_off(s, GRPC_RESOURCE_EXHAUSTED,
+                             arena_printf(&s->call.arena, "grpc: received message larger than max (%u vs. %zu)",
+                                          s->reader.length, s->reader.limit));
             break;
         case FRAME_BAD_FLAG:
-            break_off(s, GRPC_INTERNAL,
-                      arena_printf(&s->call.arena, "grpc: received unexpected payload format %u", s->reader.head[0]));
+            stream_break_off(
+                s, GRPC_INTERNAL,
+                arena_printf(&s->call.arena, "grpc: received unexpected payload format %u", s->reader.head[0]));
             break;
         }
     }
@@ -413,16 +277,16 @@ static void consume(struct stream *s, size_t n)
 /* END_STREAM, once all messages before it are delivered. */
 static void tell_end(struct stream *s)
 {
-    if (s->end_told || !s->half_closed || s->held || s->backlog.len > 0 || !takes_messages(s)) {
+    if (s->end_told || !s->half_closed || paused(s) || s->backlog.len > 0 || !takes_messages(s)) {
         return;
     }
     s->end_told = true;
     if (s->phase == STREAM_BODY && s->call.route->kind == CALL_SERVER_STREAM) {
-        only_message_ended(s);
+        stream_deliver_only(s);
     } else if (s->phase == STREAM_BODY) {
         stream_finish(s, GRPC_UNKNOWN, bytes_str(s->reader.in_message ? "unexpected EOF" : "EOF"));
     } else if (s->reader.in_message) { /* an end inside a prefix is one to grpc-go */
-        break_off(s, GRPC_INTERNAL, "unexpected EOF");
+        stream_break_off(s, GRPC_INTERNAL, "unexpected EOF");
     } else if (s->call.handler != NULL && s->call.handler->on_half_close != NULL) {
         s->call.handler->on_half_close(&s->call);
     }
@@ -434,9 +298,12 @@ void stream_data(struct stream *s, struct bytes in)
         http_request_data(s->page, in);
         return;
     }
+    if (s->claim.share != NULL && s->reader.in_message) {
+        claim_progress(&s->claim, in.len);
+    }
     if (s->http2->partial + in.len > HTTP2_PARTIAL_BYTES && takes_messages(s)) {
-        break_off(s, GRPC_RESOURCE_EXHAUSTED, "too many bytes of unfinished requests on one connection");
-    } else if (s->held || s->backlog.len > 0) {
+        stream_break_off(s, GRPC_RESOURCE_EXHAUSTED, "too many bytes of unfinished requests on one connection");
+    } else if (paused(s) || s->backlog.len > 0) {
         buffer_append(&s->backlog, in.data, in.len);
     } else {
         struct bytes rest = read_messages(s, in);
@@ -445,7 +312,7 @@ void stream_data(struct stream *s, struct bytes in)
             buffer_append(&s->backlog, rest.data, rest.len);
         }
     }
-    recount(s);
+    stream_recount(s);
 }
 
 void stream_end(struct stream *s)
@@ -460,7 +327,10 @@ void stream_end(struct stream *s)
 
 void stream_resume(struct stream *s)
 {
-    if (s->held) {
+    if (!s->held && s->long_request != NULL && s->long_request->streamed && s->long_request->finished) {
+        stream_deliver_decoded(s);
+    }
+    if (paused(s)) {
         return;
     }
     struct buffer backlog = s->backlog;
@@ -471,7 +341,7 @@ void stream_resume(struct stream *s)
         buffer_append(&s->backlog, rest.data, rest.len);
     }
     buffer_free(&backlog);
-    recount(s);
+    stream_recount(s);
     tell_end(s);
 }
 
@@ -520,15 +390,11 @@ void stream_cut(struct stream *s, bool (*chosen)(const struct call *call), int e
 static void on_deadline(struct loop_timer *timer)
 {
     struct stream *s = container_of(timer, struct stream, deadline);
-    if (s->phase == STREAM_UNPACKING) {
-        drop_long_request(s);
-    }
     if (s->phase == STREAM_RUNNING) {
         stream_cancel(s, ERR_CONTEXT_DEADLINE_EXCEEDED);
     }
     if (s->phase == STREAM_ENDED) { /* an answer that is under way is broken off */
-        nghttp2_submit_rst_stream(s->http2->session, NGHTTP2_FLAG_NONE, s->id, NGHTTP2_CANCEL);
-        http2_flush(s->http2);
+        reset(s);
         return;
     }
     stream_finish(s, GRPC_DEADLINE_EXCEEDED, bytes_str("context deadline exceeded"));

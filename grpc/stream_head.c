@@ -302,6 +302,9 @@ void stream_headers_done(struct stream *s)
     s->call.stage_ns[CALL_RECEIVED] = s->http2->server->loop->now_ns;
     stream_enter(s, STREAM_BODY);
     find_alike(s);
+    if (s->header_bytes > HTTP2_UNCOUNTED_HEADER_BYTES) {
+        stream_recount(s);
+    }
     if (asks_for_page(s)) {
         page_begin(s);
         return;

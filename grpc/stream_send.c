@@ -202,9 +202,9 @@ static void end_call(struct stream *s, enum grpc_code code, struct bytes text)
         lane_give(s); /* what is left is small, and its number bounded (HTTP2_ANSWERS): a client that doesn't read its
                          answers must not keep credit from others */
     }
-    if (s->reader.body.len > 0 || s->backlog.len > 0) { /* no more messages are read */
-        buffer_free(&s->reader.body);
-        buffer_free(&s->backlog);
+    if (s->reader.body.len > 0 || s->backlog.len > 0 || s->buffered.bytes > 0 || s->claim.bytes > 0 ||
+        s->long_request != NULL) {
+        stream_drop_input(s);
     }
 }
 

@@ -486,12 +486,18 @@ int pb_scan(const ProtobufCMessageDescriptor *type, struct bytes in, struct pb_l
     return error;
 }
 
+ProtobufCMessage *pb_unpack_within(const ProtobufCMessageDescriptor *type, struct bytes in, struct pb_limits limits,
+                                   struct arena *arena, struct pb_fault *fault)
+{
+    struct decoder d;
+    begin(&d, type, in, limits, arena);
+    return decode(&d, SIZE_MAX, fault) == 0 ? d.message : NULL;
+}
+
 ProtobufCMessage *pb_unpack(const ProtobufCMessageDescriptor *type, struct bytes in, struct arena *arena,
                             struct pb_fault *fault)
 {
-    struct decoder d;
-    begin(&d, type, in, (struct pb_limits){0}, arena);
-    return decode(&d, SIZE_MAX, fault) == 0 ? d.message : NULL;
+    return pb_unpack_within(type, in, (struct pb_limits){0}, arena, fault);
 }
 
 /* --- in slices ---------------------------------------------------------------------------------------------------- */
@@ -510,7 +516,7 @@ struct pb_unpacker *pb_unpacker_new(const ProtobufCMessageDescriptor *type, stru
 int pb_unpacker_step(struct pb_unpacker *u, size_t budget, ProtobufCMessage **message, struct pb_fault *fault)
 {
     int progress = decode(&u->decoder, budget, fault);
-    *message = progress == 0 ? u->decoder.message : NULL;
+    *message = progress >= 0 ? u->decoder.message : NULL;
     return progress;
 }
 

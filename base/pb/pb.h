@@ -30,10 +30,13 @@ int pb_scan(const ProtobufCMessageDescriptor *type, struct bytes in, struct pb_l
  * may go away. Never call protobuf_c_message_free_unpacked on the result. */
 ProtobufCMessage *pb_unpack(const ProtobufCMessageDescriptor *type, struct bytes in, struct arena *arena,
                             struct pb_fault *fault);
+/* The same, but it gives up at the first field beyond the limits. */
+ProtobufCMessage *pb_unpack_within(const ProtobufCMessageDescriptor *type, struct bytes in, struct pb_limits limits,
+                                   struct arena *arena, struct pb_fault *fault);
 
 /* The same in slices, for what may be long; `in` stays the caller's and must live as long;
  * the unpacker itself is in the arena. step: at most `budget`
- * fields (a packed one is one); 1 = there are more, 0 = *message is there, ERR_MALFORMED as pb_unpack's NULL. */
+ * fields (a packed one is one); 1 = there are more, and *message has those so far; 0 = *message is complete; ERR_MALFORMED as pb_unpack's NULL. */
 struct pb_unpacker;
 struct pb_unpacker *pb_unpacker_new(const ProtobufCMessageDescriptor *type, struct bytes in, struct arena *arena);
 int pb_unpacker_step(struct pb_unpacker *unpacker, size_t budget, ProtobufCMessage **message, struct pb_fault *fault);

@@ -12,7 +12,7 @@ struct gateway {
     int (*intercept)(void *owner, struct call *call);
     int (*check)(const void *owner, const ProtobufCMessage *request);
     void (*observe)(void *owner, const struct call *call, enum grpc_code code, struct bytes text, size_t sent_bytes);
-    /* Do clients say by their certificates who they are? Here they can't, and are told so. NULL = no. */
+    /* Do clients say by their certificates who they are? Here they can't, and need a token. NULL = no. */
     bool (*by_certificate)(void *owner);
     void *owner;
 };

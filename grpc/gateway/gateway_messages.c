@@ -22,6 +22,7 @@ void gateway_messages_begin(struct http1_request *request)
         return;
     }
     http1_set(request, "Grpc-Metadata-Content-Type", "application/grpc");
+    http1_set(request, "X-Accel-Buffering", "no"); /* nginx would hold the messages back until its buffer is full */
     http1_stream_begin(request, 200, "application/json");
 }
 

@@ -1,119 +1,258 @@
 /* Feeds the JSON requests of a client-streaming method to its service. */
 #include "grpc/gateway/gateway_requests.h"
 
-#include "base/pb/pb.h"
 #include "base/text/json_scan.h"
 #include "grpc/call_counts.h"
-#include "grpc/gateway/json.h"
+#include "grpc/gateway/gateway_json.h"
 
-#define AHEAD_BYTES ((size_t)64 * 1024) /* what may have been said before the service takes it */
+/* A WebSocket message has no announced length, and exists twice while it is unmasked. */
+#define MESSAGE_CLAIM_BYTES (2 * WEBSOCKET_MESSAGE_BYTES)
+
+/* Timers that are already due come first, however many requests there are. */
+static void schedule(struct gateway_requests *requests)
+{
+    struct loop *loop = requests->request->loop;
+    loop_timer_set(loop, &requests->next, loop_now_ms(loop));
+    loop_again(loop);
+}
 
 static void ask(struct gateway_requests *requests)
 {
     if (!requests->held && !requests->over) {
-        loop_timer_set(requests->loop, &requests->next, 0);
-        loop_again(requests->loop);
+        schedule(requests);
     }
 }
 
-/* In the call's message_arena; NULL = there is none any more. */
-static const ProtobufCMessage *read_one(struct gateway_requests *requests)
+static struct bytes unread(const struct gateway_requests *requests)
 {
-    const ProtobufCMessageDescriptor *type = requests->call->route->request;
-    struct arena *arena = &requests->call->message_arena;
-    struct buffer encoded = {0};
-    const ProtobufCMessage *message = NULL;
+    return bytes_skip(buffer_bytes(&requests->text), requests->text_at);
+}
+
+/* --- a WebSocket's memory ----------------------------------------------------------------------------------------- */
+
+static void on_claim(struct memory_claim *claim, bool granted)
+{
+    struct gateway_requests *requests = container_of(claim, struct gateway_requests, claim);
+    if (granted) {
+        ask(requests);
+    } else {
+        requests->exhausted(requests->call, REQUEST_MEMORY_TEXT);
+    }
+}
+
+static void on_buffered(struct memory_claim *claim, bool granted)
+{
+    struct gateway_requests *requests = container_of(claim, struct gateway_requests, buffered);
+    (void)granted;
+    requests->exhausted(requests->call, REQUEST_MEMORY_TEXT);
+}
+
+static void count_memory(struct gateway_requests *requests)
+{
+    struct request_memory *memory = server_request_memory(requests->gateway->server);
+    if (requests->incomplete > SMALL_REQUEST_BYTES && requests->claim.share == NULL) {
+        claim_to_receive(memory, &requests->claim, MESSAGE_CLAIM_BYTES);
+    }
+    size_t kept = requests->incomplete + requests->text.len, claimed = claim_held(&requests->claim);
+    claim_buffered(memory, &requests->buffered, kept > claimed ? kept - claimed : 0);
+}
+
+static void pause_socket(struct gateway_requests *requests)
+{
+    if (!requests->paused) {
+        requests->paused = true;
+        http1_body_pause(requests->request);
+    }
+}
+
+/* All complete messages are delivered. Reading may end the call, so it comes last. */
+static void read_socket(struct gateway_requests *requests)
+{
+    if (requests->text.len > 0) { /* the next message takes its own turn in line */
+        claim_release(&requests->claim);
+    }
+    buffer_free(&requests->text);
+    requests->text_at = 0;
+    count_memory(requests);
+    if (requests->claim.waiting) {
+        pause_socket(requests);
+    } else if (requests->paused) {
+        requests->paused = false;
+        http1_body_resume(requests->request);
+    }
+}
+
+/* --- decoding ----------------------------------------------------------------------------------------------------- */
+
+static void decoded_elsewhere(struct long_request *decoded)
+{
+    struct gateway_requests *requests = decoded->owner;
+    if (decoded->convert != NULL) {
+        requests->text = decoded->input;
+        requests->text_at = decoded->input_at;
+        decoded->input = (struct buffer){0};
+    }
+    ask(requests);
+}
+
+static void revoked(struct long_request *decoded)
+{
+    struct gateway_requests *requests = decoded->owner;
+    requests->exhausted(requests->call, REQUEST_MEMORY_TEXT);
+}
+
+/* Does the first value end within the size of a small request? */
+static bool begins_small(struct bytes text, struct arena *arena)
+{
     const char *reason;
     size_t length;
-    arena_free(arena);
-    if (json_scan(requests->rest, arena, &length, &reason) == 0 && length > 0 &&
-        json_parse_message(type, requests->rest, &encoded, arena, &reason) == 0) {
-        call_count_received(requests->call, encoded.len);
-        message = pb_unpack(type, buffer_bytes(&encoded), arena, NULL);
-        requests->rest = bytes_skip(requests->rest, length);
+    return text.len <= SMALL_REQUEST_BYTES ||
+           (json_scan(bytes_of(text.data, SMALL_REQUEST_BYTES), arena, &length, &reason) == 0 && length > 0 &&
+            length < SMALL_REQUEST_BYTES);
+}
+
+/* False: a worker thread will decode it. */
+static bool decode_next(struct gateway_requests *requests)
+{
+    struct long_request *decoded = requests->decoded = server_long_request(requests->gateway->server);
+    decoded->type = requests->call->route->request;
+    decoded->max_bytes = requests->gateway->max_receive_bytes;
+    decoded->streamed = true;
+    decoded->done = decoded_elsewhere;
+    decoded->revoked = revoked;
+    decoded->owner = requests;
+    if (begins_small(unread(requests), &decoded->arena)) {
+        requests->text_at += gateway_json_read(decoded, unread(requests));
+    } else {
+        if (http1_upgraded(requests->request)) {
+            pause_socket(requests);
+        }
+        decoded->convert = gateway_json_convert;
+        decoded->input = requests->text;
+        decoded->input_at = requests->text_at;
+        requests->text = (struct buffer){0};
+        requests->text_at = 0;
     }
-    buffer_free(&encoded);
-    return message;
+    return long_request_begin(decoded);
 }
 
-/* What a websocket has said becomes the rest of the body. False: nothing that could be a request. */
-static bool look_at_socket(struct gateway_requests *requests)
+/* --- delivering --------------------------------------------------------------------------------------------------- */
+
+/* Skips a limited amount of white space. False: the next call must skip more. */
+static bool skip_space(struct gateway_requests *requests)
 {
-    struct bytes said = buffer_bytes(&requests->said);
-    while (said.len > 0 && said.data[0] == '\n') {
-        said = bytes_skip(said, 1);
+    struct bytes rest = unread(requests);
+    size_t n = 0;
+    while (n < rest.len && n < SMALL_REQUEST_BYTES && rest.data[n] != 0 && strchr(" \t\r\n", rest.data[n]) != NULL) {
+        n++;
     }
-    requests->rest = said;
-    return said.len > 0;
+    requests->text_at += n;
+    return n < SMALL_REQUEST_BYTES;
 }
 
-/* Whoever ends the call frees what stands here, so that comes last. */
-static void read_on(struct gateway_requests *requests)
+/* The service may end the call, so it is told last. */
+static void end_requests(struct gateway_requests *requests)
 {
-    requests->paused = false;
-    ask(requests);
-    http1_body_resume(requests->socket);
-}
-
-/* The service may end the call in each of the two, so they come last. */
-static void give_one(struct loop_timer *timer)
-{
-    struct gateway_requests *requests = container_of(timer, struct gateway_requests, next);
     struct call *call = requests->call;
-    if (requests->paused && requests->said.len < AHEAD_BYTES / 2) {
-        read_on(requests);
-        return;
-    }
-    if (requests->socket != NULL && !look_at_socket(requests)) {
-        return;
-    }
-    const ProtobufCMessage *message = read_one(requests);
-    if (requests->socket != NULL) {
-        buffer_consume(&requests->said, requests->said.len - requests->rest.len);
-    }
-    if (message != NULL) {
-        ask(requests);
-        call->handler->on_message(call, message);
-        return;
-    }
     requests->over = true;
+    buffer_free(&requests->text);
+    requests->text_at = 0;
+    claim_release(&requests->claim);
+    claim_release(&requests->buffered);
+    http1_body_freed(requests->request);
+    if (requests->paused) { /* a closed socket must still be noticed */
+        schedule(requests);
+    }
     if (call->handler->on_half_close != NULL) {
         call->handler->on_half_close(call);
     }
 }
 
-void gateway_requests_begin(struct gateway_requests *requests, struct call *call, struct loop *loop, struct bytes body)
+/* The service may end the call and free `requests`. */
+static void deliver(struct gateway_requests *requests)
 {
-    *requests = (struct gateway_requests){.call = call, .loop = loop, .next.fire = give_one, .rest = body};
-    ask(requests);
+    struct long_request *decoded = requests->decoded;
+    struct call *call = requests->call;
+    requests->decoded = NULL;
+    if (decoded->code == GRPC_RESOURCE_EXHAUSTED) {
+        requests->exhausted(call, decoded->reason);
+    } else if (decoded->message == NULL) {
+        end_requests(requests);
+    } else {
+        call_count_received(call, decoded->encoded.len);
+        ask(requests);
+        call->handler->on_message(call, decoded->message);
+    }
+    long_request_end(decoded);
 }
 
-void gateway_requests_listen(struct gateway_requests *requests, struct call *call, struct http1_request *socket)
+static void give_one(struct loop_timer *timer)
 {
-    *requests = (struct gateway_requests){.call = call, .loop = socket->loop, .next.fire = give_one, .socket = socket};
+    struct gateway_requests *requests = container_of(timer, struct gateway_requests, next);
+    if (requests->over) {
+        requests->paused = false;
+        http1_body_resume(requests->request);
+    } else if (requests->decoded != NULL) {
+        if (requests->decoded->finished) {
+            deliver(requests);
+        }
+    } else if (!skip_space(requests)) {
+        ask(requests);
+    } else if (unread(requests).len > 0) {
+        if (decode_next(requests)) {
+            deliver(requests);
+        }
+    } else if (http1_upgraded(requests->request)) {
+        read_socket(requests);
+    } else {
+        end_requests(requests);
+    }
+}
+
+void gateway_requests_begin(struct gateway_requests *requests)
+{
+    requests->next.fire = give_one;
+    requests->claim.notify = on_claim;
+    requests->buffered.notify = on_buffered;
+    if (!http1_upgraded(requests->request)) {
+        requests->text = http1_body_take(requests->request);
+        ask(requests);
+    }
 }
 
 bool gateway_requests_feed(struct gateway_requests *requests, struct bytes data)
 {
     enum websocket_frame frame;
     struct bytes content;
+    size_t before = requests->text.len;
     websocket_feed(&requests->frames, data);
     while (websocket_read(&requests->frames, &frame, &content)) {
         if (frame == WEBSOCKET_CLOSE) {
             return false;
         }
         if (frame == WEBSOCKET_PING) {
-            if (http1_writable(requests->socket)) { /* who reads nothing misses none */
-                gateway_socket_write(requests->socket, WEBSOCKET_PONG, content);
+            if (http1_writable(requests->request)) { /* who reads nothing misses none */
+                gateway_socket_write(requests->request, WEBSOCKET_PONG, content);
             }
-        } else {
-            buffer_append(&requests->said, content.data, content.len);
-            buffer_append(&requests->said, "\n", 1);
+        } else if (!requests->over) {
+            buffer_reserve(&requests->text, content.len + 1);
+            buffer_append(&requests->text, content.data, content.len);
+            buffer_append(&requests->text, "\n", 1);
         }
     }
-    if (requests->said.len > AHEAD_BYTES && !requests->paused) {
-        requests->paused = true;
-        http1_body_pause(requests->socket);
+    size_t incomplete = websocket_trim(&requests->frames);
+    if (requests->text.len > before) {
+        claim_keep(&requests->claim, requests->text.len + incomplete);
+    } else if (incomplete > requests->incomplete) { /* pings are no progress */
+        claim_progress(&requests->claim, incomplete - requests->incomplete);
+    }
+    requests->incomplete = incomplete;
+    if (requests->over) { /* nobody wants another message, so none gets memory */
+        return incomplete <= SMALL_REQUEST_BYTES;
+    }
+    count_memory(requests);
+    if (requests->claim.waiting || requests->text.len > SMALL_REQUEST_BYTES) {
+        pause_socket(requests);
     }
     ask(requests);
     return true;
@@ -123,7 +262,7 @@ void gateway_requests_hold(struct gateway_requests *requests, bool held)
 {
     requests->held = held;
     if (held) {
-        loop_timer_stop(requests->loop, &requests->next);
+        loop_timer_stop(requests->request->loop, &requests->next);
     } else {
         ask(requests);
     }
@@ -132,9 +271,15 @@ void gateway_requests_hold(struct gateway_requests *requests, bool held)
 void gateway_requests_stop(struct gateway_requests *requests)
 {
     requests->over = true;
-    if (requests->loop != NULL) {
-        loop_timer_stop(requests->loop, &requests->next);
+    if (requests->request != NULL) {
+        loop_timer_stop(requests->request->loop, &requests->next);
     }
+    if (requests->decoded != NULL) {
+        long_request_end(requests->decoded);
+        requests->decoded = NULL;
+    }
+    claim_release(&requests->claim);
+    claim_release(&requests->buffered);
     websocket_free(&requests->frames);
-    buffer_free(&requests->said);
+    buffer_free(&requests->text);
 }

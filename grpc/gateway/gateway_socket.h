@@ -12,6 +12,9 @@ bool gateway_socket_requested(const struct http1_request *request);
 bool gateway_socket_accept(struct http1_request *request);
 /* Browsers can't set headers, so that a token comes as a subprotocol: "Bearer, TOKEN". data NULL = none. */
 struct bytes gateway_socket_token(const struct http1_request *request);
+/* The token in the cookie "token", as etcd takes it for a WebSocket. data is NULL if there is none, or if a page of
+ * another host opened the socket: a browser attaches the cookie whichever page asks. */
+struct bytes gateway_socket_cookie(const struct http1_request *request);
 
 void gateway_socket_write(struct http1_request *request, enum websocket_frame frame, struct bytes content);
 

@@ -6,7 +6,8 @@
 #include "base/bytes.h"
 #include <protobuf-c/protobuf-c.h>
 
-#define JSON_MAX_DEPTH 100 /* nested messages */
+/* Nested messages. The default --max-txn-ops allows 128 nested transactions, which take two levels each. */
+#define JSON_MAX_DEPTH 300
 
 /* Appends the message that the first JSON value in `body` describes to out, in protobuf encoding; what follows that
  * value is not looked at, as etcd's gateway does it. Accepted: field names as in the .proto or in lowerCamelCase,
@@ -15,6 +16,9 @@
  * a oneof. Returns 0, or ERR_INVALID with *reason, etcd's text, in the arena. type NULL: only the syntax is checked. */
 int json_parse_message(const ProtobufCMessageDescriptor *type, struct bytes body, struct buffer *out,
                        struct arena *arena, const char **reason);
+/* The same for a sequence of values. *length: the bytes up to the end of the first; 0 if there is only white space. */
+int json_parse_first(const ProtobufCMessageDescriptor *type, struct bytes body, struct buffer *out, size_t *length,
+                     struct arena *arena, const char **reason);
 
 /* Appends the message as JSON: names as in the .proto, defaults left out, 64-bit integers as strings, bytes as base64,
  * enums by name. */

@@ -11,6 +11,7 @@
 #include "grpc/text.h"
 
 #define PROTO "proto:\xc2\xa0" /* with the no-break space of the official program */
+#define SHOWN_BYTES 1024
 
 struct parser {
     const uint8_t *text, *at, *end;
@@ -32,6 +33,16 @@ static const char *position(const struct parser *p, const uint8_t *at)
         line += *c == '\n' ? 1 : 0;
     }
     return arena_printf(p->arena, "line %zu:%zu", line, column);
+}
+
+/* How much of a token an error quotes. A token may have megabytes. */
+static int shown(struct bytes token)
+{
+    size_t len = token.len < SHOWN_BYTES ? token.len : SHOWN_BYTES;
+    while (len < token.len && len > 0 && (token.data[len] & 0xc0) == 0x80) { /* not inside a character */
+        len--;
+    }
+    return (int)len;
 }
 
 static bool fail(struct parser *p, const char *reason)
@@ -78,7 +89,7 @@ static bool is(struct bytes token, const char *text)
 static bool unexpected(struct parser *p, struct bytes token)
 {
     return fail(p, arena_printf(p->arena, PROTO "syntax error (%s): unexpected token %.*s", position(p, token.data),
-                                (int)token.len, (const char *)token.data));
+                                shown(token), (const char *)token.data));
 }
 
 /* Resolves a string token into scratch; *out is a view of it until the next string. */
@@ -178,7 +189,7 @@ static const char *type_name(ProtobufCType type)
 static bool invalid(struct parser *p, const ProtobufCFieldDescriptor *field, struct bytes token)
 {
     return fail(p, arena_printf(p->arena, PROTO "(%s): invalid value for %s field %s: %.*s", position(p, token.data),
-                                type_name(field->type), json_name(field->name, p->arena), (int)token.len,
+                                type_name(field->type), json_name(field->name, p->arena), shown(token),
                                 (const char *)token.data));
 }
 
@@ -439,17 +450,23 @@ static bool object(struct parser *p, const ProtobufCMessageDescriptor *type)
     return true;
 }
 
-int json_parse_message(const ProtobufCMessageDescriptor *type, struct bytes body, struct buffer *out,
-                       struct arena *arena, const char **reason)
+int json_parse_first(const ProtobufCMessageDescriptor *type, struct bytes body, struct buffer *out, size_t *length,
+                     struct arena *arena, const char **reason)
 {
-    size_t length;
-    int error = json_scan(body, arena, &length, reason);
-    if (error != 0 || length == 0 || type == NULL) {
+    int error = json_scan(body, arena, length, reason);
+    if (error != 0 || *length == 0 || type == NULL) {
         return error;
     }
-    struct parser p = {.text = body.data, .at = body.data, .end = body.data + length, .out = out, .arena = arena};
+    struct parser p = {.text = body.data, .at = body.data, .end = body.data + *length, .out = out, .arena = arena};
     bool good = object(&p, type);
     buffer_free(&p.scratch);
     *reason = p.reason;
     return good ? 0 : ERR_INVALID;
+}
+
+int json_parse_message(const ProtobufCMessageDescriptor *type, struct bytes body, struct buffer *out,
+                       struct arena *arena, const char **reason)
+{
+    size_t length;
+    return json_parse_first(type, body, out, &length, arena, reason);
 }

@@ -280,6 +280,7 @@ def test_gateway(server):
                 answer = caller.post(server.address(caller), path, server.request(row))
                 # The gateway refuses a certificate with a name, and ignores one without.
                 acts_as = "nobody" if name == "certificate without a name" else None if caller.certificate else name
+                acts_as = "nobody" if caller.certificate and row == "Auth/Authenticate" else acts_as  # the password decides
                 judge(server, path, row, name, answer, acts_as in METHODS[row][0])
 
 

@@ -89,6 +89,12 @@ def keepalive_story(member):
     return lines
 
 
+def test_a_stream_tells_nginx_not_to_buffer_it(kedge, _):
+    stream = Stream(kedge, "watch", create("unbuffered"))
+    check_equal("the header", stream.answer.getheader("X-Accel-Buffering"), "no")
+    stream.close()
+
+
 def test_each_line_is_etcds(kedge, etcd):
     if etcd is None:
         raise tally.Skipped("there is no build/interop/bin/etcd")

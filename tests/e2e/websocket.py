@@ -8,12 +8,13 @@ import struct
 
 
 class Websocket:
-    def __init__(self, member, path, *protocols, origin=None):
+    def __init__(self, member, path, *protocols, origin=None, cookie=None):
         self.link = socket.create_connection(("127.0.0.1", member.port), timeout=20)
         lines = [f"GET /v3/{path} HTTP/1.1", f"Host: {member.endpoint}", "Connection: keep-alive, Upgrade", "Upgrade: websocket",
                  "Sec-WebSocket-Version: 13", f"Sec-WebSocket-Key: {base64.b64encode(bytes(range(16))).decode()}"]  # fmt: skip
         lines += [f"Sec-WebSocket-Protocol: {', '.join(protocols)}"] if protocols else []
         lines += [f"Origin: {origin}"] if origin else []
+        lines += [f"Cookie: {cookie}"] if cookie else []
         self.link.sendall("\r\n".join([*lines, "", ""]).encode())
         self.input = self.link.makefile("rb")
         self.status = int(self.input.readline().split()[1])

@@ -54,18 +54,93 @@ struct bytes http1_query(struct http1_request *request, const char *name, size_t
 
 /* --- input -------------------------------------------------------------------------------------------------------- */
 
-/* A refusal before there is a request, in net/http's form: the reason, which begins with the status, is the first
- * line's end and the body, but for one; the connection ends. */
-static void refuse(struct http1 *h, const char *reason)
+/* A refusal before there is a request, in net/http's form. The reason begins with the status. The connection ends. */
+static void refuse_with(struct http1 *h, const char *reason, const char *body)
 {
-    const char *body = strcmp(reason, HTTP1_OTHER_CODING) == 0 ? "Unsupported transfer encoding" : reason;
     buffer_printf(&h->out, "HTTP/1.1 %s\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n%s",
                   reason, body);
     h->phase = HTTP1_LAST;
-    h->in.len = 0;
+    buffer_free(&h->in);
+    buffer_free(&h->body);
+    claim_release(&h->claim);
+    claim_release(&h->buffered);
     loop_timer_stop(h->connection->loop, &h->timer);
     connection_close_when_drained(h->connection);
 }
+
+static void refuse(struct http1 *h, const char *reason)
+{
+    refuse_with(h, reason, strcmp(reason, HTTP1_OTHER_CODING) == 0 ? "Unsupported transfer encoding" : reason);
+}
+
+/* --- the memory limit --------------------------------------------------------------------------------------------- */
+
+static void out_of_memory(struct http1 *h)
+{
+    if (h->phase == HTTP1_HEAD || h->phase == HTTP1_BODY) {
+        refuse_with(h, "429 Too Many Requests", REQUEST_MEMORY_TEXT);
+    } else {
+        connection_close(h->connection);
+    }
+}
+
+static void on_claim(struct memory_claim *claim, bool granted)
+{
+    struct http1 *h = container_of(claim, struct http1, claim);
+    if (!granted) {
+        out_of_memory(h);
+        return;
+    }
+    http1_set_timer(h, h->options->body_timeout_ms, 60000);
+    connection_read_resume(h->connection);
+    http1_advance(h);
+}
+
+static void on_buffered(struct memory_claim *claim, bool granted)
+{
+    (void)granted;
+    out_of_memory(container_of(claim, struct http1, buffered));
+}
+
+/* False: the body waits for memory, and the socket is not read. A claim is made only when the body has outgrown a
+ * small one, so a head alone claims nothing. A chunked body may turn out to have any length. */
+static bool has_memory(struct http1 *h)
+{
+    size_t length = h->head.chunked ? h->max_body : (size_t)h->head.length;
+    if (h->options->memory != NULL && h->claim.share == NULL && length > SMALL_REQUEST_BYTES &&
+        h->body.len + h->in.len > SMALL_REQUEST_BYTES && !claim_to_receive(h->options->memory, &h->claim, length)) {
+        connection_read_pause(h->connection);
+    }
+    return !h->claim.waiting;
+}
+
+/* A body that was taken, as Raft's messages are, has its own flow control and must never be cut off. */
+static void count_buffered(struct http1 *h)
+{
+    size_t bytes = h->phase == HTTP1_TAKEN ? 0 : h->in.len;
+    if (h->phase == HTTP1_BODY) {
+        bytes += h->request.arena.total + (claim_held(&h->claim) > 0 ? 0 : h->body.len);
+    }
+    if (h->options->memory != NULL && bytes != h->buffered.bytes) {
+        claim_buffered(h->options->memory, &h->buffered, bytes);
+    }
+}
+
+struct buffer http1_body_take(struct http1_request *request)
+{
+    struct http1 *h = http1_of(request);
+    struct buffer body = h->body;
+    h->body = (struct buffer){0};
+    request->body = (struct bytes){0};
+    return body;
+}
+
+void http1_body_freed(struct http1_request *request)
+{
+    claim_release(&http1_of(request)->claim);
+}
+
+/* --- from head to handler ----------------------------------------------------------------------------------------- */
 
 static bool split_target(struct http1 *h)
 {
@@ -90,6 +165,11 @@ static void run_handler(struct http1 *h)
     h->phase = HTTP1_HANDLER;
     loop_timer_stop(h->connection->loop, &h->timer);
     r->body = buffer_bytes(&h->body);
+    if (r->body.len > SMALL_REQUEST_BYTES) {
+        claim_keep(&h->claim, r->body.len);
+    } else {
+        claim_release(&h->claim);
+    }
     h->in_handler = true;
     h->options->handle(h->options->owner, r);
     h->in_handler = false;
@@ -150,9 +230,11 @@ static bool taken(struct http1 *h)
 /* True when a head was read and the body is next. */
 static bool read_head(struct http1 *h)
 {
-    while (h->in.len > 0 && (h->in.data[0] == '\r' || h->in.data[0] == '\n')) {
-        buffer_consume(&h->in, 1); /* empty lines before a request are skipped (RFC 9112, 2.2) */
+    size_t blank = 0; /* empty lines before a request are skipped (RFC 9112, 2.2) */
+    while (blank < h->in.len && (h->in.data[blank] == '\r' || h->in.data[blank] == '\n')) {
+        blank++;
     }
+    buffer_consume(&h->in, blank);
     if (h->in.len > 0 && h->served) {
         h->served = false; /* the first byte of another request: now it has the time of a head */
         http1_set_timer(h, h->options->header_timeout_ms, 10000);
@@ -195,6 +277,10 @@ static bool read_head(struct http1 *h)
 /* True when the body is complete. */
 static bool read_body(struct http1 *h)
 {
+    if (!has_memory(h)) {
+        return false;
+    }
+    claim_progress(&h->claim, h->in.len);
     if (h->head.chunked) {
         struct bytes in = buffer_bytes(&h->in);
         int status = http1_dechunk(&h->chunks, &in, &h->body, h->max_body);
@@ -295,7 +381,9 @@ void http1_advance(struct http1 *h)
     if (h->peer_ended && (h->phase == HTTP1_HEAD || h->phase == HTTP1_BODY)) {
         connection_close_when_drained(h->connection);
         h->phase = HTTP1_LAST;
+        claim_release(&h->claim);
     }
+    count_buffered(h);
 }
 
 /* Of a body that was taken; another protocol may be silent for as long as it likes. */
@@ -364,7 +452,8 @@ static void on_timer(struct loop_timer *timer)
  * in what was read ahead, so this is not only between requests. */
 static bool wants_input(const struct http1 *h)
 {
-    return h->phase == HTTP1_HEAD || h->phase == HTTP1_BODY || (h->phase == HTTP1_TAKEN && !h->paused);
+    return h->phase == HTTP1_HEAD || (h->phase == HTTP1_BODY && !h->claim.waiting) ||
+           (h->phase == HTTP1_TAKEN && !h->paused);
 }
 
 static size_t produce(struct connection *connection, uint8_t *out, size_t cap)
@@ -390,6 +479,8 @@ static void on_close(struct connection *connection)
     if ((h->phase == HTTP1_HANDLER || h->phase == HTTP1_TAKEN) && h->request.on_abort != NULL) {
         h->request.on_abort(&h->request);
     }
+    claim_release(&h->claim);
+    claim_release(&h->buffered);
     buffer_free(&h->in);
     buffer_free(&h->out);
     buffer_free(&h->body);
@@ -421,6 +512,8 @@ void http1_serve(struct connection *connection, const struct http1_options *opti
     h->request.peer = connection->peer;
     h->request.loop = connection->loop;
     h->timer.fire = on_timer;
+    h->claim.notify = on_claim;
+    h->buffered.notify = on_buffered;
     http1_set_timer(h, options->header_timeout_ms, 10000);
     connection_switch(connection, &protocol, h, already_read);
 }

@@ -13,6 +13,8 @@
 #include "base/net/connection.h"
 #include "base/net/loop.h"
 
+struct request_memory;
+
 struct http1_header {
     struct bytes name, value; /* as sent, the value without white space around it */
 };
@@ -56,6 +58,11 @@ struct bytes http1_header(const struct http1_request *request, const char *name)
  * (0 = first): "exclude" may be given more than once. */
 struct bytes http1_query(struct http1_request *request, const char *name, size_t nth);
 bool http1_method_is(const struct http1_request *request, const char *method);
+
+/* Moves the body's buffer to the caller. It counts toward options.memory until the response is complete, or until
+ * http1_body_freed. */
+struct buffer http1_body_take(struct http1_request *request);
+void http1_body_freed(struct http1_request *request);
 
 /* --- answering: now or in a later turn, exactly once -------------------------------------------------------------- */
 
@@ -109,10 +116,11 @@ struct http1_options {
      * wanted as it comes: on_body is set, and handle is not called. NULL: none is. */
     bool (*take)(void *take_owner, struct http1_request *request);
     void *take_owner;
-    size_t max_body_bytes;      /* 413 above it; 0 = 2 MiB + 512 KiB */
-    uint64_t header_timeout_ms; /* 0 = 10 s */
-    uint64_t body_timeout_ms;   /* 0 = 60 s; of a body that was taken: without a byte of it */
-    uint64_t idle_timeout_ms;   /* 0 = 180 s */
+    struct request_memory *memory; /* limits the requests that `take` does not want; NULL = no limit */
+    size_t max_body_bytes;         /* 413 above it; 0 = 2 MiB + 512 KiB */
+    uint64_t header_timeout_ms;    /* 0 = 10 s */
+    uint64_t body_timeout_ms;      /* 0 = 60 s; of a body that was taken: without a byte of it */
+    uint64_t idle_timeout_ms;      /* 0 = 180 s */
 };
 
 /* Makes the connection speak HTTP/1. Takes it over: it is closed and freed with the protocol. `options` must live as

@@ -3,6 +3,7 @@
 #define BASE_NET_HTTP_HTTP1_IMPL_H
 
 #include "base/net/http/http1_parse.h"
+#include "base/net/http/request_memory.h"
 
 #define HTTP1_QUEUE_BYTES ((size_t)64 * 1024)
 
@@ -18,7 +19,9 @@ struct http1 {
     struct http1_head head;
     struct http1_chunks chunks;
     size_t max_body;
-    uint64_t body_given; /* of a body that was taken */
+    uint64_t body_given;          /* of a body that was taken */
+    struct memory_claim claim;    /* for a body that is not small */
+    struct memory_claim buffered; /* for all other input */
     struct loop_timer timer;
     bool keep_alive, streaming, no_body, was_full, peer_ended, in_handler, served, asked, paused, upgraded;
 };

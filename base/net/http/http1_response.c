@@ -103,6 +103,7 @@ static void answered(struct http1 *h)
         buffer_consume(&h->in, body_is_here(h) ? (size_t)h->head.length : h->in.len);
     }
     buffer_free(&h->body);
+    claim_release(&h->claim);
     arena_reset(&h->request.arena);
     connection_flush(h->connection);
     if (!h->keep_alive || (h->peer_ended && h->in.len == 0)) {

@@ -7,6 +7,7 @@
 #define LAST 0x80   /* first byte: no frame of this message follows */
 #define MASKED 0x80 /* second byte */
 #define MASK_BYTES 4
+#define KEPT_BYTES ((size_t)16 * 1024)
 #define CONTROL 8 /* frame types from here on stand between a message's frames, in one piece */
 
 void websocket_accept(struct bytes key, char out[WEBSOCKET_ACCEPT_BYTES])
@@ -27,6 +28,22 @@ void websocket_feed(struct websocket *w, struct bytes data)
     buffer_consume(&w->in, w->read);
     w->read = 0;
     buffer_append(&w->in, data.data, data.len);
+}
+
+size_t websocket_trim(struct websocket *w)
+{
+    struct bytes rest = bytes_skip(buffer_bytes(&w->in), w->read);
+    if (w->read > KEPT_BYTES) {
+        struct buffer smaller = {0};
+        buffer_append(&smaller, rest.data, rest.len);
+        buffer_free(&w->in);
+        w->in = smaller;
+        w->read = 0;
+    }
+    if (!w->open && w->message.capacity > KEPT_BYTES) {
+        buffer_free(&w->message);
+    }
+    return rest.len + (w->open ? w->message.len : 0);
 }
 
 void websocket_free(struct websocket *w)
@@ -78,7 +95,16 @@ static bool allowed(const struct websocket *w, const struct head *head)
 static void unmask(uint8_t *to, const struct head *head, const uint8_t *in)
 {
     const uint8_t *content = in + head->len, *mask = content - MASK_BYTES;
-    for (size_t i = 0; i < head->content; i++) {
+    uint32_t half;
+    memcpy(&half, mask, sizeof half);
+    uint64_t wide = (uint64_t)half << 32 | half, word;
+    size_t i = 0;
+    for (; i + sizeof word <= head->content; i += sizeof word) {
+        memcpy(&word, content + i, sizeof word);
+        word ^= wide;
+        memcpy(to + i, &word, sizeof word);
+    }
+    for (; i < head->content; i++) {
         to[i] = content[i] ^ mask[i % MASK_BYTES];
     }
 }

@@ -26,6 +26,9 @@ void websocket_feed(struct websocket *w, struct bytes data);
 /* True: *frame and *content are there, valid until the next call: WEBSOCKET_TEXT for a whole message of either kind,
  * WEBSOCKET_PING, or WEBSOCKET_CLOSE, also for what breaks the rules, after which nothing may be read. */
 bool websocket_read(struct websocket *w, enum websocket_frame *frame, struct bytes *content);
+/* Call it when websocket_read returns false. Frees large buffers that are no longer needed, and returns the number of
+ * bytes of the incomplete message. */
+size_t websocket_trim(struct websocket *w);
 void websocket_free(struct websocket *w);
 
 void websocket_write(struct buffer *out, enum websocket_frame frame, struct bytes content);

@@ -1,0 +1,455 @@
+/* The gateway's transport for a call: it turns what the service sends into a JSON response. */
+#include "grpc/gateway/gateway_call.h"
+
+#include "base/check.h"
+#include "base/os/clock.h"
+#include "grpc/call_counts.h"
+#include "grpc/frame.h"
+#include "grpc/gateway/gateway_messages.h"
+#include "grpc/gateway/gateway_requests.h"
+#include "grpc/gateway/gateway_routes.h"
+#include "grpc/gateway/gateway_stream.h"
+#include "grpc/gateway/json.h"
+#include "grpc/long_request.h"
+#include <stdio.h>
+#include <stdlib.h>
+
+/* A call whose other side is an HTTP/1 request. */
+struct gateway_call {
+    struct call call; /* first */
+    struct http1_request *request;
+    struct loop_timer deadline;
+    struct gateway *gateway;
+    struct gateway_stream *stream; /* of a large answer */
+    struct call_source source;     /* of one that is there as a whole */
+    struct bytes source_rest;
+    struct long_request *decoded;     /* of a method that takes one request */
+    struct gateway_requests requests; /* of a method that takes many */
+    struct frame_reader frames;       /* of what it sends */
+    enum grpc_code code;              /* what it ended with */
+    const char *text;
+    bool begun; /* the first of many messages is out */
+    bool ended;
+};
+
+#define LONG_ANSWER_BYTES ((size_t)64 * 1024)
+#define FREE_AT_ONCE ((size_t)256 * 1024)
+
+void gateway_respond_error(struct http1_request *request, int status, enum grpc_code code, const char *text)
+{
+    struct buffer out = {0};
+    buffer_printf(&out, "{\"code\":%d,\"message\":", (int)code);
+    json_print_string(bytes_str(text), &out);
+    buffer_printf(&out, "}");
+    http1_respond(request, status, "application/json", buffer_bytes(&out));
+    buffer_free(&out);
+}
+
+/* --- the call's transport ----------------------------------------------------------------------------------------- */
+
+static struct gateway_call *end(struct call *call)
+{
+    struct gateway_call *gateway = container_of(call, struct gateway_call, call);
+    CHECK(!gateway->ended);
+    gateway->ended = true;
+    call->stage_ns[CALL_ANSWERED] = clock_monotonic_ns();
+    gateway->request->on_abort = NULL;
+    gateway->request->on_writable = NULL;
+    loop_timer_stop(gateway->request->loop, &gateway->deadline);
+    gateway_requests_stop(&gateway->requests);
+    return gateway;
+}
+
+/* Memory that a large response took. */
+struct spent {
+    struct loop_work work;
+    struct arena arena;
+    size_t *open;
+};
+
+static void free_spent(struct loop_work *work)
+{
+    arena_free(&container_of(work, struct spent, work)->arena);
+}
+
+static void spent_freed(struct loop_work *work)
+{
+    struct spent *spent = container_of(work, struct spent, work);
+    --*spent->open;
+    free(spent);
+}
+
+static void free_arena(struct gateway *gateway, struct loop *loop, struct arena *arena)
+{
+    if (arena->total <= FREE_AT_ONCE) {
+        arena_free(arena);
+        return;
+    }
+    struct spent *spent = mem_zalloc(sizeof *spent);
+    spent->work.run = free_spent;
+    spent->work.done = spent_freed;
+    spent->arena = *arena;
+    spent->open = server_work_count(gateway->server);
+    *arena = (struct arena){0};
+    ++*spent->open;
+    loop_work_start(loop, &spent->work);
+}
+
+/* Frees the call; the request lives on in HTTP/1's hands. */
+static void done(struct gateway_call *gateway)
+{
+    struct loop *loop = gateway->request->loop;
+    const struct gateway *options = gateway->gateway;
+    call_count_over(&gateway->call, gateway->code, loop->now_ns);
+    if (options->observe != NULL) {
+        options->observe(options->owner, &gateway->call, gateway->code,
+                         bytes_str(gateway->text == NULL ? "" : gateway->text), 0);
+    }
+    free_arena(gateway->gateway, loop, &gateway->call.message_arena);
+    free_arena(gateway->gateway, loop, &gateway->call.arena);
+    if (gateway->decoded != NULL) {
+        long_request_end(gateway->decoded);
+    }
+    frame_free(&gateway->frames);
+    free(gateway);
+}
+
+static void respond(struct gateway_call *gateway, const ProtobufCMessage *message)
+{
+    struct buffer out = {0};
+    json_print_message(message, &out);
+    http1_set(gateway->request, "Grpc-Metadata-Content-Type", "application/grpc");
+    http1_respond(gateway->request, 200, "application/json", buffer_bytes(&out));
+    buffer_free(&out);
+    done(gateway);
+}
+
+static void reply(struct call *call, const ProtobufCMessage *message)
+{
+    call_count_sent(call, 1, pb_size(message));
+    respond(end(call), message);
+}
+
+static void stream_ended(void *owner)
+{
+    done(owner);
+}
+
+static void reply_stream(struct call *call, uint64_t length, struct call_source *source)
+{
+    call_count_sent(call, 1, (size_t)length);
+    struct gateway_call *gateway = end(call);
+    http1_set(gateway->request, "Grpc-Metadata-Content-Type", "application/grpc");
+    gateway->stream =
+        gateway_stream_begin(gateway->request, call->route->response, length, source, stream_ended, gateway);
+}
+
+static ssize_t read_whole(struct call_source *source, uint8_t *out, size_t cap)
+{
+    struct gateway_call *gateway = container_of(source, struct gateway_call, source);
+    struct bytes *rest = &gateway->source_rest;
+    size_t n = rest->len < cap ? rest->len : cap;
+    memcpy(out, rest->data, n);
+    *rest = bytes_skip(*rest, n);
+    return (ssize_t)n;
+}
+
+static void end_whole(struct call_source *source)
+{
+    (void)source;
+}
+
+static void reply_encoded(struct call *call, struct bytes encoded, bool copied)
+{
+    if (encoded.len > LONG_ANSWER_BYTES) { /* printed a slice a turn */
+        struct gateway_call *gateway = container_of(call, struct gateway_call, call);
+        gateway->source = (struct call_source){.read = read_whole, .end = end_whole};
+        gateway->source_rest = copied ? arena_copy(&call->arena, encoded) : encoded;
+        reply_stream(call, encoded.len, &gateway->source);
+        return;
+    }
+    const ProtobufCMessage *message = pb_unpack(call->route->response, encoded, &call->message_arena, NULL);
+    call_count_sent(call, 1, encoded.len);
+    CHECK(message != NULL, "failed to decode the response of %s", call->route->path);
+    respond(end(call), message);
+}
+
+static void source_ready(struct call *call)
+{
+    gateway_stream_ready(container_of(call, struct gateway_call, call)->stream);
+}
+
+/* The status of a call that ends with one. */
+static void respond_status(struct gateway_call *gateway, enum grpc_code code, const char *text)
+{
+    if (gateway->call.route->kind != CALL_UNARY) {
+        gateway_messages_end(gateway->request, gateway->begun, gateway_status(code), code, text);
+    } else {
+        gateway_respond_error(gateway->request, gateway_status(code), code, text);
+    }
+}
+
+static void finish(struct call *call, enum grpc_code code, const char *text)
+{
+    struct gateway_call *gateway = end(call);
+    gateway->code = code;
+    gateway->text = text;
+    respond_status(gateway, code, text);
+    done(gateway);
+}
+
+/* --- of many messages --------------------------------------------------------------------------------------------- */
+
+static void begin(struct call *call)
+{
+    struct gateway_call *gateway = container_of(call, struct gateway_call, call);
+    if (!gateway->begun) {
+        gateway->begun = true;
+        gateway_messages_begin(gateway->request);
+    }
+}
+
+static void write_message(struct call *call, const struct call_part *parts, size_t count)
+{
+    begin(call);
+    gateway_messages_write(container_of(call, struct gateway_call, call)->request, call->route->response, parts, count);
+}
+
+static void send_parts(struct call *call, const struct call_part *parts, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        call_count_sent(call, i == 0, parts[i].bytes.len);
+    }
+    write_message(call, parts, count);
+}
+
+static void send_framed(struct call *call, const struct call_part *parts, size_t count)
+{
+    struct frame_reader *frames = &container_of(call, struct gateway_call, call)->frames;
+    for (size_t i = 0; i < count; i++) {
+        struct bytes in = parts[i].bytes, message;
+        bool compressed;
+        while (frame_read(frames, &in, &message, &compressed) == FRAME_MESSAGE) {
+            write_message(call, &(struct call_part){.bytes = message}, 1);
+        }
+    }
+}
+
+static void hold(struct call *call)
+{
+    gateway_requests_hold(&container_of(call, struct gateway_call, call)->requests, true);
+}
+
+static void resume(struct call *call)
+{
+    gateway_requests_hold(&container_of(call, struct gateway_call, call)->requests, false);
+}
+
+static bool is_writable(struct call *call)
+{
+    return http1_writable(container_of(call, struct gateway_call, call)->request);
+}
+
+static void writable(struct http1_request *request)
+{
+    struct gateway_call *gateway = request->state;
+    if (gateway->call.handler != NULL && gateway->call.handler->on_writable != NULL) {
+        gateway->call.handler->on_writable(&gateway->call);
+    }
+}
+
+static bool printable(struct bytes value)
+{
+    for (size_t i = 0; i < value.len; i++) {
+        if (value.data[i] < ' ' || value.data[i] > '~') {
+            return false;
+        }
+    }
+    return true;
+}
+
+static struct bytes authorization(const struct http1_request *request)
+{
+    struct bytes token = gateway_socket_token(request);
+    token = token.data != NULL ? token : http1_header(request, "authorization");
+    return token.data != NULL ? token : gateway_socket_cookie(request);
+}
+
+struct bytes gateway_call_token(const struct http1_request *request)
+{
+    struct bytes token = http1_header(request, "grpc-metadata-token");
+    return token.data != NULL && printable(token) ? token : authorization(request);
+}
+
+/* Only Authorization and Grpc-Metadata-* pass (grpc.md), and of those what gRPC allows as a value. By
+ * grpcgateway-accept services know where a call comes from. */
+static struct bytes metadata(const struct call *call, struct bytes name)
+{
+    const struct gateway_call *gateway = container_of(call, const struct gateway_call, call);
+    if (bytes_equal(name, bytes_str("authorization"))) {
+        return authorization(gateway->request);
+    }
+    if (bytes_equal(name, bytes_str("grpcgateway-accept"))) {
+        return bytes_str("*/*");
+    }
+    char header[128];
+    snprintf(header, sizeof header, "grpc-metadata-%.*s", (int)name.len, (const char *)name.data);
+    struct bytes value = http1_header(gateway->request, header);
+    return printable(value) ? value : (struct bytes){0};
+}
+
+static const struct call_ops gateway_ops = {
+    .metadata = metadata,
+    .reply = reply,
+    .reply_encoded = reply_encoded,
+    .reply_stream = reply_stream,
+    .source_ready = source_ready,
+    .finish = finish,
+    .send = send_parts,
+    .send_framed = send_framed,
+    .hold = hold,
+    .resume = resume,
+    .headers = begin,
+    .writable = is_writable,
+};
+
+/* The call ends without its service. */
+static void cancel(struct gateway_call *gateway, int reason)
+{
+    end(&gateway->call);
+    gateway->code = error_code(reason);
+    gateway->text = error_text(reason);
+    if (gateway->call.handler != NULL && gateway->call.handler->on_cancel != NULL) {
+        gateway->call.handler->on_cancel(&gateway->call, reason);
+    }
+}
+
+static void aborted(struct http1_request *request)
+{
+    struct gateway_call *gateway = request->state;
+    cancel(gateway, ERR_CONTEXT_CANCELED);
+    done(gateway);
+}
+
+/* A websocket has said something. */
+static void said(struct http1_request *request, struct bytes data)
+{
+    struct gateway_call *gateway = request->state;
+    if (!gateway_requests_feed(&gateway->requests, data)) {
+        cancel(gateway, ERR_CONTEXT_CANCELED);
+        gateway_messages_end(request, true, 0, GRPC_OK, "");
+        done(gateway);
+    }
+}
+
+static void exhausted(struct call *call, const char *text)
+{
+    struct gateway_call *gateway = container_of(call, struct gateway_call, call);
+    cancel(gateway, ERR_CONTEXT_CANCELED);
+    gateway->code = GRPC_RESOURCE_EXHAUSTED;
+    gateway->text = text;
+    respond_status(gateway, gateway->code, gateway->text);
+    done(gateway);
+}
+
+static void revoked(struct long_request *decoded)
+{
+    struct gateway_call *gateway = decoded->owner;
+    if (gateway->stream != NULL) {
+        gateway_stream_cut(gateway->stream);
+    } else {
+        exhausted(&gateway->call, REQUEST_MEMORY_TEXT);
+    }
+}
+
+static void too_late(struct loop_timer *timer)
+{
+    struct gateway_call *gateway = container_of(timer, struct gateway_call, deadline);
+    cancel(gateway, ERR_CONTEXT_DEADLINE_EXCEEDED);
+    respond_status(gateway, error_code(ERR_CONTEXT_DEADLINE_EXCEEDED), error_text(ERR_CONTEXT_DEADLINE_EXCEEDED));
+    done(gateway);
+}
+
+/* --- from request to call ----------------------------------------------------------------------------------------- */
+
+static struct gateway_call *new_call(struct gateway *gateway, struct http1_request *request,
+                                     const struct gateway_target *target)
+{
+    const struct call_route *route = target->route;
+    uint64_t timeout_ms = target->timeout_ms;
+    struct gateway_call *owner = mem_zalloc(sizeof *owner);
+    owner->request = request;
+    owner->gateway = gateway;
+    owner->deadline.fire = too_late;
+    owner->call = (struct call){
+        .ops = &gateway_ops,
+        .route = route,
+        .service = target->service,
+        .peer = request->peer,
+        .common_name = request->common_name,
+        .deadline_ms = timeout_ms == UINT64_MAX ? CALL_NO_DEADLINE : loop_now_ms(request->loop) + timeout_ms,
+        .lane = route->lane,
+    };
+    list_init(&owner->call.node);
+    owner->call.stage_ns[CALL_RECEIVED] = request->loop->now_ns;
+    call_count_started(&owner->call, server_counts(gateway->server, route));
+    request->state = owner;
+    request->on_abort = aborted;
+    request->on_writable = writable;
+    return owner;
+}
+
+/* False: the call has ended with this error, or that of who looks at every call. */
+static bool may_begin(struct gateway_call *owner, int error)
+{
+    const struct gateway *gateway = owner->gateway;
+    struct call *call = &owner->call;
+    struct loop *loop = owner->request->loop;
+    int refused = error == ERR_INVALID || gateway->intercept == NULL ? 0 : gateway->intercept(gateway->owner, call);
+    error = refused != 0 ? refused : error;
+    if (error != 0) {
+        call_fail(call, error);
+        return false;
+    }
+    if (call->deadline_ms != CALL_NO_DEADLINE) {
+        loop_timer_set(loop, &owner->deadline, call->deadline_ms);
+    }
+    call->stage_ns[CALL_RECEIVED] = call->stage_ns[CALL_READ] = call->stage_ns[CALL_STARTED] = loop->now_ns;
+    return true;
+}
+
+void gateway_call_start(struct gateway *gateway, struct http1_request *request, const struct gateway_target *target,
+                        struct long_request *decoded)
+{
+    struct gateway_call *owner = new_call(gateway, request, target);
+    struct call *call = &owner->call;
+    owner->decoded = decoded;
+    decoded->owner = owner;
+    decoded->revoked = revoked;
+    call->request_bytes = decoded->encoded.len;
+    call_count_received(call, call->request_bytes);
+    if (decoded->encoded.len > SMALL_REQUEST_BYTES) {
+        call->encoded = buffer_bytes(&decoded->encoded);
+    }
+    if (may_begin(owner, decoded->message == NULL ? ERR_INVALID : decoded->error)) {
+        call->request = decoded->message;
+        target->route->unary(target->service, call, decoded->message);
+    }
+}
+
+void gateway_call_start_stream(struct gateway *gateway, struct http1_request *request,
+                               const struct gateway_target *target)
+{
+    struct gateway_call *owner = new_call(gateway, request, target);
+    owner->frames.limit = UINT32_MAX;
+    owner->requests =
+        (struct gateway_requests){.gateway = gateway, .call = &owner->call, .request = request, .exhausted = exhausted};
+    if (!may_begin(owner, 0)) {
+        return;
+    }
+    target->route->open(target->service, &owner->call);
+    if (http1_upgraded(request)) {
+        request->on_body = said;
+    }
+    gateway_requests_begin(&owner->requests);
+}
