@@ -319,6 +319,12 @@ def test_only_root_sees_names(server):
     check_names(server, {"client": ROOT, "metrics": {"root by certificate"}})
     page = server.callers["root by token"].http(server.plain["client"], "GET", "/status")[1]
     check(OWNER.encode() in page and KEY in page, page)
+    for name in ("root", OWNER):  # Prometheus and browsers use HTTP/2, which takes another path through the server
+        cert, key = server.authority.pair(name)
+        page = programs.run("curl", "-sS", "--http2", "--noproxy", "*", "--cacert", server.authority.certificate, "--cert", cert, "--key", key,
+                            "-w", "HTTP/%{http_version}", f"https://{server.secure['client']}/metrics")
+        check(page.out.endswith("HTTP/2"), page.errors)
+        check_equal(f"{name} sees names over HTTP/2", SECRET.decode() in page.out, name == "root")
 
 
 def test_without_users_a_certificate_is_enough(server):

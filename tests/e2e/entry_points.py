@@ -11,9 +11,9 @@ import re
 import ssl
 import threading
 
-import grpc
-
 import programs
+
+import grpc
 
 TIMEOUT = 60
 Answer = collections.namedtuple("Answer", "error body")  # error: None if the call succeeded

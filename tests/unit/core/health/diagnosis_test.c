@@ -90,30 +90,6 @@ static void test_what_is_wrong_has_a_sentence(void **state)
     c.writes.ms = 420;
     check(&c, false, "Writes take 420 ms: 9000 writes per second go to /registry/x/.");
 
-    c.flood.group = (ProtobufCBinaryData){.data = (uint8_t *)"a\033[2J\nNext: x/", .len = 14};
-    c.flood.writes_per_s = 9000;
-    c.writes.ms = 420;
-    check(&c, false, "Writes take 420 ms: 9000 writes per second go to a\\x1b[2J\\nNext: x/.");
-
-    c.members[1].name = "b\r\033";
-    c.said[1].size = 1700000000;
-    check(&c, false, "The database of b\\r\\x1b is close to its quota: 85% used.");
-
-    /* A caller who may not see the prefix still learns of the flood. */
-    c.flood.writes_per_s = c.flood.new_keys_per_s = 950;
-    c.flood.full_in_s = 600;
-    check(&c, false,
-          "One key prefix fills the store at 950 new keys per second: the quota will be reached in 11 minutes.");
-
-    /* Peers hide the prefix, and the member that was asked knows it. */
-    Kedgepb__Flood named = c.flood;
-    named.group = (ProtobufCBinaryData){.data = (uint8_t *)"/x/", .len = 3};
-    named.writes_per_s = 8000;
-    c.said[1].flood = &named;
-    c.flood.writes_per_s = 9000;
-    c.writes.ms = 420;
-    check(&c, false, "Writes take 420 ms: 8000 writes per second go to /x/.");
-
     Kedgepb__Pace slow = KEDGEPB__PACE__INIT;
     slow.ms = 500;
     c.said[2].syncs = &slow;
@@ -177,10 +153,41 @@ static void test_who_says_little_is_not_ill(void **state)
     check(&c, true, "Healthy.");
 }
 
+static void test_names_are_escaped_or_hidden(void **state)
+{
+    (void)state;
+    struct cluster c;
+    begin(&c);
+    c.flood.group = (ProtobufCBinaryData){.data = (uint8_t *)"a\033[2J\nNext: x/", .len = 14};
+    c.flood.writes_per_s = 9000;
+    c.writes.ms = 420;
+    check(&c, false, "Writes take 420 ms: 9000 writes per second go to a\\x1b[2J\\nNext: x/.");
+
+    c.members[1].name = "b\r\033";
+    c.said[1].size = 1700000000;
+    check(&c, false, "The database of b\\r\\x1b is close to its quota: 85% used.");
+
+    /* A caller who may not see the prefix still learns of the flood. */
+    c.flood.writes_per_s = c.flood.new_keys_per_s = 950;
+    c.flood.full_in_s = 600;
+    check(&c, false,
+          "One key prefix fills the store at 950 new keys per second: the quota will be reached in 11 minutes.");
+
+    /* Peers hide the prefix, and the member that was asked knows it. */
+    Kedgepb__Flood named = c.flood;
+    named.group = (ProtobufCBinaryData){.data = (uint8_t *)"/x/", .len = 3};
+    named.writes_per_s = 8000;
+    c.said[1].flood = &named;
+    c.flood.writes_per_s = 9000;
+    c.writes.ms = 420;
+    check(&c, false, "Writes take 420 ms: 8000 writes per second go to /x/.");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_what_is_wrong_has_a_sentence),
+        cmocka_unit_test(test_names_are_escaped_or_hidden),
         cmocka_unit_test(test_an_election_is_no_slow_network),
         cmocka_unit_test(test_health_may_lack_something),
         cmocka_unit_test(test_a_member_that_joins_waits_for_the_others),
