@@ -2,12 +2,12 @@
 #include "grpc/http/debug_endpoint.h"
 
 #include "base/text/gojson.h"
+#include "base/text/redact.h"
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
-
-#define HIDDEN "***"
 
 /* --auth-token is not among them: it names a kind of token, and files. */
 static bool is_secret_flag(struct bytes flag)
@@ -26,18 +26,23 @@ static bool is_secret_flag(struct bytes flag)
     return false;
 }
 
-/* Hides the user information and the query of URLs. A password can contain any delimiter, so everything up to the
- * last '@' and after the first '?' is hidden, even if that spans several URLs of a list. */
-static void append_without_credentials(struct buffer *out, const char *value)
+/* A value can be a list such as "a=URL,b=URL". A comma that no URL follows may be part of a password. */
+static void append_redacted_urls(struct buffer *out, const char *value)
 {
-    const char *scheme = strstr(value, "://"), *at = strrchr(value, '@'), *query = strchr(value, '?');
-    const char *end = query != NULL ? query : value + strlen(value);
-    if (at != NULL && at != value) { /* "@daily" is a schedule */
-        size_t kept = scheme != NULL && scheme == strpbrk(value, ":@?") ? (size_t)(scheme - value) + 3 : 0;
-        buffer_printf(out, "%.*s" HIDDEN, (int)kept, value);
-        value = at < end ? at : end;
+    struct arena arena = {0};
+    for (const char *separator; (separator = strstr(value, "://")) != NULL;) {
+        const char *url = separator, *next = strstr(separator + 1, "://");
+        while (url > value && isalnum((unsigned char)url[-1])) {
+            url--;
+        }
+        const char *end = next == NULL ? NULL : memrchr(separator, ',', (size_t)(next - separator));
+        end = end != NULL ? end : url + strlen(url);
+        buffer_printf(out, "%.*s%s", (int)(url - value), value,
+                      redact_url(&arena, arena_printf(&arena, "%.*s", (int)(end - url), url)));
+        value = end;
     }
-    buffer_printf(out, "%.*s%s", (int)(end - value), value, query != NULL ? "?" HIDDEN : "");
+    buffer_printf(out, "%s", value);
+    arena_free(&arena);
 }
 
 static void print_argument(struct buffer *out, const char *previous, const char *argument)
@@ -50,9 +55,9 @@ static void print_argument(struct buffer *out, const char *previous, const char 
         buffer_append(&shown, argument, flag.len + 1);
     }
     if (is_secret_flag(flag)) {
-        buffer_printf(&shown, HIDDEN);
+        buffer_printf(&shown, REDACTED);
     } else {
-        append_without_credentials(&shown, equals != NULL ? equals + 1 : argument);
+        append_redacted_urls(&shown, equals != NULL ? equals + 1 : argument);
     }
     gojson_string(out, buffer_bytes(&shown));
     buffer_free(&shown);

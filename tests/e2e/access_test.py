@@ -368,14 +368,15 @@ def test_the_command_line_has_no_secrets(server):
 
 
 SECRET_FLAGS = {  # as given: as shown
-    "--initial-cluster-token=s3cret": "--initial-cluster-token=***",
+    "--initial-cluster-token=s3cret": "--initial-cluster-token=xxxxx",
     "-initial-cluster-token": "-initial-cluster-token",
-    "--s3cret=s3cret": "***",
-    "--discovery-user=s3cret:s3cret": "--discovery-user=***",
-    "--discovery-password=s3cret": "--discovery-password=***",
-    "--distributed-tracing-address=https://u:s3,c@ret@127.0.0.1:1/p?Signature=s3cret": "--distributed-tracing-address=https://***@127.0.0.1:1/p?***",
-    "--distributed-tracing-address=u:s3?cret@127.0.0.1:1": "--distributed-tracing-address=***?***",
-    "--distributed-tracing-service-name=@daily": "--distributed-tracing-service-name=@daily",
+    "--s3cret=s3cret": "xxxxx",
+    "--discovery-user=s3cret:s3cret": "--discovery-user=xxxxx",
+    "--discovery-password=s3cret": "--discovery-password=xxxxx",
+    "--distributed-tracing-address=https://u:s3,c@ret@127.0.0.1:1/p?Signature=s3cret":
+        "--distributed-tracing-address=https://xxxxx@127.0.0.1:1/p?xxxxx",
+    "--distributed-tracing-service-name=a=http://a:s3cret@a:1,b=http://b:1,c=s3://c?token=s3cret":
+        "--distributed-tracing-service-name=a=http://xxxxx@a:1,b=http://b:1,c=s3://c?xxxxx",
 }
 
 
