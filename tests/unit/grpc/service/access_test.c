@@ -24,14 +24,19 @@ static void open_bed(struct bed *bed)
     loop_init(&bed->loop);
     bed->server = server_new(&bed->loop, &(struct server_options){0});
     bed->services = (struct services){.loop = &bed->loop};
-    services_register(&bed->services, bed->server);
+    /* Without a core, as in the gRPC proxy: a service must register its methods and do nothing else. */
+    static void (*const each[])(struct services *, struct server *) = {
+        service_kv,   service_watch, service_lease,    service_cluster, service_maintenance,
+        service_auth, service_lock,  service_election, service_health,  service_insight};
+    for (size_t i = 0; i < sizeof each / sizeof each[0]; i++) {
+        each[i](&bed->services, bed->server);
+    }
 }
 
 static void close_bed(struct bed *bed)
 {
-    services_close(&bed->services);
     server_free(bed->server);
-    services_free(&bed->services);
+    access_free(&bed->services);
     loop_close(&bed->loop);
 }
 
