@@ -42,7 +42,6 @@ static void begin(struct kv *kv, const struct index_range *range)
     kv->revision = p->main;
     kv->quotas.known = false;
     kv->counts.deletes++;
-    traffic_wrote(kv->config.traffic, range->key, 0);
     if (kv->config.watch != NULL) {
         watch_publish_later(kv->config.watch, p->main, p->range.key, p->range.end);
     }
@@ -119,6 +118,7 @@ static void kill_key(struct kv *kv, struct index_key *key)
     const struct row *row = batch_add_kept(kv, p->batch, revision, index_key_bytes(key));
     struct index_change change = {.main = revision.main, .sub = (uint32_t)revision.sub, .len = row->len};
     pending_fill(&kv->pending, row);
+    traffic_wrote(kv->config.traffic, row_key(row), row->len);
     index_put(kv->index, key, (struct bytes){0}, &change);
 }
 

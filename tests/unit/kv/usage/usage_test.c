@@ -153,6 +153,26 @@ static void test_a_long_key_makes_no_long_group(void **state)
     traffic_free(traffic);
 }
 
+static void test_a_bulk_deletion_counts_each_key_in_its_group(void **state)
+{
+    (void)state;
+    struct kv_fixture bed;
+    struct traffic *traffic = traffic_new(3);
+    struct traffic_counts counts;
+    kv_fixture_open(&bed, &(struct kv_config){.traffic = traffic, .bulk_delete_keys = 2});
+    kv_fixture_put(&bed, "/r/a/1", "v", 0);
+    kv_fixture_put(&bed, "/r/b/1", "v", 0);
+    kv_fixture_put(&bed, "/r/b/2", "v", 0);
+    assert_int_equal(kv_fixture_delete(&bed, "/r/", kv_fixture_bytes("/r0")), 3);
+    while (kv_bulk_deleting(bed.kv)) {
+        kv_bulk_delete_step(bed.kv, KV_BUDGET);
+    }
+    assert_true(traffic_of(traffic, bytes_str("/r/b/"), false, &counts));
+    assert_int_equal(counts.writes, 4);
+    kv_fixture_close(&bed);
+    traffic_free(traffic);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -162,6 +182,7 @@ int main(void)
         cmocka_unit_test(test_traffic_is_counted_by_group),
         cmocka_unit_test(test_busy_groups_stay),
         cmocka_unit_test(test_a_long_key_makes_no_long_group),
+        cmocka_unit_test(test_a_bulk_deletion_counts_each_key_in_its_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
