@@ -148,9 +148,6 @@ struct core_env {
     /* Nobody uses this generation any more (another took its place, or it never came to be used): close it and its
      * backend, on whatever thread. Never the core's last one, which core_free closes. */
     void (*retire)(struct core_env *env, struct kv *kv);
-    /* An entry that was proposed here was applied after its request had ended or was cancelled, and has made this revision.
-     * NULL = nobody wants to know. */
-    void (*applied_late)(struct core_env *env, uint64_t request_id, int64_t revision);
     /* This member, which leads, has ended a lease whose time was over. NULL = nobody wants to know. */
     void (*lease_ran_out)(struct core_env *env, int64_t id);
     /* A store that another file took the place of, and nobody reads from: to be closed, on whatever thread. NULL if

@@ -111,7 +111,6 @@ struct call {
     size_t request_bytes;            /* encoded size of the (first) request message */
     const ProtobufCMessage *request; /* a unary call's, once it was handed over; NULL before */
     uint64_t answer_count;           /* set by the service: number of keys in a range response */
-    int64_t revision;                /* set by the service: the revision that it wrote; 0 = none */
     bool audited;                    /* set by the service: the audit record was written before the call ended */
     /* The raw bytes of a unary request. Valid until `unary` returns or, for a long request, as long as the call.
      * data is NULL if the transport does not have them. */

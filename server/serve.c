@@ -388,11 +388,6 @@ static void lease_ran_out(struct core_env *env, int64_t id)
     audit_event(&serving->audit.audit, member_wall_ms(), "a lease ran out", text);
 }
 
-static void applied_late(struct core_env *env, uint64_t request_id, int64_t revision)
-{
-    services_applied_late(&container_of(env, struct serving, member.engine.env)->services, request_id, revision);
-}
-
 static void watch_over(struct serving *serving)
 {
     serving->status = (struct status_page){.core = serving->member.core,
@@ -402,7 +397,6 @@ static void watch_over(struct serving *serving)
                                            .vitals = {.program = "kedge " VERSION_KEDGE}};
     serving->services.vitals = &serving->status.vitals;
     serving->status.vitals.last_backup_s = &backup_agent_stats(serving->backup.agent)->last.time_s;
-    serving->member.engine.env.applied_late = applied_late;
     if (serving->audit.audit.level != AUDIT_NONE) {
         serving->services.audit = &serving->audit.audit;
         serving->member.engine.env.lease_ran_out = lease_ran_out;

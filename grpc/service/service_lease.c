@@ -1,7 +1,6 @@
 /* etcdserverpb.Lease (mvcc.md "Leases"). */
 #include "grpc/service/lease_list.h"
 #include "grpc/service/lease_permit.h"
-#include "grpc/service/observe/write_record.h"
 
 #include "base/check.h"
 #include "kv/lease/lease.h"
@@ -283,6 +282,5 @@ static const struct call_route routes[] = {
 
 void service_lease(struct services *services, struct server *server)
 {
-    write_record_start(services);
     access_route(services, server, routes, sizeof routes / sizeof routes[0], services);
 }

@@ -3,6 +3,7 @@
 
 #include "grpc/service/lock_queue.h"
 #include "grpc/service/observe/write_attribution.h"
+#include "grpc/service/observe/write_record.h"
 #include "grpc/service/password.h"
 
 static bool run(struct loop_hook *hook)
@@ -38,11 +39,6 @@ void services_observe(void *owner, const struct call *call, enum grpc_code code,
     trace_call(&services->trace, call, code, text);
 }
 
-void services_applied_late(struct services *services, uint64_t request_id, int64_t revision)
-{
-    write_attribution_late(services->authors, request_id, revision);
-}
-
 void services_register(struct services *services, struct server *server)
 {
     list_init(&services->tasks);
@@ -56,6 +52,7 @@ void services_register(struct services *services, struct server *server)
     services->election_ms = services->election_ms == 0 ? 1000 : services->election_ms;
     services->passwords = passwords_new(services->loop, services->bcrypt_cost, server_work_count(server));
     services->authors = write_attribution_new(services->loop->now_ns);
+    write_record_start(services);
     slow_init(&services->slow, services->loop);
     client_counts_init(&services->counts);
     services->hook.run = run;

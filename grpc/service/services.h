@@ -78,9 +78,6 @@ void service_watch_ready(struct watch_stream *stream, void *stream_arg);
 /* For server_options too: a call is over. */
 void services_observe(void *owner, const struct call *call, enum grpc_code code, struct bytes text, size_t sent_bytes);
 
-/* core_env.applied_late, for write attribution. */
-void services_applied_late(struct services *services, uint64_t request_id, int64_t revision);
-
 /* --- between the files of the services ---------------------------------------------------------------------------- */
 
 /* Records when the call's request was committed (core_request.agreed_ns), for the log. */
