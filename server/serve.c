@@ -30,6 +30,7 @@
 #include "server/report/server_metrics.h"
 #include "server/security/cert_expiry.h"
 #include "server/security/certificates.h"
+#include "server/startup/local_address.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <malloc.h>
@@ -508,16 +509,10 @@ static void settle_memory(void)
 static void choose_source(struct serving *serving)
 {
     static struct address from;
-    const struct url_list *urls = &serving->config->initial_advertise_peer_urls;
-    for (size_t i = 0; i < urls->count && gates_on(&serving->config->gates, GATE_SET_MEMBER_LOCAL_ADDR); i++) {
-        const char *host = urls->items[i].host;
-        bool usable = strncmp(host, "127.", 4) != 0 && strcmp(host, "::1") != 0 && strcmp(host, "0.0.0.0") != 0 &&
-                      strcmp(host, "::") != 0;
-        if (usable && url_port(&urls->items[i]) >= 0 && address_literal(host, 0, &from) == 0) {
-            log_info("using the advertised address as the source of peer connections", log_str("local-address", host));
-            serving->loop.dial_from = &from;
-            return;
-        }
+    const char *host = local_address_find(serving->config, &from);
+    if (host != NULL) {
+        log_info("using the advertised address as the source of peer connections", log_str("local-address", host));
+        serving->loop.dial_from = &from;
     }
 }
 
