@@ -3,6 +3,7 @@
 
 #include "base/os/atomic_file.h"
 #include "base/os/dir.h"
+#include "base/os/owner.h"
 #include "base/os/write_all.h"
 #include <dirent.h>
 #include <errno.h>
@@ -207,6 +208,9 @@ bool export_files_end(struct export_files *files)
         if (!sync_folder(files, join(files, files->part, folders[i]))) {
             return false;
         }
+    }
+    if (files->inside && owner_copy(files->out, from) != 0) {
+        return export_files_failed(files, "cannot change the owner of", from);
     }
     if (atomic_file_commit(-1, from, to, ATOMIC_FILE_REPLACE) != 0) {
         return export_files_failed(files, "cannot rename to", to);

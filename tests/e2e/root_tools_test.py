@@ -56,6 +56,11 @@ def test_the_member_starts_after_each_tool(member):
             "--initial-cluster", member.initial, "--initial-advertise-peer-urls", member.peer_url)
     check_starts(member, "restore")
 
+    restored = shutil.move(member.data, member.data + ".restored")
+    empty_data_dir(member)
+    as_root("export", restored, member.data)
+    check_starts(member, "export")
+
 
 def main():
     member = Member()
