@@ -205,7 +205,7 @@ e2e: $(PROGRAMS) ## real processes under real clients
 	@KEDGE_BIN=$(BIN) SANITIZE=$(SANITIZE) tests/run-e2e $(strip $(E2E))
 
 .PHONY: interop
-interop: $(PROGRAMS) ## against the official programs (needs Go 1.26; skipped without)
+interop: $(PROGRAMS) $(B)/tests/unit/server/config/print_config ## against the official programs (needs Go 1.26; skipped without)
 	@KEDGE_BIN=$(BIN) tests/interop/run
 
 .PHONY: sim
