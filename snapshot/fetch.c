@@ -32,7 +32,7 @@ int snapshot_fetch(struct snapshot_file *file, const char *url, char **reason)
     const char *folder = getenv("TMPDIR"), *credentials, *why;
     folder = folder != NULL && *folder != '\0' ? folder : "/tmp";
     const char *wrong = object_url_parse(&arena, url, &parsed);
-    wrong = wrong != NULL ? wrong : object_credentials_chosen(&arena, &credentials);
+    wrong = wrong != NULL ? wrong : object_credentials_chosen(&credentials);
     int fd = wrong == NULL ? open_nameless(folder) : -1, error = fd < 0 ? ERR_INVALID : 0;
     if (wrong == NULL && fd < 0) {
         wrong = arena_printf(&arena, "%s: %s", folder, strerror(errno));

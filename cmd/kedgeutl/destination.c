@@ -16,7 +16,7 @@ const char *destination_connect(struct arena *arena, const char *where, struct d
         wrong = object_url_parse(arena, where, &url);
         wrong = wrong != NULL        ? wrong
                 : url.bucket == NULL ? "manifests can only be read from a directory or a bucket (s3://)"
-                                     : object_credentials_chosen(arena, &credentials);
+                                     : object_credentials_chosen(&credentials);
     }
     out->store.target = wrong == NULL ? backup_target_new(where, credentials) : NULL;
     return wrong;

@@ -192,9 +192,9 @@ static const char *check_compaction(struct config *c)
 static const char *check_bucket(struct config *c)
 {
     struct object_url url;
-    if (object_credentials_check(&c->arena, c->backup_credentials) !=
-        NULL) { /* its error quotes what may be a secret */
-        return "--backup-credentials: the value is not one of env, file:PATH, web-identity, container, imds";
+    const char *invalid = object_credentials_check(c->backup_credentials);
+    if (invalid != NULL) {
+        return arena_printf(&c->arena, "--backup-credentials: %s", invalid);
     }
     if (!object_url_is_remote(c->backup_dir)) {
         return NULL;

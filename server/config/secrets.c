@@ -54,10 +54,7 @@ void flags_hide_in_text(char *text)
 /* A value that names no source is probably the credentials themselves. */
 static bool is_credential_source(const char *value)
 {
-    struct arena arena = {0};
-    bool valid = object_credentials_check(&arena, value) == NULL;
-    arena_free(&arena);
-    return valid;
+    return object_credentials_check(value) == NULL;
 }
 
 void flags_hide_in_value(const char *name, size_t len, char *value)

@@ -1,7 +1,6 @@
 /* Selects the source of AWS credentials, reads static credentials, and renews temporary ones. */
 #include "base/error.h"
 #include "base/log.h"
-#include "base/text/gotext.h"
 #include "snapshot/s3/object_credentials_impl.h"
 #include <errno.h>
 #include <openssl/crypto.h>
@@ -185,22 +184,23 @@ static bool is_file(const char *source)
     return strncmp(source, file_prefix, sizeof file_prefix - 1) == 0 && source[sizeof file_prefix - 1] != '\0';
 }
 
-const char *object_credentials_check(struct arena *arena, const char *source)
+/* The value is not quoted, because it may be the secret key itself. */
+#define UNKNOWN_SOURCE "the value is not one of env, file:PATH, web-identity, container, imds"
+
+const char *object_credentials_check(const char *source)
 {
     static const char *const known[] = {"", "env", "web-identity", "container", "imds"};
     bool good = is_file(source);
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
         good = good || strcmp(source, known[i]) == 0;
     }
-    return good ? NULL
-                : arena_printf(arena, "%s is not one of env, file:PATH, web-identity, container, imds",
-                               gotext_quoted(arena, source));
+    return good ? NULL : UNKNOWN_SOURCE;
 }
 
-const char *object_credentials_chosen(struct arena *arena, const char **source)
+const char *object_credentials_chosen(const char **source)
 {
     *source = credentials_variable("KEDGE_BACKUP_CREDENTIALS");
-    return object_credentials_check(arena, *source);
+    return object_credentials_check(*source) == NULL ? NULL : "KEDGE_BACKUP_CREDENTIALS: " UNKNOWN_SOURCE;
 }
 
 static bool is_set(const char *name)

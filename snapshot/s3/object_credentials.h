@@ -34,9 +34,9 @@ struct object_credentials {
 };
 
 /* NULL, or what is wrong with a name of a source. */
-const char *object_credentials_check(struct arena *arena, const char *source);
+const char *object_credentials_check(const char *source);
 /* For tools: the source that KEDGE_BACKUP_CREDENTIALS names; "" without it. As above. */
-const char *object_credentials_chosen(struct arena *arena, const char **source);
+const char *object_credentials_chosen(const char **source);
 
 /* 0: *key is valid until the next call. ERR_AGAIN: a service did not respond, and a retry may help. ERR_INVALID: the
  * credentials are missing or were refused. After an error `reason` says why. */

@@ -41,7 +41,7 @@ const char *save_bucket_open(struct save_bucket *b, struct arena *arena, const c
     const char *name, *credentials;
     *b = (struct save_bucket){.arena = arena};
     const char *error = object_url_parse(arena, url, &parsed);
-    error = error != NULL ? error : object_credentials_chosen(arena, &credentials);
+    error = error != NULL ? error : object_credentials_chosen(&credentials);
     const char *folder = object_url_parent(arena, url, &name);
     if (error == NULL && (parsed.bucket == NULL || *parsed.path == '\0' || *name == '\0')) {
         error = arena_printf(arena, "%s: the destination must be a file or s3://BUCKET/PREFIX/NAME",
