@@ -8,7 +8,6 @@
 /* The operations of a branch that are still to be visited. */
 struct branch {
     Etcdserverpb__RequestOp *const *ops;
-    Etcdserverpb__ResponseOp *const *responses; /* NULL if the branch has not run */
     size_t count;
 };
 
@@ -24,12 +23,9 @@ static void visit_put(const struct walk *walk, const Etcdserverpb__PutRequest *p
     walk->visit(walk->arg, &(struct key_write){.key = op_bytes(put->key), .put = put});
 }
 
-static void visit_delete(const struct walk *walk, const Etcdserverpb__DeleteRangeRequest *request,
-                         const Etcdserverpb__DeleteRangeResponse *response)
+static void visit_delete(const struct walk *walk, const Etcdserverpb__DeleteRangeRequest *request)
 {
-    if (response == NULL || response->deleted > 0) {
-        walk->visit(walk->arg, &(struct key_write){.key = op_bytes(request->key), .end = op_bytes(request->range_end)});
-    }
+    walk->visit(walk->arg, &(struct key_write){.key = op_bytes(request->key), .end = op_bytes(request->range_end)});
 }
 
 static void enter_branch(struct walk *walk, struct branch branch)
@@ -43,15 +39,11 @@ static void enter_branch(struct walk *walk, struct branch branch)
     walk->branch = branch;
 }
 
-static void enter_txn(struct walk *walk, const Etcdserverpb__TxnRequest *txn, const Etcdserverpb__TxnResponse *response)
+/* The branch that is entered last is visited first. */
+static void enter_txn(struct walk *walk, const Etcdserverpb__TxnRequest *txn)
 {
-    Etcdserverpb__ResponseOp *const *responses = response == NULL ? NULL : response->responses;
-    if (response == NULL || !response->succeeded) {
-        enter_branch(walk, (struct branch){txn->failure, responses, txn->n_failure});
-    }
-    if (response == NULL || response->succeeded) {
-        enter_branch(walk, (struct branch){txn->success, responses, txn->n_success});
-    }
+    enter_branch(walk, (struct branch){txn->failure, txn->n_failure});
+    enter_branch(walk, (struct branch){txn->success, txn->n_success});
 }
 
 /* False if no operation is left. */
@@ -65,14 +57,13 @@ static bool visit_next(struct walk *walk)
         memcpy(&walk->branch, walk->suspended.data + walk->suspended.len, sizeof walk->branch);
     }
     const Etcdserverpb__RequestOp *op = *walk->branch.ops++;
-    const Etcdserverpb__ResponseOp *response = walk->branch.responses == NULL ? NULL : *walk->branch.responses++;
     walk->branch.count--;
     if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
         visit_put(walk, op->request_put);
     } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
-        visit_delete(walk, op->request_delete_range, response == NULL ? NULL : response->response_delete_range);
+        visit_delete(walk, op->request_delete_range);
     } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
-        enter_txn(walk, op->request_txn, response == NULL ? NULL : response->response_txn);
+        enter_txn(walk, op->request_txn);
     }
     return true;
 }
@@ -89,8 +80,7 @@ static const ProtobufCMessage *unwrap(const ProtobufCMessage *request)
                                             : request;
 }
 
-size_t writes_of_request(const ProtobufCMessage *request, const ProtobufCMessage *response, writes_visit *visit,
-                         void *arg)
+size_t writes_of_request(const ProtobufCMessage *request, writes_visit *visit, void *arg)
 {
     struct walk walk = {.visit = visit, .arg = arg};
     size_t operations = 0;
@@ -98,10 +88,9 @@ size_t writes_of_request(const ProtobufCMessage *request, const ProtobufCMessage
     if (request->descriptor == &etcdserverpb__put_request__descriptor) {
         visit_put(&walk, (const Etcdserverpb__PutRequest *)request);
     } else if (request->descriptor == &etcdserverpb__delete_range_request__descriptor) {
-        visit_delete(&walk, (const Etcdserverpb__DeleteRangeRequest *)request,
-                     (const Etcdserverpb__DeleteRangeResponse *)response);
+        visit_delete(&walk, (const Etcdserverpb__DeleteRangeRequest *)request);
     } else if (request->descriptor == &etcdserverpb__txn_request__descriptor) {
-        enter_txn(&walk, (const Etcdserverpb__TxnRequest *)request, (const Etcdserverpb__TxnResponse *)response);
+        enter_txn(&walk, (const Etcdserverpb__TxnRequest *)request);
         while (visit_next(&walk)) {
             operations++;
         }

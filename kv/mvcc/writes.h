@@ -1,5 +1,5 @@
-/* The walk over the writes of a request, at any depth. Quotas, the audit log, history and the write counts of clients
- * all use it, so they agree on what a request writes. */
+/* The walk over the writes of a request, at any depth. Quotas and the audit log both use it, so they agree on what a
+ * request writes. */
 #ifndef KV_MVCC_WRITES_H
 #define KV_MVCC_WRITES_H
 
@@ -16,15 +16,12 @@ struct key_write {
 
 typedef void writes_visit(void *arg, const struct key_write *write);
 
-/* Visits each put and deletion, in the order of execution. The request is a PutRequest, a DeleteRangeRequest, a
- * TxnRequest or an InternalRaftRequest; any other message has no writes.
+/* Visits each put and deletion that the request could make: both branches of every transaction, the success branch
+ * first. The request is a PutRequest, a DeleteRangeRequest, a TxnRequest or an InternalRaftRequest; any other message
+ * has no writes.
  *
- * With response NULL, it visits all that the request could write: both branches of every transaction. With the
- * request's response, it visits what was written: the branches that ran, without deletions that found no key.
- *
- * Returns the number of operations in the branches that it walked, including reads and nested transactions. */
-size_t writes_of_request(const ProtobufCMessage *request, const ProtobufCMessage *response, writes_visit *visit,
-                         void *arg);
+ * Returns the number of operations in its transactions, including reads and nested transactions. */
+size_t writes_of_request(const ProtobufCMessage *request, writes_visit *visit, void *arg);
 
 /* Visits each key that the entry just applied has put or deleted. The keys come from the store, so they include those
  * that the request does not name: the keys of a revoked lease and of a deleted range. A bulk deletion

@@ -172,7 +172,7 @@ int quota_admit(struct kv *kv, struct quota_admission *admission)
     if (revokes_quota(&kv->quotas, admission->request->lease_revoke)) {
         c.error = require_root(&c);
     }
-    writes_of_request(&admission->request->base, NULL, check_write, &c);
+    writes_of_request(&admission->request->base, check_write, &c);
     if (admission->hold != NULL) {
         check_limits(&c, admission->hold);
     }

@@ -11,8 +11,8 @@
 
 enum audit_level {
     AUDIT_NONE,
-    AUDIT_DELETES, /* what takes something away */
-    AUDIT_WRITES,  /* what changes something, but for the leases that nodes renew all the time: AUDIT_QUIET */
+    AUDIT_DELETES, /* deletions, removals and revocations */
+    AUDIT_WRITES,  /* all changes, except those under AUDIT_QUIET, which nodes renew constantly */
     AUDIT_ALL,
 };
 #define AUDIT_QUIET "/registry/leases/"
@@ -40,9 +40,9 @@ struct audit {
 
     /* For audit_hold.h: */
     bool strict;        /* the owner's to set: no change is answered before its line is safe */
-    const char *broken; /* why lines don't get to where they belong; what is no change has none then */
+    const char *broken; /* why the log is not writable, or NULL; while it is set, only changes are recorded */
     uint64_t safe;      /* the lines up to this value of `end` are written */
-    uint64_t unmade;    /* so many were left out for that */
+    uint64_t unmade;    /* the number of records that were omitted meanwhile */
     struct list held;   /* answers that wait, in the order of their lines */
 
     /* private */
@@ -70,11 +70,11 @@ struct audit_write {
 const char *audit_method(const struct call *call);
 /* Records the write with every key that it changed, and marks its call as audited. */
 void audit_write(struct audit *audit, const struct audit_write *write, int64_t wall_ms);
-/* Does it change something that the log is to have? */
+/* True if the request is a change that the audit level selects. */
 bool audit_changes(const struct audit *audit, const struct call *call, const ProtobufCMessage *request);
 /* Records a call that has ended and is not marked as audited. */
 void audit_call(struct audit *audit, const struct call *call, enum grpc_code code, int64_t wall_ms);
-/* Something else has happened. what: a constant; detail: "" = nothing more is to be said. */
+/* Records an event that is not a call. `what` is a constant, and `detail` may be empty. */
 void audit_event(struct audit *audit, int64_t wall_ms, const char *what, const char *detail);
 void audit_free(struct audit *audit);
 

@@ -26,13 +26,18 @@ static void keep(struct call *call, struct bytes answer)
     struct held *held = container_of(call->ops, struct held, ops);
     struct audit *audit = held->services->audit;
     call->ops = held->transport;
-    call->handler = &handler;
-    call->state = held;
     call->stage_ns[CALL_ANSWERED] = clock_monotonic_ns();
     if (!call->audited) {
         call->audited = true;
         audit_call(audit, call, GRPC_OK, core_wall_ms(held->services->core));
     }
+    /* A campaign's record can be written before its response is ready. Nothing would wake the loop to release it. */
+    if (audit->end <= audit->safe) {
+        call_reply_encoded(call, answer, false);
+        return;
+    }
+    call->handler = &handler;
+    call->state = held;
     held->answer = answer;
     held->end = audit->end;
     list_push_back(&audit->held, &held->node);

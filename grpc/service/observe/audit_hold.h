@@ -10,11 +10,11 @@
 
 #include "grpc/service/services.h"
 
-/* A unary call comes in. False: it was refused. */
+/* Called when a unary call arrives. Returns false if it has rejected the call. */
 bool audit_admit(const struct services *services, struct call *call, const ProtobufCMessage *request);
 
-/* The log has all lines up to this place (struct audit, end); broken: why it takes no more of them, NULL = it does. Text
- * that lives until the next call. */
+/* Releases the responses whose records end at or before `safe`, an offset like audit.end. `broken` says why the log is
+ * not writable, or is NULL. It must stay valid until the next call. */
 void audit_mark_written(struct audit *audit, uint64_t safe, const char *broken);
 
 #endif

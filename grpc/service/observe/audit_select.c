@@ -5,14 +5,14 @@
 
 #define QUIET_END "/registry/leases0" /* the first key after all that begin with AUDIT_QUIET */
 
-/* Methods whose names begin so change nothing. */
+/* Methods whose names begin with one of these change nothing. */
 static const char *const readers[] = {
     "Range",   "Watch",    "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases", "MemberList",
     "Status",  "Hash",     "Snapshot",       "AuthStatus",      "UserGet",     "UserList",
     "RoleGet", "RoleList", "Authenticate",   "Check",           "Usage",       "History",
     "Vitals",  "List",     "Leader",         "Observe",         "Verify",      "Activity",
 };
-static const char *const takers[] = {"Delete", "Remove", "Revoke", "Compact", "Resign", "Unlock"};
+static const char *const removal_words[] = {"Delete", "Remove", "Revoke", "Compact", "Resign", "Unlock"};
 
 const char *audit_method(const struct call *call)
 {
@@ -30,10 +30,10 @@ static bool is_reader(const char *method)
     return false;
 }
 
-static bool is_taker(const char *method)
+static bool is_removal(const char *method)
 {
-    for (size_t i = 0; i < sizeof takers / sizeof takers[0]; i++) {
-        if (strstr(method, takers[i]) != NULL) {
+    for (size_t i = 0; i < sizeof removal_words / sizeof removal_words[0]; i++) {
+        if (strstr(method, removal_words[i]) != NULL) {
             return true;
         }
     }
@@ -79,7 +79,7 @@ static void name_keys(struct audit_named *named, const ProtobufCMessage *request
         name_key(named, bytes_of(range->key.data, range->key.len),
                  bytes_of(range->range_end.data, range->range_end.len));
     } else {
-        named->operations = writes_of_request(request, NULL, name_write, named);
+        named->operations = writes_of_request(request, name_write, named);
     }
     named->keyed = named->count > 0 || request->descriptor == &etcdserverpb__txn_request__descriptor;
 }
@@ -100,7 +100,7 @@ bool audit_selects_call(enum audit_level level, const struct call *call, const P
         return selects_keys(level, named);
     }
     return level == AUDIT_ALL ||
-           (level == AUDIT_DELETES ? is_taker(audit_method(call)) : !is_reader(audit_method(call)));
+           (level == AUDIT_DELETES ? is_removal(audit_method(call)) : !is_reader(audit_method(call)));
 }
 
 bool audit_selects_write(enum audit_level level, const Etcdserverpb__InternalRaftRequest *request,

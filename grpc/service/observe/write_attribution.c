@@ -19,7 +19,7 @@ struct note {
     uint32_t author; /* its number */
 };
 
-/* Of a request whose client has left, or was told that nobody knows. */
+/* A request that was canceled or timed out, and may still be applied. */
 struct doubt {
     uint64_t request_id;
     const char *method;
@@ -46,7 +46,7 @@ struct write_attribution {
     struct keymap by_key;
     struct known *known[AUTHORS]; /* by number: the oldest goes */
     struct recent recent[RECENT]; /* by call_client_slot */
-    struct buffer key;            /* of who is looked for */
+    struct buffer key;            /* of the client being looked up */
     uint32_t numbers;
 };
 
@@ -90,7 +90,7 @@ static void add(struct write_attribution *a, struct note note)
     a->notes[a->count++ % a->capacity] = note;
 }
 
-/* NULL: nobody has noted it, or it was overwritten. */
+/* NULL if the revision was not noted, or was overwritten. */
 static const struct note *find(const struct write_attribution *a, int64_t revision)
 {
     uint64_t low = a->count > a->capacity ? a->count - a->capacity : 0, high = a->count;

@@ -22,7 +22,7 @@ extern const struct author AUTHOR_CLUSTER;
 /* What is known about a request that was applied after its call had ended. */
 struct late_write {
     const char *method;          /* NULL if the request was not noted, or is forgotten */
-    const struct author *author; /* the same, or if too many other clients have written since */
+    const struct author *author; /* NULL then too, and if too many other clients have written since */
     bool forgotten;              /* a newer request has taken its place */
 };
 
@@ -30,15 +30,15 @@ struct write_attribution;
 struct write_attribution *write_attribution_new(uint64_t seed);
 void write_attribution_free(struct write_attribution *authors);
 
-/* Ascending revisions. */
+/* Revisions must be noted in ascending order. */
 void write_attribution_note(struct write_attribution *authors, int64_t revision, const struct call *call);
 void write_attribution_expiry(struct write_attribution *authors, int64_t revision);
 /* Notes the author of a request that may be applied after its call has ended. `method` must be a constant. */
 void write_attribution_doubt(struct write_attribution *authors, uint64_t request_id, const struct call *call,
                              const char *method);
-/* Such a request has created this revision. */
+/* Notes that such a request has created this revision. */
 struct late_write write_attribution_late(struct write_attribution *authors, uint64_t request_id, int64_t revision);
 
-/* NULL: nobody who is still known. */
+/* NULL if the revision was not noted, or its author is forgotten. */
 const struct author *write_attribution_find(const struct write_attribution *authors, int64_t revision);
 #endif

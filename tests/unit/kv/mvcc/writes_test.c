@@ -71,25 +71,18 @@ static Etcdserverpb__RequestOp *del(const char *key, const char *end)
     return op;
 }
 
-/* If `succeeds`, then first and second, else otherwise. */
-static Etcdserverpb__RequestOp *txn(bool succeeds, Etcdserverpb__RequestOp *first, Etcdserverpb__RequestOp *second,
+/* The success branch has `first` and `second`, and the failure branch has `otherwise`. */
+static Etcdserverpb__RequestOp *txn(Etcdserverpb__RequestOp *first, Etcdserverpb__RequestOp *second,
                                     Etcdserverpb__RequestOp *otherwise)
 {
     struct {
         Etcdserverpb__TxnRequest txn;
-        Etcdserverpb__Compare compare, *compares;
         Etcdserverpb__RequestOp *ops[3];
     } *parts = arena_alloc(&bed.arena, sizeof *parts);
     etcdserverpb__txn_request__init(&parts->txn);
-    etcdserverpb__compare__init(&parts->compare);
-    parts->compare.key = kv_fixture_bytes("absent");
-    parts->compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER;
-    parts->compares = &parts->compare;
     parts->ops[0] = first;
     parts->ops[1] = second;
     parts->ops[2] = otherwise;
-    parts->txn.compare = &parts->compares;
-    parts->txn.n_compare = !succeeds;
     parts->txn.success = parts->ops;
     parts->txn.n_success = 2;
     parts->txn.failure = parts->ops + 2;
@@ -103,28 +96,21 @@ static void test_single_requests(void **state)
 {
     (void)state;
     Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
-    assert_int_equal(writes_of_request(&internal.base, NULL, record, &seen), 0);
+    assert_int_equal(writes_of_request(&internal.base, record, &seen), 0);
     assert_seen("");
     internal.put = put("a")->request_put;
-    writes_of_request(&internal.base, NULL, record, &seen);
-    writes_of_request(&del("b", "c")->request_delete_range->base, NULL, record, &seen);
+    writes_of_request(&internal.base, record, &seen);
+    writes_of_request(&del("b", "c")->request_delete_range->base, record, &seen);
     assert_seen("+a-b..c");
 }
 
-static void test_the_response_selects_what_was_written(void **state)
+static void test_both_branches_are_visited(void **state)
 {
     (void)state;
-    int error;
-    kv_fixture_put(&bed, "x1", "", 0);
-    Etcdserverpb__RequestOp *failing = txn(false, put("a"), put("b"), del("x", "y"));
-    Etcdserverpb__TxnRequest *request =
-        txn(true, failing, txn(true, del("absent", ""), put("c"), put("d")), put("e"))->request_txn;
-    assert_int_equal(writes_of_request(&request->base, NULL, record, &seen), 9);
+    Etcdserverpb__RequestOp *nested = txn(put("a"), put("b"), del("x", "y"));
+    Etcdserverpb__TxnRequest *request = txn(nested, txn(del("absent", ""), put("c"), put("d")), put("e"))->request_txn;
+    assert_int_equal(writes_of_request(&request->base, record, &seen), 9);
     assert_seen("+a+b-x..y-absent+c+d+e");
-    const Etcdserverpb__TxnResponse *response = kv_fixture_txn(&bed, request, &error);
-    assert_int_equal(error, 0);
-    assert_int_equal(writes_of_request(&request->base, &response->base, record, &seen), 5);
-    assert_seen("-x..y+c");
 }
 
 static void test_any_depth(void **state)
@@ -133,9 +119,9 @@ static void test_any_depth(void **state)
     const size_t depth = 20000;
     Etcdserverpb__RequestOp *op = put("a");
     for (size_t i = 0; i < depth; i++) {
-        op = txn(true, op, put("b"), put("c"));
+        op = txn(op, put("b"), put("c"));
     }
-    assert_int_equal(writes_of_request(&op->request_txn->base, NULL, record, &seen), 3 * depth);
+    assert_int_equal(writes_of_request(&op->request_txn->base, record, &seen), 3 * depth);
     assert_int_equal(seen.len, 2 * (2 * depth + 1));
     assert_memory_equal(seen.data, "+a+b+c+b+c", 10);
 }
@@ -166,7 +152,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_single_requests, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_the_response_selects_what_was_written, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_both_branches_are_visited, setup, teardown),
         cmocka_unit_test_setup_teardown(test_any_depth, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_revocation_has_the_keys_of_its_lease, setup, teardown),
     };
