@@ -399,7 +399,7 @@ def proxy_to(server, certificate, *flags):
 
 def test_the_proxy_grants_what_the_member_grants(server):
     names = {name for name, caller in server.callers.items() if not caller.certificate}
-    with Proxy(programs.KEDGE, f"--endpoints={server.plain['client']}") as proxy:
+    with proxy_to(server, "nameless") as proxy:
         call_methods(server, "proxy", [row for row in METHODS if not row.startswith(("Backup/", "Cluster/MemberList"))], names, proxy.endpoint)
         for name in names:
             caller = server.callers[name]
