@@ -36,7 +36,15 @@ static bool listed(const char *const *list, size_t count, struct bytes text)
     return false;
 }
 
-/* True: the request was a preflight and is answered. */
+/* The scheme is ignored, because a reverse proxy may have terminated TLS. */
+static bool is_same_origin(const struct http1_request *request, struct bytes origin)
+{
+    const uint8_t *slash = memrchr(origin.data, '/', origin.len);
+    return slash != NULL &&
+           bytes_equal(request->host, bytes_of(slash + 1, (size_t)(origin.data + origin.len - slash - 1)));
+}
+
+/* True if the request is answered: it was a preflight, or its origin is not allowed. */
 static bool cors(struct pages *pages, struct http1_request *request)
 {
     struct bytes origin = http1_header(request, "origin");
@@ -51,9 +59,16 @@ static bool cors(struct pages *pages, struct http1_request *request)
         http1_respond_text(request, 200, NULL, "");
         return true;
     }
-    if (!all && origin.data != NULL && gateway_socket_requested(request) &&
-        !listed(pages->cors, pages->cors_count, origin)) { /* no browser keeps its answers from the page */
+    if (all || origin.data == NULL || listed(pages->cors, pages->cors_count, origin)) {
+        return false;
+    }
+    /* A browser opens a websocket or sends a simple POST without a preflight, so omitting the headers stops neither. */
+    if (gateway_socket_requested(request)) {
         http1_error(request, 403, "websocket connections from this origin are not allowed: add the origin to --cors");
+        return true;
+    }
+    if (http1_method_is(request, "POST") && !is_same_origin(request, origin)) {
+        http1_error(request, 403, "requests from this origin are not allowed: add the origin to --cors");
         return true;
     }
     return false;

@@ -64,6 +64,7 @@ def test_web_pages_are_refused(here):
 
     expect("curl can read it", '"count":"1"' in ask(), ask())
     expect("no other origin may read it", "access-control-allow-origin" not in ask("Origin: https://elsewhere.example").lower())
+    expect("nor send it a POST", " 403 " in ask("Origin: https://elsewhere.example"))
     expect("nor another host name", " 421 " in ask("Host: elsewhere.example"))
     socket = programs.run("curl", "-si", "-H", "Origin: https://elsewhere.example", "-H", "Connection: Upgrade", "-H", "Upgrade: websocket",
                           "-H", "Sec-WebSocket-Version: 13", "-H", "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==", f"http://{here}/v3/watch")
