@@ -7,7 +7,7 @@
 
 enum namespace_rule {
     NAMESPACE_REFUSE,
-    NAMESPACE_NO_KEYS,  /* forwarded unchanged: neither the request nor the response has keys */
+    NAMESPACE_UNCHANGED,
     NAMESPACE_TRANSLATE /* with the two functions below */
 };
 

@@ -10,11 +10,9 @@
 #define ELECTION "/v3electionpb.Election/"
 #define HEALTH "/grpc.health.v1.Health/"
 
-/* A method without a row is refused. These have none on purpose:
- * - Snapshot contains every key.
- * - Usage, Activity and Vitals describe the keys and clients of the whole cluster.
- * - RoleGet, RoleGrantPermission and RoleRevokePermission name full keys. Adding the prefix would silently change what
- *   an existing script grants. */
+/* A method without a row is refused. Usage, Activity and Vitals have none on purpose: they describe the keys and clients
+ * of the whole cluster. Snapshots and role permissions are not confined to the namespace, because etcd's proxy forwards
+ * them unchanged and scripts rely on that. */
 static const struct {
     const char *path;
     enum namespace_rule rule;
@@ -24,13 +22,13 @@ static const struct {
     {KV "Put", NAMESPACE_TRANSLATE},
     {KV "DeleteRange", NAMESPACE_TRANSLATE},
     {KV "Txn", NAMESPACE_TRANSLATE},
-    {KV "Compact", NAMESPACE_NO_KEYS},
+    {KV "Compact", NAMESPACE_UNCHANGED},
     {"/etcdserverpb.Watch/Watch", NAMESPACE_TRANSLATE},
-    {LEASE "LeaseGrant", NAMESPACE_NO_KEYS},
-    {LEASE "LeaseRevoke", NAMESPACE_NO_KEYS},
-    {LEASE "LeaseKeepAlive", NAMESPACE_NO_KEYS},
+    {LEASE "LeaseGrant", NAMESPACE_UNCHANGED},
+    {LEASE "LeaseRevoke", NAMESPACE_UNCHANGED},
+    {LEASE "LeaseKeepAlive", NAMESPACE_UNCHANGED},
     {LEASE "LeaseTimeToLive", NAMESPACE_TRANSLATE},
-    {LEASE "LeaseLeases", NAMESPACE_NO_KEYS},
+    {LEASE "LeaseLeases", NAMESPACE_UNCHANGED},
     {"/v3lockpb.Lock/Lock", NAMESPACE_TRANSLATE},
     {"/v3lockpb.Lock/Unlock", NAMESPACE_TRANSLATE},
     {ELECTION "Campaign", NAMESPACE_TRANSLATE},
@@ -39,35 +37,39 @@ static const struct {
     {ELECTION "Observe", NAMESPACE_TRANSLATE},
     {ELECTION "Resign", NAMESPACE_TRANSLATE},
     {"/kedgepb.Insight/History", NAMESPACE_TRANSLATE},
-    {CLUSTER "MemberAdd", NAMESPACE_NO_KEYS},
-    {CLUSTER "MemberRemove", NAMESPACE_NO_KEYS},
-    {CLUSTER "MemberUpdate", NAMESPACE_NO_KEYS},
-    {CLUSTER "MemberList", NAMESPACE_NO_KEYS},
-    {CLUSTER "MemberPromote", NAMESPACE_NO_KEYS},
-    {MAINTENANCE "Alarm", NAMESPACE_NO_KEYS},
-    {MAINTENANCE "Status", NAMESPACE_NO_KEYS},
-    {MAINTENANCE "Defragment", NAMESPACE_NO_KEYS},
-    {MAINTENANCE "Hash", NAMESPACE_NO_KEYS},
-    {MAINTENANCE "HashKV", NAMESPACE_NO_KEYS},
-    {MAINTENANCE "MoveLeader", NAMESPACE_NO_KEYS},
-    {MAINTENANCE "Downgrade", NAMESPACE_NO_KEYS},
-    {AUTH "AuthEnable", NAMESPACE_NO_KEYS},
-    {AUTH "AuthDisable", NAMESPACE_NO_KEYS},
-    {AUTH "AuthStatus", NAMESPACE_NO_KEYS},
-    {AUTH "Authenticate", NAMESPACE_NO_KEYS},
-    {AUTH "UserAdd", NAMESPACE_NO_KEYS},
-    {AUTH "UserGet", NAMESPACE_NO_KEYS},
-    {AUTH "UserList", NAMESPACE_NO_KEYS},
-    {AUTH "UserDelete", NAMESPACE_NO_KEYS},
-    {AUTH "UserChangePassword", NAMESPACE_NO_KEYS},
-    {AUTH "UserGrantRole", NAMESPACE_NO_KEYS},
-    {AUTH "UserRevokeRole", NAMESPACE_NO_KEYS},
-    {AUTH "RoleAdd", NAMESPACE_NO_KEYS},
-    {AUTH "RoleList", NAMESPACE_NO_KEYS},
-    {AUTH "RoleDelete", NAMESPACE_NO_KEYS},
-    {HEALTH "Check", NAMESPACE_NO_KEYS},
-    {HEALTH "List", NAMESPACE_NO_KEYS},
-    {HEALTH "Watch", NAMESPACE_NO_KEYS},
+    {CLUSTER "MemberAdd", NAMESPACE_UNCHANGED},
+    {CLUSTER "MemberRemove", NAMESPACE_UNCHANGED},
+    {CLUSTER "MemberUpdate", NAMESPACE_UNCHANGED},
+    {CLUSTER "MemberList", NAMESPACE_UNCHANGED},
+    {CLUSTER "MemberPromote", NAMESPACE_UNCHANGED},
+    {MAINTENANCE "Alarm", NAMESPACE_UNCHANGED},
+    {MAINTENANCE "Status", NAMESPACE_UNCHANGED},
+    {MAINTENANCE "Defragment", NAMESPACE_UNCHANGED},
+    {MAINTENANCE "Hash", NAMESPACE_UNCHANGED},
+    {MAINTENANCE "HashKV", NAMESPACE_UNCHANGED},
+    {MAINTENANCE "Snapshot", NAMESPACE_UNCHANGED},
+    {MAINTENANCE "MoveLeader", NAMESPACE_UNCHANGED},
+    {MAINTENANCE "Downgrade", NAMESPACE_UNCHANGED},
+    {AUTH "AuthEnable", NAMESPACE_UNCHANGED},
+    {AUTH "AuthDisable", NAMESPACE_UNCHANGED},
+    {AUTH "AuthStatus", NAMESPACE_UNCHANGED},
+    {AUTH "Authenticate", NAMESPACE_UNCHANGED},
+    {AUTH "UserAdd", NAMESPACE_UNCHANGED},
+    {AUTH "UserGet", NAMESPACE_UNCHANGED},
+    {AUTH "UserList", NAMESPACE_UNCHANGED},
+    {AUTH "UserDelete", NAMESPACE_UNCHANGED},
+    {AUTH "UserChangePassword", NAMESPACE_UNCHANGED},
+    {AUTH "UserGrantRole", NAMESPACE_UNCHANGED},
+    {AUTH "UserRevokeRole", NAMESPACE_UNCHANGED},
+    {AUTH "RoleAdd", NAMESPACE_UNCHANGED},
+    {AUTH "RoleGet", NAMESPACE_UNCHANGED},
+    {AUTH "RoleGrantPermission", NAMESPACE_UNCHANGED},
+    {AUTH "RoleRevokePermission", NAMESPACE_UNCHANGED},
+    {AUTH "RoleList", NAMESPACE_UNCHANGED},
+    {AUTH "RoleDelete", NAMESPACE_UNCHANGED},
+    {HEALTH "Check", NAMESPACE_UNCHANGED},
+    {HEALTH "List", NAMESPACE_UNCHANGED},
+    {HEALTH "Watch", NAMESPACE_UNCHANGED},
 };
 
 enum namespace_rule namespace_rule_of(const char *path)

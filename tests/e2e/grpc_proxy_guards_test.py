@@ -62,10 +62,13 @@ def test_nothing_names_a_neighbour(member, proxy):
     with Stubs(proxy) as stubs:
         unbounded = stubs.channel.unary_unary("/kedgepb.Insight/History")(fields(b"", b"\0"), timeout=60)
         check(b"own" in unbounded and b"neighbour" not in unbounded, unbounded)
-        for path in ("/etcdserverpb.Maintenance/Snapshot", "/etcdserverpb.Auth/RoleGet", "/kedgepb.Insight/Usage",
-                     "/kedgepb.Insight/Activity", "/kedgepb.Insight/Vitals", "/kedgepb.Backup/List"):
+        for path in ("/kedgepb.Insight/Usage", "/kedgepb.Insight/Activity", "/kedgepb.Insight/Vitals", "/kedgepb.Backup/List"):
             answer = stubs.channel.unary_stream(path)(b"", timeout=60)
             check_equal(path, answer.code(), grpc.StatusCode.UNIMPLEMENTED)
+    kedgectl("role", "add", "whole", endpoints=proxy.endpoint)
+    kedgectl("role", "grant-permission", "whole", "read", "full/key", endpoints=proxy.endpoint)
+    granted = kedgectl("role", "get", "whole", endpoints=member.endpoint).out
+    check("\tfull/key" in granted, f"a permission passes unchanged, as through etcd's proxy: {granted}")
 
     def members_page():
         with urllib.request.urlopen(f"http://{member.endpoint}/metrics", timeout=60) as page:
