@@ -84,26 +84,25 @@ static void on_claim(struct memory_claim *claim, bool granted)
     }
 }
 
-/* A small request of very many fields grows fifty-fold, and its call may keep it for a long time. */
-static void unpack_small(struct long_request *r)
+/* A small request of many fields grows fifty-fold, and its call may keep it for a long time. */
+static bool unpack_small(struct long_request *r)
 {
-    unpack(r, SIZE_MAX);
+    if (!unpack(r, SMALL_REQUEST_FIELDS)) {
+        return false;
+    }
     bool kept = r->message != NULL && r->error == 0 && !r->streamed;
     if (kept && r->arena.total > UNCOUNTED_BYTES && !claim_at_once(r->memory, &r->claim, r->arena.total)) {
         r->message = NULL;
         r->code = GRPC_RESOURCE_EXHAUSTED;
         r->reason = REQUEST_MEMORY_TEXT;
     }
+    return true;
 }
 
 /* A stream's message may have a packed list, which counts as one field however long it is. */
 static bool unpack_here(struct long_request *r)
 {
-    if (r->encoded.len <= SMALL_REQUEST_BYTES) {
-        unpack_small(r);
-        return true;
-    }
-    return !r->streamed && unpack(r, FEW_FIELDS);
+    return r->encoded.len <= SMALL_REQUEST_BYTES ? unpack_small(r) : !r->streamed && unpack(r, FEW_FIELDS);
 }
 
 bool long_request_begin(struct long_request *r)
@@ -112,6 +111,11 @@ bool long_request_begin(struct long_request *r)
     if (r->code != GRPC_OK || (r->convert == NULL && unpack_here(r))) {
         r->finished = true;
         return true;
+    }
+    if (r->encoded.len <= SMALL_REQUEST_BYTES) { /* no claim covers its first fields while it waits */
+        arena_free(&r->arena);
+        r->unpacker = NULL;
+        r->message = NULL;
     }
     if (claim_to_decode(r->memory, &r->claim)) {
         hand_out(r, decode, decoded);

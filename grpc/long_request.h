@@ -1,6 +1,6 @@
 /* Decodes a request within the memory limit, and on a worker thread (loop_work) if it would block the event loop. One
- * request at a time is on a worker thread; the others wait in line. A request of up to SMALL_REQUEST_BYTES is decoded
- * at once, and so is a larger one with only a few fields (one large value).
+ * request at a time is on a worker thread; the others wait in line. A request with few fields is decoded at once, even
+ * if it has a large value.
  *
  * The request lives until both its call and the worker are done. Its memory, tens of megabytes at worst, is also
  * freed on a worker thread.
@@ -15,6 +15,8 @@
 
 /* Decoding this many fields takes too little time and memory to count. */
 #define FEW_FIELDS 500
+/* A small request may have more before it has to wait: enough for three full lists of the default --max-txn-ops. */
+#define SMALL_REQUEST_FIELDS 2048
 
 struct long_request {
     /* in */

@@ -163,7 +163,7 @@ static void on_buffered(struct memory_claim *claim, bool granted)
 static size_t unclaimed_bytes(const struct stream *s)
 {
     size_t kept = s->partial + s->waiting, claimed = claim_held(&s->claim);
-    kept += s->compressed && s->phase != STREAM_ENDED && s->call.request == NULL ? SMALL_REQUEST_BYTES : 0;
+    kept += s->long_request != NULL && !s->long_request->finished ? SMALL_REQUEST_BYTES : 0;
     return (kept > claimed ? kept - claimed : 0) +
            (s->header_bytes > HTTP2_UNCOUNTED_HEADER_BYTES ? s->header_bytes : 0);
 }

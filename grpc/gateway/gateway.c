@@ -26,18 +26,17 @@ static void body_decoded(struct long_request *decoded)
     struct gateway_body *body = decoded->owner;
     struct http1_request *request = body->request;
     request->on_abort = NULL;
-    if (decoded->code == GRPC_INVALID_ARGUMENT) {
-        refuse(request, decoded->code, decoded->reason);
-    } else if (body->target.route == NULL) {
+    bool valid = decoded->code != GRPC_INVALID_ARGUMENT; /* invalid JSON is reported before anything else */
+    if (valid && body->target.route == NULL) {
         refuse(request, GRPC_UNIMPLEMENTED,
                arena_printf(&request->arena, "%s is not supported by kedge yet", body->found->method + 1));
-    } else if (body->target.timeout_ms == 0) {
+    } else if (valid && body->target.timeout_ms == 0) {
         refuse(request, error_code(ERR_CONTEXT_DEADLINE_EXCEEDED), error_text(ERR_CONTEXT_DEADLINE_EXCEEDED));
-    } else if (decoded->code == GRPC_OK) {
+    } else if (decoded->code != GRPC_OK) {
+        refuse(request, decoded->code, decoded->reason);
+    } else {
         gateway_call_start(body->gateway, request, &body->target, decoded);
         return;
-    } else {
-        refuse(request, decoded->code, decoded->reason);
     }
     long_request_end(decoded);
 }
@@ -66,7 +65,7 @@ static void decode_body(struct gateway_body *body)
     decoded->done = body_decoded;
     decoded->revoked = body_revoked;
     decoded->owner = body;
-    if (request->body.len > SMALL_REQUEST_BYTES) {
+    if (!gateway_json_is_small(request->body)) {
         decoded->input = http1_body_take(request);
         decoded->convert = gateway_json_convert;
     } else {

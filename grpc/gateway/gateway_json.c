@@ -3,6 +3,18 @@
 
 #include "grpc/gateway/json.h"
 
+bool gateway_json_is_small(struct bytes text)
+{
+    if (text.len <= SMALL_REQUEST_FIELDS || text.len > SMALL_REQUEST_BYTES) {
+        return text.len <= SMALL_REQUEST_FIELDS;
+    }
+    size_t values = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        values += text.data[i] == ',' || text.data[i] == '{' || text.data[i] == '[';
+    }
+    return values <= SMALL_REQUEST_FIELDS;
+}
+
 size_t gateway_json_read(struct long_request *request, struct bytes text)
 {
     size_t length;

@@ -4,6 +4,8 @@
 
 #include "grpc/long_request.h"
 
+/* Is the text short enough, and are its values few enough, to read it on the event loop? */
+bool gateway_json_is_small(struct bytes text);
 /* For a small text: fills request->encoded, or `code` and `reason`. Returns the bytes up to the end of the first
  * value; 0 if there is only white space. Call long_request_begin next. */
 size_t gateway_json_read(struct long_request *request, struct bytes text);

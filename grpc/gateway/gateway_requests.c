@@ -5,7 +5,7 @@
 #include "grpc/call_counts.h"
 #include "grpc/gateway/gateway_json.h"
 
-/* A WebSocket message has no announced length, and exists twice while it is unmasked. */
+/* A WebSocket message has no announced length, and may be copied once. */
 #define MESSAGE_CLAIM_BYTES (2 * WEBSOCKET_MESSAGE_BYTES)
 
 /* Timers that are already due come first, however many requests there are. */
@@ -220,6 +220,20 @@ void gateway_requests_begin(struct gateway_requests *requests)
     }
 }
 
+/* A large message is usually the only one that waits, so it needs no copy. */
+static void add_message(struct gateway_requests *requests)
+{
+    struct buffer message = websocket_take_message(&requests->frames);
+    if (requests->text.len == 0) {
+        buffer_free(&requests->text);
+        requests->text = message;
+    } else {
+        buffer_append(&requests->text, message.data, message.len);
+        buffer_free(&message);
+    }
+    buffer_append(&requests->text, "\n", 1);
+}
+
 bool gateway_requests_feed(struct gateway_requests *requests, struct bytes data)
 {
     enum websocket_frame frame;
@@ -235,12 +249,10 @@ bool gateway_requests_feed(struct gateway_requests *requests, struct bytes data)
                 gateway_socket_write(requests->request, WEBSOCKET_PONG, content);
             }
         } else if (!requests->over) {
-            buffer_reserve(&requests->text, content.len + 1);
-            buffer_append(&requests->text, content.data, content.len);
-            buffer_append(&requests->text, "\n", 1);
+            add_message(requests);
         }
     }
-    size_t incomplete = websocket_trim(&requests->frames);
+    size_t incomplete = websocket_incomplete(&requests->frames);
     if (requests->text.len > before) {
         claim_keep(&requests->claim, requests->text.len + incomplete);
     } else if (incomplete > requests->incomplete) { /* pings are no progress */

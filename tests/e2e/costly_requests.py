@@ -39,10 +39,10 @@ def nested_txn(depth: int) -> bytes:
     return txn
 
 
-def widest_txn() -> bytes:
-    """The most fields that the default --max-txn-ops and --max-request-bytes allow together."""
+def widest_txn(widths: tuple[int, ...] = (48, 40, 22)) -> bytes:
+    """By default, about the most fields that --max-txn-ops and --max-request-bytes allow together."""
     txn = b""
-    for width in (48, 40, 22):
+    for width in widths:
         txn = (field(2, field(4, txn)) + field(3, field(4, txn))) * width
     return txn
 
@@ -158,6 +158,7 @@ SHAPES: dict[str, Callable[[], Sender]] = {
     "grpc-many-fields": lambda: by_grpc(TXN, field(1, b"") * (MESSAGE_BYTES // 2)),
     "grpc-widest-txn": lambda: by_grpc(TXN, widest_txn()),
     "grpc-small-many-fields": lambda: by_grpc(TXN, field(1, b"") * 8000),
+    "grpc-small-widest-txn": lambda: by_grpc(TXN, widest_txn((32, 30))),
     "grpc-deep": lambda: by_grpc(TXN, nested_txn(4900) * 50),
     "grpc-large-value": lambda: by_grpc(PUT, grpc_put()),
     "grpc-stream-many-fields": lambda: by_grpc(WATCH, grpc_filters()),
@@ -166,6 +167,7 @@ SHAPES: dict[str, Callable[[], Sender]] = {
     "gzip-widest-txn": lambda: by_grpc(TXN, widest_txn(), compress=True),
     "gzip-stream-many-fields": lambda: by_grpc(WATCH, grpc_filters(), compress=True),
     "json-many-fields": lambda: by_post("kv/txn", json_compares(3_000_000)),
+    "json-small-many-fields": lambda: by_post("kv/txn", json_compares(16000)),
     "json-deep": lambda: by_post("kv/txn", json_nested_txn(140, MESSAGE_BYTES)),
     "json-large-value": lambda: by_post("kv/put", b'{"key":"YQ==","value":"' + b"A" * MESSAGE_BYTES + b'"}'),
     "json-chunked": lambda: by_post("kv/txn", json_compares(3_000_000), chunked=True),

@@ -9,16 +9,16 @@ import socket
 import urllib.error
 from concurrent.futures import ThreadPoolExecutor
 
-import grpc
-from etcd3.etcdrpc import rpc_pb2 as pb
-
 import costly_requests as costly
 import tally
 from cluster import Stubs
+from etcd3.etcdrpc import rpc_pb2 as pb
 from gateway import b64, post
 from member import on_one_member
 from programs import KEDGE, has_sanitizer
 from tally import check, check_equal
+
+import grpc
 
 PATIENCE_S = 120
 LARGE_SHARE_BYTES = 96 << 20

@@ -6,9 +6,7 @@
 
 #define LAST 0x80   /* first byte: no frame of this message follows */
 #define MASKED 0x80 /* second byte */
-#define MASK_BYTES 4
-#define KEPT_BYTES ((size_t)16 * 1024)
-#define CONTROL 8 /* frame types from here on stand between a message's frames, in one piece */
+#define CONTROL 8   /* frame types from here on stand between a message's frames, in one piece */
 
 void websocket_accept(struct bytes key, char out[WEBSOCKET_ACCEPT_BYTES])
 {
@@ -30,20 +28,11 @@ void websocket_feed(struct websocket *w, struct bytes data)
     buffer_append(&w->in, data.data, data.len);
 }
 
-size_t websocket_trim(struct websocket *w)
+struct buffer websocket_take_message(struct websocket *w)
 {
-    struct bytes rest = bytes_skip(buffer_bytes(&w->in), w->read);
-    if (w->read > KEPT_BYTES) {
-        struct buffer smaller = {0};
-        buffer_append(&smaller, rest.data, rest.len);
-        buffer_free(&w->in);
-        w->in = smaller;
-        w->read = 0;
-    }
-    if (!w->open && w->message.capacity > KEPT_BYTES) {
-        buffer_free(&w->message);
-    }
-    return rest.len + (w->open ? w->message.len : 0);
+    struct buffer message = w->message;
+    w->message = (struct buffer){0};
+    return message;
 }
 
 void websocket_free(struct websocket *w)
@@ -69,12 +58,12 @@ static bool read_head(struct bytes in, struct head *head)
     }
     unsigned short_len = in.data[1] & 0x7f;
     size_t more = short_len == 126 ? 2 : short_len == 127 ? 8 : 0;
-    if (in.len < 2 + more + MASK_BYTES) {
+    if (in.len < 2 + more + WEBSOCKET_MASK_BYTES) {
         return false;
     }
     *head = (struct head){.type = in.data[0] & 0x7f, /* with the reserved bits: they make it a type that nobody has */
                           .last = (in.data[0] & LAST) != 0,
-                          .len = 2 + more + MASK_BYTES,
+                          .len = 2 + more + WEBSOCKET_MASK_BYTES,
                           .content = more == 0 ? short_len : 0};
     for (size_t i = 0; i < more; i++) {
         head->content = head->content << 8 | in.data[2 + i];
@@ -92,59 +81,90 @@ static bool allowed(const struct websocket *w, const struct head *head)
            head->content <= WEBSOCKET_MESSAGE_BYTES - (w->open ? w->message.len : 0);
 }
 
-static void unmask(uint8_t *to, const struct head *head, const uint8_t *in)
+static void unmask(uint8_t *to, struct bytes content, const uint8_t *mask)
 {
-    const uint8_t *content = in + head->len, *mask = content - MASK_BYTES;
     uint32_t half;
     memcpy(&half, mask, sizeof half);
     uint64_t wide = (uint64_t)half << 32 | half, word;
     size_t i = 0;
-    for (; i + sizeof word <= head->content; i += sizeof word) {
-        memcpy(&word, content + i, sizeof word);
+    for (; i + sizeof word <= content.len; i += sizeof word) {
+        memcpy(&word, content.data + i, sizeof word);
         word ^= wide;
         memcpy(to + i, &word, sizeof word);
     }
-    for (; i < head->content; i++) {
-        to[i] = content[i] ^ mask[i % MASK_BYTES];
+    for (; i < content.len; i++) {
+        to[i] = content.data[i] ^ mask[i % WEBSOCKET_MASK_BYTES];
     }
 }
 
+static void begin_frame(struct websocket *w, const struct head *head, const uint8_t *in)
+{
+    w->read += head->len;
+    w->message.len = websocket_incomplete(w);
+    w->open = w->in_frame = true;
+    w->last = head->last;
+    w->left = (size_t)head->content;
+    memcpy(w->mask, in + head->len - WEBSOCKET_MASK_BYTES, WEBSOCKET_MASK_BYTES);
+}
+
+/* Adds what has arrived of the frame to the message. True: the frame is complete. */
+static bool continue_frame(struct websocket *w, struct bytes in)
+{
+    uint8_t mask[WEBSOCKET_MASK_BYTES];
+    size_t len = in.len < w->left ? in.len : w->left;
+    memcpy(mask, w->mask, sizeof mask);
+    unmask(buffer_reserve(&w->message, len + 1), bytes_of(in.data, len), mask);
+    for (size_t i = 0; i < sizeof mask; i++) {
+        w->mask[i] = mask[(len + i) % sizeof mask];
+    }
+    w->message.len += len;
+    w->read += len;
+    w->left -= len;
+    w->in_frame = w->left > 0;
+    w->open = w->in_frame || !w->last;
+    return !w->in_frame;
+}
+
 /* True: it is to be told. What a pong has in it is nobody's. */
-static bool take(struct websocket *w, const struct head *head, const uint8_t *in, enum websocket_frame *frame,
-                 struct bytes *content)
+static bool take_control(struct websocket *w, const struct head *head, const uint8_t *in, enum websocket_frame *frame,
+                         struct bytes *content)
 {
     size_t len = (size_t)head->content;
-    if (head->type >= CONTROL) {
-        unmask(w->control, head, in);
-        *frame = (enum websocket_frame)head->type;
-        *content = bytes_of(w->control, len);
-        return head->type != WEBSOCKET_PONG;
-    }
-    w->message.len = w->open ? w->message.len : 0;
-    unmask(buffer_reserve(&w->message, len + 1), head, in);
-    w->message.len += len;
-    w->open = !head->last;
-    *frame = WEBSOCKET_TEXT;
-    *content = buffer_bytes(&w->message);
-    return head->last;
+    unmask(w->control, bytes_of(in + head->len, len), in + head->len - WEBSOCKET_MASK_BYTES);
+    w->read += head->len + len;
+    *frame = (enum websocket_frame)head->type;
+    *content = bytes_of(w->control, len);
+    return head->type != WEBSOCKET_PONG;
 }
 
 bool websocket_read(struct websocket *w, enum websocket_frame *frame, struct bytes *content)
 {
     for (;;) {
-        struct head head;
         struct bytes in = bytes_skip(buffer_bytes(&w->in), w->read);
+        if (w->in_frame) {
+            if (!continue_frame(w, in)) {
+                return false;
+            }
+            if (w->open) {
+                continue;
+            }
+            *frame = WEBSOCKET_TEXT;
+            *content = buffer_bytes(&w->message);
+            return true;
+        }
+        struct head head;
         bool whole = read_head(in, &head);
         if (in.len >= 2 && ((in.data[1] & MASKED) == 0 || (whole && !allowed(w, &head)))) {
             *frame = WEBSOCKET_CLOSE;
             *content = (struct bytes){0};
             return true;
         }
-        if (!whole || in.len - head.len < head.content) {
+        if (!whole || (head.type >= CONTROL && in.len - head.len < head.content)) {
             return false;
         }
-        w->read += head.len + (size_t)head.content;
-        if (take(w, &head, in.data, frame, content)) {
+        if (head.type < CONTROL) {
+            begin_frame(w, &head, in.data);
+        } else if (take_control(w, &head, in.data, frame, content)) {
             return true;
         }
     }

@@ -7,15 +7,20 @@
 #define WEBSOCKET_MESSAGE_BYTES ((size_t)2621440) /* as long as a request's body (http1.h) */
 #define WEBSOCKET_ACCEPT_BYTES 29                 /* with its NUL */
 #define WEBSOCKET_CONTROL_BYTES 125               /* at most, of a ping or a close */
+#define WEBSOCKET_MASK_BYTES 4
 
 enum websocket_frame { WEBSOCKET_TEXT = 1, WEBSOCKET_CLOSE = 8, WEBSOCKET_PING = 9, WEBSOCKET_PONG = 10 };
 
 /* What a client sends. Zeroed = nothing yet. */
 struct websocket {
     struct buffer in;
-    size_t read;           /* of in */
-    struct buffer message; /* what the last call gave out, or the message so far */
-    bool open;             /* its last frame has not come */
+    size_t read;                        /* of in */
+    struct buffer message;              /* what the last call gave out, or the message so far */
+    bool open;                          /* its last frame has not come */
+    bool in_frame;                      /* a frame of it has begun; the content is unmasked as it arrives */
+    bool last;                          /* that frame is the message's last */
+    size_t left;                        /* of that frame's content */
+    uint8_t mask[WEBSOCKET_MASK_BYTES]; /* rotated to the next byte */
     uint8_t control[WEBSOCKET_CONTROL_BYTES];
 };
 
@@ -26,9 +31,13 @@ void websocket_feed(struct websocket *w, struct bytes data);
 /* True: *frame and *content are there, valid until the next call: WEBSOCKET_TEXT for a whole message of either kind,
  * WEBSOCKET_PING, or WEBSOCKET_CLOSE, also for what breaks the rules, after which nothing may be read. */
 bool websocket_read(struct websocket *w, enum websocket_frame *frame, struct bytes *content);
-/* Call it when websocket_read returns false. Frees large buffers that are no longer needed, and returns the number of
- * bytes of the incomplete message. */
-size_t websocket_trim(struct websocket *w);
+/* Moves the buffer of the message that websocket_read just returned to the caller. */
+struct buffer websocket_take_message(struct websocket *w);
+/* The bytes that have arrived of an incomplete message. */
+static inline size_t websocket_incomplete(const struct websocket *w)
+{
+    return w->open ? w->message.len : 0;
+}
 void websocket_free(struct websocket *w);
 
 void websocket_write(struct buffer *out, enum websocket_frame frame, struct bytes content);
