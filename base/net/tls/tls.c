@@ -15,7 +15,7 @@
     "RSA-PSS+SHA256:ECDSA+SHA256:ed25519:RSA-PSS+SHA384:RSA-PSS+SHA512:RSA+SHA256:RSA+SHA384:RSA+SHA512:"              \
     "ECDSA+SHA384:ECDSA+SHA512"
 
-/* --- what is spoken ----------------------------------------------------------------------------------------------- */
+/* --- protocol settings -------------------------------------------------------------------------------------------- */
 
 static int version_of(int version, int preset)
 {

@@ -224,11 +224,25 @@ static struct tls_chain_error unknown_authority(struct arena *arena, const struc
     return (struct tls_chain_error){.text = text, .kind = TLS_CHAIN_UNKNOWN_CA};
 }
 
+/* The trusted certificates with this subject, which the caller frees. A system's bundle can mark a certificate as
+ * distrusted, or as trusted only for other purposes. */
+static STACK_OF(X509) * find_trusted(const struct search *s, const X509_NAME *subject)
+{
+    int purpose = s->usage == NID_client_auth ? X509_TRUST_SSL_CLIENT : X509_TRUST_SSL_SERVER;
+    STACK_OF(X509) *found = X509_STORE_CTX_get1_certs(s->store, subject);
+    for (int i = sk_X509_num(found) - 1; i >= 0; i--) {
+        if (X509_check_trust(sk_X509_value(found, i), purpose, 0) == X509_TRUST_REJECTED) {
+            X509_free(sk_X509_delete(found, i));
+        }
+    }
+    return found;
+}
+
 /* Tries every issuer of the chain's last certificate. The result matters only if no chain reached a trusted one. */
 static struct tls_chain_error extend(struct search *s)
 {
     struct failures failures = {0};
-    STACK_OF(X509) *trusted = X509_STORE_CTX_get1_certs(s->store, X509_get_issuer_name(s->chain[s->count - 1]));
+    STACK_OF(X509) *trusted = find_trusted(s, X509_get_issuer_name(s->chain[s->count - 1]));
     try_issuers(s, trusted, true, &failures);
     try_issuers(s, s->intermediates, false, &failures);
     if (s->signature_checks > MAX_SIGNATURE_CHECKS) {
@@ -250,9 +264,9 @@ static bool contains(const STACK_OF(X509) * certificates, const X509 *certificat
     return false;
 }
 
-static bool is_trusted(X509_STORE_CTX *store, const X509 *certificate)
+static bool is_trusted(const struct search *s, const X509 *certificate)
 {
-    STACK_OF(X509) *trusted = X509_STORE_CTX_get1_certs(store, X509_get_subject_name(certificate));
+    STACK_OF(X509) *trusted = find_trusted(s, X509_get_subject_name(certificate));
     bool found = contains(trusted, certificate);
     sk_X509_pop_free(trusted, X509_free);
     return found;
@@ -281,7 +295,7 @@ struct tls_chain_error tls_chain_verify(struct arena *arena, X509_STORE_CTX *sto
         return error;
     }
     s.chain[s.count++] = leaf;
-    if (is_trusted(store, leaf)) {
+    if (is_trusted(&s, leaf)) {
         check_chain(&s);
     } else {
         s.intermediates = distinct_intermediates(store);

@@ -143,8 +143,8 @@ static bool load_authorities(SSL_CTX *context, struct pem_reader *pem, const str
                   o->ca_file);
 }
 
-/* OpenSSL knows where the system has them that it was built for. A static program may find itself in another one, and
- * Debian without the package openssl has only the file: then they are where Go looks. */
+/* OpenSSL's default paths are those of the system that it was built for. They may be missing if a static program runs
+ * on another distribution, or on Debian without the openssl package. The fallback is the bundles that Go reads. */
 static bool load_system_authorities(SSL_CTX *context, char **reason)
 {
     static const char *const bundles[] = {
@@ -154,13 +154,13 @@ static bool load_system_authorities(SSL_CTX *context, char **reason)
         "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Red Hat */
         "/etc/ssl/cert.pem",
     };
-    bool told = getenv(X509_get_default_cert_file_env()) != NULL || getenv(X509_get_default_cert_dir_env()) != NULL;
+    bool chosen = getenv(X509_get_default_cert_file_env()) != NULL || getenv(X509_get_default_cert_dir_env()) != NULL;
     if (SSL_CTX_set_default_verify_paths(context) != 1) {
         return refuse(reason, "x509: no system certificates");
     }
-    for (size_t i = 0; !told && access(X509_get_default_cert_dir(), F_OK) != 0 && i < sizeof bundles / sizeof *bundles;
-         i++) {
-        told = SSL_CTX_load_verify_file(context, bundles[i]) == 1;
+    for (size_t i = 0;
+         !chosen && access(X509_get_default_cert_dir(), F_OK) != 0 && i < sizeof bundles / sizeof *bundles; i++) {
+        chosen = SSL_CTX_load_verify_file(context, bundles[i]) == 1;
     }
     ERR_clear_error();
     return true;

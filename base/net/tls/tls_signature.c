@@ -54,9 +54,12 @@ static const char *algorithm_error(X509 *certificate)
 }
 
 /* The limit on the exponent also limits the time that a check with a client's own key can take. */
-static const char *rsa_key_error(const EVP_PKEY *key)
+const char *tls_rsa_key_error(const EVP_PKEY *key)
 {
     BIGNUM *exponent = NULL;
+    if (key == NULL || EVP_PKEY_get_base_id(key) != EVP_PKEY_RSA) {
+        return NULL;
+    }
     if (EVP_PKEY_get_bits(key) < MIN_RSA_BITS) {
         return "crypto/rsa: keys of fewer than 1024 bits are insecure";
     }
@@ -77,9 +80,7 @@ const char *tls_signature_error(X509 *certificate, const X509 *issuer)
         return UNIMPLEMENTED;
     }
     const char *error = algorithm_error(certificate);
-    if (error == NULL && type == EVP_PKEY_RSA) {
-        error = rsa_key_error(key);
-    }
+    error = error != NULL ? error : tls_rsa_key_error(key);
     if (error != NULL || X509_verify(certificate, key) == 1) {
         return error;
     }

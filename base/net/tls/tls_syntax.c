@@ -104,6 +104,28 @@ static const char *key_error(const X509 *certificate)
 
 /* --- extensions --------------------------------------------------------------------------------------------------- */
 
+/* A colon before the first slash must end a scheme. */
+static bool scheme_valid(struct bytes uri)
+{
+    for (size_t i = 0; i < uri.len && strchr("/?#", uri.data[i]) == NULL; i++) {
+        if (uri.data[i] == ':') {
+            return isalpha(uri.data[0]) && consists_of(bytes_of(uri.data, i), true, "+-.");
+        }
+    }
+    return true;
+}
+
+/* A host may escape only the percent sign itself. */
+static bool host_escapes_valid(struct bytes host)
+{
+    for (size_t i = 0; i < host.len; i++) {
+        if (host.data[i] == '%' && !bytes_has_prefix(bytes_skip(host, i), bytes_str("%25"))) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool uri_valid(struct bytes uri)
 {
     bool query = false;
@@ -111,14 +133,15 @@ static bool uri_valid(struct bytes uri)
         uint8_t c = uri.data[i];
         query = c == '?' || (query && c != '#');
         bool escape_valid = i + 2 < uri.len && isxdigit(uri.data[i + 1]) && isxdigit(uri.data[i + 2]);
-        if (c < ' ' || c > '~' || (c == ':' && i == 0) || (c == '%' && !query && !escape_valid)) {
+        if (c < ' ' || c > '~' || (c == '%' && !query && !escape_valid)) {
             return false;
         }
     }
     struct bytes host = tls_uri_host(uri);
     const uint8_t *colon = memrchr(host.data, ':', host.len);
     bool has_port = colon != NULL && host.data[host.len - 1] != ']';
-    return tls_domain_valid(host) && consists_of(host, true, "-._~!$&'()*+,;=:[]<>\"%") &&
+    return scheme_valid(uri) && host_escapes_valid(host) && tls_domain_valid(host) &&
+           consists_of(host, true, "-._~!$&'()*+,;=:[]<>\"%") &&
            (!has_port || consists_of(bytes_skip(host, (size_t)(colon - host.data) + 1), false, ""));
 }
 

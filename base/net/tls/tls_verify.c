@@ -58,6 +58,13 @@ static int check(X509_STORE_CTX *store, const struct tls_options *options, struc
         return result;
     }
     X509 *leaf = X509_STORE_CTX_get0_cert(store);
+    /* Go rejects such a key when the handshake uses it. OpenSSL does so only in its own verifier. */
+    const char *weak = tls_rsa_key_error(X509_get0_pubkey(leaf));
+    if (weak != NULL) {
+        tls_refuse(diagnosis, NET_FAILURE_CERTIFICATE, "tls: invalid signature by the %s certificate: %s",
+                   options->server ? "client" : "server", weak);
+        return BAD;
+    }
     if (diagnosis->host != NULL && !tls_names_have(leaf, diagnosis->host)) {
         tls_names_refuse(diagnosis, leaf, diagnosis->host);
         return BAD;

@@ -38,6 +38,8 @@ bool tls_has_unhandled_extension(const X509 *certificate); /* a critical one */
 
 /* NULL if the issuer may sign certificates and has signed this one. This text has its prefix. */
 const char *tls_signature_error(X509 *certificate, const X509 *issuer);
+/* Why Go does not use this RSA key, or NULL. Also NULL for no key or another type of key. */
+const char *tls_rsa_key_error(const EVP_PKEY *key);
 
 /* --- tls_constraints.c, tls_policies.c ---------------------------------------------------------------------------- */
 

@@ -131,7 +131,8 @@ var mutations = []mutation{
 	}},
 	{"odd SAN", func(s *sample) {
 		odd := pick(s, dns("caf\xc3\xa9"), dns(""), dns("a b"), dns("a..b"), email("\xff@a"), email("nobody"), tagged(0x87, []byte{1, 2, 3}),
-			uri("spiffe://a.test/b"), uri("urn:a:b"), uri("https://a..test"), uri("https://a:b/"), uri("https://a b/"), uri("https://a/%zz"), directory())
+			uri("spiffe://a.test/b"), uri("urn:a:b"), uri("https://a..test"), uri("https://a:b/"), uri("https://a b/"), uri("https://a/%zz"),
+			uri("https://%61.test"), uri("https://a%25b"), uri("a_b://c"), uri("1:a"), uri("a/b:c"), directory())
 		s.any().set(subjectAltName, s.chance(50), sequence(pick(s, dns(s.host), dns(s.host), nil), odd))
 	}},
 	{"key IDs", func(s *sample) {
