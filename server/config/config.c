@@ -472,7 +472,7 @@ static bool is_read_by_etcd(struct config *c, const char *file)
     return strcmp(file, arena_printf(&c->arena, "%s/config", c->data_dir)) == 0;
 }
 
-/* Nothing of etcd's flags counts beside a file. */
+/* With a configuration file, etcd's flags have no effect. */
 static const char *take_file(struct config *c, const char *path, struct flags_given *given)
 {
     if (*path == '\0') {

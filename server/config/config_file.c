@@ -20,7 +20,7 @@ struct reading {
 
 /* --- a value as the flag's text ----------------------------------------------------------------------------------- */
 
-/* What a flag's key takes, the name of that in Go, and for who has written something else. */
+/* The YAML type of a flag's key, its name in Go, and advice for the error message. */
 struct type {
     enum yaml_kind kind;
     const char *name, *right;
@@ -361,7 +361,7 @@ static const char *take_map(struct reading *r, const char *above, const struct y
     return error;
 }
 
-/* What looks like a blank and is none, or came along when the text was copied from a page: the parser's words don't lead there. */
+/* Finds tabs, no-break spaces and code fences, which come from copying text. The parser's errors do not name them. */
 static const char *strange_line(struct arena *arena, struct bytes text)
 {
     for (size_t line = 1; text.len > 0; line++) {
@@ -405,7 +405,7 @@ const char *flags_from_text(struct config *c, const char *path, struct bytes tex
     }
     note_other_documents(&r, file.rest);
     flags_note_file(c, given, text);
-    if (error != NULL) { /* a line of its own: the one with the error is etcd's */
+    if (error != NULL) { /* logged separately, so that the error line stays the same as etcd's */
         log_warn("invalid configuration file", log_str("path", path), log_uint("line", r.line));
     }
     return error;

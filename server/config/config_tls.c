@@ -7,7 +7,7 @@
 
 #define wrong(c, ...) arena_printf(&(c)->arena, __VA_ARGS__)
 
-/* An empty flag is a list of one empty text. */
+/* An empty flag is parsed as a list of one empty string. */
 static void drop_empty(struct string_list *list)
 {
     if (list->count == 1 && *list->items[0] == '\0') {
@@ -57,7 +57,7 @@ static const char *check_suites(struct config *c)
                : NULL;
 }
 
-/* What a URL without TLS makes of the settings for it; etcd has other words for members than for clients. */
+/* Warns that a URL without TLS ignores the TLS settings. etcd's texts differ for peer and client URLs. */
 static void warn_of_ignored(const struct url *url, const struct config_tls *tls, bool member)
 {
     const char *name = member ? "peer-url" : "client-url";
@@ -75,7 +75,7 @@ static void warn_of_ignored(const struct url *url, const struct config_tls *tls,
     }
 }
 
-/* https without a pair, and a pair without https. */
+/* Rejects an https URL without a certificate, and warns of a certificate on an http URL. */
 static const char *check_urls(struct config *c, const struct url_list *urls, const struct config_tls *tls,
                               const char *missing)
 {

@@ -3,7 +3,7 @@
 
 #include <strings.h>
 
-/* Maps that keys stand in, and the struct of etcd's that an error names. */
+/* The sections of a file, each with the Go struct that etcd names in its errors. */
 static const struct section {
     const char *path, *owner;
 } sections[] = {
@@ -18,7 +18,7 @@ static const struct section {
     {"discovery-config.client.auth", "AuthConfig.Config"},
 };
 
-/* Keys in sections; at the top a key has its flag's name. */
+/* Keys in sections. A top-level key has the name of its flag. */
 static const struct key {
     const char *path, *flag;
 } keys[] = {
@@ -59,7 +59,7 @@ static const struct key {
     {"discovery-config.client.auth.password", "discovery-password"},
 };
 
-/* Flags that etcd takes on the command line alone. */
+/* Flags that etcd accepts only on the command line. */
 static const char *const no_keys[] = {"config-file", "version", "discovery-fallback", "raft-read-timeout",
                                       "raft-write-timeout"};
 
@@ -86,7 +86,7 @@ static const struct flag_info *find_top(const char *path)
     }
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         if (strcasecmp(path, keys[i].flag) == 0) {
-            return NULL; /* its key stands in a section */
+            return NULL; /* its key is in a section */
         }
     }
     for (size_t i = 0; i < flag_count; i++) {

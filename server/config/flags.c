@@ -245,9 +245,7 @@ static void note_unused_variable(struct config *c, struct flags_given *given, co
     if ((strncmp(entry, "ETCD_", 5) != 0 && strncmp(entry, "KEDGE_", 6) != 0) || entry[len] != '=') {
         return;
     }
-    const char *variable = arena_printf(&c->arena, "%.*s", (int)len, entry);
-    ignored_note(c, given, ignored_guess("", strchr(variable, '_') + 1), entry + len + 1,
-                 arena_printf(&c->arena, "the environment variable %s", variable));
+    ignored_note_variable(c, given, arena_printf(&c->arena, "%.*s", (int)len, entry), entry + len + 1);
 }
 
 static void warn_of_others(struct config *c, char **env, struct flags_given *given, bool *conflict, const char **error)

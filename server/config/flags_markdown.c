@@ -121,7 +121,7 @@ static void print_security_settings(struct buffer *out)
              "`bcrypt-cost`,\n"
              "`discovery-cacert`, `discovery-insecure-transport`, `audit`, `audit-log` and `audit-strict`. The member "
              "still starts if\n"
-             "the ignored value is the default, or is in effect anyway.\n\n"
+             "the ignored value is the default, or if the member already has the same or a stricter setting.\n\n"
              "An `http` URL never asks for a certificate. If it is on loopback or next to an `https` URL, kedge logs "
              "etcd's warning\n"
              "and starts.\n");

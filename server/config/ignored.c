@@ -10,6 +10,7 @@ struct ignored_setting {
     struct ignored_setting *next;
     const struct flag_info *flag;
     const char *value, *what;
+    bool any_value; /* the flag protects the member whatever its value is */
 };
 
 /* Certificates and keys are not listed, because an https URL without them is already an error. flags_encryption.c
@@ -160,17 +161,40 @@ void ignored_note(struct config *c, struct flags_given *given, const struct flag
         return; /* ETCD_CLIENT_CERT_PATH only looks like a misspelled ETCD_CLIENT_CERT_AUTH */
     }
     struct ignored_setting *setting = arena_alloc(&c->arena, sizeof *setting);
-    *setting = (struct ignored_setting){given->ignored, flag, arena_printf(&c->arena, "%s", value), what};
+    *setting = (struct ignored_setting){given->ignored, flag, arena_printf(&c->arena, "%s", value), what, false};
     given->ignored = setting;
 }
 
-static bool same_strings(const struct string_list *a, const struct string_list *b)
+void ignored_note_variable(struct config *c, struct flags_given *given, const char *variable, const char *value)
 {
-    bool same = a->count == b->count;
-    for (size_t i = 0; same && i < a->count; i++) {
-        same = strcmp(a->items[i], b->items[i]) == 0;
+    const char *name = strchr(variable, '_') + 1;
+    const struct ignored_setting *previous = given->ignored;
+    ignored_note(c, given, ignored_guess("", name), value,
+                 arena_printf(&c->arena, "the environment variable %s", variable));
+    /* Many clients and scripts read ETCD_CA_FILE. Old versions of etcd trusted that file in addition to the other. */
+    if (given->ignored != previous && strcmp(after(name, "peer"), "CA_FILE") == 0) {
+        given->ignored->any_value = true;
     }
-    return same;
+}
+
+/* Both lists are sorted. An empty list allows everything. */
+static bool allows_no_more(const struct string_list *have, const struct string_list *want)
+{
+    if (have->count == 0 || (have->count == 1 && *have->items[0] == '\0')) {
+        return want->count == 0;
+    }
+    size_t shared = 0;
+    for (size_t i = 0; i < want->count && shared < have->count; i++) {
+        shared += strcmp(have->items[shared], want->items[i]) == 0;
+    }
+    return shared == have->count;
+}
+
+/* Recognizes other programs' spellings too, such as VersionTLS13 and TLSv1.3. */
+static bool is_tls_1_3(const char *version)
+{
+    const char *number = version + strcspn(version, "0123456789");
+    return *number == '1' && number[1 + strspn(number + 1, "._")] == '3';
 }
 
 /* Does `c` have the flag's value in `wanted`, or a stricter one? */
@@ -187,12 +211,18 @@ static bool satisfies(const struct config *c, const struct config *wanted, const
     if (have == &c->bcrypt_cost) {
         return c->bcrypt_cost >= wanted->bcrypt_cost;
     }
+    if (have == &c->tls_min_version) {
+        return is_tls_1_3(c->tls_min_version) || !is_tls_1_3(wanted->tls_min_version);
+    }
+    if (have == &c->cipher_suites && is_tls_1_3(c->tls_min_version)) {
+        return true; /* the list applies only to TLS 1.2 */
+    }
     switch (flag->type) {
     case FLAG_BOOL:
         return *(const bool *)have == *(const bool *)want;
     case FLAG_STRINGS:
     case FLAG_ORIGINS:
-        return same_strings(have, want);
+        return allows_no_more(have, want);
     default:
         return strcmp(*(const char *const *)have, *(const char *const *)want) == 0;
     }
@@ -202,6 +232,9 @@ static bool is_harmless(const struct config *c, const struct ignored_setting *se
 {
     if (strcmp(setting->value, setting->flag->preset) == 0) {
         return true;
+    }
+    if (setting->any_value) {
+        return **(const char *const *)((const char *)c + setting->flag->field) != '\0';
     }
     struct config wanted = {0};
     bool harmless = flags_set(&wanted, setting->flag, setting->value) == NULL && satisfies(c, &wanted, setting->flag);

@@ -17,6 +17,8 @@ bool ignored_is_tls_section(const char *name);
 /* Records that a value for the flag has no effect. flag may be NULL. `what` names the setting in the error. */
 void ignored_note(struct config *c, struct flags_given *given, const struct flag_info *flag, const char *value,
                   const char *what);
+/* The same for an unused environment variable whose name starts with ETCD_ or KEDGE_. */
+void ignored_note_variable(struct config *c, struct flags_given *given, const char *variable, const char *value);
 /* Call this when the configuration is complete. Returns NULL or the error. */
 const char *ignored_check(struct config *c, const struct flags_given *given);
 
