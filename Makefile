@@ -152,8 +152,8 @@ $(BIN)/bench/%: $(B)/tests/bench/%.o $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
 	$(link) $(LDLIBS)
 
 # There are many unit test programs, and mold links them several times faster than ld. Programs that mold 1.10 links
-# with packed relocations do not start.
-FAST_LINKER := $(if $(CROSS),,$(if $(shell command -v mold),-fuse-ld=mold))
+# with packed relocations do not start. Nor do those whose RELRO segment happens to begin in an unmapped page.
+FAST_LINKER := $(if $(CROSS),,$(if $(shell command -v mold),-fuse-ld=mold -z norelro))
 $(B)/tests/unit/%: $(B)/tests/unit/%.o $(LIBSIM) $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
 	$(filter-out %pack-relative-relocs,$(link)) $(FAST_LINKER) -lcmocka $(LDLIBS)
 
