@@ -288,6 +288,7 @@ static void open_http_port(struct serving *serving, const struct url *url, enum 
     port->pages = pages_of(serving, kind);
     port->options = (struct http1_options){
         .handle = endpoints_handle, .owner = &port->pages, .take = endpoints_take, .take_owner = &port->pages};
+    port->options.memory = server_request_memory(serving->server);
     int error = listener_open(&port->listener, &serving->loop, url->host, url_port(url), reason, sizeof reason);
     if (error != 0) {
         refuse_port(url, error, reason);

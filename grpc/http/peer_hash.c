@@ -7,6 +7,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#define BODY_BYTES 4096 /* members send about 30, and the event loop parses them */
+
 struct hash_page {
     struct core_hash *hash;
     struct core *core;
@@ -59,7 +61,8 @@ static bool read_revision(struct http1_request *request, int64_t *revision)
     const char *reason;
     const ProtobufCMessage *message = NULL;
     const ProtobufCMessageDescriptor *type = &etcdserverpb__hash_kvrequest__descriptor;
-    if (request->body.len > 0 && json_parse_message(type, request->body, &encoded, &request->arena, &reason) == 0) {
+    if (request->body.len > 0 && request->body.len <= BODY_BYTES &&
+        json_parse_message(type, request->body, &encoded, &request->arena, &reason) == 0) {
         message = pb_unpack(type, buffer_bytes(&encoded), &request->arena, NULL);
     }
     buffer_free(&encoded);
