@@ -48,7 +48,7 @@ static void hello_closed(struct connection *connection)
     link->connection = NULL;
     loop_timer_stop(link->client->loop, &link->timer);
     if (!link->client->freeing) {
-        client_tls_probed(link, link->tls);
+        link->probed(link);
     }
 }
 
@@ -59,7 +59,7 @@ static void hello_dialed(struct dial *dial, int fd, const char *failure)
     struct client_link *link = dial->owner;
     (void)failure;
     if (fd < 0) {
-        client_tls_probed(link, false);
+        link->probed(link);
         return;
     }
     link->said_hello = false;
@@ -68,8 +68,9 @@ static void hello_dialed(struct dial *dial, int fd, const char *failure)
     loop_timer_set(link->client->loop, &link->timer, clock_monotonic_ns() / 1000000 + ASK_MS);
 }
 
-void client_tls_probe(struct client_link *link)
+void client_tls_probe(struct client_link *link, void (*probed)(struct client_link *link))
 {
+    link->probed = probed;
     link->tls = false;
     link->dial.on_done = hello_dialed;
     dial_start(&link->dial, link->client->loop, link->endpoint->host, link->endpoint->port, ASK_MS);
@@ -108,28 +109,27 @@ static bool may_pass(const struct client_link *link)
     return has_status(link, "5") && !is_for_members(link);
 }
 
-void client_diagnose(struct client_link *link)
+bool client_diagnose(const struct client_link *link, char *text, size_t size)
 {
-    char line[sizeof link->first + 1], text[sizeof line + 256];
+    char line[sizeof link->first + 1];
     const char *where = link->endpoint->name;
     bool lasting = false;
     if (link->tls || (link->first_len > 1 && link->first[0] == ALERT && link->first[1] == 3)) {
         lasting = true;
-        snprintf(text, sizeof text, "%.160s requires TLS: use https:// and --cacert", where);
+        snprintf(text, size, "%.160s requires TLS: use https:// and --cacert", where);
     } else if (link->settled || link->draining) {
-        snprintf(text, sizeof text, "%.160s is stopping", where);
+        snprintf(text, size, "%.160s is stopping", where);
     } else if (is_for_members(link)) {
         lasting = true;
-        snprintf(text, sizeof text, "%.160s supports only HTTP/1.1: is it a peer URL? Clients need a client URL",
-                 where);
+        snprintf(text, size, "%.160s supports only HTTP/1.1: is it a peer URL? Clients need a client URL", where);
     } else if (link->first_len > 0) {
         lasting = !may_pass(link);
-        snprintf(text, sizeof text, "%.160s %s \"%s\"", where,
+        snprintf(text, size, "%.160s %s \"%s\"", where,
                  lasting ? "is not a gRPC server; it responded with" : "responded with", first_line(link, line));
     } else if (link->silent) {
-        snprintf(text, sizeof text, "%.160s accepted the connection but sent no response", where);
+        snprintf(text, size, "%.160s accepted the connection but sent no response", where);
     } else {
-        snprintf(text, sizeof text, "%.160s closed the connection without a response", where);
+        snprintf(text, size, "%.160s closed the connection without a response", where);
     }
-    client_link_failed(link, "error reading server preface: ", text, lasting);
+    return lasting;
 }

@@ -53,6 +53,7 @@ struct client_link {
     bool settled; /* the server's SETTINGS came */
     bool silent;  /* they did not within their time, or a ping got no answer */
     bool asked_tls, said_hello, tls;
+    void (*probed)(struct client_link *link);
     uint8_t first[64]; /* what the server said first */
     size_t first_len;
     char *identity_error; /* why the connection is being closed (client_options.anonymous) */
@@ -139,7 +140,6 @@ void client_link_busy(struct client_link *link); /* it has a call */
 bool client_link_preferred(struct client_link *link);
 void client_link_avoid(struct client_link *link); /* it has refused a call as a learner */
 void client_link_on_goaway(struct client_link *link, const nghttp2_goaway *why);
-void client_tls_probed(struct client_link *link, bool tls);
 
 /* --- client_tokens.c ---------------------------------------------------------------------------------------------- */
 bool client_wants_token(const struct client_call *call);
@@ -153,8 +153,9 @@ void client_answered(struct client_call *call);
 bool client_send_again(struct client_call *call, enum grpc_code code, const char *text);
 
 /* --- client_diagnose.c -------------------------------------------------------------------------------------------- */
-void client_tls_probe(struct client_link *link); /* client_tls_probed follows */
-void client_diagnose(struct client_link *link);  /* client_link_failed with what is there instead of a gRPC server */
+void client_tls_probe(struct client_link *link, void (*probed)(struct client_link *link)); /* sets link->tls */
+/* Describes what is there instead of a gRPC server. True if waiting will not change that. */
+bool client_diagnose(const struct client_link *link, char *text, size_t size);
 
 /* --- client_wire.c ------------------------------------------------------------------------------------------------ */
 void client_wire_globals(struct client *client);

@@ -213,6 +213,14 @@ static void refused(struct client_link *link, enum net_failure kind, const char 
     client_link_failed(link, "transport: authentication handshake failed: ", text, lasting);
 }
 
+static void fail_with_diagnosis(struct client_link *link)
+{
+    char text[sizeof link->first + 256];
+    back_off(link);
+    bool lasting = client_diagnose(link, text, sizeof text);
+    client_link_failed(link, "error reading server preface: ", text, lasting);
+}
+
 /* It was connected, and no gRPC server has answered. Who hung up without a word may have waited for TLS, and is asked;
  * once, for it may also be a proxy whose server is just starting. */
 static void not_greeted(struct client_link *link, const struct connection *connection)
@@ -231,11 +239,10 @@ static void not_greeted(struct client_link *link, const struct connection *conne
     if (link->first_len == 0 && !link->silent && !link->asked_tls && !link->endpoint->tls) {
         link->asked_tls = true;
         link->phase = LINK_ASKING;
-        client_tls_probe(link);
+        client_tls_probe(link, fail_with_diagnosis);
         return;
     }
-    back_off(link);
-    client_diagnose(link);
+    fail_with_diagnosis(link);
 }
 
 static void free_retired(struct loop_later *later)
@@ -363,13 +370,6 @@ void client_link_dial(struct client_link *link)
     link->dial.owner = link;
     dial_start(&link->dial, link->client->loop, link->endpoint->host, link->endpoint->port,
                link->client->options.dial_timeout_ms);
-}
-
-void client_tls_probed(struct client_link *link, bool tls)
-{
-    link->tls = tls;
-    back_off(link);
-    client_diagnose(link);
 }
 
 void client_link_close(struct client_link *link)

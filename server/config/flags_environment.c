@@ -1,0 +1,180 @@
+/* Sets flags from environment variables, as etcd's pkg/flags does, and notes the variables that have no effect. */
+#include "base/text/gotext.h"
+#include "server/config/flags.h"
+#include "server/config/ignored.h"
+#include <ctype.h>
+
+static const size_t NONE = (size_t)-1;
+
+static const char *lookup(char **env, const char *name)
+{
+    size_t len = strlen(name);
+    for (; *env != NULL; env++) {
+        if (strncmp(*env, name, len) == 0 && (*env)[len] == '=') {
+            return *env + len + 1;
+        }
+    }
+    return NULL;
+}
+
+/* ETCD_EXPERIMENTAL_...: not fatal beside its flag, as etcd 3.7 knows neither. */
+static bool take_old_variable(struct config *c, const char *variable, const char *value, struct flags_given *given,
+                              const char **error)
+{
+    char *name = arena_printf(&c->arena, "%s", variable + sizeof "ETCD_" - 1);
+    const char *prefix;
+    for (char *p = name; *p != '\0'; p++) {
+        *p = *p == '_' ? '-' : (char)tolower((unsigned char)*p);
+    }
+    const struct flag_info *flag = flags_find_old(name, strlen(name), &prefix);
+    if (flag == NULL || *value == '\0' || given->set[flag - flag_table]) {
+        return false;
+    }
+    const char *wrong = flags_set_old(c, given, name, value);
+    if (wrong != NULL) {
+        *error =
+            arena_printf(&c->arena, "invalid value %s for %s: %s", gotext_quoted(&c->arena, value), variable, wrong);
+    }
+    return true;
+}
+
+static const char *take_variable(struct config *c, const struct flag_info *flag, const char *variable,
+                                 const char *value)
+{
+    const char *error = flags_set(c, flag, value);
+    if (error != NULL) {
+        return arena_printf(&c->arena, "invalid value %s for %s: %s", gotext_quoted(&c->arena, value), variable, error);
+    }
+    char *shown = arena_printf(&c->arena, "%s", value);
+    flags_hide_in_value(flag->name, strlen(flag->name), shown);
+    log_info("recognized and used environment variable", log_str("variable-name", variable),
+             log_str("variable-value", shown));
+    return NULL;
+}
+
+/* The place of the flag that a variable "NAME=value" belongs to. */
+static size_t place_of_variable(struct arena *arena, const char *entry)
+{
+    size_t len = strcspn(entry, "=");
+    for (size_t i = 0; i < flag_count; i++) {
+        const char *variable = flags_variable(arena, &flag_table[i]);
+        if (strlen(variable) == len && memcmp(variable, entry, len) == 0) {
+            return i;
+        }
+    }
+    return NONE;
+}
+
+/* The backup flag that a variable "ETCD_BACKUP_NAME=value" stands for; NULL = none. */
+static const struct flag_info *flag_of_alias(struct arena *arena, const char *entry)
+{
+    static const char prefix[] = "ETCD_BACKUP_";
+    if (strncmp(entry, prefix, sizeof prefix - 1) != 0 || strchr(entry, '=') == NULL) {
+        return NULL;
+    }
+    size_t place = place_of_variable(arena, arena_printf(arena, "KEDGE_BACKUP_%s", entry + sizeof prefix - 1));
+    return place == NONE ? NULL : &flag_table[place];
+}
+
+const char *flags_from_backup_aliases(struct config *c, char **env, struct flags_given *given)
+{
+    const char *error = NULL;
+    for (char **entry = env; *entry != NULL && error == NULL; entry++) {
+        const struct flag_info *flag = flag_of_alias(&c->arena, *entry);
+        if (flag == NULL) {
+            continue;
+        }
+        const char *value = strchr(*entry, '=') + 1, *own = lookup(env, flags_variable(&c->arena, flag));
+        const char *variable = arena_printf(&c->arena, "%.*s", (int)(value - 1 - *entry), *entry);
+        if (flag->field == offsetof(struct config, backup_encrypt)) {
+            given->empty_encryption |= *value == '\0';
+            flags_note_unused_variable(c, given, *entry); /* an empty flag or key may override it */
+        }
+        if (*value == '\0') {
+            continue;
+        }
+        if (given->set[flag - flag_table] || (own != NULL && *own != '\0')) {
+            log_warn("ignored an environment variable that another setting overrides",
+                     log_str("variable-name", variable));
+        } else {
+            error = take_variable(c, flag, variable, value);
+        }
+    }
+    return error;
+}
+
+/* entry is "NAME=value". */
+static void note_unused_variable(struct config *c, struct flags_given *given, const char *entry)
+{
+    flags_note_unused_variable(c, given, entry);
+    size_t len = strcspn(entry, "=");
+    if ((strncmp(entry, "ETCD_", 5) != 0 && strncmp(entry, "KEDGE_", 6) != 0) || entry[len] != '=') {
+        return;
+    }
+    ignored_note_variable(c, given, arena_printf(&c->arena, "%.*s", (int)len, entry), entry + len + 1);
+}
+
+static void warn_of_others(struct config *c, char **env, struct flags_given *given, bool *conflict, const char **error)
+{
+    for (; *env != NULL; env++) {
+        bool foreign = (given->file || strncmp(*env, "ETCD_", 5) != 0) && strncmp(*env, "KEDGE_", 6) != 0;
+        if (flag_of_alias(&c->arena, *env) != NULL) {
+            continue;
+        }
+        size_t place = foreign ? NONE : place_of_variable(&c->arena, *env);
+        if (place == NONE) {
+            note_unused_variable(c, given, *env);
+        }
+        if (foreign || strncmp(*env, "ETCD_VERSION=", 13) == 0) {
+            continue;
+        }
+        given->empty_encryption |= strcmp(*env, "KEDGE_BACKUP_ENCRYPT=") == 0;
+        const char *variable = arena_printf(&c->arena, "%.*s", (int)strcspn(*env, "="), *env);
+        if (place != NONE && given->set[place]) {
+            *conflict = true;
+            log_line(LOG_FATAL,
+                     "conflicting environment variable is shadowed by corresponding command-line flag (either unset "
+                     "environment variable or disable flag))",
+                     log_str("environment-variable", variable));
+        } else if (place == NONE && take_old_variable(c, variable, *env + strlen(variable) + 1, given, error)) {
+            continue;
+        } else if (place == NONE || (*env)[strlen(variable) + 1] == '\0') {
+            /* etcd logs the value too, but it may be a password, as in ETCD_ROOT_PASSWORD. */
+            log_warn("unrecognized environment variable", log_str("environment-variable", variable));
+        }
+    }
+}
+
+const char *flags_file(const struct config *c, char **env)
+{
+    const char *variable = *c->config_file != '\0' ? NULL : lookup(env, "ETCD_CONFIG_FILE");
+    return variable != NULL ? variable : c->config_file;
+}
+
+const char *flags_from_environment(struct config *c, char **env, struct flags_given *given, bool *conflict)
+{
+    const char *error = NULL;
+    const char *version = lookup(env, "ETCD_VERSION");
+    *conflict = false;
+    if (version != NULL && *version != '\0' && !given->file) {
+        log_warn("cannot set special environment variable", log_str("key", "ETCD_VERSION"), log_str("value", version));
+    }
+    warn_of_others(c, env, given, conflict, &error);
+    for (size_t i = 0; i < flag_count && !*conflict; i++) {
+        const struct flag_info *flag = &flag_table[i];
+        const char *variable = flags_variable(&c->arena, flag);
+        bool skip = given->set[i] || flag->field == offsetof(struct config, print_version) ||
+                    (given->file && flag->state != FLAG_OWN);
+        const char *value = skip ? NULL : lookup(env, variable);
+        if (value == NULL || *value == '\0') {
+            continue;
+        }
+        const char *wrong = take_variable(c, flag, variable, value);
+        if (wrong == NULL) {
+            given->set[i] = true;
+        } else {
+            error = wrong;
+        }
+    }
+    return error;
+}
