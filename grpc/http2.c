@@ -292,6 +292,7 @@ void http2_renew(struct http2 *h)
 {
     if (h->unconsumed > 0 && h->waiting <= HTTP2_WAITING_BYTES) {
         nghttp2_session_consume_connection(h->session, h->unconsumed);
+        h->sender_due_ms = sender_due_ms(h->sender_due_ms, now_ms(h), HTTP2_CONNECTION_WINDOW); /* time to resume */
         h->unconsumed = 0;
         http2_flush(h);
     }

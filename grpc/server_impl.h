@@ -104,6 +104,7 @@ struct http2 {
     size_t partial;          /* bytes of requests that are not complete, and of messages held back */
     size_t waiting;          /* bytes of requests in their lane's queue */
     size_t unconsumed;       /* taken in beyond HTTP2_WAITING_BYTES and not yet given back to the window */
+    uint64_t sender_due_ms;  /* until then, the client keeps up with its large messages as a whole */
     struct stream *heading;  /* whose headers are being read; NULL: they mean nothing */
     size_t block_bytes;      /* of the header block that is being read */
     struct http2_known_header known[HTTP2_KNOWN_HEADERS];

@@ -153,6 +153,15 @@ static void on_claim(struct memory_claim *claim, bool granted)
     stream_resume(s);
 }
 
+/* The streams of a connection share its window and its bandwidth, and the client chooses their order. A sender is not
+ * at fault while the server withholds a window, or while the connection as a whole keeps up. */
+static bool sender_excused(const struct memory_claim *claim)
+{
+    const struct stream *s = container_of(claim, const struct stream, claim);
+    const struct http2 *h = s->http2;
+    return s->reader.in_message && (s->held || h->unconsumed > 0 || h->sender_due_ms >= loop_now_ms(h->server->loop));
+}
+
 static void on_buffered(struct memory_claim *claim, bool granted)
 {
     (void)granted;
@@ -227,6 +236,7 @@ static void expect_rest(struct stream *s)
 {
     if (s->reader.length > SMALL_REQUEST_BYTES && s->claim.share == NULL) {
         s->claim.notify = on_claim;
+        s->claim.excused = sender_excused;
         claim_to_receive(&s->http2->server->request_memory, &s->claim, 2 * (size_t)s->reader.length);
     }
     if (!s->claim.waiting) {
@@ -299,6 +309,8 @@ void stream_data(struct stream *s, struct bytes in)
         return;
     }
     if (s->claim.share != NULL && s->reader.in_message) {
+        struct http2 *h = s->http2;
+        h->sender_due_ms = sender_due_ms(h->sender_due_ms, loop_now_ms(h->server->loop), in.len);
         claim_progress(&s->claim, in.len);
     }
     if (s->http2->partial + in.len > HTTP2_PARTIAL_BYTES && takes_messages(s)) {

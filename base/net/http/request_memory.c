@@ -11,6 +11,7 @@
 #define STALL_MS 2000           /* how far a sender may fall behind */
 #define SLOWEST_BYTES_PER_MS 64 /* the rate at which it does not fall behind */
 #define KEEP_MS 20000           /* longer than a write waits for Raft, so that its outcome is reported */
+#define EXCUSE_MS 20000         /* shorter than WAIT_MS, so that the first waiters still get their turn */
 #define RECHECK_MS 100
 
 static const size_t limits[SHARE_KINDS] = {
@@ -41,6 +42,7 @@ static void grant(struct memory_share *share, struct memory_claim *claim, size_t
     claim->share = share;
     claim->bytes = bytes;
     claim->waiting = false;
+    claim->granted_ms = now_ms(share);
     /* Decoding ends by itself, and a worker thread cannot be interrupted. */
     claim->due_ms = share == &share->memory->shares[SHARE_DECODED] ? UINT64_MAX : now_ms(share) + STALL_MS;
     share->used += bytes;
@@ -115,11 +117,15 @@ void claim_buffered(struct request_memory *memory, struct memory_claim *claim, s
     }
 }
 
+uint64_t sender_due_ms(uint64_t due_ms, uint64_t now, size_t received)
+{
+    return earlier((due_ms > now ? due_ms : now) + received / SLOWEST_BYTES_PER_MS, now + STALL_MS);
+}
+
 void claim_progress(struct memory_claim *claim, size_t received)
 {
     if (claim_held(claim) > 0) {
-        uint64_t now = now_ms(claim->share), from = claim->due_ms > now ? claim->due_ms : now;
-        claim->due_ms = earlier(from + received / SLOWEST_BYTES_PER_MS, now + STALL_MS);
+        claim->due_ms = sender_due_ms(claim->due_ms, now_ms(claim->share), received);
     }
 }
 
@@ -143,14 +149,33 @@ void claim_release(struct memory_claim *claim)
 
 /* --- the timer ---------------------------------------------------------------------------------------------------- */
 
-static struct memory_claim *overdue_holder(struct memory_share *share)
+/* The timer fires regularly while anybody waits. After a longer gap, the process may have been paused, and the bytes
+ * that senders sent meanwhile are still unread. So the gap does not count against them. */
+static void forgive_gap(struct memory_share *share, uint64_t gap_ms)
 {
+    uint64_t latest = now_ms(share) + STALL_MS;
     list_each(node, &share->holders)
     {
         struct memory_claim *claim = container_of(node, struct memory_claim, node);
-        if (claim->due_ms < now_ms(share)) {
+        if (claim->due_ms < latest) {
+            claim->due_ms = earlier(claim->due_ms + gap_ms, latest);
+        }
+    }
+}
+
+static struct memory_claim *overdue_holder(struct memory_share *share)
+{
+    uint64_t now = now_ms(share);
+    list_each(node, &share->holders)
+    {
+        struct memory_claim *claim = container_of(node, struct memory_claim, node);
+        if (claim->due_ms >= now) {
+            continue;
+        }
+        if (claim->excused == NULL || now - claim->granted_ms > EXCUSE_MS || !claim->excused(claim)) {
             return claim;
         }
+        claim->due_ms = now + STALL_MS;
     }
     return NULL;
 }
@@ -188,7 +213,12 @@ static void settle(struct loop_timer *timer)
     struct request_memory *memory = container_of(timer, struct request_memory, timer);
     struct loop *loop = memory->loop;
     bool late = false, waiters = false;
+    uint64_t gap_ms = loop_now_ms(loop) - memory->checked_ms;
+    memory->checked_ms = loop_now_ms(loop);
     for (size_t i = 0; i < SHARE_KINDS; i++) {
+        if (gap_ms > RECHECK_MS && i != SHARE_BUFFERED) {
+            forgive_gap(&memory->shares[i], gap_ms - RECHECK_MS);
+        }
         while (settle_one(&memory->shares[i])) {
             /* Buffered bytes keep arriving, so their excess cannot be left for later. */
             if (i != SHARE_BUFFERED && loop_late(loop, LOOP_WORK_NS)) {

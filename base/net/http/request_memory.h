@@ -33,6 +33,7 @@ struct memory_share {
 struct request_memory {
     struct loop *loop;
     struct loop_timer timer;
+    uint64_t checked_ms; /* when the timer last fired */
     struct memory_share shares[SHARE_KINDS];
 };
 
@@ -42,10 +43,13 @@ struct memory_claim {
     size_t bytes;
     bool waiting;
     uint64_t due_ms; /* the end of the wait, or the time from which it may be revoked */
+    uint64_t granted_ms;
     struct list node;
     /* Called from a timer, never from the functions below. If not granted, the claim has waited too long or was
      * revoked; it is already released, and the owner must end the request. */
     void (*notify)(struct memory_claim *claim, bool granted);
+    /* Asked before an overdue claim is revoked. True: its sender is not at fault, and gets more time. May be NULL. */
+    bool (*excused)(const struct memory_claim *claim);
 };
 
 void request_memory_init(struct request_memory *memory, struct loop *loop);
@@ -63,6 +67,9 @@ void claim_buffered(struct request_memory *memory, struct memory_claim *claim, s
 /* These have no effect on a claim that holds nothing. */
 void claim_progress(struct memory_claim *claim, size_t received); /* a sender that keeps up is never overdue */
 void claim_keep(struct memory_claim *claim, size_t bytes);        /* the request is complete and uses this much */
+
+/* A sender's new deadline after `received` more bytes. The deadline stays ahead of a sender that keeps up. */
+uint64_t sender_due_ms(uint64_t due_ms, uint64_t now, size_t received);
 
 void claim_release(struct memory_claim *claim); /* also ends a wait; no effect the second time */
 

@@ -53,12 +53,21 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void pass(struct fixture *f, uint64_t ms)
+/* The process does not run for this long. */
+static void freeze(struct fixture *f, uint64_t ms)
 {
     f->loop.now_ns += ms * 1000000;
     for (size_t i = 0; i < OWNERS; i++) { /* the timer may settle only one claim each time */
         f->memory.timer.fire(&f->memory.timer);
     }
+}
+
+static void pass(struct fixture *f, uint64_t ms)
+{
+    for (; ms > 100; ms -= 100) {
+        freeze(f, 100);
+    }
+    freeze(f, ms);
 }
 
 static bool receive(struct fixture *f, size_t owner, size_t bytes)
@@ -101,6 +110,38 @@ static void test_a_slow_sender_loses_its_claim_only_if_another_waits(void **stat
         claim_progress(&f->owners[0].claim, 100);
         pass(f, 1000);
     }
+    assert_int_equal(f->owners[0].revoked, 1);
+    assert_int_equal(f->owners[1].granted, 1);
+}
+
+static void test_a_pause_of_the_process_does_not_count_against_a_sender(void **state)
+{
+    struct fixture *f = *state;
+    assert_true(receive(f, 0, 96 * MIB));
+    assert_false(receive(f, 1, MIB));
+    pass(f, 100);
+    freeze(f, 5000);
+    pass(f, 1000);
+    assert_int_equal(f->owners[0].revoked, 0);
+    pass(f, 1000);
+    assert_int_equal(f->owners[0].revoked, 1);
+}
+
+static bool always(const struct memory_claim *claim)
+{
+    (void)claim;
+    return true;
+}
+
+static void test_an_excuse_lasts_for_about_20_seconds(void **state)
+{
+    struct fixture *f = *state;
+    f->owners[0].claim.excused = always;
+    assert_true(receive(f, 0, 96 * MIB));
+    assert_false(receive(f, 1, MIB));
+    pass(f, 20000);
+    assert_int_equal(f->owners[0].revoked, 0);
+    pass(f, 2200);
     assert_int_equal(f->owners[0].revoked, 1);
     assert_int_equal(f->owners[1].granted, 1);
 }
@@ -161,6 +202,8 @@ int main(void)
         TEST(test_large_claims_wait_in_order_and_medium_ones_pass_them),
         TEST(test_an_empty_share_grants_any_size),
         TEST(test_a_slow_sender_loses_its_claim_only_if_another_waits),
+        TEST(test_a_pause_of_the_process_does_not_count_against_a_sender),
+        TEST(test_an_excuse_lasts_for_about_20_seconds),
         TEST(test_a_wait_behind_a_steady_sender_ends_after_30_seconds),
         TEST(test_one_request_decodes_at_a_time_and_keeps_the_result_for_20_seconds),
         TEST(test_a_claim_that_cannot_wait_is_refused),
