@@ -127,7 +127,7 @@ static void expect_same_in_slices(const ProtobufCMessage *message, struct bytes 
     int progress;
     do {
         progress = pb_unpacker_step(unpacker, 1 + random_below(&dice, 10), &again, NULL);
-        assert_int_equal(progress == 1, again == NULL);
+        assert_non_null(again);
     } while (progress == 1);
     assert_int_equal(progress, 0);
     sliced = pb_pack(again, &arena);
