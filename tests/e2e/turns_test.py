@@ -19,7 +19,9 @@ from programs import KEDGECTL, begin, has_sanitizer
 from tally import end, expect, until
 
 RISE_KB = 16 << 10
-LIMIT_US = 10000  # the law says 2,000 on a quiet machine; before these requests were worked at in slices they took 37,000
+# Without slices these requests take 37,000. But a virtual machine counts some stolen time as CPU time, so only make prove,
+# which needs a quiet machine, can ask for less than that.
+LIMIT_US = 10000 if os.environ.get("KEDGE_TEST_ALL") else 200000
 
 
 def turns(member):
