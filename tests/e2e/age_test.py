@@ -10,7 +10,7 @@ import threading
 import time
 
 import tally
-from backup import backups, metric
+from backup import backups, metric, wait_for_first_backup
 from member import Member
 from programs import KEDGE, kedgeutl, run, said
 from tally import equal, expect, wait
@@ -77,6 +77,7 @@ def taken(folder, target):
         member.start()
         for i in range(30):
             said(member, "put", f"/registry/secrets/{i % 7}", f"{MARK} {i}")
+        wait_for_first_backup(member)
         out = said(member, "backup", "now")
         note = backups(target)[-1]
         expect("it is named for what it is", note["name"].endswith(".db.zst.age") and note["name"] in out, note)

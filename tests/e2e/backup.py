@@ -10,7 +10,7 @@ import subprocess
 import urllib.request
 
 from programs import kedgectl, kedgeutl
-from tally import end, expect, wait  # noqa: F401  tests take them from here
+from tally import end, expect, wait, wait_for  # noqa: F401  tests take them from here
 
 NAME = re.compile(r"kedge-\d{8}T\d{6}Z-r\d+\.db(\.zst)?$")
 
@@ -31,6 +31,12 @@ def metric(member, name):
     with urllib.request.urlopen(f"http://{member.endpoint}/metrics", timeout=5) as page:
         text = page.read().decode()
     return float(re.search(rf"^{name} (\S+)$", text, re.MULTILINE).group(1))
+
+
+def wait_for_first_backup(member):
+    """With --backup-log a member starts a backup by itself, and refuses `backup now` until that one has ended."""
+    wait_for("the first backup",
+             lambda: metric(member, "kedge_backup_successes_total") >= 1 and metric(member, "kedge_backup_running") == 0)
 
 
 def check_file(target, note):

@@ -11,7 +11,7 @@ import urllib.parse
 
 import buckets
 import tally
-from backup import put_some
+from backup import put_some, wait_for_first_backup
 from bucket_errors import ALL, FOLDER, test_errors_that_last, test_errors_that_pass, whole
 from certificates import Authority
 from gateway import b64, post
@@ -91,6 +91,7 @@ def test_a_folder_is_as_late_as_its_log(store):
     try:
         member.start()
         said(member, "put", "a", "1")
+        wait_for_first_backup(member)
         said(member, "backup", "now")
         for i in range(3):
             said(member, "put", "a", str(i))

@@ -9,7 +9,7 @@ from typing import Any
 
 import tally
 from archive import live_hash, restored, revision_of
-from backup import metric
+from backup import metric, wait_for_first_backup
 from cluster import Cluster
 from member import Member
 from programs import Result, kedgeutl, said
@@ -91,7 +91,7 @@ def back_up(member: Member) -> dict[str, Any]:
 def start_archiving(member: Member) -> str:
     """Starts a member in a new lineage and waits for its first backup. Returns the lineage."""
     member.start()
-    wait_for("the first backup", lambda: metric(member, "kedge_backup_successes_total") >= 1)
+    wait_for_first_backup(member)
     return str(json.loads(said(member, "backup", "status", "-w", "json"))[0]["Status"]["last"]["lineage"])
 
 

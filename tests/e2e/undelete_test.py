@@ -12,6 +12,7 @@ import buckets
 import programs
 import tally
 from gateway import post
+from backup import wait_for_first_backup
 from programs import said
 from tally import check, check_equal, wait_for
 from undeleting import (
@@ -261,6 +262,7 @@ def test_from_an_encrypted_wal_archive_in_s3():
         with server(f"--backup-dir={url}", "--backup-log=1s", f"--backup-encrypt={archive.PUBLIC}") as m:
             args = ["w/", "--prefix", f"--from={url}", f"--identity={archive.with_key(m.folder)}"]
             put(m, b"w/a", b"in the backup")
+            wait_for_first_backup(m)
             said(m, "backup", "now")
             put(m, b"w/a", b"only in the WAL")
             put(m, b"w/b", b"\0\xff\n")
