@@ -2,6 +2,7 @@
 #include "grpc/gateway/gateway_call.h"
 
 #include "base/check.h"
+#include "base/net/http/http1_parse.h"
 #include "base/os/clock.h"
 #include "grpc/call_counts.h"
 #include "grpc/frame.h"
@@ -13,11 +14,18 @@
 #include "grpc/long_request.h"
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
+
+#define METADATA_PREFIX "grpc-metadata-"
 
 /* A call whose other side is an HTTP/1 request. */
 struct gateway_call {
     struct call call; /* first */
     struct http1_request *request;
+    /* Copies, because the request's headers are gone with the response and the call is observed after that. */
+    struct http1_header *metadata;
+    size_t metadata_count;
+    struct bytes authorization;
     struct loop_timer deadline;
     struct gateway *gateway;
     struct gateway_stream *stream; /* of a large answer */
@@ -287,15 +295,31 @@ static struct bytes metadata(const struct call *call, struct bytes name)
 {
     const struct gateway_call *gateway = container_of(call, const struct gateway_call, call);
     if (bytes_equal(name, bytes_str("authorization"))) {
-        return authorization(gateway->request);
+        return gateway->authorization;
     }
     if (bytes_equal(name, bytes_str("grpcgateway-accept"))) {
         return bytes_str("*/*");
     }
     char header[128];
-    snprintf(header, sizeof header, "grpc-metadata-%.*s", (int)name.len, (const char *)name.data);
-    struct bytes value = http1_header(gateway->request, header);
+    snprintf(header, sizeof header, METADATA_PREFIX "%.*s", (int)name.len, (const char *)name.data);
+    struct bytes value = http1_find_header(gateway->metadata, gateway->metadata_count, header);
     return printable(value) ? value : (struct bytes){0};
+}
+
+static void copy_metadata(struct gateway_call *gateway, const struct http1_request *request)
+{
+    struct arena *arena = &gateway->call.arena;
+    struct bytes token = authorization(request);
+    gateway->authorization = token.data == NULL ? token : arena_copy(arena, token);
+    gateway->metadata = arena_alloc(arena, request->header_count * sizeof *gateway->metadata);
+    for (size_t i = 0; i < request->header_count; i++) {
+        const struct http1_header *header = &request->headers[i];
+        if (header->name.len > strlen(METADATA_PREFIX) &&
+            strncasecmp((const char *)header->name.data, METADATA_PREFIX, strlen(METADATA_PREFIX)) == 0) {
+            gateway->metadata[gateway->metadata_count++] =
+                (struct http1_header){arena_copy(arena, header->name), arena_copy(arena, header->value)};
+        }
+    }
 }
 
 static const struct call_ops gateway_ops = {
@@ -391,6 +415,7 @@ static struct gateway_call *new_call(struct gateway *gateway, struct http1_reque
         .lane = route->lane,
     };
     list_init(&owner->call.node);
+    copy_metadata(owner, request);
     owner->call.stage_ns[CALL_RECEIVED] = request->loop->now_ns;
     call_count_started(&owner->call, server_counts(gateway->server, route));
     request->state = owner;
