@@ -11,8 +11,8 @@ import archive
 import buckets
 import programs
 import tally
-from gateway import post
 from backup import wait_for_first_backup
+from gateway import post
 from programs import said
 from tally import check, check_equal, wait_for
 from undeleting import (
