@@ -35,6 +35,14 @@ void alarm_started(struct core *core)
     core->alarm.judged = true;
 }
 
+/* A proposal from before the restart can still commit after alarm_started. Nobody else would clear its alarm. */
+void alarm_changed(struct core *core, uint64_t request_id)
+{
+    if (core->alarm.judged && propose_is_from_earlier_run(core, request_id) && own_alarm(core)) {
+        core->alarm.ours = core->alarm.over_quota = true;
+    }
+}
+
 /* --- on ----------------------------------------------------------------------------------------------------------- */
 
 static void raised(struct core_request *request, int error, ProtobufCMessage *response)

@@ -186,6 +186,7 @@ static void finish(struct core *core)
     }
     if (apply->effects & KV_EFFECT_ALARMS) {
         core->stats.alarm_changes_total++;
+        alarm_changed(core, apply->request_id);
     }
     if (apply->effects & KV_EFFECT_CHECKPOINT) {
         store_want_checkpoint(core);

@@ -109,9 +109,10 @@ int propose_internal(struct core *core, struct core_request *request, Etcdserver
                      enum propose_kind kind);
 /* Enters a request that waits in `queue` with its entry (whose reference it takes over) until somebody proposes it. */
 void propose_queue(struct core *core, struct core_request *request, struct shared *data, struct list *queue);
-void propose_unqueue(struct core_waiting *waiting);                           /* the request goes on without */
-struct core_request *propose_find(struct core *core, uint64_t id);            /* NULL if unknown */
-struct core_request *propose_take(struct core *core, uint64_t id);            /* propose_find, and out of the table */
+void propose_unqueue(struct core_waiting *waiting);                     /* the request goes on without */
+struct core_request *propose_find(struct core *core, uint64_t id);      /* NULL if unknown */
+struct core_request *propose_take(struct core *core, uint64_t id);      /* propose_find, and out of the table */
+bool propose_is_from_earlier_run(const struct core *core, uint64_t id); /* proposed here before the last restart */
 void propose_end(struct core *core, struct core_request *request, int error); /* what will have no answer */
 void propose_stamp(struct core *core);          /* the time of what came since the last turn begins */
 bool propose_timeouts(struct core *core);       /* true: more are due */
@@ -295,7 +296,8 @@ bool space_turns_away(const struct core *core, const struct raft_message *messag
 int space_admit(struct core *core, const Etcdserverpb__InternalRaftRequest *internal, size_t bytes);
 
 /* alarm.c */
-void alarm_started(struct core *core); /* all that the log had before this start is applied */
+void alarm_started(struct core *core);                      /* all that the log had before this start is applied */
+void alarm_changed(struct core *core, uint64_t request_id); /* an applied entry changed the alarms */
 void alarm_slice(struct core *core, bool disk_lacks);
 bool alarm_watches(const struct core *core); /* slices are due though nobody asks for anything */
 /* Something was refused, or done, over quota: the next slice comes at once. What the log had before this start says

@@ -29,7 +29,8 @@ struct core_waiting {
 
 /* propose.c. The lists are of core_request.node, in order of expires_ms, which all reckon alike. */
 struct proposals {
-    uint64_t next_id; /* mvcc.md: high 16 bits from the member's id, then a millisecond clock, then a counter */
+    uint64_t first_id; /* this run's ids are above it */
+    uint64_t next_id;  /* mvcc.md: high 16 bits from the member's id, then a millisecond clock, then a counter */
     struct core_request *table[CORE_TABLE_BUCKETS];
     struct list fresh; /* came since the last turn; their time begins with the next one */
     struct list timeouts;

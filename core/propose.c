@@ -25,6 +25,13 @@ void propose_init(struct core *core)
     list_init(&core->proposals.waiting);
     uint64_t clock = (uint64_t)core->wall_ms & 0xffffffffff;
     core->proposals.next_id = (core->config.member_id & 0xffff) << 48 | clock << 8;
+    core->proposals.first_id = core->proposals.next_id;
+}
+
+bool propose_is_from_earlier_run(const struct core *core, uint64_t id)
+{
+    const struct proposals *p = &core->proposals;
+    return id >> 48 == p->first_id >> 48 && (id <= p->first_id || id > p->next_id); /* the clock may have gone back */
 }
 
 uint64_t core_next_id(struct core *core)
