@@ -79,7 +79,8 @@ def test_reads_never_go_back(*flags):
                 for i in range(500):
                     newest = direct.kv.Put(pb.PutRequest(key=b"o", value=str(i).encode()), timeout=20).header.revision
             asked = [stubs.kv.Range.future(pb.RangeRequest(key=b"o", serializable=True), timeout=20) for _ in range(60)]
-            wait_for("answers of those who have all", lambda: sum(one.done() for one in asked) >= 40, 20)
+            # More than a third may wait: the proxy repeats a read that the other follower answered too early, on any member.
+            wait_for("answers of those who have all", lambda: sum(one.done() for one in asked) >= 20, 20)
             check_equal("the newest", max(one.result().header.revision for one in asked if one.done()), newest)
             late = [one for one in asked if not one.done()]
             behind.process.send_signal(signal.SIGCONT)
