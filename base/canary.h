@@ -31,6 +31,9 @@
     X(REPLACED_ENTRIES_RETURN, "entries that a snapshot replaced are read back from the log")                          \
     X(REVOKED_YET_ALLOWED, "a read is authorized against the permissions its member knew on arrival")                  \
     X(NESTED_UNJUDGED, "operations of a nested txn skip the permission check")                                         \
+    X(OLD_ID_KEPT, "a member that lost its disk or the end of its log comes back under its old id")                    \
+    X(REBUILD_DROPS_TAIL, "a rebuild of the database drops the log entries after the snapshot")                        \
+    X(HOLE_IS_TORN, "a hole in the synced part of the log is cut off as a torn write")                                 \
     X(LINEAGE_IS_CLUSTER_ID, "a history is identified by its cluster id, which repeats after a restore")               \
     X(RESTORES_MIX, "members that were restored from different data form one cluster")                                 \
     X(NEWEST_LINEAGE_WINS, "a restore takes the lineage with the newest timestamp")                                    \

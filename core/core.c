@@ -49,6 +49,8 @@ bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms)
     more |= compact_slice(core);
     auto_compact_slice(core);
     corrupt_check_slice(core);
+    wal_repair_slice(core);
+    priority_slice(core);
     more |= watch_step(core->hub, now_ms, CORE_WATCH_BUDGET);
     more |= lease_expiry_slice(core);
     more |= lease_call_slice(core);
@@ -80,6 +82,8 @@ uint64_t core_deadline(const struct core *core)
     at = earlier(at, compact_deadline(core));
     at = earlier(at, auto_compact_deadline(core));
     at = earlier(at, corrupt_check_deadline(core));
+    at = earlier(at, wal_repair_deadline(core));
+    at = earlier(at, priority_deadline(core));
     at = earlier(at, view_deadline(core));
     at = earlier(at, install_deadline(core));
     at = earlier(at, defragment_deadline(core));
@@ -145,6 +149,8 @@ static void end_all(struct core *core)
     members_fail_all(core, ERR_STOPPED);
     version_stop(core);
     corrupt_check_stop(core);
+    wal_repair_stop(core);
+    priority_stop(core);
     read_fail_all(core, ERR_STOPPED);
     lease_call_fail_all(core, ERR_STOPPED);
     compact_fail_all(core, ERR_STOPPED);

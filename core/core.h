@@ -16,6 +16,7 @@
 
 #include "base/containers/heap.h"
 #include "core/job.h"
+#include "core/self_heal.h"
 #include "core/times.h"
 #include "kv/cluster/lineage.h"
 #include "kv/kv.h"
@@ -41,7 +42,10 @@ struct core_config {
     uint64_t corrupt_check_ms;          /* the leader compares all members' data so often; 0 = never */
     uint64_t compact_hash_check_ms;     /* or the hashes of compactions; 0 = never */
     uint64_t lineage_seed;              /* random; makes the ids of new lineages unique */
-    const char *name;                   /* published through the log at start; must outlive the core */
+    enum self_heal self_heal;
+    bool has_leader_priority; /* false: the default priority */
+    unsigned leader_priority;
+    const char *name; /* published through the log at start; must outlive the core */
     const char *const *client_urls;
     size_t client_url_count;
 };

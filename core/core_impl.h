@@ -4,6 +4,8 @@
 
 #include "core/own_writes.h"
 #include "core/parts_impl.h"
+#include "core/priority_impl.h"
+#include "core/wal_repair_impl.h"
 #include <stdlib.h>
 
 /* Beyond this many committed entries that are not applied yet, proposals are refused (limits.tsv). */
@@ -86,6 +88,8 @@ struct core {
 
     struct auto_compact auto_compact;
     struct corrupt_check corrupt_check;
+    struct wal_repair wal_repair;
+    struct priority priority;
     struct notes notes;
     struct lease_clock clock;
     struct space space;

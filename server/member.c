@@ -319,6 +319,9 @@ static struct core_config core_settings(struct member *member, bool have_log)
         .compact_hash_check_ms =
             gates_on(&config->gates, GATE_COMPACT_HASH_CHECK) ? (uint64_t)config->compact_hash_check_ns / 1000000 : 0,
         .lineage_seed = random_entropy(),
+        .self_heal = config->self_heal,
+        .has_leader_priority = true,
+        .leader_priority = (unsigned)config->leader_priority,
         .name = config->name,
         .client_urls = bootstrap_url_texts(&member->arena, &config->advertise_client_urls),
         .client_url_count = config->advertise_client_urls.count,

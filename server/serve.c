@@ -20,6 +20,7 @@
 #include "server/cluster/leadership.h"
 #include "server/cluster/peers.h"
 #include "server/fd_limits.h"
+#include "server/heal/peer_service.h"
 #include "server/member.h"
 #include "server/migrate/etcd_readable.h"
 #include "server/notify.h"
@@ -28,6 +29,7 @@
 #include "server/report/log_maintenance.h"
 #include "server/report/process_metrics.h"
 #include "server/report/server_metrics.h"
+#include "server/scrub/scrub.h"
 #include "server/security/cert_expiry.h"
 #include "server/security/certificates.h"
 #include "server/startup/local_address.h"
@@ -71,6 +73,8 @@ struct serving {
     struct metrics_calls call_metrics;
     struct usage_metrics usage_metrics;
     struct status_page status;
+    struct peer_service peer_service;
+    struct scrub scrub;
     struct audit_log audit;
     struct http_port *ports; /* metrics and peer listeners */
     size_t port_count;
@@ -162,6 +166,8 @@ static void clients_stopped(void *owner)
         close_port(&serving->ports[i]);
     }
     status_page_stop(&serving->status);
+    peer_service_stop(&serving->peer_service);
+    scrub_stop(&serving->scrub);
     engine_abort_jobs(&serving->member.engine);
     core_stop(serving->member.core);
     serving->clients_gone = true;
@@ -277,6 +283,7 @@ static struct pages pages_of(struct serving *serving, enum access_port port)
                           .metrics = &serving->metrics,
                           .status = &serving->status,
                           .backup = {backup_handle_peer_request, &serving->backup},
+                          .repair = {peer_service_handle, &serving->peer_service},
                           .raft = {peer_handle, serving->peers.transport},
                           .raft_take = {peer_take, serving->peers.transport}};
 }
@@ -460,6 +467,8 @@ static void open_client_ports(struct serving *serving)
     metrics_endpoint_add(&serving->metrics, &serving->backup.metrics);
     usage_metrics_init(&serving->usage_metrics, &serving->services, &serving->metrics);
     watch_over(serving);
+    peer_service_start(&serving->peer_service, &serving->member, &serving->services, &serving->metrics);
+    scrub_start(&serving->scrub, &serving->member, &serving->services, &serving->metrics);
     cert_expiry_start(&serving->expiry, &serving->loop, &serving->certificates, config);
     metrics_endpoint_add(&serving->metrics, &serving->expiry.metrics);
     offer_metrics(serving);

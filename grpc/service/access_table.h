@@ -70,6 +70,8 @@ enum access_handler {
     PAGE_RAFT,
     PAGE_VITALS,
     PAGE_BACKUP,
+    PAGE_REPAIR,
+    PAGE_PRIORITY,
 };
 
 struct access_page {

@@ -286,6 +286,18 @@ static const char *check_upkeep(struct config *c)
     return NULL;
 }
 
+static const char *check_repairs(struct config *c)
+{
+    c->self_heal = strcmp(c->self_heal_text, "off") == 0       ? SELF_HEAL_OFF
+                   : strcmp(c->self_heal_text, "replace") == 0 ? SELF_HEAL_REPLACE
+                                                               : SELF_HEAL_REPAIR;
+    if (c->scrub_interval_ns != 0 && c->scrub_interval_ns < 1000 * MS) {
+        return arena_printf(&c->arena, "--scrub-interval must be 0 or at least 1s, such as 168h, not %s",
+                            duration_text(&c->arena, c->scrub_interval_ns));
+    }
+    return c->leader_priority > 100 ? "--leader-priority must be between 0 and 100" : NULL;
+}
+
 static const char *check_tracing(struct config *c)
 {
     if (c->tracing.enabled && (c->tracing.sampling_rate < 0 || c->tracing.sampling_rate > 1000000)) {
@@ -423,6 +435,7 @@ static const char *check(struct config *c, const struct flags_given *given)
     error = error != NULL ? error : check_backups(c);
     error = error != NULL ? error : flags_check_encryption(c, given);
     error = error != NULL ? error : check_audit(c);
+    error = error != NULL ? error : check_repairs(c);
     if (error == NULL && strcmp(c->name, "default") == 0) {
         log_warn("it isn't recommended to use default name, please set a value for --name. Note that etcd might run "
                  "into issue when multiple members have the same default name",

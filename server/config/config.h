@@ -6,6 +6,7 @@
 #include "base/arena.h"
 #include "base/log.h"
 #include "base/text/url.h"
+#include "core/self_heal.h"
 #include "server/config/feature_gates.h"
 
 struct string_list {
@@ -130,6 +131,11 @@ struct config {
     const char *audit_log, *audit; /* "" = none; "deletes", "writes", "all" */
     const char *audit_log_max;
     bool audit_strict;
+
+    const char *self_heal_text;
+    enum self_heal self_heal;
+    int64_t scrub_interval_ns; /* 0 = only on request */
+    uint64_t leader_priority;
 
     /* raw texts that config.c turns into the fields above */
     const char *log_level_text, *log_format_text, *logger;

@@ -300,6 +300,14 @@ const struct flag_info flag_table[] = {
      "maximum combined size of the audit log file and the rotated FILE.1, such as 1GiB; 0 = unlimited"},
     {"audit-strict", FLAG_BOOL, FLAG_OWN, "false", NULL, AT(audit_strict), OWN,
      "respond to a write only after it is in the audit log, and reject writes while the audit log is not writable"},
+    {"self-heal", FLAG_ENUM, FLAG_OWN, "repair", "off|repair|replace", AT(self_heal_text), OWN,
+     "what the member does about corrupt data: off = exit; repair = rebuild it locally or from a peer; replace = also "
+     "rejoin under a new ID if the data directory or the end of the WAL is lost"},
+    {"scrub-interval", FLAG_DURATION, FLAG_OWN, "168h0m0s", NULL, AT(scrub_interval_ns), OWN,
+     "interval between scrubs, which read the database and the WAL from disk to find corruption; 0 = only on request"},
+    {"leader-priority", FLAG_UINT, FLAG_OWN, "50", NULL, AT(leader_priority), OWN,
+     "preference for this member as leader, from 0 to 100; a leader transfers leadership to a healthy member with a "
+     "higher priority"},
     /* Hidden: only 0 is accepted, so that existing command lines keep working. */
     {"io-threads", FLAG_UINT, FLAG_OWN, "0", NULL, AT(io_threads), NULL, NULL},
     {"version", FLAG_BOOL, FLAG_WORKS, "false", NULL, AT(print_version), NULL, NULL},

@@ -1,0 +1,20 @@
+/* Serves /kedge/repair/ on the peer port to members that repair themselves. */
+#ifndef SERVER_HEAL_PEER_SERVICE_H
+#define SERVER_HEAL_PEER_SERVICE_H
+
+#include "grpc/metrics/metrics_endpoint.h"
+#include "grpc/service/services.h"
+#include "server/member.h"
+
+struct peer_service {
+    struct member *member;
+};
+
+void peer_service_start(struct peer_service *self, struct member *member, struct services *services,
+                        struct metrics_endpoint *metrics);
+/* When the member stops serving clients, before the core stops. */
+void peer_service_stop(struct peer_service *self);
+/* For pages_delegate; owner is the service. */
+bool peer_service_handle(void *owner, struct http1_request *request);
+
+#endif
