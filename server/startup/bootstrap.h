@@ -20,6 +20,9 @@ struct bootstrap {
 /* Returns NULL or the error. May block on requests to peers. Everything is in the config's arena except the entries'
  * data, which bootstrap_free releases. */
 const char *bootstrap_begin(struct config *c, struct bootstrap *out);
+/* Instead of bootstrap_begin, for a replacement: joins as cluster->member_id with the membership that the cluster reports,
+ * whatever --initial-cluster and --initial-cluster-state say. Copies the members. */
+const char *bootstrap_join(struct config *c, const struct join_cluster *cluster, struct bootstrap *out);
 void bootstrap_free(struct bootstrap *b);
 
 /* The texts of URLs, as an array that ends with NULL. */
