@@ -43,6 +43,8 @@ struct core_config {
     uint64_t compact_hash_check_ms;     /* or the hashes of compactions; 0 = never */
     uint64_t lineage_seed;              /* random; makes the ids of new lineages unique */
     enum self_heal self_heal;
+    bool promote_self;        /* this learner replaces a voter, and promotes itself once it keeps up (core/heal.h) */
+    bool hash_rebuilt;        /* the store was rebuilt because its hash differed; CORE_HEAL_HASH_AGREES is still due */
     bool has_leader_priority; /* false: the default priority */
     unsigned leader_priority;
     const char *name; /* published through the log at start; must outlive the core */
@@ -385,12 +387,31 @@ enum core_event_kind {
     CORE_EVENT_COMPACTION_SAME,     /* count, own */
     CORE_EVENT_COMPACTION_SKIPPED,  /* count, own: not all could be compared, an older one may do */
     CORE_EVENT_COMPACTION_DIFFERS,  /* member, own, other, quorum: there is a majority to go by */
+    /* Self-repair (core/heal.h) */
+    CORE_EVENT_LOST_ENTRIES,      /* index: acknowledged; count: the log's last index. Only without core_env.damaged */
+    CORE_EVENT_LOG_IN_DOUBT,      /* member: the leader; index, count: the same */
+    CORE_EVENT_LOG_CONFIRMED,     /* the doubt is over */
+    CORE_EVENT_FOUNDER_CHECKED,   /* member: the peer that was asked; error: it did not answer */
+    CORE_EVENT_REPLACE_REFUSED,   /* member, reason */
+    CORE_EVENT_REPLACE_REMOVED,   /* member */
+    CORE_EVENT_REPLACE_ADDED,     /* member: the learner */
+    CORE_EVENT_PROMOTING,         /* this learner proposes its promotion */
+    CORE_EVENT_PROMOTED,          /* it is a voter */
+    CORE_EVENT_COMPARE_BEGIN,     /* reason */
+    CORE_EVENT_COMPARE_AGREES,    /* own; count: of the other voters that agree */
+    CORE_EVENT_COMPARE_DIFFERS,   /* own, other; count: of the voters that agree on `other` */
+    CORE_EVENT_COMPARE_UNDECIDED, /* reason; error: ERR_AGAIN if it will be repeated */
+    CORE_EVENT_REBUILD_FAILED,    /* as CORE_EVENT_COMPARE_DIFFERS, after a rebuild: this member must stop */
+    CORE_EVENT_ALARM_CLEARED,     /* member */
+    CORE_EVENT_ALARM_KEPT,        /* member, reason */
 };
 struct core_event {
     enum core_event_kind kind;
     uint64_t member;
     struct kv_hash_result own, other;
     int64_t revision;
+    uint64_t index;
+    const char *reason; /* static */
     uint64_t took_ms;
     size_t count;
     int error;

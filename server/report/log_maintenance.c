@@ -155,6 +155,8 @@ static void tell(const struct member *member, const struct core_event *note)
     case CORE_EVENT_COMPACTION_DIFFERS:
         tell_compaction_differs(member, note);
         break;
+    default:
+        break;
     }
 }
 

@@ -1,0 +1,77 @@
+/* The parts of self-repair that need a running cluster: replacing another member, promoting this one, and comparing
+ * hashes (docs/internals/cluster.md, "Self-repair").
+ *
+ * The core also watches by itself for signs that this member's data is wrong, and reports them through
+ * core_env.damaged, at most once in a run:
+ *   CORE_DAMAGE_HASH          a majority of the voters agree on another hash. Raft keeps running, so that the host can
+ *                             transfer leadership before it restarts.
+ *   CORE_DAMAGE_LOST_ENTRIES  the leader knows of acknowledged entries that the log lacks; or the log has only the
+ *                             bootstrap entries, and a peer knows this member as started. The core ignores its peers
+ *                             from then on.
+ * For this, core_env.peer_call must answer GET /members and GET /members/hashkv unless self_heal is off.
+ *
+ * Thread: the core's. */
+#ifndef CORE_HEAL_H
+#define CORE_HEAL_H
+
+#include "core/core.h"
+
+/* --- replacing another member ------------------------------------------------------------------------------------- */
+
+/* A member is replaced only after nobody has heard it for this many election timeouts. */
+#define CORE_REPLACE_SILENCE 30
+
+/* Has this member received a message from `id`, or been connected to it, within CORE_REPLACE_SILENCE election timeouts?
+ * Also true while this member has not been running for that long, since it cannot know. */
+bool core_heard_recently(const struct core *core, uint64_t id);
+
+enum core_replace_result {
+    CORE_REPLACE_DONE,     /* the old ID is removed; new_id is a learner with these URLs that has never started */
+    CORE_REPLACE_LATER,    /* ask again: the obstacle may pass by itself */
+    CORE_REPLACE_DECLINED, /* this member will not do it unless an operator changes something */
+};
+
+/* Owned by the caller, and zeroed before the first part is filled in. */
+struct core_replacement {
+    uint64_t old_id;
+    char *const *peer_urls; /* the old member's, in any order; copied */
+    size_t peer_url_count;
+    void (*done)(struct core_replacement *replacement); /* may free it */
+    void *owner;
+
+    /* out */
+    enum core_replace_result result;
+    uint64_t new_id;    /* with CORE_REPLACE_DONE */
+    const char *reason; /* otherwise: a static text for the requester's log */
+};
+
+/* Removes the old ID and adds a learner with its peer URLs. Each step follows from the current membership, so the
+ * request can be repeated at any point and on any member. True: `done` follows, never from inside this call, and at the
+ * latest inside core_stop. False: the result is filled in already.
+ *
+ * An old ID that is already removed counts as an interrupted replacement. The requester must therefore not begin to ask
+ * for an ID that it finds removed: an operator did that. */
+bool core_replace(struct core *core, struct core_replacement *replacement);
+/* `done` will not be called. The replacement itself goes on. No effect on one that is not open. */
+void core_replace_cancel(struct core *core, struct core_replacement *replacement);
+
+/* --- this member -------------------------------------------------------------------------------------------------- */
+
+/* Compares this member's hash with the other members', in the background. No effect if self_heal is off. */
+void core_compare_hash(struct core *core);
+
+/* True if this member's store must not be copied to repair another: a CORRUPT alarm names it and no comparison has
+ * cleared it, its hash differs, or it was rebuilt and has not been compared yet. */
+bool core_store_suspect(const struct core *core);
+
+enum core_heal_outcome {
+    CORE_HEAL_PROMOTED,           /* core_config.promote_self: this member is a voter */
+    CORE_HEAL_HASH_AGREES,        /* core_config.hash_rebuilt: the hash agrees, and the alarms are cleared */
+    CORE_HEAL_HASH_DIFFERS_AGAIN, /* core_config.hash_rebuilt: the host must stop the member, and not rebuild again. The
+                                   * server exits when it logs the event (server/report/log_maintenance.c) */
+};
+
+/* Each outcome is reported at most once, from inside a turn or a completed job. Call this before the first turn. */
+void core_on_heal(struct core *core, void (*notify)(void *arg, enum core_heal_outcome outcome), void *arg);
+
+#endif
