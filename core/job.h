@@ -131,6 +131,13 @@ struct core_peer_call {
     void *work; /* the environment's */
 };
 
+/* Damage that a running member cannot repair in place. */
+enum core_damage {
+    CORE_DAMAGE_LOG,          /* entries that apply needs cannot be read */
+    CORE_DAMAGE_HASH,         /* the hash differs from that of a majority that agrees */
+    CORE_DAMAGE_LOST_ENTRIES, /* the leader knows of acknowledged entries that the log lacks */
+};
+
 /* The world around a core. Failures: a job that fails with anything but ERR_DISK_FULL (CORE_COMMIT, CORE_REPACK) or
  * ERR_ABSENT (CORE_LOG_READ) ends the member; the environment ends it itself, because it knows file and offset. Only
  * CORE_INSTALL may fail with whatever it likes: the image was of no use, or there is no space for it. A CORE_SAVE that
@@ -162,6 +169,10 @@ struct core_env {
     /* A piece of the index for a later start (kv/kv.h), one at a time, on any thread. Not 0: it could not be kept. NULL =
      * nobody keeps any. */
     int (*write_index_cache)(struct core_env *env, const struct kv_cache_chunk *piece);
+
+    /* The host ends this run of the member after the turn. The core sends nothing more that depends on the damage.
+     * `reason` is valid only during the call. */
+    void (*damaged)(struct core_env *env, enum core_damage damage, const char *reason);
 
     /* --- other members. A member that is always alone leaves these NULL. None of them may call the core back before it
      * returns. --- */
