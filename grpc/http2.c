@@ -312,7 +312,11 @@ static void on_read(struct connection *connection, struct bytes in)
     struct http2 *h = connection->state;
     h->last_read_ms = now_ms(h);
     h->ping_deadline_ms = 0;
-    ssize_t n = nghttp2_session_mem_recv(h->session, in.data, in.len);
+    ssize_t n = 0;
+    while (in.len > 0 && n >= 0) {
+        struct bytes kept = idle_resets_filter(&h->idle_resets, &in);
+        n = nghttp2_session_mem_recv(h->session, kept.data, kept.len);
+    }
     if (n < 0) {
         /* A flood, a bomb or garbage: the client is told if it still listens. */
         nghttp2_session_terminate_session(h->session, n == NGHTTP2_ERR_BAD_CLIENT_MAGIC ? NGHTTP2_PROTOCOL_ERROR

@@ -5,6 +5,7 @@
 
 #include "base/net/listener.h"
 #include "grpc/frame.h"
+#include "grpc/idle_resets.h"
 #include "grpc/long_request.h"
 #include "grpc/outgoing.h"
 #include "grpc/pool.h"
@@ -94,6 +95,7 @@ struct http2 {
     struct connection *connection;
     nghttp2_session *session;
     struct pump pump;
+    struct idle_resets idle_resets;
     struct list node;
     struct list streams; /* of stream.node */
     size_t stream_count;

@@ -248,11 +248,10 @@ class Sequence:
 
     def abandon(self, _):
         user = self.random.choice(self.users[:2])
-        with Stubs(user.member) as own:  # canceling a call that has barely started can end its connection
-            calls = [own.kv.Put.future(pb.PutRequest(key=self.new_name(f"{ABANDONED}{user.name}/")), **user.how) for _ in range(10)]
-            calls[0].result()
-            for call in calls:
-                call.cancel()
+        calls = [user.kv.Put.future(pb.PutRequest(key=self.new_name(f"{ABANDONED}{user.name}/")), **user.how) for _ in range(10)]
+        calls[0].result()
+        for call in calls:
+            call.cancel()
 
     def put_expiring(self):
         """False if the lease expired first."""
