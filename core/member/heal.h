@@ -15,7 +15,7 @@
 #include "core/member/repair_log.h"
 #include "core/self_heal.h"
 #include "kv/kv.h"
-#include "raft/wal/wal.h"
+#include "raft/wal/wal_salvage.h"
 
 struct heal;
 
@@ -106,10 +106,16 @@ struct heal {
     struct wal_contents contents;
     struct kv *kv; /* from open_store or fetch; always the host's */
 
+    /* The database was marked as corrupt, but no peer could replace it, and it passed its verification. */
+    bool kept_store;
+    /* Valid while `salvaged` is set, also for the host's callbacks. */
+    struct wal_salvage salvage;
+    bool salvaged;
+
     /* private */
-    bool diagnosed;
+    bool diagnosed, doubts_mark;
     int64_t found_ms;
-    struct wal_salvage *salvage;
+    struct repair_record begun[REPAIR_KINDS];
 };
 
 enum heal_result heal_run(struct heal *heal);

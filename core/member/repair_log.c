@@ -11,7 +11,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #define READ_BYTES ((uint64_t)1 << 20) /* only the newest part of a longer record is read */
 #define LINE_BYTES 640
@@ -49,20 +48,33 @@ static int make_dir(const struct wal_fs *fs, const char *parent, const char *nam
 
 /* --- lines -------------------------------------------------------------------------------------------------------- */
 
-static struct tm utc(int64_t wall_ms)
+static unsigned days_in_month(unsigned year, unsigned month)
 {
-    const time_t seconds = (time_t)(wall_ms / 1000);
-    struct tm parts = {0};
-    gmtime_r(&seconds, &parts);
-    return parts;
+    static const unsigned days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+    return days[month - 1] + (month == 2 && year % 4 == 0 && (year % 100 != 0 || year % 400 == 0));
+}
+
+/* UTC. The separators of the date and of the time are "-" and ":", or empty for a file name. */
+static void format_time(char out[32], int64_t wall_ms, const char *dash, const char *colon)
+{
+    const uint64_t seconds = wall_ms < 0 ? 0 : (uint64_t)wall_ms / 1000;
+    const unsigned time = (unsigned)(seconds % 86400);
+    uint64_t days = seconds / 86400;
+    unsigned year = 1970, month = 1;
+    while (days >= days_in_month(year, month) && year < 9999) {
+        days -= days_in_month(year, month);
+        year += month / 12;
+        month = month % 12 + 1;
+    }
+    snprintf(out, 32, "%04u%.1s%02u%.1s%02uT%02u%.1s%02u%.1s%02uZ", year % 10000, dash, month % 13, dash,
+             (unsigned)(days % 31) + 1, time / 3600, colon, time / 60 % 60, colon, time % 60);
 }
 
 static void format_line(struct buffer *out, const struct repair_record *record)
 {
     char time[32];
     const size_t start = out->len;
-    const struct tm parts = utc(record->time_ms);
-    strftime(time, sizeof time, "%Y-%m-%dT%H:%M:%SZ", &parts);
+    format_time(time, record->time_ms, "-", ":");
     buffer_printf(out, "%s %s %s member=%" PRIx64 " took=%" PRIu64 "ms files=%s cause=%s", time,
                   kind_names[record->kind], state_names[record->state], record->member_id, record->duration_ms,
                   record->dir, record->cause);
@@ -280,8 +292,7 @@ int repair_log_begin(const struct repair_log *log, struct repair_record *record)
     } else {
         int64_t name_ms = record->time_ms;
         do {
-            const struct tm parts = utc(name_ms);
-            strftime(record->dir, sizeof record->dir, "%Y%m%dT%H%M%SZ", &parts);
+            format_time(record->dir, name_ms, "", "");
             name_ms += 1000;
         } while (dir_is_taken(&history, record->dir));
         record->state = REPAIR_BEGUN;
