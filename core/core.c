@@ -24,6 +24,14 @@ static uint64_t room_deadline(const struct core *core)
     return core->space.full || core->space.quorum_full || alarm_watches(core) ? core->space.check_ms : UINT64_MAX;
 }
 
+static void heal_slice(struct core *core)
+{
+    heal_peers_slice(core);
+    heal_log_slice(core);
+    heal_promote_slice(core);
+    heal_hash_slice(core);
+}
+
 /* One turn of the core. The order matters only for latency: what events brought is turned into log jobs first, so that
  * the disk works while the rest of the turn runs; then what became committed is applied and answered; background work
  * (compaction, leases, the store) comes last and in bounded slices. */
@@ -48,6 +56,7 @@ bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms)
     more |= read_retry(core);
     more |= compact_slice(core);
     auto_compact_slice(core);
+    heal_slice(core);
     corrupt_check_slice(core);
     wal_repair_slice(core);
     priority_slice(core);
@@ -82,6 +91,8 @@ uint64_t core_deadline(const struct core *core)
     at = earlier(at, compact_deadline(core));
     at = earlier(at, auto_compact_deadline(core));
     at = earlier(at, corrupt_check_deadline(core));
+    at = earlier(at, heal_promote_deadline(core));
+    at = earlier(at, heal_hash_deadline(core));
     at = earlier(at, wal_repair_deadline(core));
     at = earlier(at, priority_deadline(core));
     at = earlier(at, view_deadline(core));
@@ -138,6 +149,9 @@ struct core *core_new(const struct core_config *config, struct raft *raft, struc
     hash_init(core);
     compaction_init(core);
     defragment_init(core);
+    heal_peers_init(core);
+    heal_log_init(core, checkpoint_index);
+    heal_hash_init(core);
     return core;
 }
 
@@ -149,6 +163,8 @@ static void end_all(struct core *core)
     members_fail_all(core, ERR_STOPPED);
     version_stop(core);
     corrupt_check_stop(core);
+    heal_log_stop(core);
+    heal_hash_stop(core);
     wal_repair_stop(core);
     priority_stop(core);
     read_fail_all(core, ERR_STOPPED);
@@ -178,7 +194,11 @@ void core_free(struct core *core)
 
 void core_step(struct core *core, const struct raft_message *message)
 {
-    if (message->type == RAFT_MSG_SNAPSHOT) {
+    if (!heal_log_admits(core, message)) {
+        if (message->type == RAFT_MSG_SNAPSHOT && core->env->drop_snapshot != NULL) {
+            core->env->drop_snapshot(core->env, message->snapshot);
+        }
+    } else if (message->type == RAFT_MSG_SNAPSHOT) {
         install_step(core, message);
     } else if (!space_turns_away(core, message) && !forwarded_hold(core, message) &&
                !forwarded_hold_stand(core, message)) {

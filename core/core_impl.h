@@ -2,6 +2,7 @@
 #ifndef CORE_CORE_IMPL_H
 #define CORE_CORE_IMPL_H
 
+#include "core/heal_impl.h"
 #include "core/own_writes.h"
 #include "core/parts_impl.h"
 #include "core/priority_impl.h"
@@ -88,6 +89,7 @@ struct core {
 
     struct auto_compact auto_compact;
     struct corrupt_check corrupt_check;
+    struct heal heal;
     struct wal_repair wal_repair;
     struct priority priority;
     struct notes notes;
@@ -135,7 +137,9 @@ void members_init(struct core *core);
 void members_slice(struct core *core);
 uint64_t members_deadline(const struct core *core);
 void members_fail_all(struct core *core, int error);
-int members_promote(struct core *core, struct core_request *request, uint64_t id); /* on the leader */
+int members_promote(struct core *core, struct core_request *request, uint64_t id);           /* on the leader */
+int members_propose_promotion(struct core *core, struct core_request *request, uint64_t id); /* without any check */
+bool members_connected(const struct core *core, uint64_t id); /* for long enough to count as healthy */
 void members_promoted(struct core *core, int error);
 
 /* promote.c: asking the leader to promote a learner */

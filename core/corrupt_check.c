@@ -131,7 +131,21 @@ static void compare_initial(struct core *core)
         }
         event_add(core, &note);
     }
+    if (error != 0 && heal_enabled(core)) { /* a peer that differs may be the wrong one */
+        core->corrupt_check.initial = INITIAL_DISPUTED;
+        heal_hash_compare(core, "the initial corruption check found a difference");
+        return;
+    }
     end_initial(core, error);
+}
+
+/* If this member's hash differs from the majority's, the check never ends: the host restarts the member. */
+static void settle_initial(struct core *core)
+{
+    enum heal_verdict verdict = core->heal.hash.verdict;
+    if (core->corrupt_check.initial == INITIAL_DISPUTED && (verdict == HEAL_AGREES || verdict == HEAL_UNDECIDED)) {
+        end_initial(core, verdict == HEAL_AGREES ? 0 : ERR_CORRUPT);
+    }
 }
 
 bool corrupt_initial_over(const struct core *core)
@@ -364,6 +378,7 @@ void corrupt_check_slice(struct core *core)
         event_add(core, &(struct core_event){.kind = CORE_EVENT_INITIAL_BEGIN});
         take_hash(core, &check->data.before, ask_peers);
     }
+    settle_initial(core);
     if (is_due(core, core->config.corrupt_check_ms, check->data.running, &check->data.due_ms)) {
         check->data.running = true;
         take_hash(core, &check->data.before, ask_peers);

@@ -60,8 +60,8 @@ void core_replace_cancel(struct core *core, struct core_replacement *replacement
 /* Compares this member's hash with the other members', in the background. No effect if self_heal is off. */
 void core_compare_hash(struct core *core);
 
-/* True if this member's store must not be copied to repair another: a CORRUPT alarm names it and no comparison has
- * cleared it, its hash differs, or it was rebuilt and has not been compared yet. */
+/* True if this member's store must not be copied to repair another: a CORRUPT alarm may be about it and no comparison
+ * has cleared it, its hash differs, or it was rebuilt and has not been compared yet. */
 bool core_store_suspect(const struct core *core);
 
 enum core_heal_outcome {

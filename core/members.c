@@ -54,7 +54,7 @@ static uint64_t active_since(const struct core *core, uint64_t id)
     return core->env->active_since_ms == NULL ? 0 : core->env->active_since_ms(core->env, id);
 }
 
-static bool connected(const struct core *core, uint64_t id)
+bool members_connected(const struct core *core, uint64_t id)
 {
     uint64_t since = active_since(core, id);
     return id == core->config.member_id || (since != 0 && since + HEALTH_INTERVAL_MS < core->now_ms);
@@ -65,7 +65,7 @@ static size_t connected_voters(const struct core *core)
     size_t count, connections = 0;
     const struct kv_member *members = kv_members(core->kv, &count);
     for (size_t i = 0; i < count; i++) {
-        connections += !members[i].learner && connected(core, members[i].id);
+        connections += !members[i].learner && members_connected(core, members[i].id);
     }
     return connections;
 }
@@ -194,6 +194,15 @@ void members_promoted(struct core *core, int error)
     core->stats.promotions_failed[i].count++;
 }
 
+int members_propose_promotion(struct core *core, struct core_request *request, uint64_t id)
+{
+    struct buffer json = {0};
+    members_json_promote(&json, id);
+    int error = propose(core, request, RAFT_ADD_NODE, id, buffer_bytes(&json));
+    buffer_free(&json);
+    return error;
+}
+
 int members_promote(struct core *core, struct core_request *request, uint64_t id)
 {
     int error = may_promote(core, id);
@@ -204,11 +213,7 @@ int members_promote(struct core *core, struct core_request *request, uint64_t id
         return error;
     }
     request->promotes = true;
-    struct buffer json = {0};
-    members_json_promote(&json, id);
-    error = propose(core, request, RAFT_ADD_NODE, id, buffer_bytes(&json));
-    buffer_free(&json);
-    return error;
+    return members_propose_promotion(core, request, id);
 }
 
 /* The change that this leader proposed last is not applied yet, whether somebody still waits for it or not. */

@@ -236,6 +236,7 @@ struct peer_hash {
 struct peer_hashes {
     struct core *core;
     void (*done)(struct peer_hashes *asked); /* when all have answered, or cannot */
+    uint32_t timeout_ms;                     /* 0 = the request timeout */
     struct peer_hash *peers;
     size_t count, open;
     const char *body;
@@ -247,7 +248,7 @@ struct peer_hashes {
 
 /* corrupt_check.c: do all members hold the same? */
 struct corrupt_check {
-    enum { INITIAL_NONE, INITIAL_RUNS, INITIAL_OVER, INITIAL_FAILED } initial;
+    enum { INITIAL_NONE, INITIAL_RUNS, INITIAL_DISPUTED, INITIAL_OVER, INITIAL_FAILED } initial;
     struct {
         bool running;
         uint64_t due_ms;

@@ -19,6 +19,7 @@ void peer_hashes_ask(struct core *core, struct peer_hashes *asked, int64_t revis
 {
     size_t count;
     const struct kv_member *members = kv_members(core->kv, &count);
+    uint32_t timeout_ms = asked->timeout_ms != 0 ? asked->timeout_ms : core->config.request_timeout_ms;
     asked->core = core;
     asked->count = 0;
     asked->peers = mem_zalloc((count + 1) * sizeof *asked->peers);
@@ -32,7 +33,7 @@ void peer_hashes_ask(struct core *core, struct peer_hashes *asked, int64_t revis
                                                  .path = "/members/hashkv",
                                                  .content_type = "application/json",
                                                  .body = bytes_str(asked->body),
-                                                 .timeout_ms = core->config.request_timeout_ms,
+                                                 .timeout_ms = timeout_ms,
                                                  .done = answered,
                                                  .owner = peer};
         }

@@ -112,7 +112,9 @@ void publish_slice(struct core *core)
     if (core->stopping || core->leader == RAFT_NONE) {
         return;
     }
-    if (has_news(core) && !core->publish.own.in_flight && core->now_ms >= core->publish.own.retry_ms) {
+    /* heal_log.c relies on a founding member not being known as started. */
+    if (has_news(core) && !core->heal.log.founding && !core->publish.own.in_flight &&
+        core->now_ms >= core->publish.own.retry_ms) {
         publish(core);
     }
     version_slice(core);
@@ -121,7 +123,7 @@ void publish_slice(struct core *core)
         kv_update_storage_version(core->kv);
     }
     if (!core->publish.ready && core->publish.done && kv_cluster_version(core->kv) != NULL &&
-        corrupt_initial_over(core)) {
+        corrupt_initial_over(core) && !heal_hash_holds_clients(core)) {
         core->publish.ready = true;
         if (core->publish.on_ready != NULL) {
             core->publish.on_ready(core->publish.on_ready_arg);

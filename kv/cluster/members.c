@@ -1,6 +1,7 @@
 /* Validates and applies membership changes, and stores the members. */
 #include "kv/cluster/members.h"
 #include "base/check.h"
+#include "kv/cluster/learners.h"
 #include "kv/cluster/members_json.h"
 #include "kv/kv_impl.h"
 
@@ -232,6 +233,12 @@ static size_t learner_count(const struct members *members)
     return n;
 }
 
+size_t kv_max_learners(const struct kv *kv)
+{
+    uint32_t given = kv->config.max_learners;
+    return given == 0 ? 1 : given == KV_NO_LEARNERS ? 0 : given;
+}
+
 static int check_add(const struct kv *kv, const struct kv_member *there, const struct members_json *json)
 {
     if (json->is_promote) {
@@ -243,9 +250,7 @@ static int check_add(const struct kv *kv, const struct kv_member *there, const s
     if (url_used(&kv->members, &json->member, 0)) {
         return ERR_PEER_URL_EXIST;
     }
-    uint32_t given = kv->config.max_learners;
-    size_t limit = given == 0 ? 1 : given == KV_NO_LEARNERS ? 0 : given;
-    return json->member.learner && learner_count(&kv->members) + 1 > limit ? ERR_TOO_MANY_LEARNERS : 0;
+    return json->member.learner && learner_count(&kv->members) + 1 > kv_max_learners(kv) ? ERR_TOO_MANY_LEARNERS : 0;
 }
 
 static int check_change(const struct kv *kv, int type, const struct kv_member *there, uint64_t id,

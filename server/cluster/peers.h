@@ -23,7 +23,6 @@ struct peers {
     bool removal_told;
     struct list images;                              /* of image_out.node: snapshots being sent */
     struct histogram image_syncs, snapshot_receives; /* received snapshots: sync time; total time */
-    uint64_t lacking_since_ms; /* the leader refers to entries that the log lacks; 0 = it does not */
 };
 
 /* Call after member_start. removed is called once if this member is removed from the cluster. */

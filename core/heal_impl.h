@@ -1,0 +1,112 @@
+/* The state and the internal functions of core/heal*.c. */
+#ifndef CORE_HEAL_IMPL_H
+#define CORE_HEAL_IMPL_H
+
+#include "core/heal.h"
+#include "core/parts_impl.h"
+
+#define HEAL_PEERS 32
+
+/* heal_peers.c. heal_log.c changes the last two fields. */
+struct heal_peer {
+    uint64_t id, heard_ms;
+    uint64_t bootstrap_term; /* it campaigned in this term with only the bootstrap entries in its log */
+    bool checked;            /* it does not know this member as started */
+};
+
+/* heal_peers.c */
+struct heal_peers {
+    struct heal_peer items[HEAL_PEERS];
+    size_t count;
+    uint64_t unknown_ms; /* a member that is not in the table may have been heard until then */
+    uint64_t sample_ms;  /* when the connections are next sampled */
+};
+
+/* heal_log.c */
+struct heal_log {
+    uint64_t lacking_since_ms; /* the leader refers to entries that the log lacks; 0 = it does not */
+    bool lost;                 /* CORE_DAMAGE_LOST_ENTRIES was reported */
+    bool founding;             /* the durable log has only the bootstrap entries */
+    bool asking, failure_logged;
+    struct core_peer_call call;
+};
+
+/* heal_replace.c */
+struct heal_replace {
+    bool running;
+    struct core_replacement *caller; /* NULL if it was cancelled */
+    uint64_t old_id, new_id;
+    char **peer_urls;
+    size_t peer_url_count;
+    struct arena arena;
+    struct core_request request;
+    const char *logged_reason; /* the requester repeats its request, so a reason is logged only when it changes */
+};
+
+/* heal_promote.c */
+struct heal_promote {
+    bool busy, over;
+    unsigned timely_reads; /* in a row */
+    uint64_t due_ms;
+    struct core_request request;
+};
+
+enum heal_verdict { HEAL_PENDING, HEAL_AGREES, HEAL_DIFFERS, HEAL_UNDECIDED };
+
+/* heal_hash.c */
+struct heal_hash {
+    const char *wanted; /* the reason for a comparison that has not begun; NULL = none is wanted */
+    const char *reason; /* of the current or last one */
+    bool running;
+    unsigned attempts;
+    uint64_t due_ms;
+    enum heal_verdict verdict;
+    bool unconfirmed; /* the store was rebuilt, and CORE_HEAL_HASH_AGREES is still due */
+    bool alarm_seen;
+    uint64_t alarm_changes; /* core_stats.alarm_changes_total when the alarm was last seen */
+    int64_t revision;       /* that the peers were asked for; 0 = their current one */
+    struct peer_hashes peers;
+    struct kv_hash_result own;
+    struct core_request barrier;
+    struct core_own disarm;
+    uint64_t disarming; /* the member whose alarm is being cleared */
+};
+
+struct heal {
+    struct heal_peers peers;
+    struct heal_log log;
+    struct heal_replace replace;
+    struct heal_promote promote;
+    struct heal_hash hash;
+    void (*notify)(void *arg, enum core_heal_outcome outcome);
+    void *notify_arg;
+};
+
+/* heal.c */
+bool heal_enabled(const struct core *core); /* the host repairs this member if the core reports damage */
+void heal_notify(struct core *core, enum core_heal_outcome outcome);
+
+/* heal_peers.c */
+void heal_peers_init(struct core *core);
+void heal_peers_slice(struct core *core);
+struct heal_peer *heal_peer_heard(struct core *core, uint64_t id); /* valid until the next call */
+
+/* heal_log.c */
+void heal_log_init(struct core *core, uint64_t checkpoint_index);
+void heal_log_slice(struct core *core);
+bool heal_log_admits(struct core *core, const struct raft_message *message); /* false: Raft must not see it */
+void heal_log_stop(struct core *core);
+
+/* heal_promote.c */
+void heal_promote_slice(struct core *core);
+uint64_t heal_promote_deadline(const struct core *core);
+
+/* heal_hash.c */
+void heal_hash_init(struct core *core);
+void heal_hash_compare(struct core *core, const char *reason); /* the result comes in heal_hash.verdict */
+void heal_hash_slice(struct core *core);
+uint64_t heal_hash_deadline(const struct core *core);
+bool heal_hash_holds_clients(const struct core *core);
+void heal_hash_stop(struct core *core);
+
+#endif

@@ -1,0 +1,185 @@
+/* Detects a log that is intact but lacks what this member once acknowledged: an old copy of the data directory, or a
+ * second bootstrap after a lost disk. Such a member has also forgotten its votes, so it must not act under its ID. */
+#include "core/core_impl.h"
+
+#include "kv/cluster/members_json.h"
+#include <inttypes.h>
+#include <stdio.h>
+
+/* Founding members write their first entries in this term. The first leader has a later one. */
+#define BOOTSTRAP_TERM 1
+
+static void report_loss(struct core *core, const char *reason)
+{
+    if (!core->heal.log.lost) {
+        core->heal.log.lost = true;
+        core->env->damaged(core->env, CORE_DAMAGE_LOST_ENTRIES, reason);
+    }
+}
+
+/* --- an old copy of the log --------------------------------------------------------------------------------------- */
+
+/* Without repair, the member exits once the leader has insisted for two election timeouts. */
+static void exit_if_persistent(struct core *core, uint64_t acknowledged, uint64_t last_index)
+{
+    struct heal_log *log = &core->heal.log;
+    if (acknowledged <= last_index) {
+        log->lacking_since_ms = 0;
+    } else if (log->lacking_since_ms == 0) {
+        log->lacking_since_ms = core->now_ms;
+    } else if (core->now_ms - log->lacking_since_ms > 2 * (uint64_t)core->config.election_ms) {
+        event_add(core,
+                  &(struct core_event){.kind = CORE_EVENT_LOST_ENTRIES, .index = acknowledged, .count = last_index});
+    }
+}
+
+/* A heartbeat's commit index never exceeds what this member has acknowledged to that leader, and only a later leader
+ * can truncate the log. One heartbeat is therefore proof. Waiting for more would be unsafe: the next leader knows of no
+ * acknowledgement, and this member could help to elect it. (etcd panics here: "tocommit is out of range".) */
+static void check_heartbeat(struct core *core, const struct raft_message *heartbeat)
+{
+    if (heartbeat->commit <= raft_last_index(core->raft) && core->heal.log.lacking_since_ms == 0) {
+        return;
+    }
+    struct raft_status status = raft_status(core->raft);
+    if (heartbeat->term < status.term || status.installing) {
+        return;
+    }
+    if (heal_enabled(core)) {
+        char reason[200];
+        snprintf(reason, sizeof reason,
+                 "this member has lost entries that it had acknowledged: its log ends at index %" PRIu64
+                 ", but it acknowledged index %" PRIu64 " to the leader",
+                 status.last_index, heartbeat->commit);
+        report_loss(core, reason);
+    } else if (heartbeat->term == status.term) {
+        exit_if_persistent(core, heartbeat->commit, status.last_index);
+    }
+}
+
+/* --- a second bootstrap ------------------------------------------------------------------------------------------- */
+
+/* A member publishes its client URLs only after it has stopped `founding` (publish.c). If a peer knows them earlier,
+ * they are from a data directory that is gone. A restored log has a checkpoint, and the lineage protects it. */
+void heal_log_init(struct core *core, uint64_t checkpoint_index)
+{
+    core->heal.log.founding = heal_enabled(core) && core->env->peer_call != NULL && checkpoint_index == 0;
+    heal_log_slice(core);
+}
+
+void heal_log_slice(struct core *core)
+{
+    struct heal_log *log = &core->heal.log;
+    if (log->founding && raft_term_at(core->raft, raft_status(core->raft).durable_index) != BOOTSTRAP_TERM) {
+        log->founding = false;
+        heal_log_stop(core); /* a later answer could already show the URLs that this run publishes */
+    }
+}
+
+/* 0 and *started, or why the response is of no use. */
+static int read_members(const struct core *core, const struct core_peer_call *call, bool *started)
+{
+    if (call->error != 0 || call->status != 200) {
+        return call->error != 0 ? call->error : ERR_UNHEALTHY;
+    }
+    struct arena arena = {0};
+    struct kv_member *members = NULL;
+    size_t count = 0;
+    int error = members_json_read_list(call->response, &arena, &members, &count);
+    for (size_t i = 0; error == 0 && i < count; i++) {
+        *started |= members[i].id == core->config.member_id && members[i].client_url_count > 0;
+    }
+    arena_free(&arena);
+    return error;
+}
+
+static void members_answered(struct core_peer_call *call)
+{
+    struct core *core = call->owner;
+    struct heal_log *log = &core->heal.log;
+    bool started = false;
+    int error = read_members(core, call, &started);
+    log->asking = false;
+    if (started) {
+        char reason[200];
+        snprintf(reason, sizeof reason,
+                 "this member has already been bootstrapped: member %" PRIx64
+                 " knows it as started, but its log has only the bootstrap entries",
+                 call->to);
+        report_loss(core, reason);
+        return;
+    }
+    if (error == 0) {
+        heal_peer_heard(core, call->to)->checked = true;
+    }
+    if (error == 0 || !log->failure_logged) {
+        event_add(core, &(struct core_event){.kind = CORE_EVENT_FOUNDER_CHECKED, .member = call->to, .error = error});
+    }
+    log->failure_logged = error != 0;
+}
+
+static void ask_members(struct core *core, uint64_t id)
+{
+    struct heal_log *log = &core->heal.log;
+    if (log->asking || core->stopping) {
+        return;
+    }
+    log->asking = true;
+    log->call = (struct core_peer_call){.to = id,
+                                        .method = "GET",
+                                        .path = "/members",
+                                        .timeout_ms = core->config.request_timeout_ms,
+                                        .done = members_answered,
+                                        .owner = core};
+    core->env->peer_call(core->env, &log->call);
+}
+
+/* Does the message ask for a vote or an acknowledgement, on behalf of a log that may be past the bootstrap? In an
+ * ordinary bootstrap it does not: the first leader campaigns with the bootstrap entries alone. */
+static bool implies_history(struct heal_peer *peer, const struct raft_message *message)
+{
+    switch (message->type) {
+    case RAFT_MSG_VOTE:
+        if (message->log_term <= BOOTSTRAP_TERM) {
+            peer->bootstrap_term = message->term;
+        }
+        return message->log_term > BOOTSTRAP_TERM;
+    case RAFT_MSG_PRE_VOTE:
+        return message->log_term > BOOTSTRAP_TERM;
+    case RAFT_MSG_APPEND:
+    case RAFT_MSG_HEARTBEAT:
+    case RAFT_MSG_SNAPSHOT:
+    case RAFT_MSG_TIMEOUT_NOW:
+        return message->term != peer->bootstrap_term;
+    default:
+        return false;
+    }
+}
+
+/* --- messages ----------------------------------------------------------------------------------------------------- */
+
+bool heal_log_admits(struct core *core, const struct raft_message *message)
+{
+    struct heal_log *log = &core->heal.log;
+    struct heal_peer *peer = heal_peer_heard(core, message->from);
+    if (message->type == RAFT_MSG_HEARTBEAT) {
+        check_heartbeat(core, message);
+    }
+    if (log->lost) {
+        return false;
+    }
+    if (log->founding && !peer->checked && implies_history(peer, message)) {
+        ask_members(core, message->from); /* the peer repeats the message */
+        return false;
+    }
+    return true;
+}
+
+void heal_log_stop(struct core *core)
+{
+    struct heal_log *log = &core->heal.log;
+    if (log->asking) {
+        log->asking = false;
+        core->env->peer_call_cancel(core->env, &log->call);
+    }
+}

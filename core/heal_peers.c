@@ -1,0 +1,72 @@
+/* Records when each other member was last heard, so that a member that is alive is never replaced. */
+#include "core/core_impl.h"
+
+void heal_peers_init(struct core *core)
+{
+    core->heal.peers.unknown_ms = core->now_ms;
+}
+
+static struct heal_peer *free_slot(struct heal_peers *peers)
+{
+    if (peers->count < HEAL_PEERS) {
+        return &peers->items[peers->count++];
+    }
+    struct heal_peer *oldest = &peers->items[0];
+    for (size_t i = 1; i < peers->count; i++) {
+        oldest = peers->items[i].heard_ms < oldest->heard_ms ? &peers->items[i] : oldest;
+    }
+    peers->unknown_ms = oldest->heard_ms;
+    return oldest;
+}
+
+static size_t position(const struct heal_peers *peers, uint64_t id)
+{
+    size_t i = 0;
+    while (i < peers->count && peers->items[i].id != id) {
+        i++;
+    }
+    return i;
+}
+
+struct heal_peer *heal_peer_heard(struct core *core, uint64_t id)
+{
+    struct heal_peers *peers = &core->heal.peers;
+    size_t at = position(peers, id);
+    struct heal_peer *peer = &peers->items[at];
+    if (at == peers->count) {
+        peer = free_slot(peers);
+        *peer = (struct heal_peer){.id = id};
+    }
+    peer->heard_ms = core->now_ms;
+    return peer;
+}
+
+static bool is_connected(const struct core *core, uint64_t id)
+{
+    return core->env->active_since_ms != NULL && core->env->active_since_ms(core->env, id) != 0;
+}
+
+/* Followers send each other no Raft messages, so a connection counts too. Heartbeats cause enough turns for this. */
+void heal_peers_slice(struct core *core)
+{
+    if (core->now_ms < core->heal.peers.sample_ms || core->stopping) {
+        return;
+    }
+    core->heal.peers.sample_ms = core->now_ms + core->config.election_ms;
+    size_t count;
+    const struct kv_member *members = kv_members(core->kv, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (members[i].id != core->config.member_id && is_connected(core, members[i].id)) {
+            heal_peer_heard(core, members[i].id);
+        }
+    }
+}
+
+bool core_heard_recently(const struct core *core, uint64_t id)
+{
+    const struct heal_peers *peers = &core->heal.peers;
+    size_t at = position(peers, id);
+    uint64_t heard_ms = at < peers->count ? peers->items[at].heard_ms : peers->unknown_ms;
+    return id == core->config.member_id || is_connected(core, id) ||
+           core->now_ms - heard_ms < (uint64_t)CORE_REPLACE_SILENCE * core->config.election_ms;
+}
