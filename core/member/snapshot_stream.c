@@ -2,6 +2,7 @@
 #include "core/member/snapshot_stream.h"
 
 #include "base/check.h"
+#include "base/error.h"
 #include <stdlib.h>
 
 /* Rows that are laid out at a time, for each blob that is made at a time: both take the worker about as long. */
@@ -77,6 +78,7 @@ static void closed(struct core_view *view)
     struct snapshot_stream *feed = view->owner;
     snapshot_export_free(feed->export);
     snapshot_chunk_free(&feed->made);
+    snapshot_chunk_free(&feed->reading);
     free(view);
     feed->target->closed(feed);
 }
@@ -106,16 +108,30 @@ static void opened(struct core_view *view, int error)
     }
 }
 
-int snapshot_stream_open(struct snapshot_stream *feed, struct core *core)
+static int open_view(struct snapshot_stream *feed, struct core *core, bool for_client)
 {
     struct core_view *view = feed->view = mem_zalloc(sizeof *view);
-    *view = (struct core_view){
-        .opened = opened, .cut = cut, .closed = closed, .owner = feed, .for_client = true, .may_be_unstored = true};
+    *view = (struct core_view){.opened = opened,
+                               .cut = cut,
+                               .closed = closed,
+                               .owner = feed,
+                               .for_client = for_client,
+                               .may_be_unstored = for_client};
     int error = core_view_open(core, view, 0);
     if (error != 0) {
         free(view);
     }
     return error;
+}
+
+int snapshot_stream_open(struct snapshot_stream *feed, struct core *core)
+{
+    return open_view(feed, core, true);
+}
+
+int snapshot_stream_open_for_member(struct snapshot_stream *feed, struct core *core)
+{
+    return open_view(feed, core, false);
 }
 
 uint64_t snapshot_stream_bytes(const struct snapshot_stream *feed)
@@ -136,6 +152,31 @@ bool snapshot_stream_take(struct snapshot_stream *feed, struct snapshot_chunk *p
         work_next(feed);
     }
     return true;
+}
+
+ssize_t snapshot_stream_read(struct snapshot_stream *feed, uint8_t *out, size_t cap)
+{
+    size_t len = 0;
+    while (len < cap) {
+        if (feed->read_blobs == feed->reading.count) {
+            if (feed->reading.last) {
+                break;
+            }
+            snapshot_chunk_free(&feed->reading);
+            feed->read_blobs = 0;
+            if (!snapshot_stream_take(feed, &feed->reading)) {
+                break;
+            }
+        }
+        struct bytes left = bytes_skip(shared_bytes(feed->reading.blobs[feed->read_blobs]), feed->read_bytes);
+        size_t part = left.len < cap - len ? left.len : cap - len;
+        memcpy(out + len, left.data, part);
+        len += part;
+        feed->read_bytes = part < left.len ? feed->read_bytes + part : 0;
+        feed->read_blobs += part == left.len;
+        snapshot_stream_progress(feed);
+    }
+    return len > 0 || feed->reading.last ? (ssize_t)len : ERR_AGAIN;
 }
 
 void snapshot_stream_progress(struct snapshot_stream *feed)

@@ -12,6 +12,7 @@
 
 #include "core/core.h"
 #include "snapshot/export.h"
+#include <sys/types.h>
 
 /* A blob is small enough to come from the heap and go back to it: larger ones would be mapped, and cleared by the
  * system, each time anew. */
@@ -47,9 +48,11 @@ struct snapshot_stream {
     size_t piece_blobs; /* in a piece; what other work waits for that is behind it at the worker */
     bool checksum;
 
-    struct core_view *view; /* to be looked at from `opened` on */
+    struct core_view *view;        /* to be looked at from `opened` on */
+    struct snapshot_chunk reading; /* snapshot_stream_read's; has the checksum at the end */
 
     /* private */
+    size_t read_blobs, read_bytes; /* the position in `reading` */
     struct snapshot_export *export;
     struct snapshot_chunk made;
     bool planned, working, wanted;
@@ -58,6 +61,8 @@ struct snapshot_stream {
 /* Of a view of its own, one that is for a client (core_view.for_client). 0, or ERR_STOPPED: then there is nothing to
  * close. */
 int snapshot_stream_open(struct snapshot_stream *feed, struct core *core);
+/* The same for another member, which does not wait for clients' views. The view has only what is stored. */
+int snapshot_stream_open_for_member(struct snapshot_stream *feed, struct core *core);
 /* Of a view that is open already, heap memory, which becomes the feed's (core_env.send_snapshot). */
 void snapshot_stream_begin(struct snapshot_stream *feed, struct core_view *view);
 
@@ -65,6 +70,9 @@ void snapshot_stream_begin(struct snapshot_stream *feed, struct core_view *view)
 uint64_t snapshot_stream_bytes(const struct snapshot_stream *feed);
 /* The next piece becomes the caller's. False: there is none, and `ready` comes when there is. Counts as progress. */
 bool snapshot_stream_take(struct snapshot_stream *feed, struct snapshot_chunk *piece);
+/* Instead of snapshot_stream_take: copies up to cap bytes. Returns their number, 0 at the end, or ERR_AGAIN if `ready` will
+ * tell when there are more. */
+ssize_t snapshot_stream_read(struct snapshot_stream *feed, uint8_t *out, size_t cap);
 /* Who takes a piece little by little tells of each bit: 30 s more. */
 void snapshot_stream_progress(struct snapshot_stream *feed);
 /* Once. `closed` comes inside of it, or when the worker is back. */

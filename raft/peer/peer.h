@@ -179,6 +179,12 @@ void peer_call_cancel(struct peer_call *call); /* done does not come; no effect 
 
 /* --- the peer port ------------------------------------------------------------------------------------------------ */
 
+/* Checks a request's version, cluster ID and fingerprint (peer.md "Checks, in order" 2 and 3), and sets X-Etcd-Cluster-Id.
+ * False: the request was refused. */
+bool peer_admit(struct peer_transport *t, struct http1_request *request);
+/* Parses an ID as the peer protocol's headers and paths have it. */
+bool peer_hexadecimal(struct bytes text, uint64_t *out);
+
 /* For http1_options.take: requests whose bodies may be large (POST /raft, /raft/snapshot). owner is the transport. */
 bool peer_take(void *owner, struct http1_request *request);
 /* /raft, /raft/snapshot, /raft/stream/KIND/ID; false if the path is none of these. owner is the transport. */

@@ -204,12 +204,9 @@ const struct url *peer_url(const struct peer *peer);
 void peer_next_url(struct peer *peer);
 
 /* admit.c */
-/* Cluster and version (peer.md "Checks, in order" 2 and 3). False: refused and answered. Sets X-Etcd-Cluster-Id. */
-bool peer_admit(struct peer_transport *t, struct http1_request *request);
 void peer_make_headers(struct peer_transport *t);
 /* Is what answers new enough to have the streams? */
 bool peer_has_streams(struct bytes server_version);
-bool peer_hexadecimal(struct bytes text, uint64_t *out);
 /* Another member refuses this one for its version or its cluster: says so in the log. */
 void peer_refusal(struct peer *peer, int status, const char *text);
 /* etcd's 500 "error processing raft message", after which it cuts the connection in the midst of the body. */

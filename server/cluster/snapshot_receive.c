@@ -6,6 +6,7 @@
 #include "base/os/atomic_file.h"
 #include "base/os/deferred_unlink.h"
 #include "base/os/write_all.h"
+#include "base/os/writeback.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -24,6 +25,7 @@ struct snapshot_receive {
     struct raft_message message;
     struct raft_message_owner owner;
     int file;
+    off_t written, settled; /* bytes in the file; those of them that are on the disk */
     struct buffer waiting, writing;
     bool busy, paused, complete, saving;
     int error; /* errno of the first failure */
@@ -51,6 +53,11 @@ static void run(uv_work_t *work)
     }
     if (in->error == 0) {
         in->error = write_all(in->file, buffer_bytes(&in->writing));
+        in->written += (off_t)in->writing.len;
+    }
+    if (in->error == 0 && in->written - in->settled >= WRITEBACK_BYTES) {
+        in->error = writeback_file(in->file, in->settled, in->written);
+        in->settled = in->written;
     }
     if (in->error == 0 && in->saving) {
         in->error = save(in);

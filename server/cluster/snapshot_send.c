@@ -18,8 +18,6 @@ struct image_make {
     struct peer_source source;
     bool sending; /* the transport has the source */
     int error;
-    struct snapshot_chunk piece; /* the transport takes from this one */
-    size_t blob, taken;          /* where it is in it */
 };
 
 static struct image_make *of_feed(struct snapshot_stream *feed)
@@ -29,35 +27,10 @@ static struct image_make *of_feed(struct snapshot_stream *feed)
 
 /* --- the transport's side ----------------------------------------------------------------------------------------- */
 
-/* False: it is not made yet. */
-static bool next_piece(struct image_make *image)
-{
-    snapshot_chunk_free(&image->piece);
-    image->blob = 0;
-    return snapshot_stream_take(&image->feed, &image->piece);
-}
-
 static ssize_t take(struct peer_source *source, uint8_t *out, size_t cap)
 {
     struct image_make *image = container_of(source, struct image_make, source);
-    if (image->error != 0) {
-        return image->error;
-    }
-    if (image->blob == image->piece.count) {
-        if (image->piece.last) {
-            return 0;
-        }
-        if (!next_piece(image)) {
-            return ERR_AGAIN;
-        }
-    }
-    struct bytes left = bytes_skip(shared_bytes(image->piece.blobs[image->blob]), image->taken);
-    size_t len = left.len < cap ? left.len : cap;
-    memcpy(out, left.data, len);
-    image->taken = len < left.len ? image->taken + len : 0;
-    image->blob += len == left.len;
-    snapshot_stream_progress(&image->feed);
-    return (ssize_t)len;
+    return image->error != 0 ? image->error : snapshot_stream_read(&image->feed, out, cap);
 }
 
 static void source_closed(struct peer_source *source)
@@ -118,7 +91,6 @@ static void failed(struct snapshot_stream *feed, int error)
 static void closed(struct snapshot_stream *feed)
 {
     struct image_make *image = of_feed(feed);
-    snapshot_chunk_free(&image->piece);
     buffer_free(&image->v2);
     list_remove(&image->node);
     free(image);

@@ -38,7 +38,8 @@ struct peer_cluster {
     struct join_cluster cluster;  /* member_id: self's, or 0 */
     const struct kv_member *self; /* the member with the configured ID, or else with one of this member's peer URLs */
     bool started;                 /* self has published its client URLs */
-    bool awaited;                 /* self is a learner that never started and has exactly this member's peer URLs */
+    bool quorum;                  /* a majority of the voters answered, so this is more than a stale member's view */
+    bool awaited;                 /* quorum, and self is a learner that never started and has exactly these peer URLs */
     bool removed;                 /* a kedge peer says that the configured ID was removed */
     bool has_leader;              /* a kedge peer has a leader */
     size_t reachable, helpers;    /* the other members that answered; those of them that serve repairs */

@@ -1,6 +1,8 @@
 /* Initializes a member whose data directory is empty. */
 #include "server/startup/bootstrap.h"
 
+#include "base/check.h"
+#include "kv/cluster/members_json.h"
 #include "kv/kv.h"
 #include "raft/ids.h"
 #include "server/startup/discover.h"
@@ -120,6 +122,18 @@ const char *bootstrap_begin(struct config *c, struct bootstrap *out)
         return error;
     }
     return strcmp(c->initial_cluster_state, "new") == 0 ? begin_new(c, out) : begin_existing(c, out);
+}
+
+const char *bootstrap_join(struct config *c, const struct join_cluster *cluster, struct bootstrap *out)
+{
+    struct buffer json = {0};
+    struct kv_member *members;
+    *out = (struct bootstrap){.member_id = cluster->member_id, .cluster_id = cluster->cluster_id};
+    members_json_list(&json, cluster->members, cluster->count);
+    CHECK(members_json_read_list(buffer_bytes(&json), &c->arena, &members, &out->remote_count) == 0);
+    buffer_free(&json);
+    out->remotes = members;
+    return join_check_compatible(c, cluster);
 }
 
 void bootstrap_free(struct bootstrap *b)

@@ -4,128 +4,27 @@
  * acknowledged. */
 #include "server/startup/join.h"
 
-#include "base/check.h"
-#include "base/net/http/http1_client.h"
+#include "base/log.h"
 #include "base/version.h"
 #include "kv/cluster/members_json.h"
-#include "server/security/certificates.h"
 #include "server/startup/advice.h"
-#include "server/startup/local_address.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
 #define NEW_TIMEOUT_MS 1000
 #define MEMBERS_TIMEOUT_MS 10000
 #define RESOLVE_TIMEOUT_S 30
-#define MAX_BODY_BYTES ((size_t)4 << 20)
 
 /* --- one question to several members ------------------------------------------------------------------------------ */
 
-struct question {
-    struct http1_client client;
-    const char *url;
-    bool over;
-    struct buffer text; /* of the answer, until it is the arena's */
-    struct bytes body;
-    const char *failure; /* NULL: status 200 and a body */
-    uint64_t cluster_id; /* X-Etcd-Cluster-Id; 0 = none */
-    struct arena *arena;
-};
-
-static void more(struct http1_client *client, struct bytes data)
-{
-    struct question *question = client->owner;
-    if (question->text.len + data.len <= MAX_BODY_BYTES) {
-        buffer_append(&question->text, data.data, data.len);
-    } else {
-        question->failure = "the response is too large";
-    }
-}
-
-static uint64_t hex_header(const struct http1_client *client, const char *name)
-{
-    struct bytes text = http1_client_header(client, name);
-    char copy[17] = {0}, *end;
-    if (text.len == 0 || text.len > 16) {
-        return 0;
-    }
-    memcpy(copy, text.data, text.len);
-    uint64_t id = strtoull(copy, &end, 16);
-    return *end == '\0' ? id : 0;
-}
-
-static void answered(struct http1_client *client, const char *failure)
-{
-    struct question *question = client->owner;
-    question->over = true;
-    if (failure != NULL) {
-        question->failure = arena_printf(question->arena, "%s", failure);
-    } else if (client->status != 200) {
-        question->failure = arena_printf(question->arena, "status %d", client->status);
-    }
-    question->cluster_id = hex_header(client, "x-etcd-cluster-id");
-    question->body = arena_copy(question->arena, buffer_bytes(&question->text));
-}
-
-static void begin(struct question *question, struct loop *loop, struct tls *tls, const char *path, uint64_t timeout_ms)
-{
-    struct url_list url;
-    question->failure = url_list_of(question->arena, (char *const *)&question->url, 1, &url);
-    if (question->failure != NULL) {
-        question->over = true;
-        return;
-    }
-    question->client = (struct http1_client){.loop = loop, .owner = question, .on_data = more, .on_done = answered};
-    const struct url *to = &url.items[0];
-    bool local = to->scheme == URL_UNIX || to->scheme == URL_UNIXS;
-    http1_client_start(&question->client, &(struct http1_ask){.host = to->host,
-                                                              .port = local ? -1 : to->port,
-                                                              .tls = to->scheme == URL_HTTPS ? tls : NULL,
-                                                              .method = "GET",
-                                                              .target = path,
-                                                              .dial_ms = timeout_ms,
-                                                              .total_ms = timeout_ms});
-}
-
-/* Is there something to wait for? */
-static bool goes_on(const struct question *questions, size_t count, bool (*enough)(const struct question *question))
-{
-    bool any = false;
-    for (size_t i = 0; i < count; i++) {
-        any |= !questions[i].over;
-        if (enough != NULL && questions[i].over && enough(&questions[i])) {
-            return false;
-        }
-    }
-    return any;
-}
-
-/* GET from all of these URLs at the same time: those who are dead cost their time once. Ends when all have answered, or
- * with the first answer that is `enough` (may be NULL); the others are not over then. */
 static struct question *ask(struct config *c, const char *const *urls, size_t count, const char *path,
                             uint64_t timeout_ms, bool (*enough)(const struct question *question))
 {
-    struct loop loop;
-    struct address source;
-    struct tls *tls = certificates_to_members(c);
-    struct question *questions = arena_zalloc(&c->arena, (count + 1) * sizeof *questions);
-    CHECK(loop_init(&loop) == 0);
-    loop.dial_from = local_address_find(c, &source) != NULL ? &source : NULL;
+    struct question *questions = arena_alloc(&c->arena, (count + 1) * sizeof *questions);
     for (size_t i = 0; i < count; i++) {
-        questions[i].url = urls[i];
-        questions[i].arena = &c->arena;
-        begin(&questions[i], &loop, tls, path, timeout_ms);
+        questions[i] = (struct question){.url = urls[i], .path = path};
     }
-    while (goes_on(questions, count, enough)) {
-        loop_step(&loop, -1);
-    }
-    for (size_t i = 0; i < count; i++) {
-        http1_client_close(&questions[i].client);
-        buffer_free(&questions[i].text);
-    }
-    loop_step(&loop, 0); /* what the connections leave behind goes with a turn */
-    loop_close(&loop);
-    tls_free(tls);
+    ask_peers(c, &c->arena, questions, count, timeout_ms, enough);
     return questions;
 }
 
@@ -153,25 +52,27 @@ static const char **other_urls(struct config *c, size_t *count)
     return urls;
 }
 
-/* NULL: the answer is a list of members with the cluster's id. */
-static const char *read_cluster(const struct question *question, struct join_cluster *out)
+const char *join_read_cluster(const struct question *question, struct arena *arena, struct join_cluster *out)
 {
     struct kv_member *members = NULL;
     if (question->failure != NULL) {
         return question->failure;
     }
-    if (members_json_read_list(question->body, question->arena, &members, &out->count) != 0) {
+    if (members_json_read_list(question->answer, arena, &members, &out->count) != 0) {
         return "the response is not a member list";
     }
-    out->cluster_id = question->cluster_id;
+    out->cluster_id = question_number(question, "x-etcd-cluster-id");
     out->members = members;
-    return question->cluster_id == 0 ? "the response has no cluster ID" : NULL;
+    return out->cluster_id == 0 ? "the response has no cluster ID" : NULL;
 }
 
 static bool is_cluster(const struct question *question)
 {
     struct join_cluster ignored;
-    return read_cluster(question, &ignored) == NULL;
+    struct arena arena = {0};
+    bool valid = join_read_cluster(question, &arena, &ignored) == NULL;
+    arena_free(&arena);
+    return valid;
 }
 
 static bool find_cluster(struct config *c, uint64_t timeout_ms, bool loud, struct join_cluster *out)
@@ -180,7 +81,7 @@ static bool find_cluster(struct config *c, uint64_t timeout_ms, bool loud, struc
     const char **urls = other_urls(c, &count);
     const struct question *questions = ask(c, urls, count, "/members", timeout_ms, is_cluster);
     for (size_t i = 0; i < count; i++) {
-        const char *failure = questions[i].over ? read_cluster(&questions[i], out) : NULL;
+        const char *failure = questions[i].over ? join_read_cluster(&questions[i], &c->arena, out) : NULL;
         if (questions[i].over && failure == NULL) {
             return true;
         }
@@ -194,26 +95,25 @@ static bool find_cluster(struct config *c, uint64_t timeout_ms, bool loud, struc
 
 /* --- what was found ----------------------------------------------------------------------------------------------- */
 
-/* By its id; or, since an id says only which URLs a member began with, by the URLs that it is to have. */
-static const struct kv_member *find_self(const struct config *c, const struct join_cluster *cluster, uint64_t id)
+const struct kv_member *join_find_self(const struct config *c, const struct join_cluster *cluster, uint64_t id)
 {
+    const struct kv_member *by_url = NULL;
     for (size_t i = 0; i < cluster->count; i++) {
         const struct kv_member *member = &cluster->members[i];
-        bool same = member->id == id;
-        for (size_t j = 0; j < member->peer_url_count; j++) {
-            same |= url_list_has(&c->initial_advertise_peer_urls, member->peer_urls[j]);
-        }
-        if (same) {
+        if (member->id == id) {
             return member;
         }
+        for (size_t j = 0; j < member->peer_url_count && by_url == NULL; j++) {
+            by_url = url_list_has(&c->initial_advertise_peer_urls, member->peer_urls[j]) ? member : NULL;
+        }
     }
-    return NULL;
+    return by_url;
 }
 
 /* The member has served before: what it promised then is not here any more. */
 static const char *check_wiped(struct config *c, const struct join_cluster *cluster, uint64_t own_id)
 {
-    const struct kv_member *self = find_self(c, cluster, own_id);
+    const struct kv_member *self = join_find_self(c, cluster, own_id);
     if (self == NULL || self->client_url_count == 0) {
         return NULL;
     }
@@ -227,7 +127,7 @@ static const char *check_wiped(struct config *c, const struct join_cluster *clus
 /* The value of --initial-cluster with which this member can join. One that never started has no name to be known by. */
 static const char *initial_cluster(struct config *c, const struct join_cluster *cluster)
 {
-    const struct kv_member *self = find_self(c, cluster, 0);
+    const struct kv_member *self = join_find_self(c, cluster, 0);
     const char *text = "";
     for (size_t i = 0; i < cluster->count; i++) {
         const struct kv_member *member = &cluster->members[i];
@@ -256,7 +156,7 @@ static bool serves(const struct join_cluster *cluster)
  * no use. */
 static const char *check_founder(struct config *c, const struct join_cluster *cluster, uint64_t own_id)
 {
-    const struct kv_member *self = find_self(c, cluster, own_id);
+    const struct kv_member *self = join_find_self(c, cluster, own_id);
     if (!serves(cluster) || (self != NULL && self->id == own_id)) {
         return NULL;
     }
@@ -366,7 +266,7 @@ static const char *right_flags(struct config *c, const struct join_cluster *clus
 {
     const struct kv_member *other = awaited(cluster);
     const char *urls = url_list_text(&c->arena, &c->initial_advertise_peer_urls);
-    if (find_self(c, cluster, 0) != NULL) {
+    if (join_find_self(c, cluster, 0) != NULL) {
         return arena_printf(&c->arena, "Start this member with `--initial-cluster=%s`", initial_cluster(c, cluster));
     }
     if (other != NULL) {
@@ -384,7 +284,7 @@ static const char *right_flags(struct config *c, const struct join_cluster *clus
 static bool downgrading(struct config *c, const char *url)
 {
     const struct question *question = ask(c, &url, 1, "/downgrade/enabled", MEMBERS_TIMEOUT_MS, NULL);
-    return question->failure == NULL && bytes_equal(question->body, bytes_str("true"));
+    return question->failure == NULL && bytes_equal(question->answer, bytes_str("true"));
 }
 
 enum version { VERSION_UNKNOWN, VERSION_GOOD, VERSION_BAD };
@@ -400,7 +300,7 @@ static enum version judge(struct config *c, const struct kv_member *member, cons
                      log_hex("remote-member-id", member->id), log_str("error", question->failure));
             continue;
         }
-        if (!kv_parse_version_response(question->body, "etcdcluster", &major, &minor)) {
+        if (!kv_parse_version_response(question->answer, "etcdcluster", &major, &minor)) {
             return VERSION_UNKNOWN;
         }
         bool good =
@@ -451,6 +351,21 @@ static bool too_many_learners(const struct config *c, const struct join_cluster 
     return learners > (c->max_learners < 0 ? 0 : (uint64_t)c->max_learners);
 }
 
+const char *join_check_compatible(struct config *c, const struct join_cluster *cluster)
+{
+    if (!compatible(c, cluster)) {
+        return "incompatible with current running cluster: no reachable member has a compatible version (see the "
+               "warnings above)";
+    }
+    if (too_many_learners(c, cluster)) {
+        return arena_printf(&c->arena,
+                            "membership: too many learner members in cluster: start this member with the same "
+                            "--max-learners as the others (this member has %lld)",
+                            (long long)c->max_learners);
+    }
+    return NULL;
+}
+
 const char *join_existing(struct config *c, struct join_cluster *out)
 {
     *out = (struct join_cluster){0};
@@ -469,17 +384,8 @@ const char *join_existing(struct config *c, struct join_cluster *out)
         return arena_printf(&c->arena, "error validating peerURLs %s: %s. %s", cluster_text(c, out), error,
                             right_flags(c, out));
     }
-    if (!compatible(c, out)) {
-        return "incompatible with current running cluster: no reachable member has a compatible version (see the "
-               "warnings above)";
-    }
-    if (too_many_learners(c, out)) {
-        return arena_printf(&c->arena,
-                            "membership: too many learner members in cluster: start this member with the same "
-                            "--max-learners as the others (this member has %lld)",
-                            (long long)c->max_learners);
-    }
-    return check_wiped(c, out, out->member_id);
+    error = join_check_compatible(c, out);
+    return error != NULL ? error : check_wiped(c, out, out->member_id);
 }
 
 bool join_awaits_other_id(struct config *c, uint64_t id)
@@ -493,6 +399,6 @@ bool join_awaits_other_id(struct config *c, uint64_t id)
             return false;
         }
     }
-    const struct kv_member *self = find_self(c, &found, 0);
+    const struct kv_member *self = join_find_self(c, &found, 0);
     return self != NULL && self->client_url_count == 0;
 }

@@ -4,7 +4,7 @@
 #define SERVER_STARTUP_JOIN_H
 
 #include "kv/kv.h"
-#include "server/config/config.h"
+#include "server/startup/ask.h"
 
 /* The existing cluster, as its members describe it. */
 struct join_cluster {
@@ -12,6 +12,15 @@ struct join_cluster {
     const struct kv_member *members; /* all of them, this one too; in the config's arena */
     size_t count;
 };
+
+/* Reads the response to GET /members into the arena. Returns NULL, or why it is no member list. */
+const char *join_read_cluster(const struct question *question, struct arena *arena, struct join_cluster *out);
+
+/* The member with this ID, or else one that has any of this member's peer URLs; NULL if there is none. */
+const struct kv_member *join_find_self(const struct config *c, const struct join_cluster *cluster, uint64_t id);
+
+/* Returns NULL, or why this member's version or --max-learners does not fit the cluster. */
+const char *join_check_compatible(struct config *c, const struct join_cluster *cluster);
 
 /* --initial-cluster-state=new: returns NULL, or an error if the peers already know this member. Unreachable peers
  * are ignored. */
