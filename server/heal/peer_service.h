@@ -1,13 +1,16 @@
-/* Serves /kedge/repair/ on the peer port to members that repair themselves. */
+/* Serves /kedge/repair/ on the peer port to members that repair themselves (server/heal/peer_protocol.h).
+ *
+ * Thread: the event loop. */
 #ifndef SERVER_HEAL_PEER_SERVICE_H
 #define SERVER_HEAL_PEER_SERVICE_H
 
 #include "grpc/metrics/metrics_endpoint.h"
 #include "grpc/service/services.h"
-#include "server/member.h"
+#include "server/heal/peer_upload.h"
 
 struct peer_service {
     struct member *member;
+    struct peer_upload *upload; /* at most one, because the backend has only two views */
 };
 
 void peer_service_start(struct peer_service *self, struct member *member, struct services *services,
