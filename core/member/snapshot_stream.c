@@ -154,7 +154,7 @@ bool snapshot_stream_take(struct snapshot_stream *feed, struct snapshot_chunk *p
     return true;
 }
 
-ssize_t snapshot_stream_read(struct snapshot_stream *feed, uint8_t *out, size_t cap)
+ptrdiff_t snapshot_stream_read(struct snapshot_stream *feed, uint8_t *out, size_t cap)
 {
     size_t len = 0;
     while (len < cap) {
@@ -176,7 +176,7 @@ ssize_t snapshot_stream_read(struct snapshot_stream *feed, uint8_t *out, size_t 
         feed->read_blobs += part == left.len;
         snapshot_stream_progress(feed);
     }
-    return len > 0 || feed->reading.last ? (ssize_t)len : ERR_AGAIN;
+    return len > 0 || feed->reading.last ? (ptrdiff_t)len : ERR_AGAIN;
 }
 
 void snapshot_stream_progress(struct snapshot_stream *feed)

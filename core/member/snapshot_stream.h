@@ -12,7 +12,6 @@
 
 #include "core/core.h"
 #include "snapshot/export.h"
-#include <sys/types.h>
 
 /* A blob is small enough to come from the heap and go back to it: larger ones would be mapped, and cleared by the
  * system, each time anew. */
@@ -72,7 +71,7 @@ uint64_t snapshot_stream_bytes(const struct snapshot_stream *feed);
 bool snapshot_stream_take(struct snapshot_stream *feed, struct snapshot_chunk *piece);
 /* Instead of snapshot_stream_take: copies up to cap bytes. Returns their number, 0 at the end, or ERR_AGAIN if `ready` will
  * tell when there are more. */
-ssize_t snapshot_stream_read(struct snapshot_stream *feed, uint8_t *out, size_t cap);
+ptrdiff_t snapshot_stream_read(struct snapshot_stream *feed, uint8_t *out, size_t cap);
 /* Who takes a piece little by little tells of each bit: 30 s more. */
 void snapshot_stream_progress(struct snapshot_stream *feed);
 /* Once. `closed` comes inside of it, or when the worker is back. */

@@ -75,7 +75,7 @@ static void send_padding(struct loop_timer *timer)
 static size_t on_room(struct http1_request *request, uint8_t *out, size_t cap)
 {
     struct peer_upload *upload = request->state;
-    ssize_t len = snapshot_stream_read(&upload->stream, out, cap);
+    ptrdiff_t len = snapshot_stream_read(&upload->stream, out, cap);
     if (len > 0) {
         http1_stream_want_write(request);
         return (size_t)len;
