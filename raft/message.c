@@ -268,6 +268,13 @@ static bool has_commit(const struct raft_message *m)
     return m->type == RAFT_MSG_APPEND || m->type == RAFT_MSG_HEARTBEAT;
 }
 
+/* In a heartbeat response the field carries the sender's fitness (raft/fitness.h). */
+static bool has_reject_hint(const struct raft_message *m)
+{
+    return (m->type == RAFT_MSG_APPEND_RESPONSE && m->reject) ||
+           (m->type == RAFT_MSG_HEARTBEAT_RESPONSE && m->reject_hint != 0);
+}
+
 size_t raft_message_front(uint8_t out[RAFT_MESSAGE_FRONT_MAX], const struct raft_message *m)
 {
     size_t n = wire_put_number(out, FIELD_TYPE, m->type);
@@ -311,7 +318,7 @@ size_t raft_message_back(uint8_t out[RAFT_MESSAGE_BACK_MAX], const struct raft_m
     if (m->reject) {
         n += wire_put_number(out + n, FIELD_REJECT, 1);
     }
-    if (m->type == RAFT_MSG_APPEND_RESPONSE && m->reject) {
+    if (has_reject_hint(m)) {
         n += wire_put_number(out + n, FIELD_REJECT_HINT, m->reject_hint);
     }
     if (m->context_len > 0) {

@@ -23,6 +23,7 @@ struct raft *raft_new(const struct raft_config *config)
     r->election_ms = config->election_ms == 0 ? ELECTION_MS : config->election_ms;
     r->message_bytes = config->message_bytes == 0 ? MESSAGE_BYTES : config->message_bytes;
     r->pre_vote = config->pre_vote;
+    r->fitness.priority = RAFT_PRIORITY_DEFAULT;
     r->now_ms = config->now_ms;
     random_seed(&r->random, config->seed);
     r->term = config->hard_state.term;

@@ -12,6 +12,7 @@
  *   raft_read.c        read index
  *   raft_transfer.c    leadership transfer, also by a leader whose disk hangs or is full
  *   raft_disk_full.c   members whose disks are full
+ *   fitness.c          priorities and sync times, as members report them
  *   raft_members.c, raft_conf.c                         members and their changes
  *   raft_snapshot.c    snapshots, both sides
  *   raft_out.c         outgoing messages */
@@ -19,6 +20,7 @@
 #define RAFT_RAFT_IMPL_H
 
 #include "base/random.h"
+#include "raft/fitness.h"
 #include "raft/inflight.h"
 #include "raft/raft.h"
 #include "raft/raft_log.h"
@@ -46,6 +48,8 @@ struct member {
     uint64_t commit_awaited;   /* its clients wait for this index: it is told of commits up to there at once */
     uint64_t pending_snapshot; /* in state RAFT_SNAPSHOT: position that was asked for */
     uint64_t read_ack;         /* reads of this leadership that it confirmed */
+    uint64_t fitness;          /* encoded, from its last heartbeat response */
+    bool has_fitness;          /* there was such a response in this term */
     struct inflight inflight;
     struct fetched fetched;
 };
@@ -82,6 +86,7 @@ struct raft {
     bool pre_vote, started;
     bool left_over; /* while the log is restored: the rest is what an image replaced */
     struct random random;
+    struct raft_fitness fitness;
 
     uint64_t term, vote, commit, applied;
     enum raft_role role;

@@ -19,7 +19,7 @@ void progress_reset(struct raft *r, struct member *m)
     m->sent_commit = m->commit_awaited = 0;
     m->read_ack = 0;
     m->append_wanted = false;
-    m->heard = m->progress.full = false;
+    m->heard = m->progress.full = m->has_fitness = false;
     fetched_clear(&m->fetched);
 }
 

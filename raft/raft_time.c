@@ -22,10 +22,14 @@ uint64_t raft_deadline(const struct raft *r)
 
 /* Random in [E, 1.5 E] (Raft thesis 3.4: so that split votes are rare). etcd draws up to 2E, in whole heartbeats, so
  * that two often draw the same; drawn in milliseconds half of that range is wide enough, and nobody leads for less
- * long. */
+ * long. An arbiter draws from [1.75 E, 2 E], so it campaigns only if the others could not win. */
 void raft_draw_election_timeout(struct raft *r)
 {
-    r->election_timeout_ms = r->election_ms + random_below(&r->random, r->election_ms / 2 + 1);
+    if (r->fitness.priority == RAFT_PRIORITY_ARBITER) {
+        r->election_timeout_ms = 2 * (uint64_t)r->election_ms - random_below(&r->random, r->election_ms / 4 + 1);
+    } else {
+        r->election_timeout_ms = r->election_ms + random_below(&r->random, r->election_ms / 2 + 1);
+    }
     r->election_due_ms = RAFT_NEVER;
     raft_arm_timers(r);
 }

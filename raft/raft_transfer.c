@@ -44,7 +44,17 @@ static int request(struct raft *r, uint64_t id)
     return 0;
 }
 
-/* The voter that has most of the log, of those that were heard of lately and can take more. */
+/* Priority decides only between members that have every committed entry, since another one would delay the transfer. */
+static bool better_heir(const struct raft *r, const struct member *m, const struct member *than)
+{
+    unsigned priority = raft_fitness_decode(m->fitness).priority, other = raft_fitness_decode(than->fitness).priority;
+    if (priority != other && m->progress.match >= r->commit && than->progress.match >= r->commit) {
+        return priority > other;
+    }
+    return m->progress.match > than->progress.match;
+}
+
+/* The best of the voters that responded recently and have disk space. */
 static struct member *best_heir(struct raft *r)
 {
     struct member *best = NULL;
@@ -54,7 +64,7 @@ static struct member *best_heir(struct raft *r)
             r->now_ms >= m->heard_ms + r->election_ms) {
             continue;
         }
-        if (best == NULL || m->progress.match > best->progress.match) {
+        if (best == NULL || better_heir(r, m, best)) {
             best = m;
         }
     }

@@ -11,6 +11,7 @@ void raft_step_heartbeat(struct raft *r, const struct raft_message *m)
     r->quorum_full = m->reject;
     struct raft_message *answer = raft_message_now(r, RAFT_MSG_HEARTBEAT_RESPONSE, m->from);
     answer->reject = r->full;
+    answer->reject_hint = raft_fitness_encode(r->fitness);
     answer->context_len = m->context_len;
     memcpy(answer->context, m->context, m->context_len);
 }
@@ -36,6 +37,8 @@ void raft_step_heartbeat_response(struct raft *r, const struct raft_message *m)
         return;
     }
     raft_room_told(from, m->reject);
+    from->fitness = m->reject_hint;
+    from->has_fitness = true;
     from->paused = false;
     if (from->progress.match < r->log.last || from->progress.state == RAFT_PROBE) {
         from->append_wanted = true; /* what was sent may be lost */

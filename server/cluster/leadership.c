@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/os/clock.h"
+#include "core/priority.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -60,9 +61,63 @@ static void log_room(const struct leadership *leadership, enum leadership_room r
     }
 }
 
+static void log_transfer_begun(uint64_t id, const struct priority_status *status)
+{
+    static const char *const messages[] = {
+        [PRIORITY_HIGHER] = "transferring leadership to a member with a higher priority",
+        [PRIORITY_ARBITER] = "transferring leadership because this member has priority 0",
+        [PRIORITY_SLOW_DISK] = "transferring leadership to a member with a faster disk",
+    };
+    const struct priority_transfer *t = &status->last;
+    if (t->reason == PRIORITY_SLOW_DISK) {
+        log_warn(messages[t->reason], log_hex("local-member-id", id), log_hex("transferee-member-id", t->to),
+                 log_str("reason", priority_reason_name(t->reason)),
+                 log_duration("sync-time", t->sync_ms * UINT64_C(1000000)),
+                 log_duration("transferee-sync-time", t->to_sync_ms * UINT64_C(1000000)),
+                 log_str("advice", "check the disk of this member's WAL, and what else writes to it"));
+    } else {
+        log_info(messages[t->reason], log_hex("local-member-id", id), log_hex("transferee-member-id", t->to),
+                 log_str("reason", priority_reason_name(t->reason)), log_uint("priority", status->priority),
+                 log_uint("transferee-priority", t->to_priority));
+    }
+}
+
+static void log_transfer_ended(const struct raft_status *status, int error, uint64_t took_ns)
+{
+    if (error != 0) {
+        log_warn("leadership transfer failed", log_hex("local-member-id", status->id),
+                 log_str("error", error_text(error)));
+    } else {
+        log_info("leadership transfer finished", log_hex("local-member-id", status->id),
+                 log_hex("old-leader-member-id", status->id), log_hex("new-leader-member-id", status->leader),
+                 log_duration("took", took_ns));
+    }
+}
+
+/* The transfers that the core begins on its own. */
+static void log_transfers(struct leadership *leadership, const struct raft_status *status)
+{
+    const struct core *core = the_core(leadership);
+    const struct priority_status *priority = priority_status(core);
+    if (leadership->transfers_begun != priority->begun) {
+        if (leadership->transfers_ended != leadership->transfers_begun) {
+            /* One iteration ended a transfer and began the next. This member still leads, so the first one failed. */
+            log_transfer_ended(status, ERR_TIMEOUT_LEADER_TRANSFER, 0);
+            leadership->transfers_ended++;
+        }
+        leadership->transfers_begun = priority->begun;
+        log_transfer_begun(status->id, priority);
+    }
+    if (leadership->transfers_ended != priority->ended) {
+        leadership->transfers_ended = priority->ended;
+        log_transfer_ended(status, priority->last.error, (core_now_ms(core) - priority->last.begun_ms) * 1000000);
+    }
+}
+
 void leadership_log(struct leadership *leadership)
 {
     struct raft_status status = core_raft_status(the_core(leadership));
+    log_transfers(leadership, &status);
     if (status.role != leadership->role || status.term != leadership->term) {
         log_role(status.id, &status);
         leadership->role = status.role;
@@ -94,14 +149,7 @@ static size_t voters(const struct kv *kv)
 static void over(struct leadership *leadership, int error)
 {
     struct raft_status status = core_raft_status(the_core(leadership));
-    if (error != 0) {
-        log_warn("leadership transfer failed", log_hex("local-member-id", status.id),
-                 log_str("error", error_text(error)));
-    } else {
-        log_info("leadership transfer finished", log_hex("local-member-id", status.id),
-                 log_hex("old-leader-member-id", status.id), log_hex("new-leader-member-id", status.leader),
-                 log_duration("took", clock_monotonic_ns() - leadership->begun_ns));
-    }
+    log_transfer_ended(&status, error, clock_monotonic_ns() - leadership->begun_ns);
     leadership->left(leadership->owner);
 }
 
@@ -128,7 +176,7 @@ void leadership_transfer_on_stop(struct leadership *leadership, void (*left)(voi
         left(owner);
         return;
     }
-    leadership->to = peers_longest_connected(leadership->peers);
+    leadership->to = priority_successor(core, peers_longest_connected(leadership->peers));
     log_info("leadership transfer starting", log_hex("local-member-id", status.id),
              log_hex("current-leader-member-id", status.leader), log_hex("transferee-member-id", leadership->to));
     leadership->request = (struct core_request){.done = transferred, .owner = leadership};

@@ -10,6 +10,7 @@ struct leadership {
     uint64_t leader, term; /* as told last */
     enum raft_role role;
     enum leadership_room { ROOM_LEFT, ROOM_DEGRADED, ROOM_NEEDED } room; /* on this member's disk */
+    uint64_t transfers_begun, transfers_ended;                           /* of priority_status, as logged */
     /* leaving */
     struct core_request request;
     uint64_t begun_ns;
@@ -21,9 +22,9 @@ struct leadership {
 void leadership_init(struct leadership *leadership, struct peers *peers);
 /* Logs what changed in the last iteration of the core. */
 void leadership_log(struct leadership *leadership);
-/* If this member leads several voters, transfers leadership to the one that has been connected longest. Waits at
- * most the request timeout (limits.tsv "leader transfer timeout at shutdown"). left is always called, possibly at
- * once. */
+/* If this member leads several voters, transfers leadership to the one with the highest priority, and among equals
+ * to the one that has been connected longest. Waits at most the request timeout (limits.tsv "leader transfer timeout at
+ * shutdown"). left is always called, possibly at once. */
 void leadership_transfer_on_stop(struct leadership *leadership, void (*left)(void *owner), void *owner);
 
 #endif

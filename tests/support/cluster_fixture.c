@@ -46,7 +46,7 @@ static void send(struct core_env *env, const struct raft_message *messages, size
             continue;
         }
         struct flying *flying = calloc(1, sizeof *flying);
-        flying->due_ms = c->now_ms + delay(c);
+        flying->due_ms = c->now_ms + delay(c) + c->far_ms[number(c, bed)] + c->far_ms[messages[i].to - 1];
         raft_message_copy(&flying->message, &flying->owner, &messages[i]);
         list_push_back(&c->messages, &flying->node);
     }
@@ -247,6 +247,23 @@ void cluster_fixture_close(struct cluster_fixture *c)
 
 /* --- time --------------------------------------------------------------------------------------------------------- */
 
+/* One sync covers all the jobs that waited when it began. True: a sync has ended. */
+static bool sync_log(struct cluster_fixture *c, size_t i)
+{
+    struct core_fixture *bed = &c->beds[i];
+    bool ended = c->syncing[i].jobs > 0 && c->syncing[i].due_ms <= c->now_ms;
+    for (; ended && c->syncing[i].jobs > 0; c->syncing[i].jobs--) {
+        core_fixture_one(bed, &bed->log_jobs);
+    }
+    if (c->syncing[i].jobs == 0) {
+        for (const struct list *node = bed->log_jobs.next; node != &bed->log_jobs; node = node->next) {
+            c->syncing[i].jobs++;
+        }
+        c->syncing[i].due_ms = c->now_ms + c->sync_ms[i];
+    }
+    return ended;
+}
+
 static void rest(struct cluster_fixture *c)
 {
     bool again = true;
@@ -259,7 +276,9 @@ static void rest(struct cluster_fixture *c)
                 continue;
             }
             bed->now_ms = c->now_ms;
+            bed->log_held |= c->sync_ms[i] != 0;
             again |= core_fixture_turn(bed) || core_deadline(bed->core) <= c->now_ms;
+            again |= c->sync_ms[i] != 0 && sync_log(c, i);
         }
     }
 }
@@ -270,6 +289,9 @@ static uint64_t next(const struct cluster_fixture *c)
     for (size_t i = 0; i < c->count; i++) {
         uint64_t deadline = c->paused[i] ? UINT64_MAX : core_deadline(c->beds[i].core);
         at = deadline < at ? deadline : at;
+        if (!c->paused[i] && c->syncing[i].jobs > 0 && c->syncing[i].due_ms < at) {
+            at = c->syncing[i].due_ms;
+        }
     }
     for (const struct list *node = c->messages.next; node != &c->messages; node = node->next) {
         const struct flying *flying = container_of((struct list *)(uintptr_t)node, struct flying, node);

@@ -12,8 +12,14 @@ struct cluster_fixture {
     struct core_fixture beds[CLUSTER_FIXTURE_MAX]; /* bed i is member i + 1 */
     size_t count;
     uint64_t now_ms;
-    uint64_t delay_ms; /* of each message; 0 = 1 */
-    uint64_t call_ms;  /* until a call of a page comes back; 0 = the delay there and back */
+    uint64_t delay_ms;                     /* of each message; 0 = 1 */
+    uint64_t call_ms;                      /* until a call of a page comes back; 0 = the delay there and back */
+    uint64_t far_ms[CLUSTER_FIXTURE_MAX];  /* added to the delay of each message to or from this member */
+    uint64_t sync_ms[CLUSTER_FIXTURE_MAX]; /* how long its WAL takes for the jobs that wait; once set, never 0 again */
+    struct {
+        size_t jobs;
+        uint64_t due_ms;
+    } syncing[CLUSTER_FIXTURE_MAX];
     bool cut[CLUSTER_FIXTURE_MAX][CLUSTER_FIXTURE_MAX]; /* nothing goes from the first to the second */
     uint64_t active_ms[CLUSTER_FIXTURE_MAX];            /* since when others reach it; 0 = from the start */
     bool silent[CLUSTER_FIXTURE_MAX];                   /* not taken for active by the others, though messages pass */
