@@ -1,49 +1,11 @@
-#include "tests/support/memory_fs.h"
 #include "base/check.h"
 #include "base/containers/list.h"
 #include "base/random.h"
+#include "tests/support/memory_fs_impl.h"
 #include <errno.h>
 #include <stdlib.h>
 
 enum { SECTOR = 512 };
-
-struct inode {
-    struct buffer now, durable;
-    size_t dirty_from, dirty_to; /* they differ only inside of this range, and in length */
-    bool locked;
-    unsigned refs; /* names, pending operations, open files */
-};
-
-struct name {
-    char *path;
-    struct inode *inode;
-};
-
-struct names {
-    struct name *list;
-    size_t count;
-};
-
-/* A change of a directory that is not durable yet. */
-struct change {
-    char *dir, *path; /* path gets inode (NULL: is removed) */
-    struct inode *inode;
-    bool tied; /* happens together with the one before (the two halves of a rename) */
-};
-
-struct memory_fs {
-    struct wal_fs vtable;
-    struct names now, durable;
-    struct change *changes;
-    size_t change_count;
-    uint64_t calls, fail_at;
-    int fail_errno;
-    bool fail_on;
-    bool quiet;
-    const char *failed;
-    uint64_t space;
-    unsigned life; /* files opened in an earlier one are dead */
-};
 
 struct memory_file {
     struct wal_file base;
@@ -53,7 +15,7 @@ struct memory_file {
     unsigned life;
 };
 
-static struct memory_fs *of(const struct wal_fs *fs)
+struct memory_fs *memory_fs_of(const struct wal_fs *fs)
 {
     return container_of((struct wal_fs *)(uintptr_t)fs, struct memory_fs, vtable);
 }
@@ -63,7 +25,7 @@ static struct memory_file *file_of(struct wal_file *file)
     return (struct memory_file *)file;
 }
 
-static int count_call(struct memory_fs *m, const char *what)
+int memory_fs_count_call(struct memory_fs *m, const char *what)
 {
     if (m->quiet) {
         return 0;
@@ -99,7 +61,7 @@ static void clean(struct inode *inode)
     inode->dirty_from = inode->dirty_to = 0;
 }
 
-static void inode_unref(struct inode *inode)
+void memory_fs_inode_unref(struct inode *inode)
 {
     if (inode != NULL && --inode->refs == 0) {
         buffer_free(&inode->now);
@@ -108,7 +70,7 @@ static void inode_unref(struct inode *inode)
     }
 }
 
-static struct inode *inode_ref(struct inode *inode)
+struct inode *memory_fs_inode_ref(struct inode *inode)
 {
     if (inode != NULL) {
         inode->refs++;
@@ -116,146 +78,28 @@ static struct inode *inode_ref(struct inode *inode)
     return inode;
 }
 
-/* --- names -------------------------------------------------------------------------------------------------------- */
-
-static struct name *find(struct names *names, const char *path)
-{
-    for (size_t i = 0; i < names->count; i++) {
-        if (strcmp(names->list[i].path, path) == 0) {
-            return &names->list[i];
-        }
-    }
-    return NULL;
-}
-
-static void set_name(struct names *names, const char *path, struct inode *inode)
-{
-    struct name *old = find(names, path);
-    inode_ref(inode);
-    if (old != NULL) {
-        inode_unref(old->inode);
-        old->inode = inode;
-        if (inode == NULL) {
-            free(old->path);
-            *old = names->list[--names->count];
-        }
-    } else if (inode != NULL) {
-        names->list = mem_realloc(names->list, (names->count + 1) * sizeof *names->list);
-        names->list[names->count++] = (struct name){.path = mem_strdup(path), .inode = inode};
-    }
-}
-
-static char *dir_of(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    return slash == NULL ? mem_strdup(".") : mem_printf("%.*s", (int)(slash - path), path);
-}
-
-static void change(struct memory_fs *m, const char *path, struct inode *inode, bool tied)
-{
-    set_name(&m->now, path, inode);
-    m->changes = mem_realloc(m->changes, (m->change_count + 1) * sizeof *m->changes);
-    m->changes[m->change_count++] =
-        (struct change){.dir = dir_of(path), .path = mem_strdup(path), .inode = inode_ref(inode), .tied = tied};
-}
-
-static void drop_change(struct change *c)
-{
-    free(c->dir);
-    free(c->path);
-    inode_unref(c->inode);
-}
-
-/* --- the vtable --------------------------------------------------------------------------------------------------- */
-
-static int m_make_dir(const struct wal_fs *fs, const char *path)
-{
-    (void)path;
-    return count_call(of(fs), "make_dir");
-}
-
-static int m_remove_dir(const struct wal_fs *fs, const char *path)
-{
-    (void)path;
-    return count_call(of(fs), "remove_dir");
-}
-
-static int m_list(const struct wal_fs *fs, const char *path, void (*each)(void *arg, const char *name), void *arg)
-{
-    struct memory_fs *m = of(fs);
-    int error = count_call(m, "list");
-    size_t len = strlen(path);
-    for (size_t i = 0; error == 0 && i < m->now.count; i++) {
-        const char *p = m->now.list[i].path;
-        if (strncmp(p, path, len) == 0 && p[len] == '/' && strchr(p + len + 1, '/') == NULL) {
-            each(arg, p + len + 1);
-        }
-    }
-    return error;
-}
-
-static int m_rename(const struct wal_fs *fs, const char *from, const char *to)
-{
-    struct memory_fs *m = of(fs);
-    int error = count_call(m, "rename");
-    struct name *n = find(&m->now, from);
-    if (error != 0 || n == NULL) {
-        return error != 0 ? error : -ENOENT;
-    }
-    struct inode *inode = n->inode;
-    change(m, to, inode, false);
-    change(m, from, NULL, true);
-    return 0;
-}
-
-static int m_unlink(const struct wal_fs *fs, const char *path)
-{
-    struct memory_fs *m = of(fs);
-    int error = count_call(m, "unlink");
-    if (error != 0 || find(&m->now, path) == NULL) {
-        return error != 0 ? error : -ENOENT;
-    }
-    change(m, path, NULL, false);
-    return 0;
-}
-
-static int m_sync_dir(const struct wal_fs *fs, const char *path)
-{
-    struct memory_fs *m = of(fs);
-    int error = count_call(m, "sync_dir");
-    size_t kept = 0;
-    for (size_t i = 0; error == 0 && i < m->change_count; i++) {
-        if (strcmp(m->changes[i].dir, path) == 0) {
-            set_name(&m->durable, m->changes[i].path, m->changes[i].inode);
-            drop_change(&m->changes[i]);
-        } else {
-            m->changes[kept++] = m->changes[i];
-        }
-    }
-    m->change_count = error == 0 ? kept : m->change_count;
-    return error;
-}
+/* --- files -------------------------------------------------------------------------------------------------------- */
 
 static int m_open(const struct wal_fs *fs, const char *path, unsigned flags, struct wal_file **out)
 {
-    struct memory_fs *m = of(fs);
-    int error = count_call(m, "open");
+    struct memory_fs *m = memory_fs_of(fs);
+    int error = memory_fs_count_call(m, "open");
     if (error != 0) {
         return error;
     }
-    struct name *n = find(&m->now, path);
+    struct name *n = memory_fs_find(&m->now, path);
     if (n == NULL && !(flags & WAL_FS_CREATE)) {
         return -ENOENT;
     }
     struct inode *inode = n != NULL ? n->inode : mem_zalloc(sizeof *inode);
     if (n == NULL) {
-        change(m, path, inode, false);
+        memory_fs_change(m, path, inode, false);
     }
     if (flags & WAL_FS_TRUNCATE) {
-        inode->now.len = 0;
+        inode->now.len = inode->bad_to = 0;
     }
     struct memory_file *f = mem_zalloc(sizeof *f);
-    *f = (struct memory_file){.base = {.fs = fs}, .m = m, .inode = inode_ref(inode), .life = m->life};
+    *f = (struct memory_file){.base = {.fs = fs}, .m = m, .inode = memory_fs_inode_ref(inode), .life = m->life};
     *out = &f->base;
     return 0;
 }
@@ -266,14 +110,14 @@ static void m_close(struct wal_file *file)
     if (f->holds_lock && f->life == f->m->life) {
         f->inode->locked = false;
     }
-    inode_unref(f->inode);
+    memory_fs_inode_unref(f->inode);
     free(f);
 }
 
 static int count_file_call(struct memory_file *f, const char *what)
 {
     CHECK(f->life == f->m->life, "%s on a file that a dead process had opened", what);
-    return count_call(f->m, what);
+    return memory_fs_count_call(f->m, what);
 }
 
 static int m_size(struct wal_file *file, uint64_t *out)
@@ -290,7 +134,9 @@ static int m_read(struct wal_file *file, void *data, size_t len, uint64_t offset
     if (*got > 0) {
         memcpy(data, b->data + offset, *got);
     }
-    return count_file_call(file_of(file), "read");
+    const struct inode *inode = file_of(file)->inode;
+    int error = count_file_call(file_of(file), "read");
+    return error == 0 && offset < inode->bad_to && offset + *got > inode->bad_from ? -EIO : error;
 }
 
 uint64_t memory_fs_used(const struct memory_fs *m)
@@ -383,13 +229,7 @@ static int m_lock(struct wal_file *file)
 struct memory_fs *memory_fs_new(void)
 {
     struct memory_fs *m = mem_zalloc(sizeof *m);
-    m->vtable = (struct wal_fs){.make_dir = m_make_dir,
-                                .remove_dir = m_remove_dir,
-                                .list = m_list,
-                                .rename = m_rename,
-                                .unlink = m_unlink,
-                                .sync_dir = m_sync_dir,
-                                .open = m_open,
+    m->vtable = (struct wal_fs){.open = m_open,
                                 .close = m_close,
                                 .size = m_size,
                                 .read = m_read,
@@ -398,6 +238,7 @@ struct memory_fs *memory_fs_new(void)
                                 .truncate = m_truncate,
                                 .sync = m_sync,
                                 .lock = m_lock};
+    memory_fs_dir_calls(&m->vtable);
     m->failed = "";
     m->space = UINT64_MAX;
     return m;
@@ -407,7 +248,7 @@ static void free_names(struct names *names)
 {
     for (size_t i = 0; i < names->count; i++) {
         free(names->list[i].path);
-        inode_unref(names->list[i].inode);
+        memory_fs_inode_unref(names->list[i].inode);
     }
     free(names->list);
     *names = (struct names){0};
@@ -416,7 +257,7 @@ static void free_names(struct names *names)
 static void free_changes(struct memory_fs *m)
 {
     for (size_t i = 0; i < m->change_count; i++) {
-        drop_change(&m->changes[i]);
+        memory_fs_drop_change(&m->changes[i]);
     }
     free(m->changes);
     m->changes = NULL;
@@ -428,6 +269,10 @@ void memory_fs_free(struct memory_fs *m)
     free_changes(m);
     free_names(&m->now);
     free_names(&m->durable);
+    for (size_t i = 0; i < m->dir_count; i++) {
+        free(m->dirs[i]);
+    }
+    free(m->dirs);
     free(m);
 }
 
@@ -495,7 +340,7 @@ void memory_fs_crash(struct memory_fs *m, uint64_t seed)
     for (size_t i = 0; i < m->change_count; i++) {
         happens = m->changes[i].tied ? happens : random_below(&r, 2) == 1;
         if (happens) {
-            set_name(&m->durable, m->changes[i].path, m->changes[i].inode);
+            memory_fs_set_name(&m->durable, m->changes[i].path, m->changes[i].inode);
         }
     }
     m->life++;
@@ -503,7 +348,7 @@ void memory_fs_crash(struct memory_fs *m, uint64_t seed)
     free_names(&m->now);
     for (size_t i = 0; i < m->durable.count; i++) {
         crash_inode(m->durable.list[i].inode, &r);
-        set_name(&m->now, m->durable.list[i].path, m->durable.list[i].inode);
+        memory_fs_set_name(&m->now, m->durable.list[i].path, m->durable.list[i].inode);
     }
 }
 
@@ -513,64 +358,4 @@ void memory_fs_kill(struct memory_fs *m)
     for (size_t i = 0; i < m->now.count; i++) {
         m->now.list[i].inode->locked = false;
     }
-}
-
-void memory_fs_put(struct memory_fs *m, const char *path, struct bytes content)
-{
-    struct inode *inode = mem_zalloc(sizeof *inode);
-    buffer_append(&inode->now, content.data, content.len);
-    buffer_append(&inode->durable, content.data, content.len);
-    set_name(&m->now, path, inode);
-    set_name(&m->durable, path, inode);
-}
-
-struct memory_fs *memory_fs_copy(const struct memory_fs *m)
-{
-    struct memory_fs *copy = memory_fs_new();
-    for (size_t i = 0; i < m->now.count; i++) {
-        memory_fs_put(copy, m->now.list[i].path, buffer_bytes(&m->now.list[i].inode->now));
-    }
-    return copy;
-}
-
-struct bytes memory_fs_get(struct memory_fs *m, const char *path)
-{
-    struct name *n = find(&m->now, path);
-    return n == NULL ? (struct bytes){0}
-                     : bytes_of(n->inode->now.len == 0 ? (uint8_t *)"" : n->inode->now.data, n->inode->now.len);
-}
-
-static int compare(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
-struct name_list {
-    char *names[64];
-    size_t count;
-};
-
-static void collect(void *arg, const char *name)
-{
-    struct name_list *l = arg;
-    CHECK(l->count < 64);
-    l->names[l->count++] = mem_strdup(name);
-}
-
-char *memory_fs_names(struct memory_fs *m, const char *dir)
-{
-    struct name_list l = {0};
-    struct buffer out = {0};
-    uint64_t calls = m->calls, fail_at = m->fail_at;
-    m->fail_at = 0;
-    m->vtable.list(&m->vtable, dir, collect, &l);
-    m->calls = calls;
-    m->fail_at = fail_at;
-    qsort(l.names, l.count, sizeof *l.names, compare);
-    for (size_t i = 0; i < l.count; i++) {
-        buffer_printf(&out, "%s%s", i == 0 ? "" : " ", l.names[i]);
-        free(l.names[i]);
-    }
-    buffer_append(&out, "", 1);
-    return (char *)out.data;
 }

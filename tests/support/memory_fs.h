@@ -36,5 +36,17 @@ void memory_fs_put(struct memory_fs *m, const char *path, struct bytes content);
 struct bytes memory_fs_get(struct memory_fs *m, const char *path);
 /* The names in a directory, sorted, separated by spaces; heap. */
 char *memory_fs_names(struct memory_fs *m, const char *dir);
+/* What is sure to survive a power loss; empty if the name is not durable. */
+struct bytes memory_fs_get_durable(struct memory_fs *m, const char *path);
+/* The path of each file, from number 0 on; NULL after the last. A view until the next change. */
+const char *memory_fs_path(const struct memory_fs *m, size_t number);
+
+/* Damage by the medium to a file that exists. It is durable at once, and whoever has the file open sees it. */
+void memory_fs_overwrite(struct memory_fs *m, const char *path, size_t offset, struct bytes with); /* never grows it */
+void memory_fs_shorten(struct memory_fs *m, const char *path, size_t len);
+void memory_fs_unreadable(struct memory_fs *m, const char *path, size_t offset, size_t len); /* reads fail with -EIO */
+void memory_fs_lose(struct memory_fs *m, const char *path); /* whoever has it open keeps it */
+/* Did one of the first three hit this file, also under an earlier name? */
+bool memory_fs_damaged(const struct memory_fs *m, const char *path);
 
 #endif
