@@ -196,6 +196,8 @@ static bool room_for(int fd, uint64_t end)
     return end <= has || end - has <= dir_free_bytes(fd);
 }
 
+/* On a file system without fallocate, glibc reserves the space by writing a zero to each block that may be a gap. Other
+ * C libraries fail there. */
 static int posix_allocate(struct wal_file *file, uint64_t offset, uint64_t len)
 {
     int status;
@@ -203,10 +205,10 @@ static int posix_allocate(struct wal_file *file, uint64_t offset, uint64_t len)
         return -ENOSPC;
     }
     do {
-        status = fallocate(plain_fd(file), 0, (off_t)offset, (off_t)len);
-    } while (status < 0 && errno == EINTR);
-    if (status == 0 || (errno != EOPNOTSUPP && errno != ENOSYS)) {
-        return result(status);
+        status = posix_fallocate(plain_fd(file), (off_t)offset, (off_t)len);
+    } while (status == EINTR);
+    if (status != EOPNOTSUPP && status != ENOSYS) {
+        return -status;
     }
     uint64_t size = 0;
     int error = posix_size(file, &size);

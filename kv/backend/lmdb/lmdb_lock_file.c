@@ -25,12 +25,12 @@ static bool copies_on_write(const char *path)
     return found;
 }
 
-/* False: the disk is full. A file system that can't promise space is believed to have some. */
+/* Returns false if the disk is full. Without fallocate, the C library reserves the blocks by writing to them. */
 static bool reserve(const char *open_as, size_t bytes)
 {
     char *path = mem_printf("%s-lock", open_as);
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    int error = fd < 0 || fallocate(fd, 0, 0, (off_t)bytes) != 0 ? errno : 0;
+    int error = fd < 0 ? errno : posix_fallocate(fd, 0, (off_t)bytes);
     if (fd >= 0) {
         close(fd);
         (void)owner_copy(open_as, path); /* if this fails, the member's start names the file and the remedy */
