@@ -148,9 +148,9 @@ struct backend_lmdb_config {
     bool read_only;
     bool unsafe_no_sync; /* --unsafe-no-fsync: tests only */
     bool beside_others;  /* the open takes longer, and does not hold up the process's other threads */
-    /* Called on whatever thread meets damage or a failed read or write, with the text of backend_fault, after it was
-     * logged and before the error is returned. A server ends here (architecture.md, law 6): nobody above has to. NULL =
-     * nothing. */
+    /* Called on any thread that meets corruption or a failed read, with the text of backend_fault, after it was logged.
+     * A server exits here (architecture.md, law 6), so no caller has to handle the error. If it is set, a failed write,
+     * which is not corruption, exits the process without calling it. May be NULL. */
     void (*fault)(const char *text);
     const struct backend_rows *rows; /* who needs all rows of table `key`; not with `unchecked`. NULL = nobody does */
     /* A file that is larger than this is open as soon as all is checked that leads to the rows of table `key`. Whoever

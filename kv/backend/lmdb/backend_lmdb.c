@@ -280,7 +280,7 @@ int backend_open_lmdb(const struct backend_lmdb_config *config, struct backend *
         l->left = check.left;
         l->left_bytes = (size_t)check.file_bytes;
         atomic_store(&l->unchecked, check.left.depth > 0);
-        int rc = config->read_only ? 0 : lmdb_settle_meta(l->lock_fd, &check);
+        int rc = config->read_only ? 0 : lmdb_erase_failed_commit(l->lock_fd, &check);
         rc = rc != 0 ? rc : lmdb_env_open(l, config);
         error = rc == 0 ? open_tables(l, reason)
                         : lmdb_refuse(reason, lmdb_error(rc), "%s: cannot open: %s", config->path, mdb_strerror(rc));
@@ -315,7 +315,7 @@ int backend_lmdb_rename(struct backend *b, const char *path)
     CHECK(b->driver == &driver);
     int rc = rename_durably(l, path);
     if (rc != 0) {
-        return lmdb_fail(l, rc, "rename");
+        return lmdb_error(rc) == ERR_DISK_FULL ? ERR_DISK_FULL : lmdb_write_failed(l, rc, "rename");
     }
     pthread_mutex_lock(&l->lock);
     char *before = l->path;

@@ -2,18 +2,22 @@
  * order makes a commit atomic, so MDB_NOSYNC is for tests only.
  *
  * Only a commit that failed for lack of space may be retried: nothing refers to the pages that it wrote. LMDB
- * reports a short write as EIO, so on EIO this code checks whether the file system is, or just was, out of space.
- * Any other failure is permanent (architecture.md, law 6), because a sync cannot be trusted after one has failed. */
+ * reports a short write as EIO, which errno tells apart from a real I/O error. Any other failure is permanent
+ * (architecture.md, law 6), because a sync cannot be trusted after one has failed. So is a failed write of the meta
+ * page, even for lack of space, because LMDB accepts no transaction after it. A failed write is not corruption: the
+ * file still holds the previous commit. */
 #include "base/check.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/os/dir.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
+#include "kv/backend/lmdb/lmdb_file.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define MOST_CUT_SHORT 3 /* commits in a row, with room each time that it was looked for */
 
@@ -52,12 +56,15 @@ static bool has_given_up(const struct lmdb *l)
     return rc != 0;
 }
 
-/* Of an EIO. One that the system did not say is LMDB's word for a write that was cut short, and somebody may have made room
- * since. */
-static bool lacked_room(struct lmdb *l)
+/* Call right after the failure, while errno is still the system call's. A short write leaves errno alone. It counts as a
+ * lack of space a few times even if there is space now, because another process may have freed some since. */
+static bool may_retry(struct lmdb *l, int rc)
 {
-    bool cut_short = errno != EIO;
-    return no_space(l) || (cut_short && !has_given_up(l) && ++l->cut_short <= MOST_CUT_SHORT);
+    bool short_write = rc == EIO && errno != EIO;
+    if ((!short_write && lmdb_error(rc) != ERR_DISK_FULL) || has_given_up(l)) {
+        return false;
+    }
+    return !short_write || no_space(l) || ++l->cut_short <= MOST_CUT_SHORT;
 }
 
 static void tell_map_full(struct lmdb *l)
@@ -76,12 +83,28 @@ int lmdb_commit_failed(struct lmdb *l, int rc, const char *what)
     if (rc == MDB_MAP_FULL) {
         tell_map_full(l);
     }
-    int error = rc == EIO && lacked_room(l) ? ERR_DISK_FULL : lmdb_error(rc);
-    if (error == ERR_DISK_FULL) {
-        return error; /* the caller tells, once: this may come every 100 ms */
+    if (may_retry(l, rc)) {
+        return ERR_DISK_FULL; /* the caller logs it once; this may happen every 100 ms */
     }
     l->failed = true;
-    return lmdb_fail(l, rc, what);
+    return lmdb_error(rc) == ERR_CORRUPT_DATA ? lmdb_fail(l, rc, what) : lmdb_write_failed(l, rc, what);
+}
+
+int lmdb_erase_failed_commit(int fd, const struct lmdb_check *check)
+{
+    enum { RECORDS_AT = 40, TXN_AT = 144, BYTES = LMDB_FILE_META_END - RECORDS_AT };
+    uint8_t meta[LMDB_FILE_META_END];
+    if (!check->failed_write) {
+        return 0;
+    }
+    off_t newest = (check->txn & 1) != 0 ? (off_t)check->page_bytes : 0, older = (off_t)check->page_bytes - newest;
+    uint64_t older_txn = check->txn - 1;
+    errno = EIO; /* for a short read or write */
+    if (pread(fd, meta, sizeof meta, newest) != sizeof meta) {
+        return errno;
+    }
+    memcpy(meta + TXN_AT, &older_txn, sizeof older_txn);
+    return pwrite(fd, meta + RECORDS_AT, BYTES, older + RECORDS_AT) == BYTES && fdatasync(fd) == 0 ? 0 : errno;
 }
 
 int lmdb_txn_begin(struct lmdb *l, MDB_txn **txn, const char *what)

@@ -33,11 +33,11 @@ int lmdb_error(int rc)
     }
 }
 
-static void remember(struct lmdb *l, char *text)
+static void remember(struct lmdb *l, char *text, void (*on_fault)(const char *text))
 {
     log_error("storage fault", log_str("error", text));
-    if (l->on_fault != NULL) {
-        l->on_fault(text);
+    if (on_fault != NULL) {
+        on_fault(text);
     }
     pthread_mutex_lock(&l->lock);
     if (l->fault == NULL) {
@@ -48,12 +48,27 @@ static void remember(struct lmdb *l, char *text)
     free(text);
 }
 
+static void exit_after_failed_write(const char *text)
+{
+    log_fatal("cannot write to the database; check the disk and its free space, then restart", log_str("error", text));
+}
+
+int lmdb_write_failed(struct lmdb *l, int rc, const char *what)
+{
+    remember(l, mem_printf("%s: %s: %s", l->path, what, mdb_strerror(rc)),
+             l->on_fault != NULL ? exit_after_failed_write : NULL);
+    return ERR_IO;
+}
+
 int lmdb_fail(struct lmdb *l, int rc, const char *what)
 {
     CHECK(rc != 0);
+    if (rc == MDB_PANIC) { /* a reader has noticed the failed write of a meta page before the writer reported it */
+        return lmdb_write_failed(l, rc, what);
+    }
     int error = lmdb_error(rc);
     if (error != ERR_AGAIN && error != ERR_DISK_FULL) {
-        remember(l, mem_printf("%s: %s: %s", l->path, what, mdb_strerror(rc)));
+        remember(l, mem_printf("%s: %s: %s", l->path, what, mdb_strerror(rc)), l->on_fault);
     }
     return error;
 }
@@ -62,9 +77,9 @@ int lmdb_damage(struct lmdb *l, const void *at, const char *what)
 {
     const uint8_t *p = at;
     if (p != NULL && l->map != NULL && p >= l->map && p < l->map + l->map_bytes) {
-        remember(l, mem_printf("%s: offset %zu: %s", l->path, (size_t)(p - l->map), what));
+        remember(l, mem_printf("%s: offset %zu: %s", l->path, (size_t)(p - l->map), what), l->on_fault);
     } else {
-        remember(l, mem_printf("%s: %s", l->path, what));
+        remember(l, mem_printf("%s: %s", l->path, what), l->on_fault);
     }
     return ERR_CORRUPT_DATA;
 }

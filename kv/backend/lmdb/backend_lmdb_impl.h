@@ -81,7 +81,10 @@ int lmdb_error(int rc);
 __attribute__((format(printf, 3, 4))) int lmdb_refuse(char **reason, int error, const char *format, ...);
 /* Remembers and logs "PATH: what: LMDB's words" for backend_fault, and returns lmdb_error(rc), which may not be 0. */
 int lmdb_fail(struct lmdb *l, int rc, const char *what);
-/* The same for damage at a place in the file; returns ERR_CORRUPT_DATA. `at` points into the map or is NULL. */
+/* Like lmdb_fail, for a write or sync that failed for good. The file is not corrupt, so the fault callback is not
+ * called; a process that has set one exits here instead. Returns ERR_IO. */
+int lmdb_write_failed(struct lmdb *l, int rc, const char *what);
+/* Like lmdb_fail, for damage at a place in the file; returns ERR_CORRUPT_DATA. `at` points into the map or is NULL. */
 int lmdb_damage(struct lmdb *l, const void *at, const char *what);
 
 /* --- backend_lmdb_size.c ------------------------------------------------------------------------------------------ */
@@ -138,6 +141,11 @@ int lmdb_commit_failed(struct lmdb *l, int rc, const char *what);
 int lmdb_txn_begin(struct lmdb *l, MDB_txn **txn, const char *what);
 /* Commits an LMDB transaction whatever it holds: the one way to disk. On failure it is aborted. */
 int lmdb_txn_finish(struct lmdb *l, MDB_txn *txn);
+/* After a failed write of a meta page, that page refers to pages which the next commit overwrites. If that commit fails
+ * too, the file looks corrupt. The disk may even hold the whole page, although the page cache has what LMDB restored.
+ * So before anything else is written, the page becomes a durable copy of the newest one, with the previous transaction
+ * number. Returns 0 or an errno. */
+int lmdb_erase_failed_commit(int fd, const struct lmdb_check *check);
 
 /* --- backend_lmdb_check.c ----------------------------------------------------------------------------------------- */
 
