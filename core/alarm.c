@@ -4,7 +4,8 @@
  *
  * There are two causes. A full disk (space.c) raises the alarm only if the members with free space are no quorum.
  * The quota works as in etcd: the backend file has grown to it. Compaction does not shrink the file, so the member
- * then defragments automatically.
+ * then defragments automatically. It also does so before the quota is reached, if the file is close to it and has
+ * much free space.
  *
  * An alarm that a client raised for this member stays until it is disarmed. The origin of an alarm is not stored, so
  * a member treats one that is active at startup as its own. */
@@ -12,6 +13,7 @@
 
 #define SETTLED_MS 1000           /* room that comes and goes is none */
 #define COPY_RETRY_MS (60 * 1000) /* after a copy that failed, or brought too little */
+#define WARNING_PERCENT 80        /* of the quota, from which `kedgectl status` warns */
 #define PARTS 16                  /* of the quota: one of them has to be free */
 
 static bool own_alarm(const struct core *core)
@@ -76,20 +78,32 @@ static bool near_quota(const struct kv_stats *stats)
     return stats->quota_bytes != 0 && stats->size_bytes >= stats->quota_bytes / PARTS * (PARTS - 1);
 }
 
+/* Copied, the file would be small enough, with some to spare. */
+static bool is_worth_a_copy(const struct kv_stats *stats)
+{
+    return stats->size_in_use_bytes < stats->quota_bytes / PARTS * (PARTS - 2);
+}
+
+/* With a quarter of the quota to gain each time, copies write at most three times as much as clients do. */
+static bool has_much_free_space(const struct kv_stats *stats)
+{
+    return stats->quota_bytes != 0 && stats->size_in_use_bytes + stats->quota_bytes / 4 <= stats->size_bytes;
+}
+
+static bool should_shrink(const struct kv_stats *stats)
+{
+    return (near_quota(stats) && is_worth_a_copy(stats)) ||
+           (stats->size_bytes >= stats->quota_bytes / 100 * WARNING_PERCENT && has_much_free_space(stats));
+}
+
 static void copied(struct core_request *request, int error, ProtobufCMessage *response)
 {
     (void)response;
     struct core *core = request->owner;
     struct kv_stats stats = kv_stats(core->kv);
-    if (error == 0 && !near_quota(&stats)) {
+    if (error == 0 && !near_quota(&stats) && !has_much_free_space(&stats)) {
         core->alarm.copy_retry_ms = 0;
     }
-}
-
-/* Copied, the file would be small enough, with some to spare. */
-static bool is_worth_a_copy(const struct kv_stats *stats)
-{
-    return stats->size_in_use_bytes < stats->quota_bytes / PARTS * (PARTS - 2);
 }
 
 /* True: a copy is on its way. */
@@ -108,7 +122,8 @@ static bool shrink(struct core *core)
 static void over_quota(struct core *core)
 {
     struct kv_stats stats = kv_stats(core->kv);
-    bool may_fit = near_quota(&stats) && (is_worth_a_copy(&stats) || !kv_compact_stored(core->kv));
+    bool may_fit = has_much_free_space(&stats) ||
+                   (near_quota(&stats) && (is_worth_a_copy(&stats) || !kv_compact_stored(core->kv)));
     if (may_fit && shrink(core)) {
         return;
     }
@@ -198,7 +213,12 @@ static void look_at_quota(struct core *core)
     if (core->alarm.judged && !core->alarm.over_quota && stats.size_bytes >= stats.quota_bytes) {
         over_quota(core);
     }
-    if (is_worth_a_copy(&stats)) {
+}
+
+static void shrink_if_useful(struct core *core)
+{
+    struct kv_stats stats = kv_stats(core->kv);
+    if (should_shrink(&stats)) {
         shrink(core);
     }
 }
@@ -218,6 +238,7 @@ void alarm_slice(struct core *core, bool disk_lacks)
             clear_left_over(core);
         }
     }
+    shrink_if_useful(core);
     if (core->alarm.met_quota) {
         core->alarm.met_quota = false;
         over_quota(core);

@@ -6,6 +6,7 @@
 #include "base/check.h"
 
 #define COMPACT_POLL_MS 20 /* while an older reader's pin holds it back */
+#define STORED_POLL_MS 200 /* until its deletes are committed and the pages are repacked */
 
 void compaction_init(struct core *core)
 {
@@ -73,13 +74,18 @@ void core_wait_compacted(struct core *core, struct core_request *request, int64_
 
 bool compact_slice(struct core *core)
 {
-    bool more = false;
+    bool more = false, was_waiting = core->compaction.check_ms != 0;
     core->compaction.check_ms = 0;
     if (install_holds(core)) {
         return false;
     }
     switch (kv_compact_state(core->kv)) {
     case KV_COMPACT_IDLE:
+        if (!kv_compact_stored(core->kv) || core->repacks.wanted) {
+            core->compaction.check_ms = core->now_ms + STORED_POLL_MS;
+        } else if (was_waiting) {
+            space_look_soon(core); /* the file may now be worth shrinking, and an idle member has no other turn */
+        }
         break;
     case KV_COMPACT_WAIT:
         core->compaction.check_ms = core->now_ms + COMPACT_POLL_MS;

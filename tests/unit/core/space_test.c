@@ -375,9 +375,12 @@ static void test_a_file_that_only_has_to_be_copied_raises_no_alarm(void **state)
         assert_int_equal(core_fixture_put_bytes(&bed, &puts[i], "k", 10000), 0);
         core_fixture_advance(&bed, 200);
     }
+    bed.defragment_held = true;
     assert_int_equal(core_fixture_compact(&bed, &compact, kv_revision(bed.kv)), 0);
     core_fixture_advance(&bed, 1000);
     assert_int_equal(core_fixture_put_bytes(&bed, &late, "k", 10000), ERR_NO_SPACE);
+    core_fixture_advance(&bed, 1000);
+    bed.defragment_held = false;
     core_fixture_advance(&bed, 5000);
     assert_int_equal(bed.defragments, 1);
     assert_false(kv_alarm(bed.kv, NOSPACE));
@@ -385,6 +388,57 @@ static void test_a_file_that_only_has_to_be_copied_raises_no_alarm(void **state)
                      ERR_NO_SPACE); /* the bed's store keeps its size */
     core_fixture_run(&bed);
     assert_true(kv_alarm(bed.kv, NOSPACE));
+    core_fixture_close(&bed);
+}
+
+/* Fills a store that has a quota of 100,000 bytes with revisions of 10,000 bytes, and compacts it. */
+static void fill_and_compact(struct core_fixture *bed, unsigned revisions, bool same_key)
+{
+    struct bed_request request;
+    *bed = (struct core_fixture){.quota_bytes = 100000};
+    core_fixture_open(bed);
+    core_fixture_ready(bed);
+    for (unsigned i = 0; i < revisions; i++) {
+        const char key[] = {(char)('a' + (same_key ? 0 : i)), '\0'};
+        assert_int_equal(core_fixture_put_bytes(bed, &request, key, 10000), 0);
+        core_fixture_advance(bed, 200);
+    }
+    assert_int_equal(core_fixture_compact(bed, &request, kv_revision(bed->kv)), 0);
+    core_fixture_advance(bed, 5000);
+}
+
+static void test_a_compaction_near_the_quota_shrinks_the_file_before_a_write_is_refused(void **state)
+{
+    (void)state;
+    struct core_fixture bed;
+    fill_and_compact(&bed, 8, true);
+    assert_int_equal(bed.defragments, 1);
+    core_fixture_advance(&bed, 30000); /* the fixture's store keeps its size, which must not cause a loop */
+    assert_int_equal(bed.defragments, 1);
+    assert_false(kv_alarm(bed.kv, NOSPACE));
+    core_fixture_close(&bed);
+}
+
+static void test_a_compaction_that_frees_nothing_starts_no_defragmentation(void **state)
+{
+    (void)state;
+    struct core_fixture bed;
+    fill_and_compact(&bed, 9, false);
+    assert_int_equal(bed.defragments, 0);
+    core_fixture_close(&bed);
+}
+
+static void test_a_large_write_that_is_refused_far_below_the_quota_shrinks_the_file(void **state)
+{
+    (void)state;
+    struct core_fixture bed;
+    struct bed_request large;
+    fill_and_compact(&bed, 6, true);
+    assert_int_equal(bed.defragments, 0);
+    assert_int_equal(core_fixture_put_bytes(&bed, &large, "k", 50000), ERR_NO_SPACE);
+    core_fixture_advance(&bed, 500);
+    assert_int_equal(bed.defragments, 1);
+    assert_false(kv_alarm(bed.kv, NOSPACE));
     core_fixture_close(&bed);
 }
 
@@ -435,6 +489,9 @@ int main(void)
         cmocka_unit_test(test_the_alarm_of_a_member_that_is_away_ends_when_the_others_have_room),
         cmocka_unit_test(test_the_quotas_alarm_stays),
         cmocka_unit_test(test_a_file_that_only_has_to_be_copied_raises_no_alarm),
+        cmocka_unit_test(test_a_compaction_near_the_quota_shrinks_the_file_before_a_write_is_refused),
+        cmocka_unit_test(test_a_compaction_that_frees_nothing_starts_no_defragmentation),
+        cmocka_unit_test(test_a_large_write_that_is_refused_far_below_the_quota_shrinks_the_file),
         cmocka_unit_test(test_over_quota_is_said_before_too_large),
         cmocka_unit_test(test_deletes_leave_room_for_what_makes_more),
     };
