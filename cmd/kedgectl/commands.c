@@ -134,6 +134,16 @@ static const struct cli_flag member_list_flags[] = {
 static const struct cli_flag member_add_flags[] = {
     {"peer-urls", 0, CLI_STRING, "", NULL, false, "comma-separated peer URLs of the new member"},
     BOOL("learner", "add the member as a learner, which does not vote until it is promoted"),
+    BOOL("auto-promote", "add the member as a learner, wait until it has caught up, and promote it"),
+    TIME("timeout", "0s", "with --auto-promote, fail after waiting this long; 0 = no limit"),
+    END,
+};
+static const struct cli_flag member_replace_flags[] = {
+    {"peer-urls", 0, CLI_STRING, "", NULL, false,
+     "comma-separated peer URLs of the new member; by default those of the old one"},
+    BOOL("force", "go on even if the member is healthy, another member is not, or the cluster has a learner"),
+    BOOL("no-wait", "exit once the learner is added; run the command again to promote it"),
+    TIME("timeout", "0s", "fail after waiting this long; 0 = no limit"),
     END,
 };
 static const struct cli_flag member_update_flags[] = {
@@ -284,7 +294,17 @@ static const char make_mirror_about[] =
     "3.7 strips it.";
 
 static const char member_add_about[] =
-    "Adds a member and prints the settings to start it with. Start the new member after running this command.";
+    "Adds a member and prints the settings to start it with. Start the new member after running this command.\n"
+    "\n"
+    "With --auto-promote, the command keeps running while you start the member. If it is interrupted, run it again.";
+
+static const char member_replace_about[] =
+    "Replaces a member that has lost its machine, disk or data. Checks that the other members are healthy and keep\n"
+    "their quorum, removes the member, and adds a learner with the same peer URLs. Then prints how to start the new\n"
+    "member, waits until it has caught up, and promotes it. The command also works against etcd.\n"
+    "\n"
+    "If the command is interrupted, run it again, in the form that it prints before it changes anything. If the name\n"
+    "or ID is a learner's, the command only waits for that learner and promotes it.";
 
 static const struct cli_flag user_add_flags[] = {
     {"interactive", 0, CLI_BOOL, "true", NULL, false, "prompt for the password; if false, read it from standard input"},
@@ -422,6 +442,8 @@ static const struct cli_command commands[] = {
     VERB("member list", "", "List all members", NULL, member_list_flags, verb_member_list),
     VERB("member add", "<memberName>", "Add a member", member_add_about, member_add_flags, verb_member_add),
     VERB("member remove", "<memberID>", "Remove a member", NULL, NULL, verb_member_remove),
+    VERB("member replace", "<memberName|memberID>", "Replace a failed member with a new one", member_replace_about,
+         member_replace_flags, verb_member_replace),
     VERB("member update", "<memberID>", "Update a member's peer URLs", NULL, member_update_flags, verb_member_update),
     VERB("member promote", "<memberID>", "Promote a learner to a voting member", NULL, NULL, verb_member_promote),
     TOP("status", MAINTENANCE, "", "Summarize cluster health and suggest what to do next", status_about, NULL,
@@ -518,6 +540,6 @@ const struct cli_program kedgectl = {
     .variables = "ETCDCTL",
     .globals = globals,
     .commands = commands,
-    .unabbreviated = (const char *const[]){"undelete", NULL},
+    .unabbreviated = (const char *const[]){"undelete", "member replace", NULL},
     .command_count = sizeof commands / sizeof commands[0],
 };

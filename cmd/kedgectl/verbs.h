@@ -8,7 +8,7 @@ cli_run verb_get, verb_put, verb_del, verb_undelete, verb_txn, verb_watch, verb_
 cli_run verb_lease_grant, verb_lease_revoke, verb_lease_timetolive, verb_lease_list, verb_lease_keep_alive;
 cli_run verb_endpoint_health, verb_endpoint_status, verb_endpoint_hashkv;
 cli_run verb_member_list, verb_member_add, verb_member_remove, verb_member_update, verb_member_promote,
-    verb_move_leader;
+    verb_member_replace, verb_move_leader;
 cli_run verb_backup_list, verb_backup_now, verb_backup_verify, verb_backup_status;
 cli_run verb_status, verb_top, verb_history, verb_quota_set, verb_quota_list, verb_quota_rm;
 cli_run verb_make_mirror, verb_check_perf, verb_check_datascale;

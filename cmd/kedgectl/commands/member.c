@@ -1,8 +1,8 @@
 /* The member list, add, remove, update and promote commands, and move-leader. */
 #include "base/text/gotext.h"
-#include "base/text/url.h"
 #include "cmd/common/endpoints.h"
 #include "cmd/common/ops.h"
+#include "cmd/kedgectl/commands/member_change.h"
 #include "cmd/kedgectl/verbs.h"
 #include <inttypes.h>
 #include <strings.h>
@@ -41,37 +41,9 @@ static int member_id(const struct cli_call *call, uint64_t *id)
     return 0;
 }
 
-/* --peer-urls, as they are sent: not normalised. */
-static int peer_urls(struct cli_call *call, char ***urls, size_t *count)
+static int require_peer_urls(const struct cli_call *call)
 {
-    const char *text = cli_string(call, "peer-urls");
-    if (*text == '\0') {
-        return cli_fail(CLI_BAD_ARGS, "member peer urls not provided");
-    }
-    size_t room = 1;
-    for (const char *p = text; *p != '\0'; p++) {
-        room += *p == ',';
-    }
-    *urls = arena_alloc(&call->arena, room * sizeof **urls);
-    *count = 0;
-    for (const char *p = text;; p++) {
-        size_t len = strcspn(p, ",");
-        (*urls)[(*count)++] = arena_printf(&call->arena, "%.*s", (int)len, p);
-        p += len;
-        if (*p == '\0') {
-            return 0;
-        }
-    }
-}
-
-/* etcd's client refuses bad URLs before it asks a server. */
-static const char *check_urls(struct cli_call *call, char *const *urls, size_t count)
-{
-    struct url_list list;
-    const char *error = url_list_of(&call->arena, urls, count, &list);
-    return error == NULL
-               ? NULL
-               : arena_printf(&call->arena, "%s%s", error, cli_advice(" (a peer URL has the form http://HOST:PORT)"));
+    return *cli_string(call, "peer-urls") == '\0' ? cli_fail(CLI_BAD_ARGS, "member peer urls not provided") : 0;
 }
 
 /* --- add ---------------------------------------------------------------------------------------------------------- */
@@ -87,25 +59,6 @@ static int too_many(struct cli_call *call)
     return cli_fail(CLI_BAD_ARGS, "%s", text);
 }
 
-/* What the new member is to be started with, as variables that a shell can take. */
-static void print_settings(struct session *s, const char *name, const Etcdserverpb__MemberAddResponse *r)
-{
-    struct arena *arena = &s->call->arena;
-    const char *cluster = "";
-    for (size_t i = 0; i < r->n_members; i++) {
-        const Etcdserverpb__Member *m = r->members[i];
-        for (size_t j = 0; j < m->n_peerurls; j++) {
-            cluster = arena_printf(arena, "%s%s%s=%s", cluster, *cluster == '\0' ? "" : ",",
-                                   m->id == r->member->id ? name : m->name, m->peerurls[j]);
-        }
-    }
-    buffer_printf(&s->printer.out,
-                  "\nETCD_NAME=%s\nETCD_INITIAL_CLUSTER=%s\nETCD_INITIAL_ADVERTISE_PEER_URLS=%s\n"
-                  "ETCD_INITIAL_CLUSTER_STATE=\"existing\"\n",
-                  gotext_quoted(arena, name), gotext_quoted(arena, cluster),
-                  gotext_quoted(arena, cli_string(s->call, "peer-urls")));
-}
-
 static int print_added(struct session *s, const Etcdserverpb__MemberAddResponse *r)
 {
     static const Etcdserverpb__Member nobody = ETCDSERVERPB__MEMBER__INIT;
@@ -114,8 +67,27 @@ static int print_added(struct session *s, const Etcdserverpb__MemberAddResponse 
     int status =
         printer_member_change(&s->printer, member->islearner ? "added as learner to" : "added to", member->id, &answer);
     if (status == 0 && printer_is_text(&s->printer) && r->member != NULL) {
-        print_settings(s, s->call->args[0], r);
+        member_print_settings(&s->printer, s->call->args[0], member->id, cli_string(s->call, "peer-urls"), r->members,
+                              r->n_members);
     }
+    return status;
+}
+
+static int add_and_promote(struct session *s, struct member_urls urls)
+{
+    struct member_change change;
+    const char *error = member_change_begin(&change, s);
+    change.name = s->call->args[0];
+    change.peer_urls = urls;
+    error = error != NULL ? error : member_change_add_learner(&change);
+    if (error == NULL && printer_is_text(&s->printer)) {
+        member_print_settings(&s->printer, change.name, change.id, cli_string(s->call, "peer-urls"),
+                              change.list->members, change.list->n_members);
+        printer_flush(&s->printer);
+    }
+    error = error != NULL ? error : member_change_promote(&change);
+    int status = error != NULL ? cli_fail(CLI_ERROR, "%s", error) : member_change_print(&change);
+    member_change_end(&change);
     return status;
 }
 
@@ -130,13 +102,23 @@ int verb_member_add(struct cli_call *call)
     if (call->arg_count > 1) {
         return too_many(call);
     }
-    int status = peer_urls(call, &request.peerurls, &request.n_peerurls);
+    bool promotes = cli_bool(call, "auto-promote");
+    if (cli_given(call, "timeout") && !promotes) {
+        return cli_fail(CLI_BAD_ARGS, "--timeout needs --auto-promote; --command-timeout limits a single request");
+    }
+    int status = require_peer_urls(call);
     if (status != 0 || (status = session_open(&s, call)) != 0) {
         return status;
     }
+    struct member_urls urls;
+    const char *error = member_urls_parse(&call->arena, cli_string(call, "peer-urls"), &urls);
+    if (error == NULL && promotes) {
+        return session_end(&s, add_and_promote(&s, urls));
+    }
+    request.peerurls = urls.items;
+    request.n_peerurls = urls.count;
     request.islearner = cli_bool(call, "learner");
     struct session_call what = {CLUSTER_MEMBER_ADD, false, s.timeout_ms};
-    const char *error = check_urls(call, request.peerurls, request.n_peerurls);
     if (error == NULL) {
         error = session_unary(&s, &what, &request.base, &etcdserverpb__member_add_response__descriptor,
                               (ProtobufCMessage **)&response);
@@ -197,14 +179,17 @@ int verb_member_update(struct cli_call *call)
     struct session s;
     Etcdserverpb__MemberUpdateRequest request = ETCDSERVERPB__MEMBER_UPDATE_REQUEST__INIT;
     int status = member_id(call, &request.id);
-    status = status != 0 ? status : peer_urls(call, &request.peerurls, &request.n_peerurls);
+    status = status != 0 ? status : require_peer_urls(call);
     if (status != 0 || (status = session_open(&s, call)) != 0) {
         return status;
     }
-    const char *error = check_urls(call, request.peerurls, request.n_peerurls);
+    struct member_urls urls;
+    const char *error = member_urls_parse(&call->arena, cli_string(call, "peer-urls"), &urls);
     if (error != NULL) {
         return session_end(&s, cli_fail(CLI_ERROR, "%s", error));
     }
+    request.peerurls = urls.items;
+    request.n_peerurls = urls.count;
     struct session_call what = {CLUSTER_MEMBER_UPDATE, false, s.timeout_ms};
     return change(&s, &what, &request.base, &etcdserverpb__member_update_response__descriptor, "updated in",
                   request.id);
