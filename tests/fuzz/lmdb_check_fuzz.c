@@ -5,7 +5,8 @@
  * Input: patches of six bytes: a 24-bit place, a length of 1 to 4 and a mode (set, xor, take from another place),
  * bytes. */
 #include "base/check.h"
-#include "kv/backend/lmdb/lmdb_check.h"
+#include "base/error.h"
+#include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include "tests/support/store_image.h"
 #include "tests/support/test_file.h"
 #include <stdio.h>
@@ -67,6 +68,24 @@ static void patch(uint8_t *copy, const uint8_t *p)
     }
 }
 
+static int load(struct lmdb_check_slice *slice, uint64_t offset, uint64_t len)
+{
+    slice->full = (offset + len) % 7 == 0;
+    return 0;
+}
+
+/* A check in slices ends too, and refuses nothing that the walk of the whole file accepts. */
+static void check_slices(struct bytes file, const struct lmdb_check *whole)
+{
+    struct lmdb_check_slice slice = {.meta = whole->txn & 1, .load = load};
+    struct lmdb_check check;
+    int error = whole->page_bytes == 0 ? ERR_CORRUPT_DATA : 0;
+    while (error == 0 && slice.cursor.tree <= BACKEND_TABLES) {
+        error = lmdb_check_slice(file, whole->page_bytes, lmdb_tables(), &slice, &check);
+    }
+    CHECK(error == 0 || whole->class != LMDB_CHECK_FINE);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct lmdb_check check;
@@ -90,6 +109,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     } else {
         CHECK(check.class != LMDB_CHECK_FINE && check.reason[0] != 0);
     }
+    check_slices(bytes_of(copy, len), &check);
     free(whole);
     free(copy);
     return 0;

@@ -86,14 +86,20 @@ static int foreign_records(struct walk *w, const struct meta *m)
                        (unsigned long long)m->txn);
 }
 
-static int newest_meta(struct walk *w, const struct meta *m)
+static int last_page_plausible(struct walk *w, const struct meta *m)
 {
-    uint64_t freed;
     if (m->last_page < 1 || m->last_page - 1 > w->file_pages + w->image.len / 8) {
         return walk_refuse(w, LMDB_CHECK_META, w->image.data + m->offset + 136, "last page %llu",
                            (unsigned long long)m->last_page);
     }
-    int error = last_freed(w, m, &freed);
+    return 0;
+}
+
+static int newest_meta(struct walk *w, const struct meta *m)
+{
+    uint64_t freed = 0;
+    int error = last_page_plausible(w, m);
+    error = error != 0 ? error : last_freed(w, m, &freed);
     return error != 0 ? error : freed != 0 && freed != m->txn ? foreign_records(w, m) : 0;
 }
 
@@ -158,12 +164,19 @@ static int metas(struct walk *w)
 
 /* --- the whole ---------------------------------------------------------------------------------------------------- */
 
-static int table_trees(struct walk *w)
+static int main_tree(struct walk *w)
 {
-    if (w->tables->count != 0 && w->table_count != w->tables->count) {
+    struct tree t = {.kind = TREE_MAIN, .record = w->meta.main};
+    int error = walk_tree(w, &t);
+    if (error == 0 && w->tables->count != 0 && w->table_count != w->tables->count) {
         return walk_refuse(w, LMDB_CHECK_TABLE, w->image.data + w->meta.main.offset, "found %u of %u tables",
                            w->table_count, w->tables->count);
     }
+    return error;
+}
+
+static int table_trees(struct walk *w)
+{
     for (unsigned i = 0; i < w->table_count; i++) {
         struct tree t = {.kind = TREE_TABLE, .table = w->table_numbers[i], .record = w->table_records[i]};
         t.without_leaves = w->without == t.table + 1;
@@ -198,10 +211,8 @@ static int everything(struct walk *w)
         return error;
     }
     struct tree free_tree = {.kind = TREE_FREE, .record = w->meta.free};
-    struct tree main_tree = {.kind = TREE_MAIN, .record = w->meta.main};
     w->seen_bits = mem_zalloc((w->last_page / 64 + 1) * sizeof *w->seen_bits);
-    if ((error = walk_tree(w, &free_tree)) == 0 && (error = walk_tree(w, &main_tree)) == 0 &&
-        (error = table_trees(w)) == 0) {
+    if ((error = walk_tree(w, &free_tree)) == 0 && (error = main_tree(w)) == 0 && (error = table_trees(w)) == 0) {
         error = w->out->left.depth > 0 ? 0 : all_pages_seen(w);
     }
     free(w->seen_bits);
@@ -229,4 +240,57 @@ int lmdb_check_metas(struct bytes image, struct lmdb_check *out)
     struct walk w = {.image = image, .out = out};
     *out = (struct lmdb_check){.class = LMDB_CHECK_FINE};
     return metas(&w);
+}
+
+/* --- slices ------------------------------------------------------------------------------------------------------- */
+
+static int slice_of_tree(struct walk *w, struct lmdb_check_cursor *cursor)
+{
+    struct tree t = {.kind = TREE_FREE, .record = w->meta.free, .cursor = cursor};
+    for (unsigned i = 0; i < w->table_count; i++) {
+        if (w->table_numbers[i] + 1 == cursor->tree) {
+            t.kind = TREE_TABLE;
+            t.table = w->table_numbers[i];
+            t.record = w->table_records[i];
+        }
+    }
+    int error = walk_tree(w, &t);
+    if (error != 0) {
+        return error;
+    }
+    w->slice->pages = t.leaves + t.overflows;
+    cursor->key_len = t.stopped_at.len;
+    if (t.stopped_at.len > 0) {
+        memcpy(cursor->key, t.stopped_at.data, t.stopped_at.len);
+    } else {
+        cursor->tree++;
+    }
+    return 0;
+}
+
+int lmdb_check_slice(struct bytes image, uint32_t page_bytes, const struct lmdb_check_tables *tables,
+                     struct lmdb_check_slice *slice, struct lmdb_check *out)
+{
+    struct walk w = {.image = image,
+                     .tables = tables,
+                     .out = out,
+                     .slice = slice,
+                     .page_bytes = page_bytes,
+                     .file_pages = image.len / page_bytes};
+    *out = (struct lmdb_check){.class = LMDB_CHECK_FINE};
+    if (w.file_pages < 2) {
+        return walk_refuse(&w, LMDB_CHECK_CUT, NULL, "file of %zu bytes", image.len);
+    }
+    w.meta = meta_of(&w, slice->meta);
+    w.last_page = w.meta.last_page;
+    int error;
+    if ((error = meta_head(&w, 0)) != 0 || (error = meta_head(&w, 1)) != 0 ||
+        (error = last_page_plausible(&w, &w.meta)) != 0) {
+        return error;
+    }
+    w.seen_bits = mem_zalloc((w.last_page / 64 + 1) * sizeof *w.seen_bits);
+    error = main_tree(&w);
+    error = error != 0 ? error : slice_of_tree(&w, &slice->cursor);
+    free(w.seen_bits);
+    return error;
 }

@@ -68,6 +68,31 @@ int lmdb_check_image(struct bytes image, const struct lmdb_check_tables *tables,
 int lmdb_check_without(struct bytes image, const struct lmdb_check_tables *tables, unsigned table,
                        struct lmdb_check *out);
 
+/* --- a file in use, in slices -------------------------------------------------------------------------------------- */
+
+/* The position of a check in slices; zeroed = the beginning. It names a key and no page, so each slice may be of another
+ * commit, and even of another file with the same records. */
+struct lmdb_check_cursor {
+    unsigned tree; /* 0 = the free list, then the tables by number + 1 */
+    size_t key_len;
+    uint8_t key[511];
+};
+
+struct lmdb_check_slice {
+    struct lmdb_check_cursor cursor; /* moved on if the slice is sound */
+    unsigned meta;                   /* the meta page, 0 or 1, of the commit to check */
+    /* Called before pages of the image other than the meta pages are read. An error ends the slice and is returned. */
+    int (*load)(struct lmdb_check_slice *slice, uint64_t offset, uint64_t len);
+    bool full;      /* set by load: the slice ends after the next record */
+    uint64_t pages; /* out: those checked for the first time, roughly */
+};
+
+/* Checks the table records and one tree from the cursor on, at least one record. The check is complete when cursor.tree is
+ * above tables->count. No slice sees the whole file, so pages that are lost or used twice may go unnoticed, and counts are
+ * compared only for a tree that fits in one slice. 0, ERR_CORRUPT_DATA or an error of load. */
+int lmdb_check_slice(struct bytes image, uint32_t page_bytes, const struct lmdb_check_tables *tables,
+                     struct lmdb_check_slice *slice, struct lmdb_check *out);
+
 /* The two meta pages only: enough that LMDB will take them for what they are. */
 int lmdb_check_metas(struct bytes image, struct lmdb_check *out);
 

@@ -58,6 +58,8 @@ struct tree {
     unsigned table;
     struct record record;
     bool without_leaves;
+    struct lmdb_check_cursor *cursor; /* records up to its key are skipped; NULL = the tree is walked whole */
+    struct bytes stopped_at;          /* the last key of a slice that is full; otherwise empty */
     uint64_t branches, leaves, overflows, rows;
     struct bytes least; /* the next key must be above this, or equal if it is a branch's key */
     bool least_is_branch, least_known;
@@ -72,7 +74,8 @@ struct walk {
     struct bytes image;
     const struct lmdb_check_tables *tables;
     struct lmdb_check *out;
-    unsigned without; /* the table whose leaves are left out + 1; 0 = none */
+    struct lmdb_check_slice *slice; /* NULL = the whole image can be read */
+    unsigned without;               /* the table whose leaves are left out + 1; 0 = none */
     uint32_t page_bytes;
     uint64_t file_pages, last_page, seen;
     uint64_t *seen_bits;

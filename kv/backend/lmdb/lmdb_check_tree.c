@@ -43,6 +43,11 @@ static int claim_in_file(struct walk *w, uint64_t first, uint64_t count, const v
     return error;
 }
 
+static int load(struct walk *w, uint64_t first, uint64_t count)
+{
+    return w->slice == NULL || count == 0 ? 0 : w->slice->load(w->slice, first * w->page_bytes, count * w->page_bytes);
+}
+
 /* Head of a branch or leaf page in the file; *count = nodes. */
 int walk_page_head(struct walk *w, uint64_t number, unsigned flags, unsigned *count)
 {
@@ -105,7 +110,7 @@ static int overflow_run(struct walk *w, struct tree *t, struct node *n)
 {
     uint64_t first = u64(n->data.data), need = (HEAD - 1 + (uint64_t)n->data_len) / w->page_bytes + 1;
     int error = claim_in_file(w, first, 1, n->data.data);
-    if (error != 0) {
+    if (error != 0 || (error = load(w, first, 1)) != 0) {
         return error;
     }
     const uint8_t *p = walk_page(w, first);
@@ -123,7 +128,7 @@ static int overflow_run(struct walk *w, struct tree *t, struct node *n)
     }
     t->overflows += count;
     n->data = bytes_of(p + HEAD, n->data_len);
-    return 0;
+    return load(w, first + 1, need - 1);
 }
 
 /* --- keys --------------------------------------------------------------------------------------------------------- */
@@ -153,6 +158,15 @@ static int key_next(struct walk *w, struct tree *t, struct bytes key, bool branc
     t->least_is_branch = branch;
     t->least_known = true;
     return 0;
+}
+
+/* Has an earlier slice reached this key? */
+static bool is_behind_cursor(const struct tree *t, struct bytes key)
+{
+    if (t->cursor == NULL || t->cursor->key_len == 0 || (t->kind == TREE_FREE && key.len != 8)) {
+        return false;
+    }
+    return compare(t, key, bytes_of(t->cursor->key, t->cursor->key_len)) <= 0;
 }
 
 /* --- what leaves hold --------------------------------------------------------------------------------------------- */
@@ -207,7 +221,7 @@ static int table_record(struct walk *w, const struct node *n)
 static int leaf_node(struct walk *w, struct tree *t, struct node *n)
 {
     int error = key_next(w, t, n->key, false);
-    if (error != 0) {
+    if (error != 0 || is_behind_cursor(t, n->key)) {
         return error;
     }
     if (n->flags & ~(unsigned)(N_BIG | N_TABLE) || (n->flags != 0 && t->kind == TREE_MAIN && n->flags != N_TABLE) ||
@@ -250,6 +264,10 @@ static int leaf(struct walk *w, struct tree *t, const uint8_t *page, unsigned co
         if (error != 0) {
             return error;
         }
+        if (t->cursor != NULL && w->slice->full && t->rows > 0) {
+            t->stopped_at = n.key; /* a key that was verified: a corrupt one could make the next slice skip records */
+            return 0;
+        }
     }
     t->leaves++;
     return walk_page_full(w, page, used);
@@ -265,7 +283,7 @@ static int enter(struct walk *w, struct tree *t, uint64_t number, const void *at
         t->leaves++;
         return 0;
     }
-    if (error == 0) {
+    if (error == 0 && (error = load(w, number, 1)) == 0) {
         error = walk_page_head(w, number, is_leaf ? P_LEAF : P_BRANCH, &count);
     }
     if (error != 0) {
@@ -306,6 +324,13 @@ static void prefetch_next(const struct walk *w, const struct step *top)
     }
 }
 
+/* The key in a branch's next slot. enter has validated the page's nodes. */
+static struct bytes next_key(const struct step *step)
+{
+    const uint8_t *at = step->page + u16(step->page + HEAD + 2 * step->next);
+    return bytes_of(at + NODE, u16(at + 6));
+}
+
 static int descend(struct walk *w, struct tree *t, struct step *stack, unsigned *depth)
 {
     struct step *top = &stack[*depth - 1];
@@ -315,7 +340,10 @@ static int descend(struct walk *w, struct tree *t, struct step *stack, unsigned 
     if (error == 0 && slot > 0) {
         error = key_next(w, t, n.key, true);
     }
-    if (top->next < top->count && !t->without_leaves) {
+    if (t->cursor != NULL && top->next < top->count && is_behind_cursor(t, next_key(top))) {
+        return error;
+    }
+    if (top->next < top->count && !t->without_leaves && w->slice == NULL) {
         prefetch_next(w, top);
     }
     return error != 0 ? error : enter(w, t, n.child, n.at, stack, depth);
@@ -354,12 +382,18 @@ int walk_tree(struct walk *w, struct tree *t)
     if (t->record.depth != 0) {
         error = enter(w, t, t->record.root, at + 40, stack, &depth);
     }
-    while (error == 0 && depth > 0) {
+    while (error == 0 && depth > 0 && t->stopped_at.len == 0) {
         if (stack[depth - 1].next == stack[depth - 1].count) {
             depth--;
         } else {
             error = descend(w, t, stack, &depth);
         }
     }
-    return error != 0 ? error : counts(w, t);
+    /* The next slice finds its way by the keys that follow in the branches above. */
+    for (; error == 0 && depth > 0; depth--) {
+        const struct step *step = &stack[depth - 1];
+        error = step->next < step->count ? key_next(w, t, next_key(step), true) : 0;
+    }
+    bool partial = t->cursor != NULL && (t->cursor->key_len > 0 || t->stopped_at.len > 0);
+    return error != 0 || partial ? error : counts(w, t);
 }
