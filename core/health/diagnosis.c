@@ -20,6 +20,7 @@
 #define MANY_LEADERS 4      /* in ten minutes */
 #define CLOCK_OFF_MS 2000   /* leases and logs go by it */
 #define OLD_BACKUP_S 100000 /* more than a day, and some patience */
+#define DAY_S 86400
 
 struct look {
     struct arena *arena;
@@ -116,6 +117,19 @@ static bool near_quota(const struct look *look, const struct diagnosis_member *m
 {
     (void)look;
     return m->said != NULL && m->said->quota > 0 && m->said->size >= m->said->quota / 100 * NEAR_QUOTA;
+}
+
+static bool has_corruption(const struct look *look, const struct diagnosis_member *m)
+{
+    (void)look;
+    return m->said != NULL && m->said->integrity != NULL && *m->said->integrity->corruption != '\0';
+}
+
+static bool was_repaired(const struct look *look, const struct diagnosis_member *m)
+{
+    const Kedgepb__Repair *repair = m->said == NULL || m->said->integrity == NULL ? NULL : m->said->integrity->repair;
+    (void)look;
+    return repair != NULL && repair->time > m->said->wall_ms / 1000 - DAY_S && strcmp(repair->state, "finished") == 0;
 }
 
 /* It answers, and nobody of the others leads it. */
@@ -275,6 +289,14 @@ static bool corrupt(const struct look *look)
                sentence(look, "Writes are rejected: %s's data differs from the other members' (CORRUPT alarm).",
                         name_of(look, m)),
                "kedgectl endpoint hashkv --cluster");
+}
+
+static bool corrupt_files(const struct look *look)
+{
+    size_t count;
+    const char *who = those(look, has_corruption, &count);
+    return count > 0 && say(look, sentence(look, "Corruption was found on %s and is not repaired.", who),
+                            "see \"When a scrub finds corruption\" in docs/guides/scrubbing.md");
 }
 
 static bool no_space(const struct look *look)
@@ -518,25 +540,6 @@ static bool versions(const struct look *look)
 
 /* --- the health summary ------------------------------------------------------------------------------------------- */
 
-uint64_t diagnosis_leader(const struct diagnosis_member *members, size_t count)
-{
-    uint64_t leader = 0, term = 0;
-    size_t most = 0;
-    for (size_t i = 0; i < count; i++) {
-        const Kedgepb__Vitals *said = members[i].said;
-        size_t votes = 0;
-        for (size_t j = 0; said != NULL && said->leader != 0 && j < count; j++) {
-            votes += members[j].said != NULL && members[j].said->leader == said->leader;
-        }
-        if (votes > most || (votes > 0 && votes == most && said->term > term)) {
-            leader = said->leader;
-            term = said->term;
-            most = votes;
-        }
-    }
-    return leader;
-}
-
 /* A healthy cluster may lack something all the same. */
 static const char *healthy(const struct look *look)
 {
@@ -546,15 +549,20 @@ static const char *healthy(const struct look *look)
         last = said != NULL && said->last_backup > last ? said->last_backup : last;
         now_s = said != NULL && said->wall_ms / 1000 > now_s ? said->wall_ms / 1000 : now_s;
     }
+    size_t count;
+    const char *who = those(look, was_repaired, &count);
+    const char *repairs =
+        count == 0 ? "" : sentence(look, "; %s %s repaired in the last 24 hours", who, count == 1 ? "was" : "were");
     return last == 0 || now_s - last < OLD_BACKUP_S
-               ? "Healthy."
-               : sentence(look, "Healthy; the last backup is %" PRId64 " hours old.", (now_s - last) / 3600);
+               ? sentence(look, "Healthy%s.", repairs)
+               : sentence(look, "Healthy%s; the last backup is %" PRId64 " hours old.", repairs, (now_s - last) / 3600);
 }
 
 struct diagnosis diagnose(struct arena *arena, const struct diagnosis_member *members, size_t count)
 {
     static bool (*const rules[])(const struct look *look) = {
-        no_leader, corrupt, no_space, slow_writes, missing, torn, full, slow, late, filling, restless, clocks, versions,
+        no_leader, corrupt, no_space, corrupt_files, slow_writes, missing, torn,
+        full,      slow,    late,     filling,       restless,    clocks,  versions,
     };
     struct diagnosis out = {0};
     struct look look = {.arena = arena, .members = members, .count = count, .out = &out};

@@ -296,6 +296,7 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     out->flood = tell_flood(v, arena, &last, kv.quota_bytes);
     out->wall_ms = core_wall_ms(v->core);
     out->last_backup = v->last_backup_s == NULL ? 0 : *v->last_backup_s;
+    out->integrity = v->integrity == NULL ? NULL : v->integrity->report(v->integrity, arena);
     tell_links(v, arena, out);
     tell_alarms(v, arena, out);
     tell_events(v, arena, out);

@@ -29,11 +29,19 @@ struct vitals_event {
     char text[120];
 };
 
+/* The host's knowledge of the member's files. */
+struct vitals_integrity {
+    /* Texts are valid until the next turn. */
+    Kedgepb__Integrity *(*report)(struct vitals_integrity *self, struct arena *arena);
+    void (*start_scrub)(struct vitals_integrity *self);
+};
+
 struct vitals {
     struct core *core; /* these three are the owner's to set */
     const struct core_env *env;
-    const char *program;          /* "kedge 0.1.0" */
-    const int64_t *last_backup_s; /* since 1970, 0 = there is none yet; NULL = there are none to be */
+    const char *program;                /* "kedge 0.1.0" */
+    const int64_t *last_backup_s;       /* since 1970, 0 = there is none yet; NULL = there are none to be */
+    struct vitals_integrity *integrity; /* NULL = unknown */
 
     /* private */
     struct vitals_second seconds[VITALS_SECONDS]; /* a ring */

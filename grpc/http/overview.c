@@ -13,6 +13,7 @@
 #define ROWS 64
 #define TEXT_EVENTS 10
 #define TEXT_BYTES 4096
+#define REPAIR_SHOWN_S (7 * 86400)
 
 /* What is printed on. */
 struct paper {
@@ -220,6 +221,55 @@ static void print_members(struct paper *p, const Kedgepb__Overview *o)
     end_table(p, "Members");
 }
 
+/* Paths and causes are too long for a table, so each gets a line. */
+static void print_note(struct paper *p, size_t *count, const char *member, const char *text)
+{
+    if ((*count)++ == 0) {
+        heading(p, "Repairs and scrubs");
+    }
+    put(p, p->html ? "<p>" : "  ");
+    put_text(p, arena_printf(&p->arena, "%s: %s", printable(p, member), text));
+    put(p, "\n");
+}
+
+static void print_integrity(struct paper *p, size_t *count, const char *member, const Kedgepb__Vitals *said)
+{
+    struct arena *a = &p->arena;
+    const Kedgepb__Scrub *scrub = said->integrity->scrub;
+    const Kedgepb__Repair *repair = said->integrity->repair;
+    if (*said->integrity->corruption != '\0') {
+        print_note(p, count, member, arena_printf(a, "corrupt and not repaired: %s", said->integrity->corruption));
+    }
+    if (scrub != NULL && scrub->state == KEDGEPB__SCRUB__STATE__CORRUPT && *said->integrity->corruption != '\0') {
+        print_note(p, count, member, scrub->action);
+    } else if (scrub != NULL && scrub->state == KEDGEPB__SCRUB__STATE__FAILED) {
+        print_note(p, count, member, arena_printf(a, "the last scrub could not finish: %s", scrub->reason));
+    } else if (scrub != NULL && scrub->state == KEDGEPB__SCRUB__STATE__RUNNING) {
+        print_note(p, count, member,
+                   arena_printf(a, "scrub in progress, %s of %s", human_bytes(a, scrub->checked_bytes),
+                                human_bytes(a, scrub->total_bytes)));
+    }
+    if (repair != NULL && repair->time > said->wall_ms / 1000 - REPAIR_SHOWN_S) {
+        print_note(p, count, member,
+                   arena_printf(a, "%s repair %s at %s; cause: %s", repair->kind, repair->state,
+                                human_time(a, repair->time), repair->cause));
+        if (*repair->directory != '\0' && said->integrity->damaged_bytes > 0) {
+            print_note(p, count, member, arena_printf(a, "the damaged files are in %s", repair->directory));
+        }
+    }
+}
+
+static void print_repairs(struct paper *p, const Kedgepb__Overview *o)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < o->n_members; i++) {
+        const Kedgepb__Vitals *said = o->members[i]->said;
+        if (said != NULL && said->integrity != NULL) {
+            print_integrity(p, &count, o->members[i]->name, said);
+        }
+    }
+}
+
 static void print_stages(struct paper *p, const Kedgepb__Overview *o)
 {
     static const char *const headings[] = {"stage", "p50 ms", "p99 ms"};
@@ -357,6 +407,7 @@ static void print_lines(struct paper *p, const Kedgepb__Overview *o)
 static void print_evidence(struct paper *p, const Kedgepb__Overview *o)
 {
     print_members(p, o);
+    print_repairs(p, o);
     print_lines(p, o);
     print_stages(p, o);
     print_groups(p, o);

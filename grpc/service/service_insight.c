@@ -1,4 +1,4 @@
-/* The kedgepb.Insight service: storage usage by prefix, client activity and member health. */
+/* The kedgepb.Insight service: storage usage by prefix, client activity, member health and scrubs. */
 #include "core/health/vitals.h"
 #include "grpc/service/observe/activity.h"
 #include "grpc/service/observe/usage.h"
@@ -84,7 +84,23 @@ static void vitals(void *service, struct call *call, const ProtobufCMessage *req
     call_reply(call, &(access_sees_names(services, call) ? said : vitals_without_names(said, &call->arena))->base);
 }
 
+static void scrub(void *service, struct call *call, const ProtobufCMessage *request)
+{
+    const struct services *services = service;
+    struct vitals_integrity *integrity = services->vitals == NULL ? NULL : services->vitals->integrity;
+    if (integrity == NULL) {
+        call_fail_text(call, GRPC_UNIMPLEMENTED, "this server does not scrub");
+        return;
+    }
+    if (((const Kedgepb__ScrubRequest *)request)->start) {
+        integrity->start_scrub(integrity);
+    }
+    call_reply(call, &integrity->report(integrity, &call->arena)->base);
+}
+
 static const struct call_route routes[] = {
+    {"/kedgepb.Insight/Scrub", CALL_UNARY, CALL_CONTROL, &kedgepb__scrub_request__descriptor,
+     &kedgepb__integrity__descriptor, scrub, NULL},
     {"/kedgepb.Insight/Vitals", CALL_UNARY, CALL_CONTROL, &kedgepb__vitals_request__descriptor,
      &kedgepb__vitals__descriptor, vitals, NULL},
     {"/kedgepb.Insight/History", CALL_UNARY, CALL_CONTROL, &kedgepb__history_request__descriptor,

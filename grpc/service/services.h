@@ -29,7 +29,7 @@ struct services {
 
     struct trace trace;          /* zeroed: nothing is traced */
     struct client_counts counts; /* for the metrics */
-    const struct vitals *vitals; /* for Insight.Vitals; NULL = not collected */
+    struct vitals *vitals;       /* for Insight.Vitals and Insight.Scrub; NULL = not collected */
     struct audit *audit;         /* the audit log; NULL = disabled */
 
     /* private */

@@ -7,10 +7,10 @@
 
 /* Methods whose names begin with one of these change nothing. */
 static const char *const readers[] = {
-    "Range",   "Watch",    "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases", "MemberList",
-    "Status",  "Hash",     "Snapshot",       "AuthStatus",      "UserGet",     "UserList",
-    "RoleGet", "RoleList", "Authenticate",   "Check",           "Usage",       "History",
-    "Vitals",  "List",     "Leader",         "Observe",         "Verify",      "Activity",
+    "Range",        "Watch",    "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases", "MemberList", "Status",
+    "Hash",         "Snapshot", "AuthStatus",     "UserGet",         "UserList",    "RoleGet",    "RoleList",
+    "Authenticate", "Check",    "Usage",          "History",         "Vitals",      "List",       "Leader",
+    "Observe",      "Verify",   "Activity",       "Scrub",
 };
 static const char *const removal_words[] = {"Delete", "Remove", "Revoke", "Compact", "Resign", "Unlock"};
 

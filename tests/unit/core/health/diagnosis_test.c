@@ -183,6 +183,28 @@ static void test_names_are_escaped_or_hidden(void **state)
     check(&c, false, "Writes take 420 ms: 8000 writes per second go to /x/.");
 }
 
+static void test_repairs_and_corruption_are_named(void **state)
+{
+    (void)state;
+    struct cluster c;
+    Kedgepb__Repair repair = KEDGEPB__REPAIR__INIT;
+    Kedgepb__Integrity integrity = KEDGEPB__INTEGRITY__INIT;
+    begin(&c);
+    integrity.repair = &repair;
+    repair.state = "finished";
+    repair.time = c.said[2].wall_ms / 1000 - 3600;
+    c.said[2].integrity = &integrity;
+    check(&c, true, "Healthy; c was repaired in the last 24 hours.");
+
+    repair.time -= 86400;
+    c.said[2].integrity = &integrity;
+    check(&c, true, "Healthy.");
+
+    integrity.corruption = "db: offset 8192: record checksum mismatch";
+    c.said[2].integrity = &integrity;
+    check(&c, false, "Corruption was found on c and is not repaired.");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -191,6 +213,7 @@ int main(void)
         cmocka_unit_test(test_an_election_is_no_slow_network),
         cmocka_unit_test(test_health_may_lack_something),
         cmocka_unit_test(test_a_member_that_joins_waits_for_the_others),
+        cmocka_unit_test(test_repairs_and_corruption_are_named),
         cmocka_unit_test(test_who_says_little_is_not_ill),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
