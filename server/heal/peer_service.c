@@ -88,12 +88,12 @@ static const char *snapshot_obstacle(const struct peer_service *self, struct htt
     if (core_store_suspect(core)) {
         return "its own database may be corrupt";
     }
-    if (core_disk_hangs(core) || core_degraded(core)) {
-        return "its disk is full or does not respond";
-    }
     if (applied < min_index) {
         return arena_printf(&request->arena, "it has applied index %" PRIu64 ", but %" PRIu64 " is needed", applied,
                             min_index);
+    }
+    if (core_disk_hangs(core) || core_degraded(core)) {
+        return "its disk is full or does not respond";
     }
     if (self->upload != NULL && peer_upload_receiver(self->upload) != from) {
         return "it is sending a snapshot to another member";
