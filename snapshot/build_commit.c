@@ -2,21 +2,26 @@
 #include "snapshot/build_commit.h"
 
 #include "base/check.h"
+#include "base/error.h"
 #include "base/os/thread.h"
+#include "base/os/writeback.h"
+#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-/* The disk begins with what the file has grown by, and has less to do in the end. What is written once more later is
- * little: LMDB goes on behind its last page. */
-static void begin_writing(struct build_commit *c)
+/* Writes back what the file has grown by, with at most two pieces under way: a WAL on the same disk waits behind them. LMDB
+ * appends nearly all of its pages, so the final sync has little left to do. */
+static int write_back(struct build_commit *c)
 {
-    enum { PIECE = 32 << 20 };
-    uint64_t size = backend_stats(c->store).size_bytes;
-    if (c->file >= 0 && size >= c->written + PIECE) {
-        sync_file_range(c->file, (off_t)c->written, (off_t)(size - c->written), SYNC_FILE_RANGE_WRITE);
-        c->written = size;
+    off_t size = (off_t)backend_stats(c->store).size_bytes;
+    int failed = 0;
+    while (c->file >= 0 && failed == 0 && size >= c->written + WRITEBACK_BYTES) {
+        off_t before = c->written == 0 ? 0 : c->written - WRITEBACK_BYTES;
+        failed = writeback_quickly(c->file, before, c->written, c->written + WRITEBACK_BYTES);
+        c->written += WRITEBACK_BYTES;
     }
+    return failed == 0 ? 0 : failed == ENOSPC || failed == EDQUOT ? ERR_DISK_FULL : ERR_IO;
 }
 
 static int commit_now(struct build_commit *c, struct build_batch *batch)
@@ -33,8 +38,7 @@ static int commit_now(struct build_commit *c, struct build_batch *batch)
     int error = backend_commit(c->store, &ops);
     batch->count = 0;
     batch->data.len = 0;
-    begin_writing(c);
-    return error;
+    return error != 0 ? error : write_back(c);
 }
 
 /* --- another thread ----------------------------------------------------------------------------------------------- */

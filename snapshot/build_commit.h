@@ -18,8 +18,8 @@ struct build_batch {
 
 struct build_commit {
     struct backend *store;
-    int file;         /* the store's; -1 = none */
-    uint64_t written; /* so far its writing has begun */
+    int file;      /* the store's; -1 = none */
+    off_t written; /* writeback has begun up to here */
     struct build_batch batches[2];
     struct build_batch *filling;
     bool threaded;
