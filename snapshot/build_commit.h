@@ -5,6 +5,7 @@
 
 #include "kv/backend/backend.h"
 #include <pthread.h>
+#include <sys/types.h>
 
 enum { BUILD_BATCH_BYTES = 4 << 20, BUILD_BATCH_OPS = 20000 };
 
