@@ -130,19 +130,6 @@ int lmdb_check_file(int fd, const struct backend_lmdb_config *config, struct lmd
     return error;
 }
 
-int lmdb_settle_meta(int fd, const struct lmdb_check *check)
-{
-    uint8_t page[LMDB_FILE_META_END];
-    off_t at = (check->txn & 1) != 0 ? 0 : (off_t)check->page_bytes;
-    if (!check->failed_write) {
-        return 0;
-    }
-    errno = EIO; /* of a short read or write */
-    bool settled = pread(fd, page, sizeof page, at) == sizeof page &&
-                   pwrite(fd, page, sizeof page, at) == sizeof page && fdatasync(fd) == 0;
-    return settled ? 0 : errno;
-}
-
 int backend_check_file(const char *path, struct lmdb_check *out)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);

@@ -154,10 +154,6 @@ const struct lmdb_check_tables *lmdb_tables(void);
 /* Walks an open file, or only its meta pages if config has it unchecked, and gives its rows to config->row. 0,
  * ERR_CORRUPT_DATA, ERR_IO; *out says what and where. */
 int lmdb_check_file(int fd, const struct backend_lmdb_config *config, struct lmdb_check *out);
-/* After a failed write of a meta page the disk may have it whole, while the page cache has what LMDB put back: then the
- * commit that did not happen refers to pages that the next one writes over. So what was read is made true of the disk
- * before anything else is written. 0 or an errno. */
-int lmdb_settle_meta(int fd, const struct lmdb_check *check);
 
 /* --- backend_lmdb_lazy_verify.c ----------------------------------------------------------------------------------------- */
 
