@@ -116,6 +116,7 @@ static const struct cli_flag keep_alive_flags[] = {BOOL("once", "renew the lease
 static const struct cli_flag endpoint_flags[] = {BOOL("cluster", "use the endpoints of all cluster members"), END};
 static const struct cli_flag hashkv_flags[] = {NUMBER("rev", "hash up to this revision; 0 = the latest"), END};
 static const struct cli_flag defrag_flags[] = {BOOL("cluster", "defragment all cluster members"), END};
+static const struct cli_flag scrub_flags[] = {BOOL("cluster", "scrub all cluster members, one after another"), END};
 static const struct cli_flag lock_flags[] = {
     {"ttl", 0, CLI_INT, "10", NULL, false,
      "session TTL in seconds; the lock is released if its holder is unreachable for this long"},
@@ -222,6 +223,11 @@ static const char status_about[] =
     "Queries all members and prints the most serious problem, the command to run next, and the status of each\n"
     "member. Works without a quorum. The exit status is 0 only if the cluster is healthy. The status page at\n"
     "http://MEMBER:2379/status shows the same information, and more, in a browser.";
+
+static const char scrub_about[] =
+    "Reads the database and the WAL from disk and verifies them. The member repairs what it finds, unless it runs\n"
+    "with --self-heal=off. The exit status is 0 if nothing was found, 6 if a member is corrupt, and 1 if a member\n"
+    "could not be scrubbed.";
 
 static const char top_about[] =
     "Shows the number and size of live keys, and the writes and reads per second, for each group of keys, such as\n"
@@ -463,6 +469,8 @@ static const struct cli_command commands[] = {
     VERB("alarm disarm", "", "Disarm all alarms", NULL, NULL, verb_alarm_disarm),
     TOP("defrag", MAINTENANCE, "", "Defragment the database to return free space to the file system", NULL,
         defrag_flags, verb_defrag),
+    TOP("scrub", MAINTENANCE, "", "Check a member's files on disk for corruption", scrub_about, scrub_flags,
+        verb_scrub),
     TOP("move-leader", MAINTENANCE, "<memberID>", "Transfer leadership to another member", NULL, NULL,
         verb_move_leader),
     GROUP("backup", MAINTENANCE, "Manage server-side backups (kedge --backup-dir)"),
