@@ -13,8 +13,6 @@ import tally
 from cluster import Cluster
 from tally import check, check_equal
 
-FLAGS = ("--strict-reconfig-check=false", "--heartbeat-interval=50", "--election-timeout=500")
-
 
 def ctl(cluster, *arguments):
     return programs.kedgectl("--command-timeout=30s", *arguments, endpoints=cluster.endpoints, timeout=120)
@@ -28,6 +26,13 @@ def members(cluster):
     """The members by their peer URL."""
     result = tally.wait_for("a member list", lambda: (r := ctl(cluster, "member", "list", "-w", "json")).status == 0 and r)
     return {m["peerURLs"][0]: m for m in json.loads(result.out)["members"]}
+
+
+def change_directly(cluster, verb, member, is_done):
+    """A change that times out can still happen, so the membership decides whether it has."""
+    member_id = members(cluster)[member.peer_url]["ID"]
+    tally.wait_for(verb, lambda: ctl(cluster, "member", verb, f"{member_id:x}").status == 0
+                   or is_done(members(cluster).get(member.peer_url)))
 
 
 def refused(cluster, text, *arguments):
@@ -101,9 +106,8 @@ def test_a_failed_member_is_replaced_across_interruptions(cluster):
 
 def test_a_run_that_only_removed_the_member_continues_with_its_peer_urls(cluster):
     lost = cluster.followers()[0]
-    old_id = members(cluster)[lost.peer_url]["ID"]
     lost.kill()
-    cluster.change("remove", f"{old_id:x}")
+    change_directly(cluster, "remove", lost, lambda member: member is None)
     refused(cluster, "add --peer-urls", "replace", lost.name)
     result = ctl(cluster, "member", "replace", lost.name, f"--peer-urls={lost.peer_url}", "--no-wait", "-w", "json")
     check(result.status == 0 and json.loads(result.out)["member"]["isLearner"], result)
@@ -127,7 +131,7 @@ def test_force_replaces_the_leader_through_its_own_endpoint_and_another_client_m
     try:
         leader.process.wait(60)
         start_empty(cluster, leader)
-        cluster.change("promote", f"{members(cluster)[leader.peer_url]['ID']:x}")
+        change_directly(cluster, "promote", leader, lambda member: "isLearner" not in member)
     finally:
         command.send_signal(signal.SIGCONT)
     result = programs.ended(command, 120)
@@ -147,7 +151,7 @@ def test_auto_promote_adds_a_voter(cluster):
 
 
 def test_auto_promote_works_with_authentication(cluster):
-    """A learner that starts from a snapshot does not know the command's token, and cannot issue one."""
+    """A learner that starts from a snapshot has not seen the command log in, and cannot issue a token itself."""
     first = cluster.members[0]
     for arguments in (("user", "add", "root:secret"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
         programs.said(first, *arguments)
@@ -155,13 +159,15 @@ def test_auto_promote_works_with_authentication(cluster):
     command = begin(first.endpoint, "--user=root:secret", "member", "add", new.name, "--auto-promote", f"--peer-urls={new.peer_url}")
     cluster.members.append(new)
     read_until(command.stderr, "Waiting for the learner")
+    for _ in range(6):
+        programs.said(first, "--user=root:secret", "put", "key", "value")
     new.begin()
     result = programs.ended(command, 120)
     check(result.status == 0 and "promoted in" in result.out, result)
 
 
-def on_cluster(size, tests, program=None):
-    cluster = Cluster(size, *FLAGS, program=program)
+def on_cluster(size, tests, *flags, program=None):
+    cluster = Cluster(size, "--strict-reconfig-check=false", *flags, program=program)
     try:
         tally.in_turn(tests, cluster.start(), state=cluster.last_words)
     finally:
@@ -172,9 +178,9 @@ on_cluster(3, [test_bad_requests_change_nothing, test_a_failed_member_is_replace
                test_a_run_that_only_removed_the_member_continues_with_its_peer_urls,
                test_force_replaces_the_leader_through_its_own_endpoint_and_another_client_may_promote])
 on_cluster(1, [test_auto_promote_adds_a_voter])
-on_cluster(1, [test_auto_promote_works_with_authentication])
+on_cluster(1, [test_auto_promote_works_with_authentication], "--snapshot-count=3", "--snapshot-catchup-entries=1")
 if programs.is_there(programs.ETCD):
-    on_cluster(3, [test_bad_requests_change_nothing, test_a_failed_member_is_replaced_across_interruptions], programs.ETCD)
+    on_cluster(3, [test_bad_requests_change_nothing, test_a_failed_member_is_replaced_across_interruptions], program=programs.ETCD)
 else:
     tally.skip("etcd is not built")
 tally.end()

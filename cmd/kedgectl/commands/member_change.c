@@ -348,7 +348,7 @@ const char *member_change_add_learner(struct member_change *change)
 
 /* Returns what the learner still has to do, or NULL. A server promotes any learner that has once had 90% of the log,
  * even one that has stopped since. That could cost the quorum, so the learner must respond, and it must have applied
- * all that was committed just before. */
+ * all that was committed one poll earlier. Under load it may never have the very latest entries. */
 static const char *learner_lacks(struct member_change *change, const Etcdserverpb__Member *learner)
 {
     struct arena *arena = &change->arena;
@@ -362,6 +362,8 @@ static const char *learner_lacks(struct member_change *change, const Etcdserverp
         return arena_printf(arena, "the status of the cluster: %s", voter.error);
     }
     uint64_t committed = ((Etcdserverpb__StatusResponse *)voter.response)->raftindex;
+    uint64_t needed = change->committed != 0 ? change->committed : committed;
+    change->committed = committed;
     size_t count;
     struct endpoint_result *results = member_change_probe(change, learner, NULL, &count);
     const Etcdserverpb__StatusResponse *status = member_change_status(results, count, learner->id, NULL);
@@ -373,7 +375,7 @@ static const char *learner_lacks(struct member_change *change, const Etcdserverp
                              "the learner to respond at %s. If it runs but is unreachable from here, run: kedgectl "
                              "member promote %" PRIx64,
                              printable(arena, results[0].endpoint), learner->id);
-    } else if (status != NULL && status->raftappliedindex < committed) {
+    } else if (status != NULL && status->raftappliedindex < needed) {
         lacks = arena_printf(arena, "the learner to catch up: it has applied %" PRIu64 " of %" PRIu64 " entries",
                              status->raftappliedindex, committed);
     }

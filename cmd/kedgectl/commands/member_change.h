@@ -18,6 +18,7 @@ struct member_change {
     uint64_t id;                            /* of the new member; 0 until it is added or found */
     Etcdserverpb__MemberListResponse *list; /* the latest membership; valid until the next step */
     struct arena arena;                     /* holds the list */
+    uint64_t committed;                     /* the cluster's commit index at the last poll of the learner */
     uint64_t deadline_ms;                   /* from --timeout */
     char reported[512];                     /* the last progress message */
     uint64_t reported_ms;
