@@ -7,7 +7,6 @@
 #include "grpc/http/debug_endpoint.h"
 #include "grpc/http/health_endpoint.h"
 #include "grpc/http/peer_endpoints.h"
-#include "grpc/http/peer_priority.h"
 #include "grpc/http/status_page.h"
 #include "grpc/metrics/metrics_endpoint.h"
 #include "grpc/service/services.h"
@@ -165,9 +164,6 @@ static bool serve(struct pages *pages, const struct access_page *page, struct ht
         return delegate(&pages->raft, request);
     case PAGE_REPAIR:
         return delegate(&pages->repair, request);
-    case PAGE_PRIORITY:
-        peer_priority_handle(pages->core, request);
-        break;
     case PAGE_BACKUP:
         return delegate(&pages->backup, request);
     }

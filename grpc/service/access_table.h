@@ -71,7 +71,6 @@ enum access_handler {
     PAGE_VITALS,
     PAGE_BACKUP,
     PAGE_REPAIR,
-    PAGE_PRIORITY,
 };
 
 struct access_page {
