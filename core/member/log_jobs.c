@@ -154,3 +154,9 @@ int log_jobs_run(struct log_jobs *log, struct list *jobs)
     }
     return error;
 }
+
+int log_jobs_idle(struct log_jobs *log)
+{
+    int error = wal_write_marker(log->wal);
+    return error == 0 ? 0 : fatal(log, error, "failed to write to the write-ahead log", wal_reason(log->wal));
+}

@@ -45,6 +45,10 @@ struct log_jobs {
  * Any other error was fatal. */
 int log_jobs_run(struct log_jobs *log, struct list *jobs);
 
+/* Call when no job has come for about a second. It writes the sync marker that is due, so that damage to the last write
+ * can be told from a torn write. Any error was fatal. */
+int log_jobs_idle(struct log_jobs *log);
+
 static inline void log_jobs_working(struct log_jobs *log, enum log_work work, bool begins)
 {
     if (log->working != NULL) {

@@ -1,6 +1,8 @@
 /* The WAL object: its list of segments, its getters and its cleanup. */
 #include "raft/wal/wal.h"
+#include "base/pb/wire.h"
 #include "raft/wal/wal_impl.h"
+#include "raft/wal/wal_salvage.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -49,6 +51,23 @@ char *wal_path(const struct wal *w, struct wal_name name)
     char text[WAL_NAME_BYTES];
     wal_name_format(text, name);
     return mem_printf("%s/%s", w->dir, text);
+}
+
+char *wal_next_path(const struct wal *w)
+{
+    return mem_printf("%s/%" PRIu64 ".tmp", w->dir, (w->prepared - 1) % 2);
+}
+
+void wal_set_ids(struct wal *w, struct wal_metadata ids)
+{
+    w->ids = ids;
+    wire_append_number(&w->metadata, 1, ids.node_id);
+    wire_append_number(&w->metadata, 2, ids.cluster_id);
+}
+
+bool wal_failed(const struct wal *w)
+{
+    return w->dead;
 }
 
 unsigned wal_segment_flags(const struct wal *w)

@@ -1,4 +1,4 @@
-/* The write-ahead log: etcd 3.7's format to the byte (wal.md), so that etcd starts on what kedge wrote and kedge on
+/* The write-ahead log: etcd 3.7's format with sync markers (wal.md), so that etcd starts on what kedge wrote and kedge on
  * what etcd wrote.
  *
  * A `struct wal` belongs to one thread at a time: the one that opened it hands it to the WAL thread. Only wal_read and
@@ -122,6 +122,11 @@ int wal_save(struct wal *w, const struct raft_entry *entries, size_t count, cons
 int wal_sync(struct wal *w);
 int wal_flush(struct wal *w); /* writes only */
 
+/* A sync marker proves that the previous write was synced, and normally begins the next write. When the log has been
+ * idle for a while and wal_marker_due is true, wal_write_marker writes the marker alone, without a sync. 0, ERR_IO. */
+bool wal_marker_due(const struct wal *w);
+int wal_write_marker(struct wal *w);
+
 /* A checkpoint at index: snapshot record, always synced, with all that was saved before. The .snap file must be durable
  * and the store's data too. 0, ERR_DISK_FULL, ERR_IO. */
 int wal_save_snapshot(struct wal *w, struct raft_position at, const struct raft_conf_state *conf);
@@ -153,7 +158,7 @@ uint64_t wal_written_bytes(const struct wal *w);
 const char *
 wal_reason(const struct wal *w); /* of the last failure of save, sync, flush, prepare or release; "" if none */
 
-/* Writes what was saved (without syncing) and frees everything; the files stay. */
+/* Writes what was saved, or a sync marker (without syncing), and frees everything; the files stay. */
 void wal_close(struct wal *w);
 /* Frees everything and writes nothing, as if the process had died. For tests and the simulator. */
 void wal_abandon(struct wal *w);

@@ -1,25 +1,9 @@
 /* Creates a new WAL. The first segment is written and synced under a temporary name and then renamed, so a crash
  * leaves either no WAL or one with all of the bootstrap entries. */
 #include "base/error.h"
-#include "base/pb/wire.h"
 #include "raft/wal/wal_impl.h"
 #include <errno.h>
 #include <stdlib.h>
-
-static int make_dir(struct wal *w)
-{
-    int error = w->fs->make_dir(w->fs, w->dir);
-    if (error == -EEXIST) {
-        return 0;
-    }
-    const char *slash = strrchr(w->dir, '/');
-    char *parent = slash == NULL ? mem_strdup(".") : mem_printf("%.*s", (int)(slash - w->dir), w->dir);
-    if (error == 0) {
-        error = w->fs->sync_dir(w->fs, parent[0] == '\0' ? "/" : parent);
-    }
-    free(parent);
-    return error;
-}
 
 static int write_first(struct wal *w, const struct raft_entry *entries, size_t count,
                        const struct raft_hard_state *state)
@@ -52,7 +36,7 @@ static int create(struct wal *w, const struct raft_entry *entries, size_t count,
                   char **reason)
 {
     struct wal_file *file;
-    int error = make_dir(w);
+    int error = wal_make_dir(w->fs, w->dir);
     if (error != 0) {
         return wal_fail(reason, wal_error(error), "create %s: %s", w->dir, strerror(-error));
     }
@@ -80,13 +64,13 @@ int wal_create(const struct wal_config *config, struct wal_metadata metadata, co
         return error;
     }
     struct wal *w = wal_new(config);
-    wire_append_number(&w->metadata, 1, metadata.node_id);
-    wire_append_number(&w->metadata, 2, metadata.cluster_id);
+    wal_set_ids(w, metadata);
     error = create(w, entries, count, state, reason);
     if (error != 0) {
         wal_abandon(w);
         return error;
     }
+    wal_note_synced(w);
     *out = w;
     return 0;
 }

@@ -23,6 +23,12 @@ bool wal_name_parse(const char *text, struct wal_name *out);
 /* The segments in a directory, ascending by sequence; foreign names are ignored. Heap array. 0 or negative errno. */
 int wal_names_list(const struct wal_fs *fs, const char *dir, struct wal_name **out, size_t *count);
 
+/* The same for a log that must exist: 0, ERR_ABSENT or ERR_IO. */
+int wal_names_require(const struct wal_fs *fs, const char *dir, struct wal_name **out, size_t *count, char **reason);
+
+char *wal_parent_dir(const char *path);                     /* heap */
+int wal_make_dir(const struct wal_fs *fs, const char *dir); /* durably, unless it exists; 0 or negative errno */
+
 /* base/error.h's error for what a wal_fs function returned. */
 int wal_error(int negative_errno);
 
@@ -38,8 +44,10 @@ struct wal_scan {
     uint32_t crc;         /* running, over everything before offset */
     struct buffer window; /* bytes of the file from window_offset on */
     uint64_t window_offset;
-    const char *fault; /* why, when the result is TORN or CORRUPT */
-    int error;         /* negative errno when the result is FAILED */
+    uint64_t suspect_end; /* a read up to here failed with EIO, so do not read ahead before it */
+    struct bytes frame;   /* the last record with its length word and padding; valid until the next call */
+    const char *fault;    /* why, when the result is TORN or CORRUPT */
+    int error;            /* negative errno when the result is FAILED */
 };
 
 enum wal_scan_result {
@@ -53,6 +61,37 @@ enum wal_scan_result {
 int wal_scan_open(struct wal_scan *s, struct wal_file *file, uint64_t offset, uint32_t crc); /* 0, negative errno */
 enum wal_scan_result wal_scan_next(struct wal_scan *s, struct wal_record *record);
 void wal_scan_close(struct wal_scan *s); /* leaves the file open */
+
+/* The fault of a segment that reads as ended before it should. */
+#define WAL_HOLE "synced records were overwritten with zeroes or cut off"
+
+/* True if a snapshot record that follows this many records of its segment begins a log, as after wal_create or a
+ * rebase. head_crc is the checksum in the segment's first record. */
+static inline bool wal_begins_log(uint64_t records_before, uint32_t head_crc)
+{
+    return records_before == 2 && head_crc == 0;
+}
+
+/* --- wal_marker.c: sync markers ----------------------------------------------------------------------------------- */
+
+/* A CRC record which proves that everything before it was synced, and says what the log held at that point. */
+struct wal_marker {
+    uint64_t sequence, offset; /* of the segment and of the marker's frame */
+    uint32_t crc;              /* running; the marker does not change it */
+    struct wal_metadata metadata;
+    struct raft_hard_state state;
+    struct raft_position last;
+};
+
+enum { WAL_MARKER_MAX = 88 };
+
+/* The marker for the log's current state at this position. */
+struct wal_marker wal_marker_at(const struct wal *w, uint64_t sequence, uint64_t offset, uint32_t crc);
+size_t wal_marker_encode(uint8_t out[WAL_MARKER_MAX], const struct wal_marker *m); /* returns the frame's length */
+/* True if `in` begins with the frame of a marker that was written for this position. */
+bool wal_marker_decode(struct bytes in, uint64_t sequence, uint64_t offset, struct wal_marker *out);
+/* Finds the first marker at or after `from`, a multiple of 8. Returns 1, 0 if there is none, or a negative errno. */
+int wal_marker_find(const struct wal *w, struct wal_name segment, uint64_t from, struct wal_marker *out);
 
 /* --- wal_catalog.c: where each entry stands, and its term --------------------------------------------------------- */
 
@@ -112,10 +151,16 @@ struct wal {
     bool no_sync;
 
     struct buffer metadata; /* the record's data, written the same into each segment */
+    struct wal_metadata ids;
     struct raft_hard_state state;
     bool state_waits;          /* not yet written */
     uint64_t last_index;       /* of the last entry or snapshot record */
     struct raft_position base; /* the checkpoint that the log was opened at */
+    struct raft_position end;  /* the last entry that counts, or the snapshot that replaced it */
+    uint64_t checkpoint_index; /* of the newest snapshot record */
+    bool marker_due;           /* nothing has been added since the last sync */
+    bool ended_with_marker;    /* when it was opened */
+    size_t superseded;         /* segments that an interrupted rebase left behind, until wal_open_finish */
 
     struct wal_segment *segments; /* on disk, ascending; the last one is written to */
     size_t segment_count;
@@ -141,11 +186,14 @@ struct wal {
     struct wal_catalog catalog;
     struct wal_space space;
     bool disk_full;
-    uint64_t hold_from, hold_bytes; /* wal_hold */
+    uint64_t hold_from, hold_bytes;         /* wal_hold */
+    uint64_t synced_sequence, synced_bytes; /* the last segment, and how much of it is durable */
 };
 
 struct wal *wal_new(const struct wal_config *config);
 char *wal_path(const struct wal *w, struct wal_name name); /* heap */
+char *wal_next_path(const struct wal *w);                  /* heap; the temporary name of w->next */
+void wal_set_ids(struct wal *w, struct wal_metadata ids);  /* and the data of the metadata record */
 struct wal_segment *wal_tail(struct wal *w);
 unsigned wal_segment_flags(const struct wal *w); /* of wal_fs.open, for one that is written to */
 void wal_add_segment(struct wal *w, struct wal_name name, struct wal_file *file);
@@ -156,6 +204,8 @@ void wal_add_record(struct wal *w, enum wal_record_type type, struct bytes data)
 void wal_add_entry(struct wal *w, const struct raft_entry *e);
 void wal_add_snapshot(struct wal *w, struct raft_position at, const struct raft_conf_state *conf);
 void wal_add_state(struct wal *w);
+void wal_add_marker(struct wal *w);
+void wal_note_synced(struct wal *w);                         /* everything up to w->offset is durable */
 int wal_write_waiting(struct wal *w, struct wal_file *file); /* negative errno */
 int wal_create_next(struct wal *w, struct wal_file **out);   /* error of base/error.h */
 void wal_update_space(struct wal *w);

@@ -78,6 +78,38 @@ int wal_names_list(const struct wal_fs *fs, const char *dir, struct wal_name **o
     return 0;
 }
 
+int wal_names_require(const struct wal_fs *fs, const char *dir, struct wal_name **out, size_t *count, char **reason)
+{
+    int error = wal_names_list(fs, dir, out, count);
+    if (error != 0 && error != -ENOENT) {
+        wal_fail(reason, 0, "list %s: %s", dir, strerror(-error));
+        return ERR_IO;
+    }
+    if (error != 0 || *count == 0) {
+        wal_fail(reason, 0, "%s: no WAL found", dir);
+        return ERR_ABSENT;
+    }
+    return 0;
+}
+
+char *wal_parent_dir(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return slash == NULL ? mem_strdup(".") : mem_printf("%.*s", slash == path ? 1 : (int)(slash - path), path);
+}
+
+int wal_make_dir(const struct wal_fs *fs, const char *dir)
+{
+    int error = fs->make_dir(fs, dir);
+    if (error != 0) {
+        return error == -EEXIST ? 0 : error;
+    }
+    char *parent = wal_parent_dir(dir);
+    error = fs->sync_dir(fs, parent);
+    free(parent);
+    return error;
+}
+
 int wal_error(int negative_errno)
 {
     switch (-negative_errno) {

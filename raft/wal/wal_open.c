@@ -23,6 +23,8 @@ struct opening {
     size_t at;            /* the segment that is being read */
     struct wal_scan scan; /* of it */
     bool snapshot_met, head_met;
+    uint64_t records; /* read from this segment */
+    uint32_t head_crc;
 };
 
 static int system_fault(struct opening *o, const char *what, struct wal_name name, int negative_errno)
@@ -188,7 +190,7 @@ static int take_metadata(struct opening *o, const struct wal_record *record, uin
     }
     if (kept->len == 0) {
         buffer_append(kept, record->data.data, record->data.len);
-        o->contents->metadata = metadata;
+        o->contents->metadata = o->w->ids = metadata;
     } else if (!bytes_equal(buffer_bytes(kept), record->data)) {
         return refuse(o, offset, "the metadata differs from that of an earlier segment");
     }
@@ -244,6 +246,9 @@ static int take_snapshot(struct opening *o, const struct wal_record *record, uin
     if (wal_decode_snapshot(record->data, &at, &conf, &has_conf) != 0) {
         return refuse(o, offset, "a snapshot record can't be parsed");
     }
+    if (wal_begins_log(o->records, o->head_crc)) {
+        o->w->superseded = o->at;
+    }
     if (at.index <= o->contents->snapshot.index) {
         wal_catalog_snapshot(&o->w->catalog, at);
     }
@@ -263,7 +268,11 @@ static int take_snapshot(struct opening *o, const struct wal_record *record, uin
 
 static int take_record(struct opening *o, const struct wal_record *record, uint64_t offset, uint32_t crc)
 {
+    struct wal_marker marker;
     o->contents->record_count++;
+    o->head_crc = offset == 0 ? record->crc : o->head_crc;
+    o->w->ended_with_marker =
+        record->type == WAL_RECORD_CRC && wal_marker_decode(o->scan.frame, o->names[o->at].sequence, offset, &marker);
     switch (record->type) {
     case WAL_RECORD_METADATA:
         return take_metadata(o, record, offset);
@@ -280,6 +289,32 @@ static int take_record(struct opening *o, const struct wal_record *record, uint6
     }
 }
 
+/* The records of the segment have ended, cleanly or torn. A sync marker after that point proves that more had been
+ * synced, so the cause is not a crash. */
+static int refuse_hole(struct opening *o, bool torn)
+{
+    struct wal_marker marker;
+    struct wal_record record;
+    const uint64_t offset = o->scan.offset;
+    const char *why = torn ? o->scan.fault : WAL_HOLE;
+    if (offset == o->scan.size || CANARY(HOLE_IS_TORN)) {
+        return 0;
+    }
+    int found = wal_marker_find(o->w, o->names[o->at], offset + 8, &marker);
+    if (found <= 0) {
+        return found == 0 ? 0 : system_fault(o, "read", o->names[o->at], found);
+    }
+    /* A reader takes no lock, so a running member may have appended the marker in the meantime. */
+    o->scan.window.len = 0;
+    if (!o->writing && wal_scan_next(&o->scan, &record) == WAL_SCAN_RECORD) {
+        return 0;
+    }
+    char *text = mem_printf("%s, and a sync marker follows at offset %" PRIu64, why, marker.offset);
+    int error = refuse(o, offset, text);
+    free(text);
+    return error;
+}
+
 /* Reads segment i through. At its end *offset and *crc tell where it ended. */
 static int read_segment(struct opening *o, size_t i, uint32_t *crc, uint64_t *offset, bool *torn)
 {
@@ -289,13 +324,16 @@ static int read_segment(struct opening *o, size_t i, uint32_t *crc, uint64_t *of
         return error;
     }
     o->head_met = false;
-    for (;;) {
+    for (o->records = 0;; o->records++) {
         *offset = o->scan.offset;
         *crc = o->scan.crc;
         more = next_record(o, &record, torn);
         if (more <= 0 || (more = take_record(o, &record, *offset, *crc)) != 0) {
             break;
         }
+    }
+    if (more == 0) {
+        more = refuse_hole(o, *torn);
     }
     if (more == 0 && !o->head_met) {
         more = refuse(o, 0, "a segment has no metadata record");
@@ -381,6 +419,26 @@ static void remove_leftovers(const struct wal *w)
     }
 }
 
+/* A crash interrupted a rebase before it had moved the old segments away. etcd would fail on them. */
+static int set_superseded_aside(struct opening *o)
+{
+    struct wal *w = o->w;
+    for (; w->superseded > 0; w->superseded--) {
+        char *path = wal_path(w, w->segments[0].name), *aside = mem_printf("%s.damaged", path);
+        int error = w->fs->rename(w->fs, path, aside);
+        free(path);
+        free(aside);
+        if (error != 0) {
+            return system_fault(o, "rename", w->segments[0].name, error);
+        }
+        if (w->segments[0].file != NULL) {
+            w->fs->close(w->segments[0].file);
+        }
+        memmove(w->segments, w->segments + 1, --w->segment_count * sizeof *w->segments);
+    }
+    return 0;
+}
+
 static int make_writable(struct opening *o)
 {
     struct wal *w = o->w;
@@ -393,10 +451,13 @@ static int make_writable(struct opening *o)
         }
         w->offset += CANARY(NO_TAIL_REPAIR) ? o->contents->repaired_bytes : 0;
     }
-    int error = prepare_tail(o, offset);
+    int error = set_superseded_aside(o);
+    error = error != 0 ? error : prepare_tail(o, offset);
     if (error != 0) {
         return error;
     }
+    wal_note_synced(w);
+    w->marker_due = w->marker_due && !w->ended_with_marker;
     remove_leftovers(w);
     wal_update_space(w);
     return 0;
@@ -406,15 +467,11 @@ static int make_writable(struct opening *o)
 
 static int list_segments(struct opening *o)
 {
-    int error = wal_names_list(o->w->fs, o->w->dir, &o->names, &o->count);
-    if (error != 0 && error != -ENOENT) {
-        return wal_fail(o->reason, ERR_IO, "list %s: %s", o->w->dir, strerror(-error));
+    int error = wal_names_require(o->w->fs, o->w->dir, &o->names, &o->count, o->reason);
+    if (error == 0) {
+        o->files = mem_zalloc(o->count * sizeof *o->files);
     }
-    if (error != 0 || o->count == 0) {
-        return wal_fail(o->reason, ERR_ABSENT, "%s: no WAL found", o->w->dir);
-    }
-    o->files = mem_zalloc(o->count * sizeof *o->files);
-    return 0;
+    return error;
 }
 
 /* What was read becomes the log's. */
@@ -429,6 +486,8 @@ static void keep(struct opening *o, uint64_t offset)
     w->state = o->contents->hard_state;
     w->last_index = o->contents->last_index;
     w->base = o->contents->snapshot;
+    w->end = (struct raft_position){o->contents->last_index, o->contents->last_term};
+    w->checkpoint_index = w->base.index;
 }
 
 static int look(struct opening *o)

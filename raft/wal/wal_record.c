@@ -5,6 +5,12 @@
 
 enum { SECTOR = 512 };
 
+uint64_t wal_record_length_word(uint64_t record_bytes, size_t *pad)
+{
+    *pad = (8 - record_bytes % 8) % 8;
+    return record_bytes | (*pad == 0 ? 0 : (UINT64_C(0x80) | *pad) << 56);
+}
+
 size_t wal_record_encode_head(uint8_t out[WAL_RECORD_HEAD_MAX], uint64_t type, uint32_t crc, bool with_data,
                               size_t data_len, size_t *pad)
 {
@@ -16,8 +22,7 @@ size_t wal_record_encode_head(uint8_t out[WAL_RECORD_HEAD_MAX], uint64_t type, u
     }
     size_t head = (size_t)(p - (out + 8));
     uint64_t n = head + (with_data ? data_len : 0);
-    *pad = (8 - n % 8) % 8;
-    put_le64(out, n | (*pad == 0 ? 0 : (UINT64_C(0x80) | *pad) << 56));
+    put_le64(out, wal_record_length_word(n, pad));
     return 8 + head;
 }
 

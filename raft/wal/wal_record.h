@@ -26,6 +26,9 @@ struct wal_record {
 size_t wal_record_encode_head(uint8_t out[WAL_RECORD_HEAD_MAX], uint64_t type, uint32_t crc, bool with_data,
                               size_t data_len, size_t *pad);
 
+/* The length word for a record of this many bytes, and in *pad how many zeroes follow the record. */
+uint64_t wal_record_length_word(uint64_t record_bytes, size_t *pad);
+
 /* Bytes of record and padding behind a length word; false if the word is none that a writer makes: the top byte must be
  * 0 or 0x80 | 1..7, and both together whole words. */
 bool wal_record_length(uint64_t word, uint64_t *record_bytes, uint64_t *pad_bytes);

@@ -27,7 +27,8 @@ struct wal_salvage {
 
 /* Reads every segment of a log, damaged or not. It changes nothing and takes no lock. A read that fails with EIO and a
  * missing or truncated segment count as damage. Returns 0 (free *out with wal_salvage_free), ERR_ABSENT if there is no
- * log, or ERR_IO if a failure says nothing about the files, such as EACCES. */
+ * log, ERR_INVALID if the segments are of different members, or ERR_IO if a failure says nothing about the files,
+ * such as EACCES. */
 int wal_salvage(const struct wal_config *config, struct wal_salvage *out, char **reason);
 void wal_salvage_free(struct wal_salvage *salvage);
 
@@ -61,7 +62,7 @@ int wal_rebase(struct wal_salvage *salvage, const struct wal_rebase *rebase, cha
 /* --- an open log -------------------------------------------------------------------------------------------------- */
 
 /* wal_rebase for an open log, on the thread that owns it. The hard state comes from memory, and only the entries after
- * the checkpoint are read. If it fails, the log is unchanged and usable unless wal_failed says otherwise. */
+ * the checkpoint are read. If it fails, the log remains usable unless wal_failed says otherwise. */
 int wal_rebase_open(struct wal *w, const struct wal_rebase *rebase, char **reason);
 bool wal_failed(const struct wal *w); /* every further write fails with ERR_IO */
 

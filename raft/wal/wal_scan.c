@@ -28,7 +28,7 @@ static const uint8_t *bytes_at(struct wal_scan *s, uint64_t offset, size_t len)
     if (offset >= s->window_offset && offset + len <= s->window_offset + s->window.len) {
         return s->window.data + (offset - s->window_offset);
     }
-    uint64_t want = len < WINDOW ? WINDOW : len;
+    uint64_t want = len < WINDOW && offset >= s->suspect_end ? WINDOW : len;
     if (want > s->size - offset) {
         want = s->size - offset;
     }
@@ -37,6 +37,10 @@ static const uint8_t *bytes_at(struct wal_scan *s, uint64_t offset, size_t len)
     uint8_t *to = buffer_reserve(&s->window, (size_t)want + 8);
     size_t got;
     s->error = s->file->fs->read(s->file, to, (size_t)want, offset, &got);
+    if (s->error == -EIO && want > len) { /* the bad sector may lie after the bytes that are needed */
+        s->suspect_end = offset + want;
+        s->error = s->file->fs->read(s->file, to, len, offset, &got);
+    }
     if (s->error == 0 && got < len) {
         s->error = -EIO; /* it became shorter under our hands */
     }
@@ -143,11 +147,12 @@ enum wal_scan_result wal_scan_next(struct wal_scan *s, struct wal_record *record
     if (n > left - 8 || pad > left - 8 - n) {
         return over_the_end(s);
     }
-    p = bytes_at(s, s->offset + 8, (size_t)n);
+    p = bytes_at(s, s->offset, (size_t)(8 + n + pad));
     if (p == NULL) {
         return WAL_SCAN_FAILED;
     }
-    struct bytes in = bytes_of(p, (size_t)n);
+    s->frame = bytes_of(p, (size_t)(8 + n + pad));
+    struct bytes in = bytes_of(p + 8, (size_t)n);
     if (wal_record_decode(in, record) != 0) {
         return damaged(s, in, "a record can't be parsed");
     }

@@ -88,6 +88,18 @@ void wal_add_entry(struct wal *w, const struct raft_entry *e)
                e->data == NULL ? bytes_of("", 0) : bytes_of(e->data->data, e->data->len));
     wal_catalog_add(&w->catalog, e->index, e->term, &at);
     w->last_index = e->index;
+    if (e->index > w->checkpoint_index) {
+        w->end = (struct raft_position){e->index, e->term};
+    }
+}
+
+void wal_add_marker(struct wal *w)
+{
+    uint8_t frame[WAL_MARKER_MAX];
+    struct wal_marker marker = wal_marker_at(w, wal_tail(w)->name.sequence, w->offset + w->waiting_bytes, w->crc);
+    size_t len = wal_marker_encode(frame, &marker);
+    memcpy(stage(w, len), frame, len);
+    w->marker_due = false;
 }
 
 void wal_add_state(struct wal *w)
@@ -190,6 +202,19 @@ static int make_room(struct wal *w, uint64_t bytes)
     return status != 0 ? status : make_room(w, bytes);
 }
 
+/* Makes room for `bytes` and begins with the marker that is due. Only one marker may follow a sync: a second one
+ * could survive a crash that loses the first, and would make that torn write look like corruption. */
+static int begin_save(struct wal *w, uint64_t bytes)
+{
+    int error = make_room(w, WAL_MARKER_MAX + bytes);
+    if (error != 0) {
+        wal_update_space(w);
+    } else if (w->marker_due) {
+        wal_add_marker(w);
+    }
+    return error;
+}
+
 /* --- saving ------------------------------------------------------------------------------------------------------- */
 
 /* A checkpoint may have gone by saves that wait for space, and then knows of more that is committed than they do:
@@ -212,9 +237,8 @@ int wal_save(struct wal *w, const struct raft_entry *entries, size_t count, cons
     for (size_t i = 0; i < count; i++) {
         bytes += FRAME_EXTRA + raft_entry_bytes(&entries[i]);
     }
-    int error = make_room(w, bytes + FRAME_EXTRA);
+    int error = begin_save(w, bytes + FRAME_EXTRA);
     if (error != 0) {
-        wal_update_space(w);
         return error;
     }
     pthread_mutex_lock(&w->lock);
@@ -271,6 +295,29 @@ uint64_t wal_written_bytes(const struct wal *w)
     return atomic_load_explicit(&w->written_bytes, memory_order_relaxed);
 }
 
+void wal_note_synced(struct wal *w)
+{
+    w->marker_due = !w->no_sync;
+    pthread_mutex_lock(&w->lock);
+    w->synced_sequence = wal_tail(w)->name.sequence;
+    w->synced_bytes = w->offset;
+    pthread_mutex_unlock(&w->lock);
+}
+
+bool wal_marker_due(const struct wal *w)
+{
+    return w->marker_due && !w->dead && w->offset + WAL_MARKER_MAX <= w->allocated;
+}
+
+int wal_write_marker(struct wal *w)
+{
+    if (!wal_marker_due(w)) {
+        return 0;
+    }
+    wal_add_marker(w);
+    return wal_flush(w);
+}
+
 static int sync_tail(struct wal *w)
 {
     if (w->no_sync) {
@@ -288,6 +335,9 @@ int wal_sync(struct wal *w)
     if (error == 0) {
         error = sync_tail(w);
     }
+    if (error == 0) {
+        wal_note_synced(w);
+    }
     if (error == 0 && w->offset >= w->segment_bytes) {
         error = cut(w);
     }
@@ -303,13 +353,17 @@ int wal_save_snapshot(struct wal *w, struct raft_position at, const struct raft_
         return ERR_IO;
     }
     uint64_t ids = conf->voters.count + conf->learners.count + conf->voters_outgoing.count + conf->learners_next.count;
-    int error = make_room(w, 3 * FRAME_EXTRA + ids * 11);
+    int error = begin_save(w, 3 * FRAME_EXTRA + ids * 11);
     if (error != 0) {
-        wal_update_space(w);
         return error;
     }
     wal_add_state(w);
     wal_add_snapshot(w, at, conf);
+    uint64_t term = wal_catalog_term(&w->catalog, at.index);
+    if (at.index > w->end.index || (term != 0 && term != at.term)) {
+        w->end = at; /* a snapshot from the leader replaces the whole log */
+    }
+    w->checkpoint_index = at.index > w->checkpoint_index ? at.index : w->checkpoint_index;
     pthread_mutex_lock(&w->lock);
     wal_catalog_snapshot(&w->catalog, at);
     pthread_mutex_unlock(&w->lock);
@@ -393,7 +447,7 @@ static int cut(struct wal *w)
     w->offset = 0;
     wal_begin_segment(w, w->crc, false);
     char *path = wal_path(w, name);
-    char *temporary = mem_printf("%s/%" PRIu64 ".tmp", w->dir, (w->prepared - 1) % 2);
+    char *temporary = wal_next_path(w);
     error = wal_write_waiting(w, w->next);
     if (error == 0) {
         error = w->fs->sync(w->next);
@@ -412,6 +466,7 @@ static int cut(struct wal *w)
     wal_add_segment(w, name, w->next);
     w->next = NULL;
     w->allocated = w->segment_bytes;
+    wal_note_synced(w);
     wal_update_space(w);
     return 0;
 }
@@ -423,9 +478,10 @@ void wal_close(struct wal *w)
     }
     if (!w->dead) {
         wal_flush(w);
+        wal_write_marker(w);
     }
     if (w->next != NULL) {
-        char *path = mem_printf("%s/%" PRIu64 ".tmp", w->dir, (w->prepared - 1) % 2);
+        char *path = wal_next_path(w);
         w->fs->unlink(w->fs, path);
         free(path);
     }

@@ -15,6 +15,8 @@
 /* How often what a full disk held back is tried again, and the next segment is. */
 #define FULL_DISK_RETRY_MS 100
 #define PREPARE_RETRY_MS 1000
+/* How long the log must be idle before a sync marker is written on its own. */
+#define MARKER_IDLE_MS 1000
 
 static void finish(struct engine *engine, struct core_job *job)
 {
@@ -92,6 +94,15 @@ static bool prepare(struct wal *wal, bool failing)
     return error != 0;
 }
 
+/* False when the thread is to end. `jobs` stays empty after a timeout. */
+static bool wait_for_log_jobs(struct engine *engine, struct list *jobs, bool prepare_failing)
+{
+    if (prepare_failing || wal_marker_due(engine->log_jobs.wal)) {
+        return mailbox_wait_ms(&engine->log.box, jobs, prepare_failing ? PREPARE_RETRY_MS : MARKER_IDLE_MS);
+    }
+    return mailbox_wait(&engine->log.box, jobs);
+}
+
 static void *log_thread(void *arg)
 {
     struct engine *engine = arg;
@@ -100,8 +111,10 @@ static void *log_thread(void *arg)
     list_init(&jobs);
     /* A member that begins on a full disk stands aside, and may have nothing to save: it looks for room by itself. */
     bool failing = wal_space(wal).ordinary_bytes != UINT64_MAX;
-    while (failing ? mailbox_wait_ms(&engine->log.box, &jobs, PREPARE_RETRY_MS)
-                   : mailbox_wait(&engine->log.box, &jobs)) {
+    while (wait_for_log_jobs(engine, &jobs, failing)) {
+        if (list_empty(&jobs) && log_jobs_idle(&engine->log_jobs) != 0) {
+            break;
+        }
         do {
             carry_out(engine, &jobs);
         } while (mailbox_take(&engine->log.box, &jobs));

@@ -18,7 +18,7 @@
 #define SECOND_SEGMENT WAL_DIR "/0000000000000001-0000000000000007.wal"
 #define LAST_ENTRY 9
 
-enum { SEGMENT = 1024 };
+enum { SEGMENT = 1536 };
 
 enum class { UNCHANGED, TORN, REFUSED, SHORTER, CLASSES };
 
@@ -49,10 +49,10 @@ static void build(struct log *l)
         wal_create(&l->config, (struct wal_metadata){UINT64_C(0x856d959d1c1723aa), 2}, &add, 1, &l->state, &w, NULL),
         0);
     shared_unref(add.data);
-    char text[401];
+    char text[801];
     for (uint64_t i = 2; i <= LAST_ENTRY; i++) {
         memset(text, 'a' + (int)i, sizeof text);
-        text[i == 6 ? 400 : i * 5] = '\0';
+        text[i == 6 ? 800 : i * 5] = '\0';
         assert_int_equal(wal_test_save(w, i, 2, i == 2 ? NULL : text), 0);
         l->state = (struct raft_hard_state){2, UINT64_C(0x856d959d1c1723aa), i};
         assert_int_equal(wal_save(w, NULL, 0, &l->state), 0);
@@ -231,7 +231,7 @@ static void test_every_lost_sector_of_the_last_write(void **state)
         assert_int_equal(wal_test_save(w, i, 1, text), 0);
     }
     assert_int_equal(wal_sync(w), 0);
-    wal_close(w);
+    wal_abandon(w); /* a close would add the marker that proves the sync */
     buffer_append(&after, memory_fs_get(m, WAL_FIRST_SEGMENT).data, 8192);
     size_t torn = 0, shorter = 0;
     for (size_t at = 0; at < 4608; at += 512) {
@@ -296,11 +296,11 @@ static void test_a_longer_length_in_the_middle_is_no_torn_write_PR14127_CVE_2020
         assert_int_equal(wal_test_save(w, i, 1, "some text"), 0);
     }
     assert_int_equal(wal_sync(w), 0);
-    wal_close(w);
+    wal_abandon(w);
     struct buffer segment = {0};
     size_t starts[100];
     buffer_append(&segment, memory_fs_get(m, WAL_FIRST_SEGMENT).data, 8192);
-    assert_int_equal(record_starts(&segment, starts), 23);
+    assert_int_equal(record_starts(&segment, starts), 24);
     uint8_t *word = segment.data + starts[5];
     uint64_t right = get_le64(word);
     put_le64(word, right + 4096);
