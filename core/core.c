@@ -150,7 +150,7 @@ struct core *core_new(const struct core_config *config, struct raft *raft, struc
     compaction_init(core);
     defragment_init(core);
     heal_peers_init(core);
-    heal_log_init(core, checkpoint_index);
+    heal_log_init(core);
     heal_hash_init(core);
     return core;
 }

@@ -92,7 +92,7 @@ void heal_peers_slice(struct core *core);
 struct heal_peer *heal_peer_heard(struct core *core, uint64_t id); /* valid until the next call */
 
 /* heal_log.c */
-void heal_log_init(struct core *core, uint64_t checkpoint_index);
+void heal_log_init(struct core *core);
 void heal_log_slice(struct core *core);
 bool heal_log_admits(struct core *core, const struct raft_message *message); /* false: Raft must not see it */
 void heal_log_stop(struct core *core);

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* Founding members write their first entries in this term. The first leader has a later one. */
+/* A bootstrap and a restore write their entries in this term. The first leader has a later one. */
 #define BOOTSTRAP_TERM 1
 
 static void report_loss(struct core *core, const char *reason)
@@ -60,10 +60,10 @@ static void check_heartbeat(struct core *core, const struct raft_message *heartb
 /* --- a second bootstrap ------------------------------------------------------------------------------------------- */
 
 /* A member publishes its client URLs only after it has stopped `founding` (publish.c). If a peer knows them earlier,
- * they are from a data directory that is gone. A restored log has a checkpoint, and the lineage protects it. */
-void heal_log_init(struct core *core, uint64_t checkpoint_index)
+ * they are from a data directory that is gone. This also covers a second restore from the same snapshot. */
+void heal_log_init(struct core *core)
 {
-    core->heal.log.founding = heal_enabled(core) && core->env->peer_call != NULL && checkpoint_index == 0;
+    core->heal.log.founding = heal_enabled(core) && core->env->peer_call != NULL;
     heal_log_slice(core);
 }
 

@@ -1,8 +1,10 @@
 #!/usr/bin/python3
-"""Members that hold different data: each of the three checks finds who is wrong. Two snapshots with as many revisions but
-another value are restored, one of them for a single member. etcdutl restores them, because members that kedgeutl restored from
-different data refuse each other before any of these checks runs."""
+"""Members that hold different data: each of the three checks finds who is wrong, and self-repair rebuilds that member.
+Two snapshots with as many revisions but another value are restored, one of them for a single member. etcdutl restores them,
+because members that kedgeutl restored from different data refuse each other before any of these checks runs."""
 
+import contextlib
+import glob
 import json
 import os
 import tempfile
@@ -10,6 +12,7 @@ import tempfile
 import programs
 import tally
 from cluster import Cluster
+from log import Log
 from member import Member
 from programs import ETCDUTL, kedgectl
 from tally import check, check_equal, wait_for
@@ -56,7 +59,7 @@ def lead(cluster, member):
 
 
 def test_comparing_all_data_accuses_who_differs_from_the_leader(folder):
-    cluster = restored(folder, "--corrupt-check-time=2s")
+    cluster = restored(folder, "--self-heal=off", "--corrupt-check-time=2s")
     try:
         cluster.start(60)
         lead(cluster, cluster.members[0])
@@ -72,7 +75,7 @@ def test_comparing_all_data_accuses_who_differs_from_the_leader(folder):
 
 
 def test_hashes_of_compactions_accuse_the_minority_whoever_leads(folder):
-    cluster = restored(folder, "--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=1s")
+    cluster = restored(folder, "--self-heal=off", "--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=1s")
     try:
         cluster.start(60)
         lead(cluster, cluster.members[2])
@@ -85,7 +88,7 @@ def test_hashes_of_compactions_accuse_the_minority_whoever_leads(folder):
 
 
 def test_who_differs_from_the_others_does_not_begin_to_serve(folder):
-    cluster = restored(folder, "--feature-gates=InitialCorruptCheck=true")
+    cluster = restored(folder, "--self-heal=off", "--feature-gates=InitialCorruptCheck=true")
     wrong = cluster.members[2]
     try:
         for member in cluster.members[:2]:
@@ -100,6 +103,51 @@ def test_who_differs_from_the_others_does_not_begin_to_serve(folder):
         programs.said(cluster.members[0], "put", "a", "b")
     finally:
         cluster.close()
+
+
+def rebuilt_after_periodic_check(folder, checker_number):
+    """Only one member runs the periodic check, so the alarm comes once that member leads. Returns the accused's name."""
+    cluster = restored(folder)
+    checker, wrong = cluster.members[checker_number], cluster.members[2]
+    checker.flags.append("--corrupt-check-time=500ms")
+    logs = {member: Log(member) for member in cluster.members}
+
+    def listed():
+        with contextlib.suppress(json.JSONDecodeError):  # the repair may already be under way
+            return ids(cluster)
+
+    def found_or_hand_over():
+        found = logs[wrong].lines("this member's hash differs from the majority's")
+        if not found and not logs[checker].lines("alarm raised"):
+            kedgectl("move-leader", f"{members[checker.name]:x}", endpoints=cluster.endpoints)
+        return found
+
+    try:
+        cluster.start(90)
+        members = wait_for("the member list", listed)
+        wait_for("the difference", found_or_hand_over)
+        cleared = logs[wrong].wait_for("cleared a CORRUPT alarm", 90)
+        for member in cluster.members:
+            wait_for("a write", lambda m=member: kedgectl("put", m.name, "b", endpoints=m.endpoint).status == 0)
+        cluster.same_hash()
+        check_equal("alarms", alarms(cluster), [])
+        check_equal("the rebuilt value", programs.said(wrong, "get", "k1", "--print-value-only"), "good\n")
+        check(glob.glob(f"{wrong.data}/damaged/*/*"), "the wrong database was not kept")
+        check_equal("members with repairs", [m.name for m in cluster.members if os.path.exists(f"{m.data}/damaged")], ["m3"])
+        return next(name for name, number in members.items() if f"{number:x}" == cleared[0]["alarm-member-id"])
+    except Exception:
+        print(cluster.last_words())
+        raise
+    finally:
+        cluster.close()
+
+
+def test_a_follower_that_differs_is_rebuilt_and_writes_go_on(folder):
+    check_equal("accused", rebuilt_after_periodic_check(folder, 0), "m3")
+
+
+def test_a_leader_that_differs_is_rebuilt_although_it_accused_a_follower(folder):
+    check(rebuilt_after_periodic_check(folder, 2) != "m3", "the leader accused itself")
 
 
 if not programs.is_there(ETCDUTL):
