@@ -89,7 +89,7 @@ struct core {
 
     struct auto_compact auto_compact;
     struct corrupt_check corrupt_check;
-    struct heal heal;
+    struct core_heal heal;
     struct wal_repair wal_repair;
     struct priority priority;
     struct notes notes;

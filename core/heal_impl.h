@@ -72,7 +72,7 @@ struct heal_hash {
     uint64_t disarming; /* the member whose alarm is being cleared */
 };
 
-struct heal {
+struct core_heal {
     struct heal_peers peers;
     struct heal_log log;
     struct heal_replace replace;
