@@ -1,14 +1,14 @@
 /* Opens a member's data directory at startup and assembles the member from it. */
 #include "server/member.h"
 
-#include "base/check.h"
 #include "base/error.h"
 #include "base/os/clock.h"
 #include "base/random.h"
-#include "base/version.h"
+#include "core/heal.h"
 #include "core/member/assemble.h"
-#include "core/member/history.h"
 #include "grpc/service/services.h"
+#include "server/heal/restart.h"
+#include "server/heal/start.h"
 #include "server/migrate/convert.h"
 #include "server/migrate/etcd_readable.h"
 #include "server/security/token_signer.h"
@@ -20,18 +20,21 @@
 #include "server/startup/identity_check.h"
 #include "server/startup/refuse.h"
 #include "server/storage/index_cache_file.h"
-#include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
 /* Entries that are kept in memory behind the log: what a member that is a little behind asks for. Older ones come back
  * from the files. */
 #define LOG_MEMORY_BYTES ((size_t)16 << 20)
-#define LEASE_CHECKPOINT_MS (5 * 60 * 1000)
 
 static __attribute__((noreturn)) void refuse(const char *what, const char *path, const char *reason)
 {
     refuse_start(what, path, reason, NULL);
+}
+
+/* A restart with --force-new-cluster would remove the members that have been added since. */
+static bool heals(const struct config *config)
+{
+    return config->self_heal != SELF_HEAL_OFF && !config->force_new_cluster;
 }
 
 int64_t member_wall_ms(void)
@@ -39,41 +42,7 @@ int64_t member_wall_ms(void)
     return clock_wall_ns() / 1000000;
 }
 
-/* --- store and log ------------------------------------------------------------------------------------------------ */
-
-/* Damage that somebody met, or a disk that fails: the member ends here, whoever it was. */
-static void store_fault(const char *text)
-{
-    log_fatal("the database is corrupt or unreadable", log_str("error", text));
-}
-
-static struct backend_lmdb_config store_settings(struct member *member)
-{
-    return (struct backend_lmdb_config){
-        .path = member->store_path,
-        .map_bytes = member->config->backend_map_bytes,
-        .unsafe_no_sync = member->config->unsafe_no_fsync,
-        .fault = store_fault,
-    };
-}
-
-void member_open_store(struct member *member)
-{
-    struct backend_lmdb_config config = store_settings(member);
-    char *reason = NULL;
-    struct index_cache_reading *saved = index_cache_file_begin(member->snap_dir);
-    member->rows = index_cache_file_rows(saved);
-    config.rows = kv_rows_reader(member->rows);
-    config.check_later_above = saved == NULL ? 0 : member->config->backend_check_first_bytes + 1;
-    int error = backend_open_lmdb(&config, &member->backend, &reason);
-    if (error != 0) {
-        refuse_start("failed to open the database", member->store_path, reason != NULL ? reason : error_text(error),
-                     data_dir_advice_without_store(member, error));
-    }
-    index_cache_file_end(saved, member->rows);
-}
-
-static struct wal_config wal_settings(struct member *member)
+struct wal_config member_wal_settings(const struct member *member)
 {
     return (struct wal_config){
         .fs = wal_fs_posix(), .dir = member->wal_dir, .no_sync = member->config->unsafe_no_fsync};
@@ -92,7 +61,7 @@ static void bootstrap(struct member *member)
     member->cluster_id = begin.cluster_id;
     member->remotes = begin.remotes;
     member->remote_count = begin.remote_count;
-    struct wal_config settings = wal_settings(member);
+    struct wal_config settings = member_wal_settings(member);
     char *reason = NULL;
     int error = wal_create(&settings, (struct wal_metadata){member->id, member->cluster_id}, begin.entries,
                            begin.entry_count, begin.entry_count == 0 ? NULL : &begin.state, &member->wal, &reason);
@@ -125,27 +94,37 @@ static void log_must_do(struct member *member, int error, const char *what, cons
 /* Reads the log without a change to it. */
 static void read_log(struct member *member)
 {
-    struct wal_config settings = wal_settings(member);
+    struct wal_config settings = member_wal_settings(member);
     char *reason = NULL;
     int error = wal_verify(&settings, &member->contents, &reason);
     log_must_do(member, error, "failed to read the write-ahead log", reason);
 }
 
-/* etcd's store becomes kedge's before anything else looks at it (server/migrate/convert.h). */
-static void convert(struct member *member, bool have_log)
+bool member_needs_conversion(const struct member *member)
 {
-    const struct config *config = member->config;
+    bool converted = member->config->etcd_readable && access(member->store_path, F_OK) == 0;
+    return !converted && convert_is_needed(member->db_path);
+}
+
+int member_try_convert(struct member *member, const struct wal_contents *log, char **reason)
+{
     const struct convert_config settings = {.snap_dir = member->snap_dir,
                                             .db_path = member->db_path,
                                             .store_path = member->store_path,
                                             .wal_dir = member->wal_dir,
-                                            .disable_auth = config->migrate_disable_auth};
+                                            .disable_auth = member->config->migrate_disable_auth};
+    return convert_store(&settings, log, reason);
+}
+
+/* etcd's store becomes kedge's before anything else looks at it (server/migrate/convert.h). */
+void member_convert(struct member *member, bool have_log)
+{
     char *reason = NULL;
     if (!have_log) {
         data_dir_refuse_etcds_store(member);
     }
     read_log(member);
-    if (convert_store(&settings, &member->contents, &reason) != 0) {
+    if (member_try_convert(member, &member->contents, &reason) != 0) {
         refuse("cannot convert the etcd database", member->db_path, reason);
     }
     wal_contents_free(&member->contents);
@@ -167,7 +146,7 @@ static void check_store_is_there(struct member *member)
 /* From here on the log is this process's; it is as it was. */
 static void look_at_log(struct member *member)
 {
-    struct wal_config settings = wal_settings(member);
+    struct wal_config settings = member_wal_settings(member);
     char *reason = NULL;
     int error = wal_open_inspect(&settings, &member->wal, &member->contents, &reason);
     log_must_do(member, error, "failed to read the write-ahead log", reason);
@@ -191,111 +170,14 @@ static void open_log(struct member *member)
     take_log(member);
 }
 
-static uint32_t election_ticks(const struct config *config)
-{
-    return (uint32_t)(config->election_timeout_ms / config->heartbeat_interval_ms);
-}
-
-static struct kv_config state_settings(const struct member *member)
-{
-    const struct config *config = member->config;
-    /* ceil(3/2 election timeouts) in seconds, from ticks as etcd reckons it (mvcc.md "Leases") */
-    uint64_t min_ttl_ms = (uint64_t)(3 * election_ticks(config)) / 2 * config->heartbeat_interval_ms;
-    return (struct kv_config){
-        .member_id = member->id,
-        .quota_bytes = config->quota_backend_bytes,
-        .max_txn_ops = (uint32_t)config->max_txn_ops,
-        .max_request_bytes = (uint32_t)config->max_request_bytes,
-        .token_ttl_ms = config->auth_token_ttl_s * 1000,
-        .signer = member->signer,
-        .traffic = member->traffic,
-        .max_learners = config->max_learners <= 0 ? KV_NO_LEARNERS : (uint32_t)config->max_learners,
-        .lease = {.min_ttl_s = (int64_t)((min_ttl_ms + 999) / 1000),
-                  .retry_ms = 5000 + 2 * config->election_timeout_ms,
-                  .checkpoint_interval_ms = gates_on(&config->gates, GATE_LEASE_CHECKPOINT) ? LEASE_CHECKPOINT_MS : 0,
-                  .hash_seed = random_entropy()},
-    };
-}
-
 static void open_state(struct member *member)
 {
-    struct kv_config settings = state_settings(member);
     char *reason = NULL;
-    settings.rows = member->rows;
-    member->rows = NULL;
-    int error = kv_open(&settings, member->backend, &member->kv, &reason);
+    int error = member_try_open_state(member, &reason);
     if (error != 0) {
         refuse_start("the database cannot be used", member->store_path, reason != NULL ? reason : error_text(error),
                      data_dir_advice_without_store(member, error));
     }
-    index_cache_file_trim(member->snap_dir, member->kv);
-    member_check_cluster_version(member->kv);
-}
-
-void member_check_cluster_version(const struct kv *kv)
-{
-    if (kv_cluster_too_new(kv)) {
-        log_fatal("invalid downgrade; server version is lower than determined cluster version",
-                  log_str("current-server-version", VERSION_ETCD),
-                  log_str("determined-cluster-version", kv_cluster_version(kv)));
-    }
-}
-
-/* --- images ------------------------------------------------------------------------------------------------------- */
-
-static void set_generation(struct member *member)
-{
-    member->generation = (struct generation_config){
-        .snap_dir = member->snap_dir,
-        .store = store_settings(member),
-        .kv = state_settings(member),
-        .member_id = member->id,
-        .cluster_id = member->cluster_id,
-        .keeps_snapshots = member->config->etcd_readable,
-    };
-}
-
-struct received_images {
-    struct history_snapshots images;
-    struct member *member;
-    struct generation built;
-};
-
-static int build_image(struct history_snapshots *images, struct core_install *install)
-{
-    struct received_images *received = container_of(images, struct received_images, images);
-    struct member *member = received->member;
-    char *reason = NULL, *image = generation_snapshot(&member->generation, install->at.index);
-    int error = access(image, F_OK) == 0 ? 0 : ERR_ABSENT;
-    if (error == 0) {
-        log_info("recovering from a received snapshot", log_str("path", image),
-                 log_uint("snapshot-index", install->at.index),
-                 log_uint("store-applied-index", kv_applied_index(member->kv)));
-        if (generation_build(&member->generation, install->at, NULL, &received->built, &reason) != 0) {
-            refuse("cannot recover from a received snapshot", image, reason);
-        }
-    }
-    install->kv = received->built.kv;
-    free(image);
-    return error;
-}
-
-static int place_image(struct history_snapshots *images, const struct core_install *install)
-{
-    struct received_images *received = container_of(images, struct received_images, images);
-    struct member *member = received->member;
-    if (generation_install(&member->generation, &received->built, install->at.index) != 0) {
-        refuse("cannot recover from a received snapshot", member->store_path, "failed to replace the database");
-    }
-    return 0;
-}
-
-static void take_image(struct member *member)
-{
-    struct received_images received = {.images = {.build = build_image, .place = place_image}, .member = member};
-    CHECK(history_take_snapshot(&member->kv, &member->contents, &received.images) == 0);
-    index_cache_file_trim(member->snap_dir, member->kv);
-    member->backend = kv_backend(member->kv);
 }
 
 /* --- the parts together ------------------------------------------------------------------------------------------- */
@@ -320,12 +202,29 @@ static struct core_config core_settings(struct member *member, bool have_log)
             gates_on(&config->gates, GATE_COMPACT_HASH_CHECK) ? (uint64_t)config->compact_hash_check_ns / 1000000 : 0,
         .lineage_seed = random_entropy(),
         .self_heal = config->self_heal,
+        .promote_self = (member->marks & REPAIR_MARK_PROMOTE) != 0,
+        .hash_rebuilt = (member->marks & REPAIR_MARK_REBUILT) != 0,
         .has_leader_priority = true,
         .leader_priority = (unsigned)config->leader_priority,
         .name = config->name,
         .client_urls = bootstrap_url_texts(&member->arena, &config->advertise_client_urls),
         .client_url_count = config->advertise_client_urls.count,
     };
+}
+
+static void on_heal(void *arg, enum core_heal_outcome outcome)
+{
+    const struct member *member = arg;
+    if (outcome != CORE_HEAL_HASH_DIFFERS_AGAIN) {
+        /* A mark that stays only makes the next run come to the same outcome. */
+        (void)repair_marks_clear(member->repairs,
+                                 outcome == CORE_HEAL_PROMOTED ? REPAIR_MARK_PROMOTE : REPAIR_MARK_REBUILT);
+    }
+}
+
+static void take_damage_reports(struct member *member)
+{
+    member->engine.env.damaged = heals(member->config) ? heal_restart_damaged : NULL;
 }
 
 static void make_core(struct member *member, bool have_log)
@@ -347,11 +246,13 @@ static void make_core(struct member *member, bool have_log)
     };
     char *reason = NULL;
     struct assembled parts;
+    take_damage_reports(member); /* core_new looks at it */
     if (assemble(&assembly, &parts, &reason) != 0) {
         refuse("failed to read the write-ahead log", member->wal_dir, reason);
     }
     member->core = parts.core;
     member->hub = parts.hub;
+    core_on_heal(member->core, on_heal, member);
 }
 
 static struct background_verify what_is_left_to_check(struct member *member)
@@ -377,24 +278,33 @@ static void start_engine(struct member *member)
                                  .catchup_entries = config->snapshot_catchup_entries};
     const struct background_verify background_verify = what_is_left_to_check(member);
     engine_start(&member->engine, member->loop, &log, member->backend, &background_verify);
+    take_damage_reports(member);
     engine_enable_snapshot_install(&member->engine, &member->generation);
     engine_attach(&member->engine, member->core);
 }
 
 /* What is there is looked at as a whole before anything of it is changed: opening the log repairs its end. */
-static void open_existing(struct member *member)
+static void look_at_existing(struct member *member)
 {
     look_at_log(member);
     data_dir_check_ids(member);
     identity_check(member);
     open_state(member);
-    set_generation(member);
-    take_image(member);
+    member_set_generation(member);
+    member_take_snapshot(member, &member->contents);
+}
+
+static void take_existing(struct member *member)
+{
     data_dir_check_positions(member);
     take_log(member);
     data_dir_check_claim(member);
     if (member->config->force_new_cluster) {
         force_new_cluster(member, random_entropy() | 1, member_wall_ms() / 1000);
+        /* The new cluster starts from this data as it is, whatever the old one thought of it. */
+        if (repair_marks_clear(member->repairs, ~0U) != 0) {
+            refuse("failed to remove the marks of an earlier repair", member->member_dir, error_text(ERR_IO));
+        }
         wal_close(member->wal);
         wal_contents_free(&member->contents);
         open_log(member);
@@ -408,7 +318,7 @@ static void open_new(struct member *member)
     open_log(member);
     data_dir_check_claim(member);
     open_state(member);
-    set_generation(member);
+    member_set_generation(member);
 }
 
 static struct auth_signer *open_signer(const struct config *config)
@@ -423,32 +333,66 @@ static struct auth_signer *open_signer(const struct config *config)
     return signer;
 }
 
-void member_start(struct member *member, struct config *config, struct loop *loop)
+/* Opens the database. Returns whether there is a WAL to go with it. */
+static bool open_files(struct member *member)
 {
-    *member = (struct member){.config = config, .loop = loop, .signer = open_signer(config)};
-    member->traffic = traffic_new(random_entropy());
-    data_dir_prepare(member);
     bool have_log = false;
     char *reason = NULL;
     if (wal_exists(wal_fs_posix(), member->wal_dir, &have_log, &reason) != 0) {
         refuse("cannot read directory", member->wal_dir, reason);
     }
     etcd_readable_adopt(member);
-    bool converted = config->etcd_readable && access(member->store_path, F_OK) == 0;
-    if (!converted && convert_is_needed(member->db_path)) {
-        convert(member, have_log);
+    if (member_needs_conversion(member)) {
+        member_convert(member, have_log);
     }
     if (have_log) {
         check_store_is_there(member);
     }
     member_open_store(member); /* from here on the directory is this process's alone */
     data_dir_remove_leftovers(member);
-    have_log = have_log && !failed_bootstrap_remove(member);
-    if (have_log) {
-        open_existing(member);
-    } else {
-        open_new(member);
+    return have_log;
+}
+
+/* failed_bootstrap_remove replaces the files, so it needs them unused. It only applies to a database without keys. */
+static bool may_be_failed_bootstrap(const struct member *member)
+{
+    return strcmp(member->config->initial_cluster_state, "existing") == 0 && kv_stats(member->kv).revision == 1;
+}
+
+/* Returns whether the member has run before. */
+static bool open_data(struct member *member)
+{
+    const struct config *config = member->config;
+    const enum heal_start start = heals(config) ? heal_start(member) : HEAL_START_CLOSED;
+    if (start == HEAL_START_OPEN && !may_be_failed_bootstrap(member)) {
+        take_existing(member);
+        return true;
     }
+    if (start == HEAL_START_OPEN) {
+        wal_abandon(member->wal);
+        wal_contents_free(&member->contents);
+        member_close_store(member);
+    }
+    const bool have_log = open_files(member);
+    if (start == HEAL_START_LOCKED) {
+        log_must_do(member, ERR_LOCKED, "failed to read the write-ahead log", NULL);
+    }
+    if (!have_log || (start != HEAL_START_JOINED && failed_bootstrap_remove(member))) {
+        open_new(member);
+        return false;
+    }
+    look_at_existing(member);
+    take_existing(member);
+    return start != HEAL_START_JOINED;
+}
+
+void member_start(struct member *member, struct config *config, struct loop *loop)
+{
+    *member = (struct member){.config = config, .loop = loop, .signer = open_signer(config)};
+    member->traffic = traffic_new(random_entropy());
+    data_dir_prepare(member);
+    const bool have_log = open_data(member);
+    heal_restart_allow(heals(config) ? member : NULL);
     if (!config->etcd_readable) {
         generation_remove_snapshots(&member->generation, UINT64_MAX);
     }
@@ -466,6 +410,7 @@ void member_stop(struct member *member)
 {
     engine_stop_threads(&member->engine);
     index_cache_file_write(member->snap_dir, core_kv(member->core));
+    heal_restart_allow(NULL);
     core_free(member->core);
     watch_hub_free(member->hub);
     traffic_free(member->traffic);

@@ -8,12 +8,15 @@
 #include "server/config/config.h"
 #include "server/storage/engine.h"
 
+struct repair_log;
+
 struct member {
     struct config *config;
     struct arena arena; /* paths */
     const char *member_dir, *snap_dir, *wal_dir, *db_path;
     const char *store_path; /* the live database: db_path, except with --etcd-readable */
     uint64_t id, cluster_id;
+    const struct repair_log *repairs;
     struct engine engine;
     struct generation_config generation;
     struct kv_rows *rows; /* between the opening of the store and that of kv */
@@ -30,16 +33,33 @@ struct member {
     struct wal *wal;
     struct backend *backend;
     struct wal_contents contents;
+    unsigned marks; /* enum repair_mark */
+    bool healing;   /* the repair procedure is running */
 };
 
 /* Opens or creates the data directory and starts the member on the loop. On any error, logs the cause and the path
- * and exits without overwriting anything. */
+ * and exits without overwriting anything. Damage is repaired first, as far as --self-heal allows. */
 void member_start(struct member *member, struct config *config, struct loop *loop);
 /* After core_stopped. */
 void member_stop(struct member *member);
 
 /* Opens the database, or creates an empty one. This locks the data directory. */
 void member_open_store(struct member *member);
+
+/* The steps of a start, for the repair procedure. Those that return an error set *reason to a heap-allocated text or to
+ * NULL; the others exit if they fail. */
+struct wal_config member_wal_settings(const struct member *member);
+bool member_needs_conversion(const struct member *member);
+int member_try_convert(struct member *member, const struct wal_contents *log, char **reason);
+void member_convert(struct member *member, bool have_log);
+int member_try_open_store(struct member *member, char **reason);
+__attribute__((noreturn)) void member_refuse_store(struct member *member, int error, const char *reason);
+int member_try_open_state(struct member *member, char **reason);
+void member_set_generation(struct member *member);
+/* Installs the snapshot that the WAL records, if the last run ended before it had done so. */
+void member_take_snapshot(struct member *member, const struct wal_contents *log);
+/* Closes the state machine and the database, as far as they are open. */
+void member_close_store(struct member *member);
 
 /* Exits if the database belongs to a cluster whose version is too new for this binary. */
 void member_check_cluster_version(const struct kv *kv);

@@ -1,37 +1,18 @@
-/* The server's main loop: starts the member, opens its listeners, handles signals and shuts down. */
+/* The server's main loop: starts the member and its services, handles signals and shuts down. */
 #include "server/serve.h"
 
 #include "base/check.h"
 #include "base/cli/version_text.h"
 #include "base/net/address.h"
-#include "base/net/listener.h"
 #include "base/os/clock.h"
 #include "base/version.h"
-#include "grpc/gateway/gateway.h"
-#include "grpc/http/endpoints.h"
 #include "grpc/http/health_endpoint.h"
-#include "grpc/http/status_page.h"
-#include "grpc/metrics/metrics_calls.h"
-#include "grpc/metrics/metrics_endpoint.h"
-#include "grpc/metrics/usage_metrics.h"
-#include "grpc/server.h"
-#include "grpc/service/services.h"
-#include "server/backup/backup.h"
-#include "server/cluster/leadership.h"
-#include "server/cluster/peers.h"
 #include "server/fd_limits.h"
-#include "server/heal/peer_service.h"
-#include "server/member.h"
-#include "server/migrate/etcd_readable.h"
+#include "server/heal/restart.h"
+#include "server/heal/start.h"
 #include "server/notify.h"
-#include "server/report/audit_log.h"
-#include "server/report/log_events.h"
 #include "server/report/log_maintenance.h"
-#include "server/report/process_metrics.h"
-#include "server/report/server_metrics.h"
-#include "server/scrub/scrub.h"
-#include "server/security/cert_expiry.h"
-#include "server/security/certificates.h"
+#include "server/serve_impl.h"
 #include "server/startup/local_address.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -44,47 +25,6 @@
 #define STOP_GRACE_MS 5000
 #define REMOVED_STOP_MS 1000 /* mvcc.md "Membership" */
 #define REMOVED_HANDS_OVER_MS 200
-#define GRPC_OVERHEAD_BYTES ((size_t)512 * 1024)
-
-struct http_port {
-    struct listener listener;
-    struct pages pages;
-    struct http1_options options;
-};
-
-struct serving {
-    struct config *config;
-    struct loop loop;
-    struct certificates certificates;
-    struct cert_expiry expiry;
-    struct member member;
-    struct readable readable;
-    struct server *server;
-    struct services services;
-    struct pages client_pages;
-    struct gateway gateway;
-    struct peers peers;
-    struct leadership leadership;
-    struct log_events news;
-    struct backup backup;
-    struct metrics_endpoint metrics;
-    struct process_metrics process_metrics;
-    struct server_metrics server_metrics;
-    struct metrics_calls call_metrics;
-    struct usage_metrics usage_metrics;
-    struct status_page status;
-    struct peer_service peer_service;
-    struct scrub scrub;
-    struct audit_log audit;
-    struct http_port *ports; /* metrics and peer listeners */
-    size_t port_count;
-    struct loop_hook core_hook;
-    struct loop_timer core_timer, removal;
-    uv_signal_t signals[4];
-    int stop_signal;
-    uint64_t removed_ms; /* from the cluster; 0 = it is a member */
-    bool served, stopping, calls_ended, clients_gone, peers_gone;
-};
 
 /* --- the core's turn on the loop ---------------------------------------------------------------------------------- */
 
@@ -198,9 +138,29 @@ static void stop(struct serving *serving)
         serving->stopping = true;
         log_info("closing etcd server", log_str("name", serving->config->name),
                  log_str("data-dir", serving->config->data_dir));
-        notify_stopping();
+        if (serving->removed_ms == 0 || serving->config->self_heal == SELF_HEAL_OFF) {
+            notify_stopping(); /* systemd would end a removed member that then rejoins */
+        }
         backup_abort(&serving->backup);
         leadership_transfer_on_stop(&serving->leadership, stop_clients, serving);
+    }
+}
+
+/* --- restarting for a repair -------------------------------------------------------------------------------------- */
+
+static void restart_now(void *owner)
+{
+    heal_restart_exec();
+    stop_clients(owner); /* a signal arrived during the transfer */
+}
+
+static void restart_due(struct loop_timer *timer)
+{
+    struct serving *serving = container_of(timer, struct serving, restart);
+    if (!serving->stopping) {
+        serving->stopping = true;
+        backup_abort(&serving->backup);
+        leadership_transfer_on_stop(&serving->leadership, restart_now, serving);
     }
 }
 
@@ -216,6 +176,7 @@ static void removed(void *owner)
     struct serving *serving = owner;
     log_warn("this member was removed from the cluster; stopping", log_hex("local-member-id", serving->member.id));
     serving->removed_ms = loop_now_ms(&serving->loop);
+    heal_note_removal(&serving->member);
     serving->removal.fire = removal_due;
     loop_timer_set(&serving->loop, &serving->removal, loop_now_ms(&serving->loop) + REMOVED_STOP_MS);
 }
@@ -235,6 +196,7 @@ static void on_signal(uv_signal_t *handle, int signum)
         return;
     }
     serving->stop_signal = signum;
+    heal_restart_cancel();
     log_info("received signal; shutting down", log_str("signal", signum == SIGINT ? "interrupt" : "terminated"));
     stop(serving);
 }
@@ -252,115 +214,7 @@ static void watch_signals(struct serving *serving)
     }
 }
 
-/* --- ports -------------------------------------------------------------------------------------------------------- */
-
-static void accept_http(struct listener *listener, struct connection *connection)
-{
-    struct http_port *port = listener->owner;
-    http1_serve(connection, &port->options, (struct bytes){0});
-}
-
-static int url_port(const struct url *url)
-{
-    return url->scheme == URL_UNIX || url->scheme == URL_UNIXS ? -1 : url->port;
-}
-
-static __attribute__((noreturn)) void refuse_port(const struct url *url, int error, const char *reason)
-{
-    if (error == -EACCES && url_port(url) >= 0) {
-        log_fatal("listener failed", log_str("address", url->text), log_str("error", reason),
-                  log_str("advice", "ports below 1024 are privileged: use a higher port, or grant CAP_NET_BIND_SERVICE "
-                                    "(AmbientCapabilities= in a systemd unit)"));
-    }
-    log_fatal("listener failed", log_str("address", url->text), log_str("error", reason));
-}
-
-static struct pages pages_of(struct serving *serving, enum access_port port)
-{
-    return (struct pages){.core = serving->member.core,
-                          .services = &serving->services,
-                          .port = port,
-                          .metrics = &serving->metrics,
-                          .status = &serving->status,
-                          .backup = {backup_handle_peer_request, &serving->backup},
-                          .repair = {peer_service_handle, &serving->peer_service},
-                          .raft = {peer_handle, serving->peers.transport},
-                          .raft_take = {peer_take, serving->peers.transport}};
-}
-
-static void open_http_port(struct serving *serving, const struct url *url, enum access_port kind)
-{
-    struct http_port *port = &serving->ports[serving->port_count++];
-    char reason[256];
-    port->pages = pages_of(serving, kind);
-    port->options = (struct http1_options){
-        .handle = endpoints_handle, .owner = &port->pages, .take = endpoints_take, .take_owner = &port->pages};
-    port->options.memory = server_request_memory(serving->server);
-    int error = listener_open(&port->listener, &serving->loop, url->host, url_port(url), reason, sizeof reason);
-    if (error != 0) {
-        refuse_port(url, error, reason);
-    }
-    port->listener.limit =
-        fd_limits_for_http(serving->config->listen_peer_urls.count + serving->config->listen_metrics_urls.count);
-    if (url->scheme == URL_HTTPS) {
-        port->listener.tls = kind == PORT_PEER ? serving->certificates.members : serving->certificates.metrics;
-    }
-    port->listener.on_accept = accept_http;
-    port->listener.owner = port;
-    log_info(kind == PORT_PEER ? "serving peer traffic" : "serving metrics", log_str("address", url->text));
-}
-
-static void open_http_ports(struct serving *serving)
-{
-    const struct config *config = serving->config;
-    size_t count = config->listen_peer_urls.count + config->listen_metrics_urls.count;
-    serving->ports = mem_zalloc((count + 1) * sizeof *serving->ports);
-    for (size_t i = 0; i < config->listen_peer_urls.count; i++) {
-        open_http_port(serving, &config->listen_peer_urls.items[i], PORT_PEER);
-    }
-    for (size_t i = 0; i < config->listen_metrics_urls.count; i++) {
-        open_http_port(serving, &config->listen_metrics_urls.items[i], PORT_METRICS);
-    }
-}
-
-static struct server_options server_settings(struct serving *serving)
-{
-    const struct config *config = serving->config;
-    return (struct server_options){
-        .max_concurrent_streams =
-            config->max_concurrent_streams >= UINT32_MAX ? 0 : (uint32_t)config->max_concurrent_streams,
-        .max_receive_bytes = config->max_request_bytes + GRPC_OVERHEAD_BYTES,
-        .keepalive_min_time_ms = (uint64_t)config->grpc_keepalive_min_time_ns / 1000000,
-        .keepalive_interval_ms = (uint64_t)config->grpc_keepalive_interval_ns / 1000000,
-        .keepalive_timeout_ms = (uint64_t)config->grpc_keepalive_timeout_ns / 1000000,
-        .max_connections = fd_limits_for_clients(),
-        .lanes = {[CALL_CONTROL] = {.operations = 4096, .bytes = (size_t)64 << 20},
-                  [CALL_NORMAL] = {.operations = 0, .bytes = (size_t)256 << 20}},
-        .http1 = {.handle = endpoints_handle,
-                  .owner = &serving->client_pages,
-                  .max_body_bytes = gateway_body_bytes(config->max_request_bytes + GRPC_OVERHEAD_BYTES)},
-        .intercept = services_intercept,
-        .check = services_check,
-        .observe = services_observe,
-        .owner = &serving->services,
-    };
-}
-
-static void listen_to_clients(struct serving *serving, const struct url_list *urls, enum server_protocols protocols)
-{
-    for (size_t i = 0; i < urls->count; i++) {
-        const struct url *url = &urls->items[i];
-        char reason[256];
-        struct tls *tls;
-        if (!certificates_for_clients(&serving->certificates, urls, url, &tls)) {
-            continue;
-        }
-        int error = server_listen(serving->server, url->host, url_port(url), protocols, tls, reason, sizeof reason);
-        if (error < 0) {
-            refuse_port(url, error, reason);
-        }
-    }
-}
+/* --- services ----------------------------------------------------------------------------------------------------- */
 
 static void offer_metrics(struct serving *serving)
 {
@@ -414,19 +268,6 @@ static void watch_over(struct serving *serving)
     status_page_start(&serving->status);
 }
 
-static struct pages client_pages(struct serving *serving)
-{
-    const struct config *config = serving->config;
-    struct pages pages = pages_of(serving, PORT_CLIENT);
-    pages.has_api = config->enable_grpc_gateway || config->listen_client_http_urls.count == 0;
-    pages.cors = config->cors.items;
-    pages.cors_count = config->cors.count;
-    pages.hosts = config->host_whitelist.items;
-    pages.host_count = config->host_whitelist.count;
-    pages.gateway = (struct pages_delegate){config->enable_grpc_gateway ? gateway_handle : NULL, &serving->gateway};
-    return pages;
-}
-
 static bool requires_client_certificates(const struct serving *serving)
 {
     const struct config_tls *tls = &serving->config->client_tls;
@@ -436,8 +277,8 @@ static bool requires_client_certificates(const struct serving *serving)
 static void open_client_ports(struct serving *serving)
 {
     struct config *config = serving->config;
-    serving->client_pages = client_pages(serving);
-    struct server_options settings = server_settings(serving);
+    serving->client_pages = serve_client_pages(serving);
+    struct server_options settings = serve_client_options(serving);
     serving->server = server_new(&serving->loop, &settings);
     serving->gateway = (struct gateway){.server = serving->server,
                                         .max_receive_bytes = settings.max_receive_bytes,
@@ -473,8 +314,8 @@ static void open_client_ports(struct serving *serving)
     metrics_endpoint_add(&serving->metrics, &serving->expiry.metrics);
     offer_metrics(serving);
     bool apart = config->listen_client_http_urls.count > 0;
-    listen_to_clients(serving, &config->listen_client_urls, apart ? SERVER_GRPC_ONLY : SERVER_BOTH);
-    listen_to_clients(serving, &config->listen_client_http_urls, SERVER_HTTP_ONLY);
+    serve_listen_to_clients(serving, &config->listen_client_urls, apart ? SERVER_GRPC_ONLY : SERVER_BOTH);
+    serve_listen_to_clients(serving, &config->listen_client_http_urls, SERVER_HTTP_ONLY);
 }
 
 static void tell_served(const struct url_list *urls, const char *traffic)
@@ -559,12 +400,14 @@ int serve(struct config *config)
     lock_memory(config);
     peers_start(&serving->peers, &serving->member, removed, serving);
     leadership_init(&serving->leadership, &serving->peers);
+    serving->restart.fire = restart_due;
+    heal_restart_attach(&serving->restart);
     log_events_init(&serving->news, &serving->member);
     log_maintenance_begin(&serving->member);
     audit_log_start(&serving->audit, &serving->loop, config);
     watch_signals(serving);
     open_client_ports(serving);
-    open_http_ports(serving);
+    serve_open_http_ports(serving);
     core_on_ready(serving->member.core, ready, serving);
     loop_wake(&serving->loop);
     loop_run(&serving->loop);
@@ -576,9 +419,14 @@ int serve(struct config *config)
     server_free(serving->server);
     services_free(&serving->services);
     etcd_readable_end(&serving->readable);
+    const bool rejoins = serving->removed_ms != 0 && serving->stop_signal == 0 && heal_is_awaited(&serving->member);
     member_stop(&serving->member);
     audit_log_end(&serving->audit);
     log_info("closed etcd server", log_str("name", config->name), log_str("data-dir", config->data_dir));
+    if (rejoins) {
+        log_warn("restarting the member to join as the learner that was added in its place");
+        heal_restart_exec();
+    }
     notify_end();
     return serving->stop_signal;
 }

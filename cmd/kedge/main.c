@@ -5,6 +5,7 @@
 #include "server/config/config.h"
 #include "server/config/flags.h"
 #include "server/fd_limits.h"
+#include "server/heal/restart.h"
 #include "server/proxy/proxy.h"
 #include "server/serve.h"
 #include <signal.h>
@@ -41,6 +42,7 @@ static __attribute__((noreturn)) void end(int stop_signal)
 int main(int argc, char **argv)
 {
     struct config config;
+    heal_restart_remember(argc, argv);
     log_never_wait();
     end_by_signals();
     env_sanitize_environment(environ);

@@ -39,6 +39,7 @@ static enum heal_result because(struct heal *heal, enum heal_result result, cons
 static enum heal_result failed(struct heal *heal, int error)
 {
     heal->diagnosed = false;
+    heal->error = error;
     return heal->why != NULL ? HEAL_FAILED : because(heal, HEAL_FAILED, error_text(error));
 }
 
@@ -265,7 +266,8 @@ static enum heal_result replace_member(struct heal *heal)
     if (error == 0 && is_awaited(heal, &cluster) && (cluster.quorum || heal->damage != HEAL_EMPTY || !heal->joins)) {
         return join(heal, &cluster);
     }
-    if (heal->damage == HEAL_REMOVED || (heal->damage == HEAL_EMPTY && (error != 0 || !cluster.started))) {
+    heal->known_as_started |= error == 0 && cluster.started;
+    if (heal->damage == HEAL_REMOVED || (heal->damage == HEAL_EMPTY && !heal->known_as_started)) {
         heal->damage = HEAL_INTACT;
         return HEAL_READY;
     }

@@ -99,6 +99,7 @@ struct heal {
     enum heal_damage damage;
     char *cause; /* of the damage */
     char *why;
+    int error;      /* with HEAL_FAILED */
     unsigned marks; /* enum repair_mark, for core_config */
     /* With HEAL_READY, what is already open, so that nothing is read twice. The host opens whatever is NULL, and creates
      * it if it is missing. wal is as wal_open_inspect left it: the host takes it and `contents`, and zeroes both here. */
@@ -113,7 +114,7 @@ struct heal {
     bool salvaged;
 
     /* private */
-    bool diagnosed, doubts_mark;
+    bool diagnosed, doubts_mark, known_as_started;
     int64_t found_ms;
     struct repair_record begun[REPAIR_KINDS];
 };

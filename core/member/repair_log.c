@@ -351,6 +351,11 @@ int repair_log_set_aside(const struct repair_log *log, const char *from_dir, con
 
 /* --- marks -------------------------------------------------------------------------------------------------------- */
 
+const char *repair_mark_name(enum repair_mark mark)
+{
+    return mark_names[__builtin_ctz(mark)];
+}
+
 static void collect_mark(void *marks, const char *name)
 {
     int bit = find_name(mark_names, MARKS, name);
@@ -414,5 +419,8 @@ int repair_log_need(const struct repair_log *log, enum repair_kind kind, uint64_
                                                  [REPAIR_REPLACE] = REPAIR_MARK_LOST};
     const struct repair_record record = repair_record_of(kind, member_id, wall_ms, cause);
     int error = repair_marks_set(log, marks[kind]);
-    return error != 0 ? error : repair_log_append(log, &record);
+    if (error == 0) {
+        (void)repair_log_append(log, &record);
+    }
+    return error;
 }

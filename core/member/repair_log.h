@@ -89,13 +89,16 @@ enum repair_mark {
     REPAIR_MARK_REBUILT = 128, /* rebuilt because of its hash; the host clears the mark when the hashes agree */
 };
 
+const char *repair_mark_name(enum repair_mark mark); /* of its file */
+
 /* Each takes or gives a set of marks. Changes are durable. */
 int repair_marks_read(const struct repair_log *log, unsigned *marks);
 int repair_marks_set(const struct repair_log *log, unsigned marks);
 int repair_marks_clear(const struct repair_log *log, unsigned marks);
 
 /* For a running member that is about to restart: sets the mark that makes the next start do a repair of this kind, and
- * records it as needed. REPAIR_WAL has no mark, because the next start finds that damage by reading the WAL. */
+ * records it as needed. REPAIR_WAL has no mark, because the next start finds that damage by reading the WAL.
+ * Fails only if the mark cannot be set. */
 int repair_log_need(const struct repair_log *log, enum repair_kind kind, uint64_t member_id, int64_t wall_ms,
                     const char *cause);
 

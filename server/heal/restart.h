@@ -3,20 +3,26 @@
 #ifndef SERVER_HEAL_RESTART_H
 #define SERVER_HEAL_RESTART_H
 
+#include "base/net/loop.h"
+#include "core/job.h"
 #include "core/member/repair_log.h"
 
-struct leadership;
 struct member;
 
-/* Copies the arguments and the environment. Call before anything changes them. */
+/* Copies the arguments and the environment, and notes the inherited descriptors. Call it first in main. */
 void heal_restart_remember(int argc, char **argv);
-/* Call once the member has its paths. Until then, heal_restart does nothing. */
-void heal_restart_init(struct member *member);
-/* Call once the member runs. */
-void heal_restart_attach(struct leadership *leadership);
+/* Allows restarts for this member, or with NULL forbids them. They are forbidden at first, and with --self-heal=off. */
+void heal_restart_allow(struct member *member);
+/* A restart has already failed to repair this database, so the next fault in it ends the process. */
+void heal_restart_exempt_database(void);
+/* The timer fires when heal_restart_after_transfer wants a restart. Its owner transfers leadership, and then calls
+ * heal_restart_exec. */
+void heal_restart_attach(struct loop_timer *leave);
+/* The process was told to stop. Damage is still recorded for the next start. */
+void heal_restart_cancel(void);
 
-/* Records that a repair is needed, and restarts at once. Any thread. Returns only with --self-heal=off, or if the
- * restart failed: the caller then exits with its own message. */
+/* Records that a repair is needed, and restarts at once. Any thread. Returns only if restarts are not allowed: the
+ * caller then exits with its own message. */
 void heal_restart(enum repair_kind kind, const char *reason);
 
 /* The same for damage with which the member can go on for a moment: it transfers leadership first, and restarts in a
@@ -24,7 +30,10 @@ void heal_restart(enum repair_kind kind, const char *reason);
  * --self-heal=off, or if it is the only member and its WAL no longer has every entry. */
 bool heal_restart_after_transfer(enum repair_kind kind, const char *reason);
 
-/* Executes the program again. Returns only if that failed. */
+/* For core_env.damaged. */
+void heal_restart_damaged(struct core_env *env, enum core_damage damage, const char *reason);
+
+/* Executes the program again. Returns only after heal_restart_cancel. */
 void heal_restart_exec(void);
 
 #endif

@@ -32,9 +32,15 @@ const char *advice_rejoin(struct arena *arena, const struct config *c, uint64_t 
         advice_shell_quote(arena, url_list_text(arena, &c->initial_advertise_peer_urls)));
 }
 
-/* All that `snapshot restore` asks for, so that the member is the same to others. */
-static const char *restore_command(struct arena *arena, const struct config *c, const char *file, const char *data_dir)
+static const char *restored_dir(struct arena *arena, const struct config *c)
 {
+    return arena_printf(arena, "%s.restored", c->data_dir);
+}
+
+/* All that `snapshot restore` asks for, so that the member is the same to others. */
+const char *advice_restore_command(struct arena *arena, const struct config *c, const char *file)
+{
+    const char *data_dir = restored_dir(arena, c);
     const char *bare = file != NULL && convert_is_needed(file) ? " --skip-hash-check" : ""; /* etcd's own has none */
     bool token = strcmp(c->initial_cluster_token, "etcd-cluster") != 0;
     return arena_printf(
@@ -50,7 +56,7 @@ static const char *restore_command(struct arena *arena, const struct config *c, 
 
 const char *advice_lost(struct arena *arena, const struct config *c, uint64_t id, bool others, const char *file)
 {
-    const char *data_dir = arena_printf(arena, "%s.restored", c->data_dir), *join = "";
+    const char *data_dir = restored_dir(arena, c), *join = "";
     if (others) {
         join =
             arena_printf(arena, "if the other members are running, they have all the data: %s; if they are lost too, ",
@@ -58,7 +64,7 @@ const char *advice_lost(struct arena *arena, const struct config *c, uint64_t id
     }
     return arena_printf(arena, "%s%s `%s`%s, then start with `--data-dir=%s`%s", join,
                         file == NULL ? "restore a backup with" : "rebuild the data directory from this database with",
-                        restore_command(arena, c, file, data_dir),
+                        advice_restore_command(arena, c, file),
                         c->initial_member_count > 1 ? ", do the same on every other member with the same file" : "",
                         advice_shell_quote(arena, data_dir), *c->wal_dir != '\0' ? " and without --wal-dir" : "");
 }

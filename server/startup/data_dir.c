@@ -3,6 +3,7 @@
 
 #include "base/os/dir.h"
 #include "base/os/permission.h"
+#include "core/member/repair_log.h"
 #include "server/migrate/etcd_readable_file.h"
 #include "server/startup/advice.h"
 #include "server/startup/refuse.h"
@@ -119,6 +120,14 @@ static void check_level(const struct member *member)
     }
 }
 
+/* Damaged segments are renamed, so they must stay on their file system. member/wal may be a link or a mount point. */
+static bool wal_is_apart(const struct member *member)
+{
+    struct stat data, wal;
+    return *member->config->wal_dir != '\0' || (stat(member->config->data_dir, &data) == 0 &&
+                                                stat(member->wal_dir, &wal) == 0 && data.st_dev != wal.st_dev);
+}
+
 void data_dir_prepare(struct member *member)
 {
     const struct config *config = member->config;
@@ -136,6 +145,10 @@ void data_dir_prepare(struct member *member)
     make_above(member->wal_dir);
     make_dir(member->member_dir);
     make_dir(member->snap_dir);
+    struct repair_log *repairs = arena_alloc(arena, sizeof *repairs);
+    member->repairs = repairs;
+    *repairs = (struct repair_log){
+        .fs = wal_fs_posix(), .data_dir = config->data_dir, .wal_dir = wal_is_apart(member) ? member->wal_dir : NULL};
 }
 
 void data_dir_remove_leftovers(const struct member *member)

@@ -58,7 +58,7 @@ static const char *without_log(struct member *member, const char *first)
 
 /* --- without the other half --------------------------------------------------------------------------------------- */
 
-static const char *where_log_may_be(struct member *member)
+const char *data_dir_where_log_may_be(struct member *member)
 {
     bool there = false;
     const char *usual = arena_printf(&member->arena, "%s/wal", member->member_dir);
@@ -75,7 +75,7 @@ void data_dir_refuse_etcds_store(struct member *member)
     refuse_start(
         "cannot convert the etcd database", member->db_path,
         arena_printf(&member->arena, "it has no write-ahead log: no WAL found in %s", member->wal_dir),
-        arena_printf(&member->arena, "%s; otherwise, %s", where_log_may_be(member),
+        arena_printf(&member->arena, "%s; otherwise, %s", data_dir_where_log_may_be(member),
                      advice_lost(&member->arena, config, 0, config->initial_member_count > 1, member->db_path)));
 }
 
@@ -84,7 +84,7 @@ void data_dir_check_unused(struct member *member)
     if (is_used(member)) {
         refuse_start("there is a database but no write-ahead log", member->store_path,
                      arena_printf(&member->arena, "no WAL found in %s", member->wal_dir),
-                     without_log(member, where_log_may_be(member)));
+                     without_log(member, data_dir_where_log_may_be(member)));
     }
 }
 

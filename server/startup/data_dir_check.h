@@ -11,6 +11,8 @@
 void data_dir_check_unused(struct member *member);
 __attribute__((noreturn)) void data_dir_refuse_etcds_store(struct member *member); /* the same of etcd's */
 
+/* Advice for a WAL that was not found. */
+const char *data_dir_where_log_may_be(struct member *member);
 /* Recovery advice for a database, or a WAL, that is unreadable or in use. error is from base/error.h. Returns NULL
  * if the error needs no advice. */
 const char *data_dir_advice_without_store(struct member *member, int error);

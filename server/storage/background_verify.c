@@ -3,6 +3,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/os/clock.h"
+#include "server/heal/restart.h"
 #include "server/member.h"
 #include "server/startup/refuse.h"
 #include "server/storage/index_cache_file.h"
@@ -11,6 +12,7 @@
 static __attribute__((noreturn)) void refuse(const struct background_verify *check, const char *reason)
 {
     index_cache_file_remove(check->snap_dir);
+    heal_restart(REPAIR_DATABASE, reason);
     refuse_start("failed to open the database", check->path, reason, check->advice);
 }
 

@@ -1,5 +1,6 @@
 /* Verifies a large backend after the member has started to serve (--backend-check-first-bytes). The storage thread does this before
- * anything else, so commits, copies and snapshots wait for it. On corruption the member exits, as it would have at start-up. */
+ * anything else, so commits, copies and snapshots wait for it. On corruption the member restarts to repair
+ * itself, or with --self-heal=off exits as it would have at start-up. */
 #ifndef SERVER_STORAGE_BACKGROUND_VERIFY_H
 #define SERVER_STORAGE_BACKGROUND_VERIFY_H
 

@@ -67,6 +67,7 @@ class Lone:
 
     def __init__(self, *flags, program=None):
         self.member = Member(*flags, program=program)
+        self.member.environment = {"KEDGE_SELF_HEAL": "off"}  # self_repair_test.py has the default
 
     def __enter__(self):
         put(self.member.start(), "a")
@@ -445,7 +446,7 @@ def main():
     alone = [test for test in tests if test.__code__.co_argcount == 0]
     for test in alone:
         tally.scenario(test)
-    cluster = Cluster(3)
+    cluster = Cluster(3, "--self-heal=off")
     try:
         cluster.start()
         tally.in_turn([test for test in tests if test not in alone], cluster, state=cluster.last_words)

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Damage of the store's file under a server: met while it runs, it ends the member with file and offset in the log and no
+"""Damage of the store's file under a server with --self-heal=off: met while it runs, it ends the member with file and offset in the log and no
 wrong answer; found at the start, the start is refused with both, and the file is left as it is. A large store is served before all of it
 was checked: then damage ends the member a moment later."""
 
@@ -25,7 +25,7 @@ def value_of(number):
 
 def filled():
     """A member whose rows have all reached the store's file, and left memory."""
-    member = Member("--backend-batch-interval=10ms").start()
+    member = Member("--self-heal=off", "--backend-batch-interval=10ms").start()
     for number in range(ROWS):
         post(member, "kv/put", {"key": b64(f"row/{number:05}"), "value": b64(value_of(number))})
     last = value_of(ROWS - 1).encode()

@@ -22,6 +22,7 @@ struct lmdb_guard {
 static struct lmdb_guard maps[MAPS];
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct sigaction before_bus, before_segv;
+static void (*_Atomic on_corruption)(void);
 static _Thread_local struct lmdb_guard *volatile current;
 
 /* --- a line without stdio ----------------------------------------------------------------------------------------- */
@@ -90,6 +91,10 @@ __attribute__((noreturn)) static void report(int signal_number, const struct lmd
     line_text(&l, "}\n");
     ssize_t ignored = write(STDERR_FILENO, l.text, l.len);
     (void)ignored;
+    void (*restart)(void) = atomic_load(&on_corruption);
+    if (restart != NULL && (inside || signal_number == SIGSEGV)) {
+        restart();
+    }
     _exit(1);
 }
 
@@ -158,6 +163,11 @@ void lmdb_guard_remove(struct lmdb_guard *guard)
         atomic_store(&guard->len, 0);
         pthread_mutex_unlock(&lock);
     }
+}
+
+void lmdb_guard_on_corruption(void (*restart)(void))
+{
+    atomic_store(&on_corruption, restart);
 }
 
 struct lmdb_guard *lmdb_guard_enter(struct lmdb_guard *guard)

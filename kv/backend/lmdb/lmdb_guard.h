@@ -16,6 +16,10 @@ struct lmdb_guard;
 struct lmdb_guard *lmdb_guard_add(const char *path, const void *map, size_t len);
 void lmdb_guard_remove(struct lmdb_guard *guard); /* NULL is allowed */
 
+/* `restart` is called in the signal handler after a fault that shows corruption has been reported. If it returns, the
+ * process exits. */
+void lmdb_guard_on_corruption(void (*restart)(void));
+
 /* Between these two, a SIGSEGV of this thread anywhere is put down to this file. Nests one deep: enter returns what
  * leave puts back. A store to a thread's own variable: cheap enough for each read. */
 struct lmdb_guard *lmdb_guard_enter(struct lmdb_guard *guard);

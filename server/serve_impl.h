@@ -1,0 +1,74 @@
+/* What the main loop (serve.c) and its listeners (serve_ports.c) share. */
+#ifndef SERVER_SERVE_IMPL_H
+#define SERVER_SERVE_IMPL_H
+
+#include "base/net/listener.h"
+#include "grpc/gateway/gateway.h"
+#include "grpc/http/endpoints.h"
+#include "grpc/http/status_page.h"
+#include "grpc/metrics/metrics_calls.h"
+#include "grpc/metrics/metrics_endpoint.h"
+#include "grpc/metrics/usage_metrics.h"
+#include "grpc/server.h"
+#include "grpc/service/services.h"
+#include "server/backup/backup.h"
+#include "server/cluster/leadership.h"
+#include "server/cluster/peers.h"
+#include "server/heal/peer_service.h"
+#include "server/member.h"
+#include "server/migrate/etcd_readable.h"
+#include "server/report/audit_log.h"
+#include "server/report/log_events.h"
+#include "server/report/process_metrics.h"
+#include "server/report/server_metrics.h"
+#include "server/scrub/scrub.h"
+#include "server/security/cert_expiry.h"
+#include "server/security/certificates.h"
+
+struct http_port {
+    struct listener listener;
+    struct pages pages;
+    struct http1_options options;
+};
+
+struct serving {
+    struct config *config;
+    struct loop loop;
+    struct certificates certificates;
+    struct cert_expiry expiry;
+    struct member member;
+    struct readable readable;
+    struct server *server;
+    struct services services;
+    struct pages client_pages;
+    struct gateway gateway;
+    struct peers peers;
+    struct leadership leadership;
+    struct log_events news;
+    struct backup backup;
+    struct metrics_endpoint metrics;
+    struct process_metrics process_metrics;
+    struct server_metrics server_metrics;
+    struct metrics_calls call_metrics;
+    struct usage_metrics usage_metrics;
+    struct status_page status;
+    struct peer_service peer_service;
+    struct scrub scrub;
+    struct audit_log audit;
+    struct http_port *ports; /* metrics and peer listeners */
+    size_t port_count;
+    struct loop_hook core_hook;
+    struct loop_timer core_timer, removal, restart;
+    uv_signal_t signals[4];
+    int stop_signal;
+    uint64_t removed_ms; /* from the cluster; 0 = it is a member */
+    bool served, stopping, calls_ended, clients_gone, peers_gone;
+};
+
+struct server_options serve_client_options(struct serving *serving);
+struct pages serve_client_pages(struct serving *serving);
+/* These two exit if a port cannot be opened. */
+void serve_listen_to_clients(struct serving *serving, const struct url_list *urls, enum server_protocols protocols);
+void serve_open_http_ports(struct serving *serving); /* for peers and for metrics */
+
+#endif
