@@ -2,6 +2,7 @@
 """The requests under /kedge/repair/ on the peer port: who gets a snapshot or a replacement, and who is refused."""
 
 import contextlib
+import glob
 import hashlib
 import http.client
 import json
@@ -153,6 +154,46 @@ def without_tls():
         cluster.close()
 
 
+def lose_database(cluster, member):
+    """Waits for a checkpoint first, after which the WAL alone cannot rebuild the database."""
+    def has_checkpoint():
+        put(cluster, "secret", SECRET)
+        return glob.glob(os.path.join(member.data, "member/snap/0*.snap"))
+
+    wait_for("a checkpoint", has_checkpoint)
+    put(cluster, "secret", SECRET)
+    member.stop()
+    os.remove(os.path.join(member.data, "member/snap/db"))
+
+
+def check_rebuilt(cluster, member):
+    member.wait_ready()
+    check("downloaded a snapshot from a peer" in member.output(1000), member.output())
+    cluster.same_hash()
+
+
+def beside_etcd():
+    if not programs.is_there(programs.ETCD):
+        raise tally.Skipped("etcd is not built")
+    cluster = Cluster(3, "--snapshot-count=5")
+    etcd, helper, member = cluster.members
+    etcd.program = programs.ETCD
+    helper.flags.append("--self-heal=off")
+    try:
+        lose_database(cluster.start(), member)
+        member.begin()
+        check(member.process.wait(90) != 0, "the member did not fail")
+        check(all(reason in member.output() for reason in ("m1: it runs etcd", "m2: it runs with --self-heal=off")), member.output())
+        helper.stop()
+        member.begin()
+        wait_for("the reason for waiting", lambda: f"m2: dial tcp 127.0.0.1:{helper.peer_port}" in member.output(5))
+        helper.flags.remove("--self-heal=off")
+        helper.begin()
+        check_rebuilt(cluster, member)
+    finally:
+        cluster.close()
+
+
 def mutual_tls(folder):
     authority, stranger = certificates.Authority(folder), certificates.Authority(folder, "other-ca")
     authority.sign("server")
@@ -163,20 +204,24 @@ def mutual_tls(folder):
             made.load_cert_chain(*pair)
         return made
 
-    cluster = Cluster(2, *certificates.server_flags(authority), scheme="https")
+    cluster = Cluster(2, "--snapshot-count=5", *certificates.server_flags(authority), scheme="https",
+                      identity=certificates.client_flags(authority, "server"))
     try:
         asker = Asker(cluster.start().members[0], cluster.members[1], context(authority.pair("server")))
-        cluster.members[1].kill()
+        lose_database(cluster, cluster.members[1])
         asker.snapshot()
         for what, asker.context in (("no certificate", context()), ("another CA", context(stranger.sign("stranger"))), ("no TLS", None)):
             with contextlib.suppress(OSError, http.client.HTTPException):
                 check(asker.ask(SNAPSHOT)[0] == 400, f"{what}: the request was answered")
+        cluster.members[1].begin()
+        check_rebuilt(cluster, cluster.members[1])
     finally:
         cluster.close()
 
 
 if __name__ == "__main__":
     without_tls()
+    tally.scenario(beside_etcd)
     with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as directory:
         tally.scenario(mutual_tls, directory)
     tally.end()
