@@ -308,7 +308,7 @@ static void open_client_ports(struct serving *serving)
     metrics_endpoint_add(&serving->metrics, &serving->backup.metrics);
     usage_metrics_init(&serving->usage_metrics, &serving->services, &serving->metrics);
     watch_over(serving);
-    peer_service_start(&serving->peer_service, &serving->member, &serving->services, &serving->metrics);
+    peer_service_start(&serving->peer_service, &serving->member);
     scrub_start(&serving->scrub, &serving->member, &serving->services, &serving->metrics);
     cert_expiry_start(&serving->expiry, &serving->loop, &serving->certificates, config);
     metrics_endpoint_add(&serving->metrics, &serving->expiry.metrics);

@@ -100,7 +100,7 @@ static struct question question_for(struct peer_client *client, const struct pee
 static void note_refusal(struct peer_client *client, struct surveyed_peer *peer, const struct question *question)
 {
     peer->problem = peer_survey_refusal(question, &client->arena);
-    if (question->status == REPAIR_OFF || question->status == REPAIR_DECLINED) {
+    if (question->status == REFUSAL_OFF || question->status == REFUSAL_DECLINED) {
         peer->kind = PEER_KIND_DECLINES;
     }
 }

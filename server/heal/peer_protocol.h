@@ -16,12 +16,12 @@
 
 /* The body of a refusal is its reason. 404 is never used, because etcd and older releases answer with it. */
 enum {
-    REPAIR_UNKNOWN_SENDER = 403,
-    REPAIR_DECLINED = 409, /* repeating the request cannot help */
-    REPAIR_SENDER_REMOVED = 410,
-    REPAIR_WRONG_RECEIVER = 412,
-    REPAIR_OFF = 501,
-    REPAIR_NOT_NOW = 503,
+    REFUSAL_UNKNOWN_SENDER = 403,
+    REFUSAL_DECLINED = 409, /* repeating the request cannot help */
+    REFUSAL_SENDER_REMOVED = 410,
+    REFUSAL_WRONG_RECEIVER = 412,
+    REFUSAL_OFF = 501,
+    REFUSAL_NOT_NOW = 503,
 };
 
 #endif

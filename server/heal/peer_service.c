@@ -37,16 +37,16 @@ static bool admit_sender(const struct peer_service *self, struct http1_request *
     const struct kv *kv = core_kv(member->core);
     bool removed = kv_member_removed(kv, from);
     if (removed && !may_be_removed) {
-        return refuse(request, REPAIR_SENDER_REMOVED, "the sender was removed from the cluster");
+        return refuse(request, REFUSAL_SENDER_REMOVED, "the sender was removed from the cluster");
     }
     if (from == member->id || (!removed && kv_member(kv, from) == NULL)) {
-        return refuse(request, REPAIR_UNKNOWN_SENDER, "the sender is not another member of this cluster");
+        return refuse(request, REFUSAL_UNKNOWN_SENDER, "the sender is not another member of this cluster");
     }
     if (id_header(request, "x-raft-to") != member->id) {
-        return refuse(request, REPAIR_WRONG_RECEIVER, "the request is for another member");
+        return refuse(request, REFUSAL_WRONG_RECEIVER, "the request is for another member");
     }
     if (member->config->self_heal == SELF_HEAL_OFF) {
-        return refuse(request, REPAIR_OFF, "it runs with --self-heal=off");
+        return refuse(request, REFUSAL_OFF, "it runs with --self-heal=off");
     }
     return true;
 }
@@ -114,7 +114,7 @@ static void snapshot(struct peer_service *self, struct http1_request *request, u
     }
     const char *obstacle = snapshot_obstacle(self, request, from, min_index);
     if (obstacle != NULL) {
-        http1_error(request, REPAIR_NOT_NOW, obstacle);
+        http1_error(request, REFUSAL_NOT_NOW, obstacle);
         return;
     }
     if (self->upload != NULL) {
@@ -122,7 +122,7 @@ static void snapshot(struct peer_service *self, struct http1_request *request, u
     }
     int error = peer_upload_start(&self->upload, self->member, request, from);
     if (error != 0) {
-        http1_error(request, REPAIR_NOT_NOW, error_text(error));
+        http1_error(request, REFUSAL_NOT_NOW, error_text(error));
     }
 }
 
@@ -142,7 +142,7 @@ static void answer_replacement(struct core_replacement *replacement)
         http1_respond_text(request, 200, "text/plain",
                            arena_printf(&request->arena, "%" PRIx64 "\n", replacement->new_id));
     } else {
-        http1_error(request, replacement->result == CORE_REPLACE_LATER ? REPAIR_NOT_NOW : REPAIR_DECLINED,
+        http1_error(request, replacement->result == CORE_REPLACE_LATER ? REFUSAL_NOT_NOW : REFUSAL_DECLINED,
                     replacement->reason);
     }
 }
@@ -193,11 +193,8 @@ static void replace(struct peer_service *self, struct http1_request *request, ui
 
 /* --- the service -------------------------------------------------------------------------------------------------- */
 
-void peer_service_start(struct peer_service *self, struct member *member, struct services *services,
-                        struct metrics_endpoint *metrics)
+void peer_service_start(struct peer_service *self, struct member *member)
 {
-    (void)services;
-    (void)metrics;
     *self = (struct peer_service){.member = member};
 }
 

@@ -4,8 +4,6 @@
 #ifndef SERVER_HEAL_PEER_SERVICE_H
 #define SERVER_HEAL_PEER_SERVICE_H
 
-#include "grpc/metrics/metrics_endpoint.h"
-#include "grpc/service/services.h"
 #include "server/heal/peer_upload.h"
 
 struct peer_service {
@@ -13,8 +11,7 @@ struct peer_service {
     struct peer_upload *upload; /* at most one, because the backend has only two views */
 };
 
-void peer_service_start(struct peer_service *self, struct member *member, struct services *services,
-                        struct metrics_endpoint *metrics);
+void peer_service_start(struct peer_service *self, struct member *member);
 /* When the member stops serving clients, before the core stops. */
 void peer_service_stop(struct peer_service *self);
 /* For pages_delegate; owner is the service. */
