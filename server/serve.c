@@ -419,12 +419,12 @@ int serve(struct config *config)
     server_free(serving->server);
     services_free(&serving->services);
     etcd_readable_end(&serving->readable);
-    const bool rejoins = serving->removed_ms != 0 && serving->stop_signal == 0 && heal_is_awaited(&serving->member);
+    const bool rejoins = serving->removed_ms != 0 && serving->stop_signal == 0 && heal_can_rejoin(&serving->member);
     member_stop(&serving->member);
     audit_log_end(&serving->audit);
     log_info("closed etcd server", log_str("name", config->name), log_str("data-dir", config->data_dir));
     if (rejoins) {
-        log_warn("restarting the member to join as the learner that was added in its place");
+        log_warn("restarting the member to rejoin the cluster under a new ID");
         heal_restart_exec();
     }
     notify_end();

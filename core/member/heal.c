@@ -266,6 +266,13 @@ static enum heal_result replace_member(struct heal *heal)
     if (error == 0 && is_awaited(heal, &cluster) && (cluster.quorum || heal->damage != HEAL_EMPTY || !heal->joins)) {
         return join(heal, &cluster);
     }
+    if (heal->damage == HEAL_REMOVED && error == 0 && cluster.quorum && cluster.started &&
+        cluster.id != heal->self.node_id) {
+        /* This member has run under a later ID. What it has is an old copy, or a second bootstrap from its flags. */
+        heal->damage = HEAL_ENTRIES_LOST;
+        free(heal->cause);
+        heal->cause = mem_strdup("the data is that of a removed member, and the data of its replacement is missing");
+    }
     heal->known_as_started |= error == 0 && cluster.started;
     if (heal->damage == HEAL_REMOVED || (heal->damage == HEAL_EMPTY && !heal->known_as_started)) {
         heal->damage = HEAL_INTACT;

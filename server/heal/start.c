@@ -411,7 +411,7 @@ void heal_note_removal(struct member *member)
     }
 }
 
-bool heal_is_awaited(struct member *member)
+bool heal_can_rejoin(struct member *member)
 {
     unsigned marks;
     if (member->config->self_heal == SELF_HEAL_OFF || member->config->force_new_cluster ||
@@ -421,7 +421,10 @@ bool heal_is_awaited(struct member *member)
     struct peer_cluster view;
     struct peer_client *client =
         new_client(member, (struct wal_metadata){member->id, member->cluster_id}, core_kv(member->core));
-    const bool awaited = peer_client_look(client, &view) == PEER_DONE && view.awaited && view.self->id != member->id;
+    const bool has_successor =
+        peer_client_look(client, &view) == PEER_DONE && view.self != NULL && view.self->id != member->id;
+    const bool may_replace = member->config->self_heal == SELF_HEAL_REPLACE;
+    const bool rejoins = has_successor && (view.awaited || (view.started && view.quorum && may_replace));
     peer_client_free(client);
-    return awaited;
+    return rejoins;
 }

@@ -17,7 +17,8 @@ enum heal_start heal_start(struct member *member);
 
 /* Call when the cluster has removed the running member. */
 void heal_note_removal(struct member *member);
-/* Call after it has stopped serving. True if a learner was added in its place, so that a restart would join. */
-bool heal_is_awaited(struct member *member);
+/* Call after it has stopped serving. True if a restart would bring it back, because the cluster has another member
+ * with its peer URLs. */
+bool heal_can_rejoin(struct member *member);
 
 #endif
