@@ -145,7 +145,7 @@ static void test_commits_that_a_full_disk_cuts_short_leave_a_valid_file(void **s
     assert_int_equal(commit_random(b, &random, index), 0);
     for (long round = rounds == NULL ? 400 : strtol(rounds, NULL, 10); round > 0; round--) {
         disk.free_bytes = random_below(&random, 2) == 0 ? SIZE_MAX : 512 * random_below(&random, 160);
-        disk.meta = random_below(&random, META_KINDS);
+        disk.meta = (int)random_below(&random, META_KINDS);
         int error = commit_random(b, &random, index + 1);
         repair_disk();
         assert_int_not_equal(error, ERR_CORRUPT_DATA);
