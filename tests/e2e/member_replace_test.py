@@ -175,8 +175,9 @@ def on_cluster(size, tests, *flags, program=None):
 
 
 on_cluster(3, [test_bad_requests_change_nothing, test_a_failed_member_is_replaced_across_interruptions,
-               test_a_run_that_only_removed_the_member_continues_with_its_peer_urls,
-               test_force_replaces_the_leader_through_its_own_endpoint_and_another_client_may_promote])
+               test_a_run_that_only_removed_the_member_continues_with_its_peer_urls])
+# With self-repair, the removed member may rejoin before the test can act.
+on_cluster(2, [test_force_replaces_the_leader_through_its_own_endpoint_and_another_client_may_promote], "--self-heal=off")
 on_cluster(1, [test_auto_promote_adds_a_voter])
 on_cluster(1, [test_auto_promote_works_with_authentication], "--snapshot-count=3", "--snapshot-catchup-entries=1")
 if programs.is_there(programs.ETCD):
