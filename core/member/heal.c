@@ -8,6 +8,7 @@
 #include "core/member/checkpoint.h"
 #include "raft/wal/snap_file.h"
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
 /* How long a database that was only marked as corrupt waits for a peer before it is verified again. A passing fault of
@@ -259,6 +260,22 @@ static enum heal_result keep_old_id(struct heal *heal, struct heal_cluster clust
     return join(heal, &cluster);
 }
 
+/* The cluster knows a started member with this member's peer URLs. If that member's data is not here, it is lost. */
+static void note_earlier_run(struct heal *heal, const struct heal_cluster *cluster)
+{
+    if (heal->damage == HEAL_EMPTY) {
+        heal->known_as_started = true;
+        free(heal->cause);
+        heal->cause = mem_printf("member %" PRIx64 " has already been bootstrapped, but its data directory is empty",
+                                 cluster->id);
+    } else if (heal->damage == HEAL_REMOVED && cluster->quorum && cluster->id != heal->self.node_id) {
+        /* The data is an old copy, or comes from a second bootstrap with the original flags. */
+        heal->damage = HEAL_ENTRIES_LOST;
+        free(heal->cause);
+        heal->cause = mem_printf("the data is that of a removed member, not of its replacement %" PRIx64, cluster->id);
+    }
+}
+
 static enum heal_result replace_member(struct heal *heal)
 {
     struct heal_cluster cluster = {0};
@@ -266,14 +283,9 @@ static enum heal_result replace_member(struct heal *heal)
     if (error == 0 && is_awaited(heal, &cluster) && (cluster.quorum || heal->damage != HEAL_EMPTY || !heal->joins)) {
         return join(heal, &cluster);
     }
-    if (heal->damage == HEAL_REMOVED && error == 0 && cluster.quorum && cluster.started &&
-        cluster.id != heal->self.node_id) {
-        /* This member has run under a later ID. What it has is an old copy, or a second bootstrap from its flags. */
-        heal->damage = HEAL_ENTRIES_LOST;
-        free(heal->cause);
-        heal->cause = mem_strdup("the data is that of a removed member, and the data of its replacement is missing");
+    if (error == 0 && cluster.started) {
+        note_earlier_run(heal, &cluster);
     }
-    heal->known_as_started |= error == 0 && cluster.started;
     if (heal->damage == HEAL_REMOVED || (heal->damage == HEAL_EMPTY && !heal->known_as_started)) {
         heal->damage = HEAL_INTACT;
         return HEAL_READY;

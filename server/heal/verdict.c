@@ -79,7 +79,7 @@ static const char *what_is_wrong(enum heal_damage damage)
     case HEAL_ENTRIES_LOST:
         return "this member has lost entries that it had acknowledged";
     case HEAL_EMPTY:
-        return "this member has already been bootstrapped, but has no data";
+        return "discovery failed" /* as in etcd */;
     default:
         return "failed to read the write-ahead log";
     }

@@ -241,7 +241,7 @@ def test_a_wiped_member_is_told_how_to_come_back(cluster):
         lost.state = state
         lost.begin()
         ended(lost, 1, f"member {hexadecimal(identity)} has already been bootstrapped")
-        check(f"kedgectl member remove {hexadecimal(identity)}" in lost.output(3), "no advice")
+        check(f"kedgectl member replace {lost.name}" in lost.output(3), "no advice")
     cluster.members.remove(lost)
     remove(cluster, identity)
     cluster.members.append(lost)

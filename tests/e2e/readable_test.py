@@ -142,6 +142,7 @@ def test_a_damaged_store_is_made_again(member):
     wanted = rows(member)
     member.kill()
     os.truncate(snap(member, "tmp.store"), 5000)
+    member.flags.append("--self-heal=off")
     member.begin()
     member.process.wait(60)
     check(f"mv {snap(member, 'tmp.store')} {snap(member, 'db.damaged')}" in member.output(), "no advice")

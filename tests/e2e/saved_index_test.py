@@ -150,6 +150,7 @@ def test_damage_behind_the_start(member):
         for place in places:
             f.seek(place)
             f.write(b"#")
+    member.flags.append("--self-heal=off")
     member.begin()
     status = member.process.wait(20)
     said = member.output()
