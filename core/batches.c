@@ -43,12 +43,17 @@ void store_applied(struct core *core)
 static void checkpointed(struct core_job *job)
 {
     struct core *core = job->owner;
-    CHECK(job->error == 0 || job->error == ERR_DISK_FULL);
+    bool repairs = job->checkpoint.repair != NULL;
+    CHECK(job->error == 0 || job->error == ERR_DISK_FULL || (repairs && job->error == ERR_CORRUPT_DATA));
     core->checkpoints.out = false;
+    if (repairs) {
+        wal_repair_done(core, job->error);
+    }
     if (job->error == 0) {
         core->checkpoints.index = job->checkpoint.at.index;
         core->stats.checkpoints_total++;
-        if (job->checkpoint.first_index > 1) {
+        /* After a repair, the entries in memory still spare a follower that is a little behind a snapshot. */
+        if (job->checkpoint.first_index > 1 && !repairs) {
             raft_compact(core->raft, job->checkpoint.first_index - 1);
         }
     }
@@ -66,17 +71,31 @@ static bool checkpoint_due(const struct core *core, uint64_t stored)
  * applied after i is in the configuration already; applying it again from the log changes nothing. */
 static void checkpoint(struct core *core, struct raft_position stored)
 {
-    if (core->checkpoints.out || core->stopping || install_holds(core) || !checkpoint_due(core, stored.index)) {
+    if (core->checkpoints.out || core->stopping || install_holds(core)) {
+        return;
+    }
+    const struct core_wal_repair *repair = wal_repair_due(core, stored);
+    if (repair == NULL && !checkpoint_due(core, stored.index)) {
         return;
     }
     core->checkpoints.job.kind = CORE_CHECKPOINT;
     core->checkpoints.job.owner = core;
     core->checkpoints.job.done = checkpointed;
-    core->checkpoints.job.checkpoint = (struct core_checkpoint){.at = stored};
+    core->checkpoints.job.checkpoint = (struct core_checkpoint){.at = stored, .repair = repair};
     raft_conf_state_copy(&core->checkpoints.job.checkpoint.conf, raft_conf(core->raft));
     core->checkpoints.out = true;
     save_commit(core); /* the commit index in the log must cover the checkpoint (wal.md "Start-up order" 3) */
     core_job_start(core, &core->checkpoints.job);
+}
+
+void wal_repair_checkpoint(struct core *core)
+{
+    const struct kv_stats stats = kv_stats(core->kv);
+    struct raft_position at = {.index = stats.stored_index, .term = stats.stored_term};
+    at = core->config.checkpoints_told ? core->checkpoints.told : at;
+    if (!core->checkpoints.out && wal_repair_due(core, at) != NULL) {
+        checkpoint(core, at);
+    }
 }
 
 void core_checkpoint_at(struct core *core, struct raft_position at)

@@ -35,6 +35,13 @@ struct core_save {
     struct raft_save save;
 };
 
+/* A repair of the WAL in place (core/wal_repair.h). */
+struct core_wal_repair {
+    uint64_t member_id;
+    int64_t found_ms, now_ms; /* wall clock */
+    char cause[400];
+};
+
 struct core_checkpoint {
     struct raft_position at;
     struct raft_conf_state conf;
@@ -42,6 +49,8 @@ struct core_checkpoint {
     struct buffer data_owner; /* holds it; freed by the core */
     const struct kv *kv;      /* whose members the data tells; NULL = the core's */
     uint64_t first_index;     /* out: the oldest entry that the log still has */
+    /* Not NULL: the log is corrupt, and is replaced by one that begins here. */
+    const struct core_wal_repair *repair;
 };
 
 struct kv;
@@ -64,6 +73,8 @@ struct core_log_read {
     size_t max_bytes;
     struct raft_entry *entries; /* out: heap array, freed by the core, with a reference to each entry's data */
     size_t count;
+    bool repairable; /* the core can handle ERR_CORRUPT_DATA */
+    char *damage;    /* out, with ERR_CORRUPT_DATA: file, offset and fault; heap, freed by the core */
 };
 
 struct core_work {
@@ -139,7 +150,8 @@ enum core_damage {
 };
 
 /* The world around a core. Failures: a job that fails with anything but ERR_DISK_FULL (CORE_COMMIT, CORE_REPACK) or
- * ERR_ABSENT (CORE_LOG_READ) ends the member; the environment ends it itself, because it knows file and offset. Only
+ * ERR_ABSENT (CORE_LOG_READ) ends the member; the environment ends it itself, because it knows file and offset. A
+ * repairable CORE_LOG_READ and a CORE_CHECKPOINT that repairs may also fail with ERR_CORRUPT_DATA. Only
  * CORE_INSTALL may fail with whatever it likes: the image was of no use, or there is no space for it. A CORE_SAVE that
  * finds no space is kept by the environment and tried again until it succeeds; once the member stops (the environment
  * learns of it before core_stop) it may come back with ERR_STOPPED instead, and then so do all after it. */

@@ -16,7 +16,14 @@ static void log_read_done(struct core_job *job)
 {
     struct core *core = job->owner;
     core->log_read.out = false;
-    raft_log_entries(core->raft, job->log_read.from, job->log_read.entries, job->log_read.count, job->error);
+    if (job->error != ERR_CORRUPT_DATA) {
+        raft_log_entries(core->raft, job->log_read.from, job->log_read.entries, job->log_read.count, job->error);
+    } else if (wal_repair_read_failed(core, &job->log_read)) {
+        raft_log_entries(core->raft, job->log_read.from, NULL, 0, ERR_ABSENT); /* the follower gets a snapshot */
+    } else {
+        core->log_read.out = true; /* apply waits until the host ends this run */
+    }
+    free(job->log_read.damage);
     for (size_t i = 0; i < job->log_read.count; i++) {
         shared_unref(job->log_read.entries[i].data);
     }
@@ -35,7 +42,8 @@ static void log_read_start(struct core *core, const struct raft_update *update)
                                            .done = log_read_done,
                                            .log_read = {.from = update->log_read.from,
                                                         .to = update->log_read.to,
-                                                        .max_bytes = update->log_read.max_bytes}};
+                                                        .max_bytes = update->log_read.max_bytes,
+                                                        .repairable = heal_enabled(core)}};
     list_init(&core->log_read.job.node);
     core_job_start(core, &core->log_read.job);
 }

@@ -275,7 +275,8 @@ static void start_engine(struct member *member)
                                  .snap_dir = member->snap_dir,
                                  .max_wals = config->max_wals,
                                  .max_snapshots = config->max_snapshots,
-                                 .catchup_entries = config->snapshot_catchup_entries};
+                                 .catchup_entries = config->snapshot_catchup_entries,
+                                 .repairs = member->repairs};
     const struct background_verify background_verify = what_is_left_to_check(member);
     engine_start(&member->engine, member->loop, &log, member->backend, &background_verify);
     take_damage_reports(member);

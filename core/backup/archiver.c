@@ -9,6 +9,7 @@
 
 #include "base/error.h"
 #include "base/log.h"
+#include "core/wal_repair.h"
 #include "snapshot/backup/backup_archive.h"
 #include <stdlib.h>
 
@@ -217,6 +218,10 @@ static void write_segment(struct archiver *a)
 static void written(struct backup_job *job)
 {
     struct archiver *a = of_job(job);
+    if (a->work.damage[0] != '\0') {
+        core_wal_damaged(a->agent->config.core, a->work.damage);
+        a->work.damage[0] = '\0';
+    }
     if (!take_back(a)) {
         /* try again after an interval */
     } else if (a->work.need != BACKUP_NEED_NONE) {

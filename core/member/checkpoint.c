@@ -3,8 +3,10 @@
 
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "core/member/repair_log.h"
 #include "kv/kv.h"
 #include "raft/wal/snap_file.h"
+#include "raft/wal/wal_salvage.h"
 #include <stdlib.h>
 
 void checkpoint_v2_json(const struct kv *kv, struct buffer *out)
@@ -49,6 +51,50 @@ static void release(struct log_jobs *log, uint64_t index)
     free(reason);
 }
 
+static int refuse_repair(struct log_jobs *log, struct repair_record *record, char **reason)
+{
+    record->state = REPAIR_DECLINED;
+    (void)repair_log_append(log->repairs, record); /* the member exits with the same message */
+    *reason =
+        mem_printf("%s; this member has begun %d repairs in 24 hours, so its disk is probably failing: replace the "
+                   "disk, or move %s/damaged elsewhere to allow more repairs",
+                   record->cause, REPAIR_LIMIT, log->repairs->data_dir);
+    return ERR_IO;
+}
+
+static int repair_wal(struct log_jobs *log, const struct core_checkpoint *checkpoint, char **reason)
+{
+    const struct core_wal_repair *repair = checkpoint->repair;
+    struct repair_record record = repair_record_of(REPAIR_WAL, repair->member_id, repair->found_ms, repair->cause);
+    char *dir = NULL;
+    if (log->repairs == NULL) {
+        *reason = mem_strdup(repair->cause);
+        return ERR_IO;
+    }
+    if (!repair_log_allows(log->repairs, REPAIR_WAL, repair->now_ms)) {
+        return refuse_repair(log, &record, reason);
+    }
+    int error = repair_log_begin(log->repairs, &record);
+    error = error != 0 ? error : repair_log_make_dir(log->repairs, &record, true, &dir);
+    if (error != 0) {
+        *reason = mem_printf("write to %s/damaged: %s", log->repairs->data_dir, error_text(error));
+    } else {
+        const struct wal_rebase rebase = {.at = checkpoint->at, .conf = &checkpoint->conf, .damaged_dir = dir};
+        error = wal_rebase_open(log->wal, &rebase, reason);
+    }
+    int unrecorded = error != 0 ? 0 : repair_log_finish(log->repairs, &record, repair->now_ms);
+    if (unrecorded != 0) {
+        log->trouble(log, "failed to record a finished repair", error_text(unrecorded), false);
+    }
+    free(dir);
+    return error;
+}
+
+bool checkpoint_may_retry(const struct core_checkpoint *checkpoint, int error)
+{
+    return error == ERR_DISK_FULL || (error == ERR_CORRUPT_DATA && checkpoint->repair != NULL);
+}
+
 int checkpoint_save(struct log_jobs *log, struct core_checkpoint *checkpoint)
 {
     char *reason = NULL;
@@ -60,14 +106,17 @@ int checkpoint_save(struct log_jobs *log, struct core_checkpoint *checkpoint)
     }
     FAILPOINT(raftAfterSaveSnap);
     if (error == 0) {
-        error = wal_save_snapshot(log->wal, checkpoint->at, &checkpoint->conf);
+        error = checkpoint->repair != NULL ? repair_wal(log, checkpoint, &reason)
+                                           : wal_save_snapshot(log->wal, checkpoint->at, &checkpoint->conf);
     }
     FAILPOINT(raftAfterSnapshotRecord);
     if (error == 0) {
         release(log, checkpoint->at.index);
         checkpoint->first_index = wal_first_index(log->wal);
-    } else if (error != ERR_DISK_FULL) {
-        log->trouble(log, "failed to save a checkpoint", reason != NULL ? reason : wal_reason(log->wal), true);
+    } else if (!checkpoint_may_retry(checkpoint, error)) {
+        const char *what =
+            checkpoint->repair != NULL ? "failed to repair the write-ahead log" : "failed to save a checkpoint";
+        log->trouble(log, what, reason != NULL ? reason : wal_reason(log->wal), true);
     }
     free(reason);
     return error;

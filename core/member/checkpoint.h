@@ -12,8 +12,11 @@ void checkpoint_v2_json(const struct kv *kv, struct buffer *out);
 /* The same as the checkpoint's data. kv: the core's own; an image's checkpoint tells of the image's members. */
 void checkpoint_fill(struct core_checkpoint *checkpoint, const struct kv *kv);
 
-/* Writes the .snap file, then the log's record, and lets old segments and files go. On the log's thread. 0,
- * ERR_DISK_FULL (the core comes back with a later one), or what log->trouble was told as fatal. */
+/* Writes the .snap file, then the log's record, and lets old segments and files go. On the log's thread. A
+ * repair replaces the log instead, and moves its segments aside. Returns 0, an error that checkpoint_may_retry accepts,
+ * or what log->trouble was told as fatal. */
 int checkpoint_save(struct log_jobs *log, struct core_checkpoint *checkpoint);
+/* True if the log is unharmed by this error, and the core will come back with a later checkpoint. */
+bool checkpoint_may_retry(const struct core_checkpoint *checkpoint, int error);
 
 #endif

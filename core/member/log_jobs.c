@@ -107,26 +107,37 @@ static int save_or_refuse(struct log_jobs *log, struct list *jobs)
 
 /* --- the others --------------------------------------------------------------------------------------------------- */
 
-static int read_entries(struct log_jobs *log, struct core_log_read *read)
+/* Returns a fatal error, or 0 with the outcome in job->error. */
+static int read_entries(struct log_jobs *log, struct core_job *job)
 {
+    struct core_log_read *read = &job->log_read;
     char *reason = NULL;
     int error = wal_read(log->wal, read->from, read->to, read->max_bytes, &read->entries, &read->count, &reason);
-    if (error != 0 && error != ERR_ABSENT) {
-        fatal(log, error, "failed to read the write-ahead log", reason);
+    if (error != 0 && error != ERR_ABSENT && read->repairable && log->repairs != NULL) {
+        read->damage = reason;
+        job->error = ERR_CORRUPT_DATA;
+        return 0;
     }
+    job->error = error;
+    error = error == 0 || error == ERR_ABSENT ? 0 : fatal(log, error, "failed to read the write-ahead log", reason);
     free(reason);
     return error;
 }
 
+/* The same. */
+static int save_checkpoint(struct log_jobs *log, struct core_job *job)
+{
+    job->error = checkpoint_save(log, &job->checkpoint);
+    return checkpoint_may_retry(&job->checkpoint, job->error) ? 0 : job->error;
+}
+
 static int other_job(struct log_jobs *log, struct core_job *job)
 {
-    bool is_checkpoint = job->kind == CORE_CHECKPOINT;
-    int error = is_checkpoint ? checkpoint_save(log, &job->checkpoint) : read_entries(log, &job->log_read);
-    if (error != 0 && error != (is_checkpoint ? ERR_DISK_FULL : ERR_ABSENT)) {
-        return error;
+    int error = job->kind == CORE_CHECKPOINT ? save_checkpoint(log, job) : read_entries(log, job);
+    if (error == 0) {
+        report(log, job, job->error);
     }
-    report(log, job, error);
-    return 0;
+    return error;
 }
 
 /* What needn't wait for the saves that wait for room (core/job.h). */

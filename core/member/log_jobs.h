@@ -19,12 +19,15 @@ enum log_work {
     LOG_WORKS,
 };
 
+struct repair_log;
+
 struct log_jobs {
     struct wal *wal;
     const struct wal_fs *fs; /* of the .snap files */
     const char *snap_dir;
-    size_t max_wals, max_snapshots; /* how many old files stay; 0 = all */
-    uint64_t catchup_entries;       /* that stay behind a checkpoint, for members that are behind */
+    size_t max_wals, max_snapshots;   /* how many old files stay; 0 = all */
+    uint64_t catchup_entries;         /* that stay behind a checkpoint, for members that are behind */
+    const struct repair_log *repairs; /* NULL: the log cannot be repaired, so damage is fatal */
 
     /* The job is over, job->error says how: it is to go back to its core. */
     void (*done)(struct log_jobs *log, struct core_job *job);

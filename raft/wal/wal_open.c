@@ -355,6 +355,10 @@ static int read_all(struct opening *o, uint64_t *offset, bool *torn)
         first--;
     }
     c->first_index = c->snapshot.index + 1;
+    if (o->names[first].index > c->first_index) {
+        o->at = first;
+        return refuse(o, 0, "the previous segment is missing");
+    }
     c->last_index = c->snapshot.index;
     c->last_term = c->snapshot.term;
     wal_catalog_init(&o->w->catalog, c->first_index);

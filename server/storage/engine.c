@@ -8,6 +8,7 @@
 #include "base/os/clock.h"
 #include "base/os/thread.h"
 #include "core/member/checkpoint.h"
+#include "core/member/repair_log.h"
 #include "core/member/store_jobs.h"
 #include <malloc.h>
 #include <stdlib.h>
@@ -30,10 +31,29 @@ static struct engine *of_log(struct log_jobs *log)
     return container_of(log, struct engine, log_jobs);
 }
 
+static void log_repair(const struct log_jobs *log, const struct core_job *job)
+{
+    const char *cause = job->checkpoint.repair->cause;
+    if (job->error != 0) {
+        log_warn("failed to repair the write-ahead log; will retry", log_str("cause", cause),
+                 log_str("error", error_text(job->error)));
+        return;
+    }
+    char *dir =
+        mem_printf("%s/damaged", log->repairs->wal_dir != NULL ? log->repairs->wal_dir : log->repairs->data_dir);
+    log_warn("repaired the write-ahead log", log_str("cause", cause),
+             log_uint("snapshot-index", job->checkpoint.at.index), log_str("damaged-files", dir));
+    free(dir);
+}
+
 static void log_done(struct log_jobs *log, struct core_job *job)
 {
-    if (job->kind == CORE_CHECKPOINT && job->error == 0) {
+    if (job->kind == CORE_CHECKPOINT && job->checkpoint.repair != NULL) {
+        log_repair(log, job);
+    } else if (job->kind == CORE_CHECKPOINT && job->error == 0) {
         log_info("saved snapshot to disk", log_uint("snapshot-index", job->checkpoint.at.index));
+    } else if (job->kind == CORE_LOG_READ && job->error == ERR_CORRUPT_DATA) {
+        log_warn("the write-ahead log is corrupt", log_str("error", job->log_read.damage));
     }
     finish(of_log(log), job);
 }

@@ -181,6 +181,9 @@ int backup_archive_write(struct backup_archive *a, const struct backup_moment *m
     uint32_t own_proof = backup_proof_at(a->wal, a->last.index);
     int error = wal_excerpt_take(&a->excerpt, a->wal, (struct wal_metadata){a->member_id, a->cluster_id},
                                  a->last.index + 1, goal->index, BACKUP_SEGMENT_BYTES, &reason);
+    if (error == ERR_CORRUPT_DATA || error == ERR_IO) {
+        snprintf(a->damage, sizeof a->damage, "%s", reason);
+    }
     if (error == ERR_ABSENT || error == ERR_CORRUPT_DATA) {
         set_need(a, BACKUP_NEED_GAP, a->last.index,
                  error == ERR_ABSENT ? "this member's WAL no longer has the entries that the archive lacks" : reason);

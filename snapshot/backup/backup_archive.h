@@ -31,6 +31,8 @@ struct backup_archive {
     uint64_t gap_after; /* the last entry before the gap */
     char why[256];
 
+    char damage[256]; /* set by backup_archive_write if the WAL is corrupt or unreadable; the caller empties it */
+
     uint64_t written; /* segments so far */
 
     /* private */

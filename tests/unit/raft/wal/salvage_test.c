@@ -228,6 +228,24 @@ static void test_a_missing_or_truncated_segment(void **state)
     }
 }
 
+/* The checkpoint's record is in the last segment, but the entry after the checkpoint was in the lost one. */
+static void test_the_last_entries_are_lost_with_an_older_segment(void **state)
+{
+    struct wal_fixture *f = *state;
+    uint64_t last = LAST;
+    while (f->w->segment_count == SEGMENTS) {
+        put(f, ++last, 3, LAST);
+    }
+    assert_int_equal(wal_save_snapshot(f->w, position(LAST), &conf), 0);
+    for (size_t i = 0; i < SEGMENTS; i++) {
+        char *path = wal_path(f->w, f->w->segments[i].name);
+        memory_fs_lose(f->m, path);
+        free(path);
+    }
+    assert_int_equal(wal_fixture_reopen(f), ERR_CORRUPT_DATA);
+    assert_non_null(strstr(f->reason, "the previous segment is missing"));
+}
+
 static void test_a_damaged_end_is_not_rebased(void **state)
 {
     struct wal_fixture *f = *state;
@@ -398,6 +416,7 @@ int main(void)
         TEST(test_every_flipped_byte),
         TEST(test_every_zeroed_or_unreadable_sector),
         TEST(test_a_missing_or_truncated_segment),
+        TEST(test_the_last_entries_are_lost_with_an_older_segment),
         TEST(test_a_damaged_end_is_not_rebased),
         TEST(test_a_marker_in_a_value_proves_nothing),
         TEST(test_a_crash_at_every_call_of_a_rebase),
