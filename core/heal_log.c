@@ -63,7 +63,7 @@ static void check_heartbeat(struct core *core, const struct raft_message *heartb
  * they are from a data directory that is gone. This also covers a second restore from the same snapshot. */
 void heal_log_init(struct core *core)
 {
-    core->heal.log.founding = heal_enabled(core) && core->env->peer_call != NULL;
+    core->heal.log.founding = heal_enabled(core);
     heal_log_slice(core);
 }
 
