@@ -1,7 +1,5 @@
-/* Keeps the members' fitness to lead, and encodes it for heartbeat responses. */
+/* Encodes a member's fitness to lead for heartbeat responses. */
 #include "raft/fitness.h"
-#include "base/check.h"
-#include "raft/raft_impl.h"
 
 /* Bits 0 to 6 hold the priority, XORed with the default so that 0 means the default. Bits 9 to 13 and those above the
  * sync time are reserved, and are ignored. */
@@ -20,31 +18,4 @@ struct raft_fitness raft_fitness_decode(uint64_t number)
                                  .sync_ms = (uint32_t)(number >> SYNC_SHIFT),
                                  .unhealthy = (number & UNHEALTHY) != 0,
                                  .holds_transfers = (number & HOLDS_TRANSFERS) != 0};
-}
-
-void raft_set_fitness(struct raft *r, struct raft_fitness fitness)
-{
-    raft_event(r);
-    CHECK(fitness.priority <= RAFT_PRIORITY_MAX);
-    bool new_priority = fitness.priority != r->fitness.priority;
-    r->fitness = fitness;
-    if (new_priority && fitness.priority == RAFT_PRIORITY_ARBITER) {
-        raft_draw_election_timeout(r);
-        r->dirty = true;
-    }
-}
-
-bool raft_fitness_of(const struct raft *r, uint64_t id, struct raft_fitness *out)
-{
-    const struct member *m = r->role == RAFT_LEADER ? raft_member(r, id) : NULL;
-    if (m == NULL || !m->has_fitness) {
-        return false;
-    }
-    *out = raft_fitness_decode(m->fitness);
-    return true;
-}
-
-uint64_t raft_durable_index(const struct raft *r)
-{
-    return r->log.durable;
 }

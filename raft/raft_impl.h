@@ -12,7 +12,7 @@
  *   raft_read.c        read index
  *   raft_transfer.c    leadership transfer, also by a leader whose disk hangs or is full
  *   raft_disk_full.c   members whose disks are full
- *   fitness.c          priorities and sync times, as members report them
+ *   fitness.c          the wire form of priorities and sync times
  *   raft_members.c, raft_conf.c                         members and their changes
  *   raft_snapshot.c    snapshots, both sides
  *   raft_out.c         outgoing messages */

@@ -1,6 +1,7 @@
 /* Leadership transfer (Raft thesis 3.10). The leader stops accepting proposals, brings the transferee up to date and
  * tells it to campaign at once. If that fails within an election timeout, the leader continues. */
 #include "base/error.h"
+#include "base/check.h"
 #include "raft/raft_impl.h"
 
 /* Who is no member any more has nothing left to lead then (4.2.2), and nobody would tell it of its successor. */
@@ -143,4 +144,31 @@ void raft_transfer_timeout(struct raft *r)
     } else {
         raft_leave_joint(r); /* it may have stood in the way */
     }
+}
+
+void raft_set_fitness(struct raft *r, struct raft_fitness fitness)
+{
+    raft_event(r);
+    CHECK(fitness.priority <= RAFT_PRIORITY_MAX);
+    bool new_priority = fitness.priority != r->fitness.priority;
+    r->fitness = fitness;
+    if (new_priority && fitness.priority == RAFT_PRIORITY_ARBITER) {
+        raft_draw_election_timeout(r);
+        r->dirty = true;
+    }
+}
+
+bool raft_fitness_of(const struct raft *r, uint64_t id, struct raft_fitness *out)
+{
+    const struct member *m = r->role == RAFT_LEADER ? raft_member(r, id) : NULL;
+    if (m == NULL || !m->has_fitness) {
+        return false;
+    }
+    *out = raft_fitness_decode(m->fitness);
+    return true;
+}
+
+uint64_t raft_durable_index(const struct raft *r)
+{
+    return r->log.durable;
 }
