@@ -160,7 +160,7 @@ static bool copy_row(void *arg, struct bytes key, struct bytes value)
     return true;
 }
 
-static struct backend *copy_of(struct backend *store)
+struct backend *sim_store_copy(struct backend *store)
 {
     struct copying c = {0};
     struct backend_read *read;
@@ -185,7 +185,7 @@ static int64_t wall_s(const struct sim *s)
 
 static void take_full(struct sim *s, struct sim_archive *a, struct sim_member *m)
 {
-    struct full full = {.store = copy_of(m->backend)};
+    struct full full = {.store = sim_store_copy(m->backend)};
     struct replay *replay;
     CHECK(replay_open(full.store, &replay, NULL) == 0);
     full.index = replay_at(replay).index;
@@ -221,7 +221,7 @@ static void archive(struct sim *s, struct sim_archive *a, struct sim_member *m)
     while (error == 0 && work.last.index < now.index && work.need != BACKUP_NEED_DIVERGED) {
         error = backup_archive_write(&work, &now, 1);
     }
-    if (error != 0 && error != ERR_IO) {
+    if (error != 0 && error != ERR_IO && !(error == ERR_CORRUPT_DATA && m->damage.wal_hit)) {
         sim_fail(s, "member %u cannot archive its log: %s", m->slot, a->store.reason);
     }
     if (work.need == BACKUP_NEED_DIVERGED) {
@@ -241,7 +241,7 @@ void sim_archive_run(struct sim *s)
     }
     a->next_ms = s->now_ms + 200 + random_below(&a->random, 3000);
     struct sim_member *m = &s->members[random_below(&a->random, s->member_count)];
-    if (m->state == SIM_UP && !m->crashed && !m->leaving && !sim_disk_dead(m)) {
+    if (m->state == SIM_UP && !m->crashed && !m->leaving && !m->damage.diverged && !sim_disk_dead(m)) {
         memory_fs_quiet(m->disk, true);
         archive(s, a, m);
         memory_fs_quiet(m->disk, false);
@@ -272,7 +272,7 @@ static struct backend *store_of(const struct sim_archive *a, uint64_t index)
 {
     for (size_t i = 0; i < a->full_count; i++) {
         if (a->fulls[i].index == index) {
-            return copy_of(a->fulls[i].store);
+            return sim_store_copy(a->fulls[i].store);
         }
     }
     return NULL;

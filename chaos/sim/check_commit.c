@@ -14,6 +14,9 @@ typedef Etcdserverpb__InternalRaftRequest Internal;
 static bool has_durable(struct sim *s, uint64_t id, uint64_t index, uint64_t term)
 {
     const struct sim_member *m = sim_member_of(s, id);
+    if (index <= sim_table_get(&s->episodes.forgotten, id)) {
+        return true; /* it may have acknowledged the entry before its disk was damaged */
+    }
     return m != NULL && m->shadow.durable >= index && m->shadow.entries[index - 1].term == term;
 }
 

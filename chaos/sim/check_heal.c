@@ -76,6 +76,9 @@ static bool stored(struct sim *s)
 
 void sim_check_heal(struct sim *s)
 {
+    if (s->episodes.quorum_at_risk) {
+        sim_check_heal_over(s);
+    }
     if ((s->check.heal_until_ms != 0 || s->check.room_until_ms != 0) && committed(s) && stored(s)) {
         sim_nemesis_healed(s);
     }

@@ -70,6 +70,7 @@ static void check_vote(struct sim_member *m, const struct raft_message *message)
 
 void sim_check_sending(struct sim_member *m, const struct raft_message *message)
 {
+    sim_check_silent(m, message);
     switch (message->type) {
     case RAFT_MSG_APPEND:
     case RAFT_MSG_HEARTBEAT:

@@ -217,7 +217,7 @@ static void do_compact(struct sim_client *c)
     Etcdserverpb__CompactionRequest request = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
     request.revision = kv_revision(c->at->kv) + 1 - (int64_t)random_below(rnd(c), 30);
     internal.compaction = &request;
-    if (request.revision < 1) {
+    if (request.revision < 1 || c->sim->episodes.keeps_history) {
         sim_client_rest(c);
         return;
     }

@@ -14,7 +14,6 @@
 #define WORK_LATE_MS 20
 #define REPORT_LATE_MS 3
 #define FULL_DISK_RETRY_MS 100
-#define SNAP_DIR "member/snap"
 
 static void finish(struct sim_member *m, struct core_job *job)
 {
@@ -47,6 +46,9 @@ static void log_done(struct log_jobs *log, struct core_job *job)
         sim_check_synced(m, job->save.entries, job->save.count, &job->save.hard_state);
     } else if (job->kind == CORE_CHECKPOINT && job->checkpoint.kv != NULL && job->error == 0) {
         sim_check_image(m, job->checkpoint.at); /* the log goes on behind it */
+    } else if (job->kind == CORE_CHECKPOINT && job->checkpoint.repair != NULL && job->error == 0) {
+        sim_damage_count(m, SIM_REPAIR_IN_PLACE);
+        sim_check_set_aside(m);
     }
     finish(m, job);
 }
@@ -54,7 +56,13 @@ static void log_done(struct log_jobs *log, struct core_job *job)
 static void log_trouble(struct log_jobs *log, const char *what, const char *reason, bool fatal)
 {
     struct sim_member *m = of_log(log);
-    if (!sim_disk_dead(m)) {
+    bool of_repair = strstr(what, "repair") != NULL;
+    if (of_repair && !fatal && m->full) {
+        return;
+    }
+    if (of_repair && m->damage.hits_today > REPAIR_LIMIT && strstr(reason, "24 hours") != NULL) {
+        sim_damage_count(m, SIM_REPAIR_LIMITED);
+    } else if (!sim_disk_dead(m)) {
         sim_fail(m->sim, "member %u %s: %s%s", m->slot, what, reason, fatal ? "" : ", and goes on");
     }
     m->crashed = true;
@@ -216,17 +224,20 @@ static bool late(struct core_env *env)
 void sim_jobs_init(struct sim_member *m)
 {
     m->env = (struct core_env){.start = start, .space = space, .late = late, .write_index_cache = sim_index_keep};
+    m->env.damaged = m->sim->config.damage ? sim_repair_damaged : NULL;
     sim_net_env(&m->env);
     queue_init(&m->log_queue);
     queue_init(&m->store_queue);
     queue_init(&m->work_queue);
     m->log_jobs = (struct log_jobs){.wal = m->wal,
                                     .fs = memory_fs_vtable(m->disk),
-                                    .snap_dir = SNAP_DIR,
+                                    .snap_dir = SIM_SNAP_DIR,
                                     .max_wals = 1 + m->life % 3,
                                     .max_snapshots = 2,
                                     .done = log_done,
                                     .trouble = log_trouble};
+    m->repair.log = sim_repair_log(m);
+    m->log_jobs.repairs = m->sim->config.damage ? &m->repair.log : NULL;
     if (wal_space(m->wal).ordinary_bytes != UINT64_MAX) { /* opened on a full disk: as the server's thread does it */
         m->log_queue.due_ms = m->sim->now_ms + FULL_DISK_RETRY_MS;
     }

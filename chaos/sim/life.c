@@ -8,11 +8,8 @@
 #include "raft/ids.h"
 #include "tests/support/memory_fs.h"
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
-#define WAL_DIR "member/wal"
-#define CLUSTER_ID UINT64_C(0xcdf818194e3a8c32)
 #define LOG_CHUNK_BYTES ((size_t)1 << 16)
 
 bool sim_disk_dead(const struct sim_member *m)
@@ -40,10 +37,10 @@ static bool short_log(const struct sim_member *m)
     return m->sim->short_logs && (m->serial + m->life) % 2 == 0;
 }
 
-static struct wal_config wal_settings(const struct sim_member *m)
+struct wal_config sim_wal_config(const struct sim_member *m)
 {
     return (struct wal_config){.fs = memory_fs_vtable(m->disk),
-                               .dir = WAL_DIR,
+                               .dir = SIM_WAL_DIR,
                                .segment_bytes = short_log(m) ? 512 : 8192 << (m->sim->config.seed % 4),
                                .reserve_bytes = 1024};
 }
@@ -55,8 +52,8 @@ static bool bootstrap(struct sim_member *m)
     struct raft_entry entries[SIM_MEMBERS_MAX];
     size_t count = 0;
     for (unsigned i = 0; m->first && i < m->sim->config.members; i++) {
-        char url[64];
-        snprintf(url, sizeof url, "http://10.0.0.%u:2380", i + 1);
+        char url[SIM_URL_BYTES];
+        sim_peer_url(i, url);
         const char *const urls[] = {url};
         struct bytes change = kv_bootstrap_conf_change(m->sim->first_ids[i], "sim", urls, 1, &arena);
         entries[count] = (struct raft_entry){
@@ -64,10 +61,10 @@ static bool bootstrap(struct sim_member *m)
         count++;
     }
     const struct raft_hard_state state = {.term = count == 0 ? 0 : 1, .commit = count};
-    struct wal_config settings = wal_settings(m);
+    struct wal_config settings = sim_wal_config(m);
     char *reason = NULL;
     struct wal *wal = NULL;
-    int error = wal_create(&settings, (struct wal_metadata){m->id, CLUSTER_ID}, count == 0 ? NULL : entries, count,
+    int error = wal_create(&settings, (struct wal_metadata){m->id, SIM_CLUSTER_ID}, count == 0 ? NULL : entries, count,
                            &state, &wal, &reason);
     for (size_t i = 0; i < count; i++) {
         shared_unref(entries[i].data);
@@ -81,12 +78,20 @@ static bool bootstrap(struct sim_member *m)
 
 static bool open_log(struct sim_member *m)
 {
-    struct wal_config settings = wal_settings(m);
+    struct wal_config settings = sim_wal_config(m);
     bool exists = false;
     char *reason = NULL;
-    int error = wal_exists(settings.fs, WAL_DIR, &exists, &reason);
+    if (m->wal != NULL) { /* the repair has read it */
+        int error = wal_open_finish(m->wal, &m->contents, &reason);
+        m->wal = error == 0 ? m->wal : NULL;
+        return went_well(m, error, "the log cannot be opened", reason);
+    }
+    int error = wal_exists(settings.fs, SIM_WAL_DIR, &exists, &reason);
     if (!went_well(m, error, "the log cannot be listed", reason)) {
         return false;
+    }
+    if (!exists && m->sim->config.damage) {
+        sim_check_identity(m, m->sim->first_ids[m->slot], true);
     }
     if (!exists && m->shadow.durable > 0) {
         sim_fail(m->sim, "the log of member %u is gone, %" PRIu64 " entries were synced", m->slot, m->shadow.durable);
@@ -103,9 +108,15 @@ static bool open_log(struct sim_member *m)
 /* Every entry that the segments still have goes to the checker. */
 static bool show_log(struct sim_member *m)
 {
+    const bool damage = m->sim->config.damage;
+    if (damage) {
+        sim_check_identity(m, m->contents.metadata.node_id, false);
+        sim_check_forgotten(m, &m->contents);
+    }
     uint64_t at = m->imaged ? m->contents.first_index : wal_first_index(m->wal);
     const struct raft_position snapshot = m->contents.snapshot;
-    if (snapshot.index > m->shadow.count) { /* an image, and the crash came while it was recorded */
+    /* A repair may have written this checkpoint, or the crash came while a received snapshot was recorded. */
+    if (snapshot.index > (damage ? 0 : m->shadow.count)) {
         sim_check_image(m, snapshot);
         at = m->contents.first_index;
     }
@@ -157,7 +168,7 @@ static int place_image(struct history_snapshots *images, const struct core_insta
     return 0;
 }
 
-static bool open_state(struct sim_member *m)
+int sim_life_open_store(struct sim_member *m, const struct wal_contents *log)
 {
     struct kv_config settings = sim_kv_config(m);
     struct received_images received = {.images = {.build = build_image, .place = place_image}, .member = m};
@@ -167,13 +178,24 @@ static bool open_state(struct sim_member *m)
     if (error == 0) {
         sim_index_judge(m);
     }
-    if (!went_well(m, error, "the store cannot be used", reason) ||
-        history_take_snapshot(&m->kv, &m->contents, &received.images) != 0) {
+    if (!went_well(m, error, "the store cannot be used", reason)) {
+        return ERR_IO;
+    }
+    error = log == NULL ? 0 : history_take_snapshot(&m->kv, log, &received.images);
+    m->backend = kv_backend(m->kv);
+    return error;
+}
+
+static bool open_state(struct sim_member *m)
+{
+    if (m->backend == NULL) {
+        m->backend = backend_open_memory();
+    }
+    if (m->kv == NULL && sim_life_open_store(m, &m->contents) != 0) {
         return false;
     }
     m->sim->result->indexes += m->left_index.len > 0;
     m->sim->result->indexes_used += kv_index_cache_exists(m->kv);
-    m->backend = kv_backend(m->kv);
     sim_image_remove_files(m);
     enum history history = history_check(m->kv, &m->contents, m->wal);
     if (history != HISTORY_ONE) {
@@ -215,7 +237,7 @@ static struct core_config core_settings(struct sim_member *m)
     struct random *random = &m->sim->random;
     return (struct core_config){
         .member_id = m->id,
-        .cluster_id = CLUSTER_ID,
+        .cluster_id = SIM_CLUSTER_ID,
         .heartbeat_ms = SIM_HEARTBEAT_MS,
         .election_ms = SIM_ELECTION_MS,
         .batch_interval_ms = 20 + (uint32_t)random_below(random, 200),
@@ -225,6 +247,9 @@ static struct core_config core_settings(struct sim_member *m)
         .initial_corrupt_check = m->sim->config.seed % 3 == 0,
         .corrupt_check_ms = 1500,
         .compact_hash_check_ms = 700,
+        .self_heal = m->sim->config.damage ? m->sim->episodes.mode : SELF_HEAL_OFF,
+        .promote_self = (m->repair.marks & REPAIR_MARK_PROMOTE) != 0,
+        .hash_rebuilt = (m->repair.marks & REPAIR_MARK_REBUILT) != 0,
         .name = "sim",
         .client_urls = urls,
         .client_url_count = 1,
@@ -253,6 +278,7 @@ static bool make_core(struct sim_member *m)
     m->raft = parts.raft;
     m->hub = parts.hub;
     m->core = parts.core;
+    sim_repair_attach(m);
     return true;
 }
 
@@ -274,10 +300,7 @@ void sim_life_start(struct sim_member *m)
     memset(m->unreachable, 0, sizeof m->unreachable);
     new_clock(m);
     sim_nemesis_life(m);
-    if (m->backend == NULL) {
-        m->backend = backend_open_memory();
-    }
-    if (!open_log(m) || !show_log(m) || !open_state(m)) {
+    if ((m->sim->config.damage && !sim_repair_start(m)) || !open_log(m) || !show_log(m) || !open_state(m)) {
         return;
     }
     m->shadow.applied = kv_applied_index(m->kv);
@@ -290,7 +313,7 @@ void sim_life_start(struct sim_member *m)
 
 /* --- the end ------------------------------------------------------------------------------------------------------ */
 
-static void cut_clients(struct sim_member *m)
+void sim_life_cut_clients(struct sim_member *m)
 {
     for (int i = 0; i < m->sim->client_count; i++) {
         if (m->sim->clients[i].at == m) {
@@ -302,9 +325,6 @@ static void cut_clients(struct sim_member *m)
             sim_watcher_cut(&m->sim->watchers[i]);
         }
     }
-    sim_images_cut(m);
-    sim_calls_cut(m);
-    sim_reshape_cut(m);
     if (m->hash != NULL) {
         core_hash_cancel(m->hash);
         m->hash = NULL;
@@ -314,8 +334,12 @@ static void cut_clients(struct sim_member *m)
 static void take_apart(struct sim_member *m, bool orderly)
 {
     m->dying = true;
+    sim_repair_end(m);
     if (m->core != NULL) {
-        cut_clients(m);
+        sim_life_cut_clients(m);
+        sim_images_cut(m);
+        sim_calls_cut(m);
+        sim_reshape_cut(m);
         sim_jobs_abandon(m);
         sim_images_cut(m); /* of views that were opened just now */
         sim_index_leave(m);
@@ -365,6 +389,9 @@ static void lose_power(struct sim_member *m, bool power_loss)
         memory_fs_kill(m->disk);
         sim_fault(m->sim, SIM_KILL, m->slot, 0);
     }
+    if (m->backend == NULL) {
+        return;
+    }
     /* What the core was told is durable; a commit that it wasn't told of may have happened or not. */
     size_t commits = backend_memory_commits(m->backend);
     size_t kept = m->commits_told + random_below(&m->sim->random, commits - m->commits_told + 1);
@@ -398,6 +425,7 @@ static void throw_away(struct sim_member *m)
     buffer_free(&m->new_index);
     memory_fs_free(m->disk);
     sim_shadow_free(&m->shadow);
+    sim_damage_free(&m->damage);
     free(m->finished);
     m->finished = NULL;
     m->finished_capacity = 0;
@@ -408,7 +436,7 @@ static void throw_away(struct sim_member *m)
 
 void sim_life_end(struct sim_member *m)
 {
-    if (m->state == SIM_UP) {
+    if (m->state == SIM_UP || m->repair.open) {
         take_apart(m, false);
     }
     if (m->state != SIM_ABSENT) {

@@ -35,6 +35,7 @@ static int usage(void)
     fprintf(stderr,
             "usage: kedge-sim [OPTION...]\n"
             "  --members N    how many the cluster begins with, 1 to 7 (1)\n"
+            "  --damage       also damage files and disks, which the members must repair\n"
             "  --recovery     simulate backups and restores over several generations of a cluster\n"
             "  --seed N       begin with this seed (1)\n"
             "  --seeds N      so many seeds, one after the other (1)\n"
@@ -64,6 +65,7 @@ static bool read_canary(const char *name, struct sim_config *config)
     for (int i = 1; i < CANARY_COUNT; i++) {
         if (strcmp(name, canary_name((enum canary)i)) == 0) {
             canary_planted = (enum canary)i;
+            config->damage |= i >= CANARY_FIRST_OF_DAMAGE && i < CANARY_FIRST_OF_RECOVERY;
             config->recovery |= i >= CANARY_FIRST_OF_RECOVERY;
             return true;
         }
@@ -93,6 +95,8 @@ static bool read_flag(struct options *o, const char *name)
         o->config.fair = true;
     } else if (strcmp(name, "--recovery") == 0) {
         o->config.recovery = true;
+    } else if (strcmp(name, "--damage") == 0) {
+        o->config.damage = true;
     } else if (strcmp(name, "--once") == 0) {
         o->once = true;
     } else if (strcmp(name, "--canaries") == 0) {
@@ -164,6 +168,9 @@ static void add(struct totals *t, const struct sim_result *r)
     for (int i = 0; i < SIM_FAULTS; i++) {
         sum->faults[i] += r->faults[i];
     }
+    for (int i = 0; i < SIM_DAMAGE_COUNTS; i++) {
+        sum->damage[i] += r->damage[i];
+    }
     for (int i = 0; i < SIM_HEAL_BUCKETS; i++) {
         sum->heals[i] += r->heals[i];
     }
@@ -216,6 +223,20 @@ static void tell_totals(const struct totals *t)
     }
 }
 
+static void tell_damage_totals(const struct totals *t)
+{
+    tell_totals(t);
+    for (int i = 0; i < SIM_DAMAGE_COUNTS; i++) {
+        const char *heading = sim_damage_heading((enum sim_damage_count)i);
+        if (heading != NULL) {
+            printf("%ssim: %s:", i == 0 ? "" : "\n", heading);
+        }
+        printf("%s %" PRIu64 " %s", heading != NULL ? "" : ",", t->sum.damage[i],
+               sim_damage_name((enum sim_damage_count)i));
+    }
+    printf("\n");
+}
+
 static void tell_recovery_totals(const struct totals *t)
 {
     printf("sim: %" PRIu64 " seeds, %" PRIu64 " simulated seconds, %.1f s of CPU", t->seeds,
@@ -239,17 +260,25 @@ static void aborted(int number)
     (void)!write(STDOUT_FILENO, last_words, strlen(last_words));
 }
 
+/* As tests/run-sim reads it. */
+static const char *world_of(const struct sim_config *config)
+{
+    static char name[32];
+    snprintf(name, sizeof name, config->damage ? "damage-%u" : "%u members", config->members);
+    return config->recovery ? "recovery" : name;
+}
+
 /* 0 = passed. */
 static int run_seed(const struct options *o, struct totals *total)
 {
     struct sim_result first, second;
-    snprintf(last_words, sizeof last_words, "seed %" PRIu64 ", %u members: FAILED: a check ended it\n", o->config.seed,
-             o->config.members);
+    snprintf(last_words, sizeof last_words, "seed %" PRIu64 ", %s: FAILED: a check ended it\n", o->config.seed,
+             world_of(&o->config));
     clock_t from = clock();
     sim_run(&o->config, &first);
     total->cpu_seconds += (double)(clock() - from) / CLOCKS_PER_SEC;
     if (first.failed) {
-        printf("seed %" PRIu64 ", %u members: FAILED: %s\n", o->config.seed, o->config.members, first.message);
+        printf("seed %" PRIu64 ", %s: FAILED: %s\n", o->config.seed, world_of(&o->config), first.message);
         return 1;
     }
     tell(&o->config, &first);
@@ -300,13 +329,10 @@ static int run_recovery_seed(const struct options *o, struct totals *total)
 
 static int hunt(struct options *o)
 {
-    char line[500], world[32] = "recovery";
-    if (!o->config.recovery) {
-        snprintf(world, sizeof world, "%u members", o->config.members);
-    }
+    char line[500];
     for (uint64_t n = 1; n <= o->hunt; n++, o->config.seed++) {
         if (sim_hunt_seed(&o->config, line, sizeof line)) {
-            printf("%" PRIu64 " seeds (seed %" PRIu64 ", %s): %s\n", n, o->config.seed, world, line);
+            printf("%" PRIu64 " seeds (seed %" PRIu64 ", %s): %s\n", n, o->config.seed, world_of(&o->config), line);
             return 0;
         }
     }
@@ -350,7 +376,7 @@ int main(int argc, char **argv)
         }
         i++;
     }
-    if (o.config.recovery && o.crashes > 0) {
+    if (o.config.recovery && (o.crashes > 0 || o.config.damage)) {
         return usage();
     }
     log_configure(LOG_PANIC, LOG_CONSOLE);
@@ -377,7 +403,7 @@ int main(int argc, char **argv)
                                : total.seeds < o.seeds;
     }
     if (total.seeds > 1 || o.seconds > 0) {
-        (o.config.recovery ? tell_recovery_totals : tell_totals)(&total);
+        (o.config.recovery ? tell_recovery_totals : o.config.damage ? tell_damage_totals : tell_totals)(&total);
     }
     return 0;
 }

@@ -4,11 +4,17 @@
 #include "base/error.h"
 #include "chaos/sim/sim_impl.h"
 #include "tests/support/memory_fs.h"
+#include <stdio.h>
 #include <stdlib.h>
 
 #define WALL_BASE_MS INT64_C(1700000000000)
 #define MEMBER_ID UINT64_C(0x8e9e05c521640000)
 #define TURNS_MAX 100000 /* turns without time passing: the core spins */
+
+void sim_peer_url(unsigned slot, char out[SIM_URL_BYTES])
+{
+    snprintf(out, SIM_URL_BYTES, "http://10.0.0.%u:2380", slot + 1);
+}
 
 struct sim_member *sim_member_of(struct sim *s, uint64_t id)
 {
@@ -61,6 +67,10 @@ struct sim_member *sim_member_new(struct sim *s, uint64_t id)
 
 void sim_member_leave(struct sim_member *m)
 {
+    if (m->sim->config.damage) {
+        sim_repair_removed(m);
+        return;
+    }
     m->leaving = true;
     m->crash_ms = m->sim->now_ms + random_below(&m->sim->random, 200);
 }
@@ -74,7 +84,7 @@ uint64_t sim_member_clock(const struct sim_member *m)
 
 int64_t sim_member_wall(const struct sim_member *m)
 {
-    return WALL_BASE_MS + (int64_t)m->sim->now_ms + m->wall_ms;
+    return WALL_BASE_MS + (int64_t)m->sim->now_ms + m->wall_ms + m->sim->episodes.skipped_ms;
 }
 
 uint64_t sim_member_true_ms(const struct sim_member *m, uint64_t local_ms)
@@ -131,7 +141,7 @@ bool sim_member_awake(const struct sim_member *m)
 
 bool sim_member_serves(const struct sim_member *m)
 {
-    return sim_member_awake(m) && !m->leaving && core_ready(m->core);
+    return sim_member_awake(m) && !m->leaving && !m->damage.diverged && core_ready(m->core);
 }
 
 uint64_t sim_member_due(const struct sim_member *m)
@@ -144,6 +154,9 @@ uint64_t sim_member_due(const struct sim_member *m)
     }
     uint64_t due = m->dirty ? m->sim->now_ms : sim_member_true_ms(m, core_deadline(m->core));
     due = earlier(due, sim_jobs_due(m));
+    if (m->sim->config.damage) {
+        due = m->crashed ? m->sim->now_ms : earlier(due, m->repair.scrub_ms);
+    }
     if (due < m->paused_ms) {
         due = m->paused_ms;
     }
@@ -163,7 +176,8 @@ static void tell_unreachable(struct sim_member *m)
 /* Once in each life. */
 static void check_start(struct sim_member *m)
 {
-    if (!m->checked && !m->sim->result->failed && m->shadow.applied >= m->recovered && sim_check_current(m)) {
+    if (!m->checked && !m->damage.diverged && !m->sim->result->failed && m->shadow.applied >= m->recovered &&
+        sim_check_current(m)) {
         m->checked = true;
         sim_check_state(m);
         if (m->life % 3 == 0) {
@@ -179,7 +193,7 @@ static void turns(struct sim_member *m)
     tell_unreachable(m);
     unsigned count = 0;
     bool more = true;
-    while (more && !s->result->failed) {
+    while (more && !m->crashed && !s->result->failed) {
         more = core_turn(m->core, sim_member_clock(m), sim_member_wall(m));
         m->kv = core_kv(m->core); /* an image may have brought another one */
         s->result->turns++;
@@ -248,6 +262,9 @@ void sim_member_run(struct sim_member *m)
         return;
     }
     if (m->state == SIM_UP && !m->crashed && !to_be_stopped(m) && s->now_ms >= m->paused_ms) {
+        if (s->config.damage) {
+            sim_repair_scrub(m);
+        }
         bool due = sim_jobs_run(m) || m->dirty || core_deadline(m->core) <= sim_member_clock(m);
         if (due && !m->crashed) {
             turns(m);

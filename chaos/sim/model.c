@@ -200,19 +200,21 @@ static void compact(struct model *m, int64_t revision, struct model_outcome *out
 
 static void set_alarm(struct model *m, const Etcdserverpb__AlarmRequest *request)
 {
-    CHECK(request->alarm != ETCDSERVERPB__ALARM_TYPE__CORRUPT, "%llx is accused, and all members hold the same",
+    bool corrupt = request->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT;
+    CHECK(!corrupt || m->may_be_corrupt, "%llx is accused, and all members hold the same",
           (unsigned long long)request->memberid);
-    size_t kept = 0;
-    for (size_t i = 0; i < m->alarm_count; i++) {
-        if (m->alarms[i] != request->memberid) {
-            m->alarms[kept++] = m->alarms[i];
+    uint64_t *ids = corrupt ? m->corrupt : m->alarms;
+    size_t *count = corrupt ? &m->corrupt_count : &m->alarm_count, kept = 0;
+    for (size_t i = 0; i < *count; i++) {
+        if (ids[i] != request->memberid) {
+            ids[kept++] = ids[i];
         }
     }
     if (request->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE) {
         CHECK(kept < sizeof m->alarms / sizeof m->alarms[0]);
-        m->alarms[kept++] = request->memberid;
+        ids[kept++] = request->memberid;
     }
-    m->alarm_count = kept;
+    *count = kept;
 }
 
 /* While somebody has no space nothing may grow; each transaction of the clients may put something. */
@@ -224,7 +226,10 @@ static bool grows(const Etcdserverpb__InternalRaftRequest *request)
 void model_apply(struct model *m, const Etcdserverpb__InternalRaftRequest *request, struct model_outcome *outcome)
 {
     *outcome = (struct model_outcome){0};
-    if (m->alarm_count > 0 && grows(request)) {
+    if (m->corrupt_count > 0 && (grows(request) || request->delete_range != NULL || request->compaction != NULL ||
+                                 request->lease_revoke != NULL)) {
+        outcome->error = ERR_CORRUPT;
+    } else if (m->alarm_count > 0 && grows(request)) {
         outcome->error = ERR_NO_SPACE;
     } else if (model_auth_apply(&m->auth, request, &outcome->error) ||
                (outcome->error = model_auth_judge(m, request)) != 0) {

@@ -40,7 +40,10 @@ struct model {
     size_t lease_count, lease_capacity;
     uint64_t alarms[16]; /* members that have no space */
     size_t alarm_count;
-    uint64_t stored; /* requests that may grow the store, and were not refused for lack of space */
+    uint64_t corrupt[16]; /* members that have a CORRUPT alarm */
+    size_t corrupt_count;
+    bool may_be_corrupt; /* a row was altered in some member's store */
+    uint64_t stored;     /* requests that may grow the store, and were not refused for lack of space */
     struct model_auth auth;
     int64_t revision, compacted;
     int64_t sub; /* changes of the transaction under way */

@@ -36,6 +36,10 @@ void sim_nemesis_init(struct sim *s)
         s->nemesis.allowed |= (uint32_t)random_below(&s->random, 2) << KINDS[i];
     }
     s->nemesis.allowed |= UINT32_C(1) << KINDS[random_below(&s->random, KIND_COUNT)]; /* one at least */
+    if (s->config.damage) { /* only repairs change the membership */
+        s->nemesis.allowed &= ~(UINT32_C(1) << SIM_ADD_VOTER | UINT32_C(1) << SIM_REMOVE);
+        s->nemesis.allowed |= UINT32_C(1) << SIM_KILL;
+    }
 }
 
 /* --- members ------------------------------------------------------------------------------------------------------ */
@@ -260,7 +264,7 @@ static void mend(struct sim *s)
 static bool leave_some_full(struct sim *s)
 {
     const struct sim_member *leader = sim_leader(s);
-    if (leader == NULL || !allowed(s, SIM_FULL) || sim_chance(s, 3)) {
+    if (leader == NULL || s->config.damage || !allowed(s, SIM_FULL) || sim_chance(s, 3)) {
         return false;
     }
     const struct raft_ids *voters = &raft_conf(leader->raft)->voters;
@@ -330,6 +334,12 @@ uint64_t sim_nemesis_due(const struct sim *s)
     uint64_t due = n->next_ms < n->turn_ms ? n->next_ms : n->turn_ms;
     due = n->heal_ms < due ? n->heal_ms : due;
     return n->settle_ms < due ? n->settle_ms : due;
+}
+
+void sim_nemesis_resume(struct sim *s)
+{
+    s->ending = s->nemesis.storm = false;
+    change_over(s);
 }
 
 void sim_nemesis_end(struct sim *s)

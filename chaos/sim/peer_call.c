@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "base/pb/pb.h"
 #include "chaos/sim/sim_impl.h"
+#include "kv/cluster/members_json.h"
 #include "kv/lease.pb-c.h"
 #include <inttypes.h>
 #include <stdlib.h>
@@ -126,6 +127,16 @@ static void answer_hash(struct sim_call *c, struct sim_member *m)
     }
 }
 
+static void answer_members(struct sim_call *c, struct sim_member *m)
+{
+    struct buffer json = {0};
+    size_t count;
+    const struct kv_member *members = kv_members(m->kv, &count);
+    members_json_list(&json, members, count);
+    back(c, 200, arena_copy(&c->arena, buffer_bytes(&json)));
+    buffer_free(&json);
+}
+
 static void arrive(struct sim_call *c, struct sim_member *m)
 {
     c->stage = AT_WORK;
@@ -137,6 +148,8 @@ static void arrive(struct sim_call *c, struct sim_member *m)
         answer_promotion(c, m);
     } else if (strcmp(c->path, "/members/hashkv") == 0) {
         answer_hash(c, m);
+    } else if (strcmp(c->path, "/members") == 0) {
+        answer_members(c, m);
     } else if (strcmp(c->path, "/version") == 0) {
         back_text(c, 200, "{\"etcdserver\":\"3.7.1\",\"etcdcluster\":\"3.7.0\",\"storage\":\"3.7.0\"}");
     } else {

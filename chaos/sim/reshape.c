@@ -97,6 +97,16 @@ void sim_reshape_members(struct sim *s)
     s->reshape.open = s->reshape.open && error == 0;
 }
 
+void sim_reshape_promote(struct sim *s)
+{
+    struct sim_member *at = sim_leader(s);
+    if (!s->reshape.open && at != NULL && sim_member_serves(at)) {
+        size_t count;
+        const struct kv_member *members = kv_members(at->kv, &count);
+        s->reshape.open = promote(s, at, members, count) == 0;
+    }
+}
+
 void sim_reshape_cut(struct sim_member *m)
 {
     struct sim_reshape *r = &m->sim->reshape;
@@ -123,7 +133,7 @@ static struct sim_member *best_informed(struct sim *s)
 
 void sim_reshape_look(struct sim *s)
 {
-    if (s->now_ms < s->reshape.look_ms) {
+    if (s->config.damage || s->now_ms < s->reshape.look_ms) {
         return;
     }
     s->reshape.look_ms = s->now_ms + LOOK_MS;

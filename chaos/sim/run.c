@@ -92,6 +92,10 @@ void sim_tell(struct sim *s)
         fprintf(stderr, "member %u (%llx): state %d leaving %d saved %zu durable %llu applied %llu of %zu\n", i,
                 (unsigned long long)m->id, (int)m->state, m->leaving, m->shadow.count,
                 (unsigned long long)m->shadow.durable, (unsigned long long)m->shadow.applied, s->check.log_count);
+        if (s->config.damage) {
+            fprintf(stderr, "    hit %d, scrubbed %d, forgot %d, marks %x; %zu CORRUPT alarms\n", m->damage.hit,
+                    m->damage.scrubbed, m->damage.forgot, m->repair.marks, s->check.model.corrupt_count);
+        }
         if (m->state == SIM_UP) {
             struct raft_status status = raft_status(m->raft);
             fprintf(stderr,
@@ -198,11 +202,11 @@ bool sim_pass(struct sim *s, uint64_t until, bool (*enough)(struct sim *s))
     return false;
 }
 
-static void must(struct sim *s, bool (*enough)(struct sim *s), uint64_t within_ms, const char *what)
+void sim_must(struct sim *s, bool (*enough)(struct sim *s), uint64_t within_ms, const char *failure)
 {
     if (!s->result->failed && !sim_pass(s, s->now_ms + within_ms, enough)) {
         sim_tell(s);
-        sim_fail(s, "%s", what);
+        sim_fail(s, "%s", failure);
     }
 }
 
@@ -214,15 +218,20 @@ static bool crashed_enough(struct sim *s)
     return s->result->crashes >= s->config.lives;
 }
 
-static void busy(struct sim *s)
+/* False if the run cannot go on to the audit. */
+static bool busy(struct sim *s)
 {
     uint64_t from = s->now_ms;
-    if (s->config.members == 1) {
+    bool whole = true;
+    if (s->config.damage) {
+        whole = sim_damage_run(s);
+    } else if (s->config.members == 1) {
         sim_pass(s, SIM_NEVER - 1, crashed_enough);
     } else {
         sim_pass(s, s->now_ms + s->config.seconds * UINT64_C(1000), NULL);
     }
     s->result->busy_ms = s->now_ms - from;
+    return whole && !s->result->failed;
 }
 
 static bool each_up(struct sim *s, bool (*is)(struct sim_member *m))
@@ -272,10 +281,10 @@ static bool stopped(struct sim *s)
 static void quiet_end(struct sim *s)
 {
     sim_nemesis_end(s);
-    must(s, settled, SETTLE_MS, "the members don't settle");
+    sim_must(s, settled, SETTLE_MS, "the members don't settle");
     sim_pass(s, s->now_ms + 2000, NULL);
     s->quiet = true;
-    must(s, leases_gone, QUIET_MS, "leases never expire");
+    sim_must(s, leases_gone, QUIET_MS, "leases never expire");
     sim_pass(s, s->now_ms + 5000, NULL);
     sim_check_watches_complete(s);
 }
@@ -292,7 +301,7 @@ static void stop_all(struct sim *s)
             s->members[i].dirty = true;
         }
     }
-    must(s, stopped, SETTLE_MS, "the members don't stop");
+    sim_must(s, stopped, SETTLE_MS, "the members don't stop");
     for (unsigned i = 0; i < s->member_count; i++) {
         if (s->members[i].state != SIM_ABSENT) {
             sim_life_stop(&s->members[i]);
@@ -316,14 +325,14 @@ static bool all_hashed(struct sim *s)
 /* Started once more, all members must have everything. */
 static void audit(struct sim *s)
 {
-    must(s, settled, SETTLE_MS, "the members don't settle for the audit");
+    sim_must(s, settled, SETTLE_MS, "the members don't settle for the audit");
     for (unsigned i = 0; i < s->member_count && !s->result->failed; i++) {
         if (s->members[i].state == SIM_UP) {
             sim_check_state(&s->members[i]);
             sim_member_hash(&s->members[i]);
         }
     }
-    must(s, all_hashed, SETTLE_MS, "HashKV never comes");
+    sim_must(s, all_hashed, SETTLE_MS, "HashKV never comes");
 }
 
 /* --- */
@@ -352,6 +361,7 @@ static void set_up(struct sim *s)
     if (s->config.seconds == 0) {
         s->config.seconds = (unsigned)sim_between(s, 20, 120);
     }
+    s->episodes.mode = s->config.seed / 8 % 4 == 3 ? SELF_HEAL_REPAIR : SELF_HEAL_REPLACE;
     list_init(&s->calls);
     list_init(&s->images);
     sim_check_init(s);
@@ -388,6 +398,7 @@ static void tear_down(struct sim *s)
     s->result->revision = (uint64_t)s->check.model.revision;
     s->result->simulated_ms = s->now_ms;
     sim_table_free(&s->born);
+    sim_table_free(&s->episodes.forgotten);
     sim_net_free(s);
     sim_calls_free(s);
     sim_images_free(s);
@@ -414,14 +425,14 @@ void sim_free(struct sim *s)
 void sim_run(const struct sim_config *config, struct sim_result *result)
 {
     struct sim *s = sim_new(config, result);
-    busy(s);
-    if (!result->failed) {
+    bool whole = busy(s);
+    if (whole) {
         quiet_end(s);
     }
-    if (!result->failed) {
+    if (whole && !result->failed) {
         stop_all(s);
     }
-    if (!result->failed) {
+    if (whole && !result->failed) {
         audit(s);
     }
     if (!result->failed) {

@@ -20,6 +20,7 @@
  *   check_lease.c     no lease ends sooner than its holder was told
  *   archive.c         a backup and the archived log behind it give the model's hash at any revision
  *   check_heal.c      a majority that is well commits something soon
+ *   check_damage.c    a damaged member repairs itself where that is safe, and stops where it is not
  *
  * The same seed gives the same run: the trace is a hash over all that happened. A canary is a planted fault that the
  * checkers must find; it proves that they can fail. Those of this header are planted in the simulator; those of
@@ -73,6 +74,54 @@ enum sim_fault {
 };
 const char *sim_fault_name(enum sim_fault fault);
 
+/* What damage mode counts: X(name, the heading of a new group or NULL, text). */
+#define SIM_DAMAGE_COUNTS_OF(X)                                                                                        \
+    X(SIM_HIT_WAL, "damage to", "WAL segments")                                                                        \
+    X(SIM_HIT_WAL_END, NULL, "last writes of a WAL")                                                                   \
+    X(SIM_HIT_SNAP_FILE, NULL, ".snap files")                                                                          \
+    X(SIM_HIT_SNAPSHOT, NULL, "received snapshots")                                                                    \
+    X(SIM_HIT_INDEX_CACHE, NULL, "index caches")                                                                       \
+    X(SIM_HIT_REPAIR_LOG, NULL, "repair logs")                                                                         \
+    X(SIM_WHILE_RUNNING, NULL, "running members")                                                                      \
+    X(SIM_WHILE_STOPPED, NULL, "stopped members")                                                                      \
+    X(SIM_BIT_FLIPPED, "damage", "bits flipped")                                                                       \
+    X(SIM_BLOCK_ZEROED, NULL, "blocks zeroed")                                                                         \
+    X(SIM_BLOCK_UNREADABLE, NULL, "blocks unreadable")                                                                 \
+    X(SIM_BLOCK_ROLLED_BACK, NULL, "blocks rolled back")                                                               \
+    X(SIM_BLOCK_MISPLACED, NULL, "blocks misplaced")                                                                   \
+    X(SIM_FILE_TRUNCATED, NULL, "files truncated")                                                                     \
+    X(SIM_FILE_LOST, NULL, "files lost")                                                                               \
+    X(SIM_WAL_LOST, NULL, "WALs lost")                                                                                 \
+    X(SIM_DISK_LOST, NULL, "disks lost")                                                                               \
+    X(SIM_DISK_ROLLED_BACK, NULL, "disks rolled back")                                                                 \
+    X(SIM_STORE_UNOPENABLE, "stores", "corrupt at open")                                                               \
+    X(SIM_STORE_UNREADABLE, NULL, "corrupt at a later read")                                                           \
+    X(SIM_STORE_LOST, NULL, "lost")                                                                                    \
+    X(SIM_STORE_ROLLED_BACK, NULL, "rolled back")                                                                      \
+    X(SIM_ROW_ALTERED, NULL, "with an altered row")                                                                    \
+    X(SIM_REPAIR_IN_PLACE, "repairs", "of a WAL in place")                                                             \
+    X(SIM_REPAIR_WAL, NULL, "of a WAL at a start")                                                                     \
+    X(SIM_REPAIR_STORE, NULL, "of a corrupt store")                                                                    \
+    X(SIM_REPAIR_HASH, NULL, "of a diverged store")                                                                    \
+    X(SIM_REPAIR_REPLACE, NULL, "by replacement")                                                                      \
+    X(SIM_REPAIR_FETCHED, NULL, "with a peer's snapshot")                                                              \
+    X(SIM_REPAIR_RESTART, NULL, "restarts to repair")                                                                  \
+    X(SIM_REPAIR_INTERRUPTED, NULL, "interrupted by a crash")                                                          \
+    X(SIM_REPAIR_REFUSED, NULL, "refused as unsafe")                                                                   \
+    X(SIM_REPAIR_LIMITED, NULL, "refused by the rate limit")                                                           \
+    X(SIM_NEW_ID, "starts", "under a new ID")                                                                          \
+    X(SIM_STARTED_UNAWARE, NULL, "unaware of lost entries")                                                            \
+    X(SIM_STARTED_ALONE, NULL, "empty and alone")                                                                      \
+    X(SIM_ENDED_WHOLE, "episodes", "ended whole")                                                                      \
+    X(SIM_ENDED_STOPPED, NULL, "ended with stopped members")                                                           \
+    X(SIM_ENDED_OUTSIDE, NULL, "left the fault model")
+
+#define SIM_DAMAGE_NUMBER(name, heading, text) name,
+enum sim_damage_count { SIM_DAMAGE_COUNTS_OF(SIM_DAMAGE_NUMBER) SIM_DAMAGE_COUNTS };
+#undef SIM_DAMAGE_NUMBER
+const char *sim_damage_name(enum sim_damage_count what);
+const char *sim_damage_heading(enum sim_damage_count what);
+
 struct sim_config {
     uint64_t seed;
     unsigned members; /* at the beginning; 0 = 1 */
@@ -81,6 +130,7 @@ struct sim_config {
     bool fair;        /* no faults: for measuring */
     bool unarchived;  /* nobody archives the log: what a target holds makes a long run slow */
     enum sim_canary canary;
+    bool damage;   /* files and disks are damaged, and members repair themselves (damage.h) */
     bool recovery; /* the other world, chaos/recovery: of this struct it takes `seed` and `verbose` */
     bool verbose;  /* tells the story on stderr */
 };
@@ -98,6 +148,7 @@ struct sim_result {
     uint64_t indexes, indexes_used; /* that an earlier life had left at a start */
     uint64_t busy_ms, simulated_ms; /* with clients at work; in all */
     uint64_t faults[SIM_FAULTS];
+    uint64_t damage[SIM_DAMAGE_COUNTS];
     uint32_t heals[SIM_HEAL_BUCKETS]; /* how long it took from calm to the first commit; the last one: longer */
 };
 

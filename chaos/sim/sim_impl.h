@@ -9,6 +9,7 @@
  *   image.c        images on their way, and generations built from them
  *   peer_call.c    requests to another member's peer port
  *   nemesis.c      faults
+ *   damage*.c, repair*.c   damage mode: see damage.h
  *   diagnose.c     is what goes wrong named by the sentence that people read?
  *   reshape.c      members added, promoted, removed; leadership handed over
  *   archive.c      the archived log, brought into a target by whoever comes
@@ -23,6 +24,7 @@
 #include "base/random.h"
 #include "chaos/sim/archive.h"
 #include "chaos/sim/check.h"
+#include "chaos/sim/damage.h"
 #include "chaos/sim/sim.h"
 #include "core/core.h"
 #include "core/member/log_jobs.h"
@@ -32,6 +34,11 @@
 
 enum { SIM_CLIENTS = 6, SIM_CROWD = 40, SIM_WATCHERS = 3, SIM_WATCHES = 4 };
 #define SIM_NEVER UINT64_MAX
+#define SIM_CLUSTER_ID UINT64_C(0xcdf818194e3a8c32)
+#define SIM_DATA_DIR "data"
+#define SIM_WAL_DIR SIM_DATA_DIR "/member/wal"
+#define SIM_SNAP_DIR SIM_DATA_DIR "/member/snap"
+#define SIM_URL_BYTES 64
 #define SIM_HEARTBEAT_MS 100
 #define SIM_ELECTION_MS 1000
 /* Speed of clocks, in thousandths. */
@@ -108,6 +115,7 @@ enum sim_member_state {
 struct sim_image_file {
     struct raft_position at;
     struct buffer bytes;
+    bool has_checksum, damaged;
 };
 
 struct sim_member {
@@ -127,6 +135,8 @@ struct sim_member {
     struct backend *built; /* from an image, not in its place yet */
     bool imaged;           /* entries before an image may be others than those that were committed */
     struct sim_shadow shadow;
+    struct sim_damage damage;
+    struct sim_repair repair;
 
     /* clock: local time passed clock_base when true time was clock_from, and runs at rate thousandths */
     uint64_t clock_base, clock_from, rate;
@@ -204,6 +214,7 @@ struct sim {
     struct list images; /* of struct sim_image */
     struct sim_nemesis nemesis;
     struct sim_reshape reshape;
+    struct sim_episodes episodes;
     bool ending; /* nothing goes wrong any more */
     bool quiet;  /* no new work; leases run out */
     bool idle;   /* clients and watchers rest */
@@ -231,8 +242,10 @@ void sim_free(struct sim *s);
 void sim_tell(struct sim *s); /* where everybody stands, if the story is told */
 /* Lets time pass until `until`, or until `enough` says so (then true). */
 bool sim_pass(struct sim *s, uint64_t until, bool (*enough)(struct sim *s));
+void sim_must(struct sim *s, bool (*enough)(struct sim *s), uint64_t within_ms, const char *failure);
 
 /* member.c */
+void sim_peer_url(unsigned slot, char out[SIM_URL_BYTES]);
 struct sim_member *sim_member_of(struct sim *s, uint64_t id); /* NULL if there is none */
 /* In a free slot, down; NULL if there is none. id 0: one of those that the cluster begins with. */
 struct sim_member *sim_member_new(struct sim *s, uint64_t id);
@@ -251,6 +264,10 @@ void sim_member_quiet(struct sim_member *m);       /* nothing will happen to it 
 
 /* life.c */
 struct kv_config sim_kv_config(const struct sim_member *m);
+struct wal_config sim_wal_config(const struct sim_member *m);
+/* Opens m->kv. With a log, it also finishes the installation of a received snapshot. 0, or that snapshot's error. */
+int sim_life_open_store(struct sim_member *m, const struct wal_contents *log);
+void sim_life_cut_clients(struct sim_member *m);
 void sim_life_start(struct sim_member *m); /* m->crashed when the disk gave out; failures are reported */
 void sim_life_crash(struct sim_member *m);
 void sim_life_stop(struct sim_member *m); /* an orderly end, after core_stopped */
@@ -285,11 +302,13 @@ void sim_nemesis_life(struct sim_member *m);            /* plans the end of a li
 void sim_nemesis_fill(struct sim_member *m, bool full); /* its disk, or makes space */
 void sim_nemesis_imaged(struct sim_member *m);          /* an image has arrived there */
 void sim_nemesis_healed(struct sim *s);                 /* something was committed since calm began */
-void sim_nemesis_end(struct sim *s);                    /* all is mended, for good */
+void sim_nemesis_end(struct sim *s);                    /* all is mended, until sim_nemesis_resume */
+void sim_nemesis_resume(struct sim *s);                 /* a storm begins */
 
 /* reshape.c */
 void sim_reshape_transfer(struct sim *s);   /* leadership to somebody else */
 void sim_reshape_members(struct sim *s);    /* somebody is added, promoted or removed */
+void sim_reshape_promote(struct sim *s);    /* a learner, if there is one */
 void sim_reshape_cut(struct sim_member *m); /* what was asked of this member is forgotten */
 void sim_reshape_look(struct sim *s);       /* members that are to be started or stopped */
 

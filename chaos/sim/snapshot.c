@@ -23,7 +23,8 @@ struct sim_image {
     struct raft_message_owner owner;
     struct buffer bytes;
     uint64_t due_ms;
-    bool cut; /* it will break off midway */
+    struct sim_member *repairing; /* who downloads it; NULL for a Raft snapshot */
+    bool cut;                     /* it will break off midway */
 };
 
 /* --- sending ------------------------------------------------------------------------------------------------------ */
@@ -49,10 +50,13 @@ static void ready(struct snapshot_stream *feed)
         for (size_t blob = 0; blob < piece.count; blob++) {
             buffer_append(&i->bytes, piece.blobs[blob]->data, piece.blobs[blob]->len);
         }
+        if (piece.last) {
+            CHECK(i->bytes.len == snapshot_stream_bytes(feed));
+            buffer_append(&i->bytes, piece.checksum, feed->checksum ? SNAPSHOT_CHECKSUM : 0);
+        }
         snapshot_chunk_free(&piece);
     }
     if (piece.last) {
-        CHECK(i->bytes.len == snapshot_stream_bytes(feed));
         stop_feed(i);
     }
 }
@@ -80,22 +84,48 @@ static void drop(struct sim_image *i)
     free(i);
 }
 
-static void send_snapshot(struct core_env *env, const struct raft_message *message, struct core_view *view)
+static void opened(struct snapshot_stream *feed)
 {
-    static const struct snapshot_consumer target = {.ready = ready, .failed = failed, .closed = closed};
-    struct sim_member *m = container_of(env, struct sim_member, env);
+    of_feed(feed)->message.snapshot = feed->view->at;
+}
+
+static struct sim_image *image_new(struct sim_member *m, uint64_t to)
+{
+    static const struct snapshot_consumer target = {
+        .opened = opened, .ready = ready, .failed = failed, .closed = closed};
     struct sim *s = m->sim;
     struct sim_image *i = mem_zalloc(sizeof *i);
     i->sim = s;
     i->from = m->id;
-    i->to = message->to;
+    i->to = to;
     i->life = m->life;
     i->feed = (struct snapshot_stream){.target = &target, .piece_blobs = 1};
     i->feeding = true;
-    raft_message_copy(&i->message, &i->owner, message);
     i->due_ms = SIM_NEVER;
     i->cut = s->nemesis.storm && sim_chance(s, 4);
     list_push_back(&s->images, &i->node);
+    return i;
+}
+
+struct sim_image *sim_image_download(struct sim_member *from, struct sim_member *to)
+{
+    struct sim_image *i = image_new(from, to->id);
+    i->repairing = to;
+    i->feed.checksum = true;
+    from->dirty = true;
+    if (snapshot_stream_open_for_member(&i->feed, from->core) != 0) {
+        drop(i);
+        return NULL;
+    }
+    return i;
+}
+
+static void send_snapshot(struct core_env *env, const struct raft_message *message, struct core_view *view)
+{
+    struct sim_member *m = container_of(env, struct sim_member, env);
+    struct sim *s = m->sim;
+    struct sim_image *i = image_new(m, message->to);
+    raft_message_copy(&i->message, &i->owner, message);
     sim_trace(s, "image", message->to, message->snapshot.index);
     sim_check_image_sent(m, message->snapshot_conf);
     snapshot_stream_begin(&i->feed, view);
@@ -140,7 +170,7 @@ void sim_image_remove_files(struct sim_member *m)
     m->images = NULL;
 }
 
-static void write_file(struct sim_member *m, struct raft_position at, struct bytes bytes)
+static void write_file(struct sim_member *m, struct raft_position at, struct bytes bytes, bool has_checksum)
 {
     struct sim_image_file *file = file_of(m, at.index);
     if (file == NULL) {
@@ -151,6 +181,8 @@ static void write_file(struct sim_member *m, struct raft_position at, struct byt
     file->at = at;
     file->bytes.len = 0;
     buffer_append(&file->bytes, bytes.data, bytes.len);
+    file->has_checksum = has_checksum;
+    file->damaged = false;
 }
 
 /* On the disk and in raft's hands. */
@@ -160,7 +192,7 @@ static void arrive(struct sim_image *i, struct sim_member *to)
     struct raft_message message;
     struct raft_message_owner owner = {0};
     sim_fault(i->sim, SIM_IMAGE, to->slot, i->message.snapshot.index);
-    write_file(to, i->message.snapshot, buffer_bytes(&i->bytes));
+    write_file(to, i->message.snapshot, buffer_bytes(&i->bytes), false);
     raft_message_encode(&bytes, &i->message);
     CHECK(raft_message_decode(buffer_bytes(&bytes), &message, &owner) == 0);
     core_step(to->core, &message);
@@ -177,6 +209,21 @@ static bool passes(struct sim *s, const struct sim_member *from, const struct si
            !kv_member_removed(to->kv, from->id);
 }
 
+static void end_download(struct sim_image *i, const struct sim_member *from)
+{
+    struct sim *s = i->sim;
+    struct sim_member *to = i->repairing;
+    if (to->repair.download == i) {
+        to->repair.download = NULL;
+        if (from != NULL && !i->cut && from->state == SIM_UP && from->life == i->life &&
+            !s->net.cut[from->slot][to->slot]) {
+            write_file(to, i->message.snapshot, buffer_bytes(&i->bytes), true);
+            to->repair.downloaded = i->message.snapshot;
+        }
+    }
+    drop(i);
+}
+
 static void step(struct sim_image *i)
 {
     struct sim *s = i->sim;
@@ -184,13 +231,16 @@ static void step(struct sim_image *i)
     if (s->now_ms < i->due_ms) {
         return;
     }
-    if (from == NULL || from->state != SIM_UP || from->life != i->life) {
+    if (i->repairing != NULL) {
+        end_download(i, from);
+    } else if (from == NULL || from->state != SIM_UP || from->life != i->life) {
         report(i, NULL, false);
     } else if (s->now_ms < from->paused_ms || (to != NULL && s->now_ms < to->paused_ms)) {
         i->due_ms = from->paused_ms > s->now_ms ? from->paused_ms : to->paused_ms;
     } else if (i->cut || !passes(s, from, to)) {
         report(i, from, false);
     } else {
+        s->episodes.left_model |= sim_damage_has_row(from);
         arrive(i, to);
         report(i, from, true);
     }
@@ -252,7 +302,7 @@ static int read_image(struct sim_member *m, const struct sim_image_file *file, s
     int progress;
     while ((progress = snapshot_install_step(install, 100)) == SNAPSHOT_MORE) {
     }
-    if (progress != SNAPSHOT_DONE) {
+    if (progress != SNAPSHOT_DONE && !file->damaged) {
         sim_fail(m->sim, "member %u cannot install an image: %s", m->slot, snapshot_install_reason(install));
     }
     snapshot_install_free(install);
@@ -261,11 +311,14 @@ static int read_image(struct sim_member *m, const struct sim_image_file *file, s
 
 int sim_image_build(struct sim_member *m, struct raft_position at, struct kv **kv)
 {
-    const struct sim_image_file *file = file_of(m, at.index);
+    struct sim_image_file *file = file_of(m, at.index);
     if (file == NULL || file->at.term != at.term) {
-        sim_fail(m->sim, "member %u has no image at entry %llu", m->slot, (unsigned long long)at.index);
+        if (!m->damage.needs_peer) {
+            sim_fail(m->sim, "member %u has no image at entry %llu", m->slot, (unsigned long long)at.index);
+        }
         return ERR_ABSENT;
     }
+    file->damaged |= sim_damage_snapshot(m, &file->bytes, file->has_checksum);
     const struct kv_config settings = sim_kv_config(m);
     struct backend *backend = backend_open_memory();
     char *reason = NULL;
@@ -273,8 +326,10 @@ int sim_image_build(struct sim_member *m, struct raft_position at, struct kv **k
     if (error == 0) {
         error = kv_open(&settings, backend, kv, &reason);
     }
-    if (error != 0) {
+    if (error != 0 && !file->damaged) {
         sim_fail(m->sim, "member %u cannot use an image: %s", m->slot, reason == NULL ? error_name(error) : reason);
+    }
+    if (error != 0) {
         backend_close(backend);
     } else {
         m->built = backend;
@@ -288,6 +343,8 @@ void sim_image_place(struct sim_member *m, struct raft_position at)
     CHECK(m->built != NULL);
     m->commits_told = backend_memory_commits(m->built);
     m->built = NULL;
+    m->damage.store = SIM_STORE_SOUND;
+    m->sim->episodes.left_model |= m->damage.diverged;
     remove_file(m, file_of(m, at.index));
     sim_trace(m->sim, "placed", m->slot, at.index);
 }

@@ -5,12 +5,15 @@
 #include "core/job.h"
 
 struct sim;
+struct sim_image;
 struct sim_member;
 
 void sim_image_env(struct core_env *env);
 void sim_images_run(struct sim *s);
 uint64_t sim_images_due(struct sim *s);
 void sim_images_cut(struct sim_member *m); /* it ends: its views are given back */
+/* Starts a download for a member that repairs itself; it ends in to->repair. NULL if `from` is stopping. */
+struct sim_image *sim_image_download(struct sim_member *from, struct sim_member *to);
 void sim_images_free(struct sim *s);
 
 /* CORE_INSTALL: builds a generation from the image at this position, if the member has it. */

@@ -49,6 +49,24 @@ static void test_lives_of_five_members_hold_all_promises(void **state)
     hold_all_promises(5, 3);
 }
 
+static void test_damaged_members_repair_themselves(void **state)
+{
+    (void)state;
+    uint64_t whole = 0, fetched = 0;
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        const struct sim_config config = {.seed = seed, .members = seed <= 3 ? 3 : 1, .damage = true};
+        struct sim_result r;
+        sim_run(&config, &r);
+        if (r.failed) {
+            print_error("%u members, seed %llu: %s\n", config.members, (unsigned long long)seed, r.message);
+        }
+        assert_false(r.failed);
+        whole += r.damage[SIM_ENDED_WHOLE];
+        fetched += r.damage[SIM_REPAIR_FETCHED];
+    }
+    assert_true(whole > 0 && fetched > 0);
+}
+
 /* Storms do what they are for. */
 static void test_faults_of_every_kind_happen(void **state)
 {
@@ -106,6 +124,7 @@ int main(void)
         cmocka_unit_test(test_lives_of_one_member_hold_all_promises),
         cmocka_unit_test(test_lives_of_three_members_hold_all_promises),
         cmocka_unit_test(test_lives_of_five_members_hold_all_promises),
+        cmocka_unit_test(test_damaged_members_repair_themselves),
         cmocka_unit_test(test_faults_of_every_kind_happen),
         cmocka_unit_test(test_the_same_seed_gives_the_same_run),
         cmocka_unit_test(test_every_canary_is_found),
