@@ -220,3 +220,34 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, namespace: one, cronjob: kedge-backup}
             exp_annotations: {summary: the hourly CronJob kedge-backup last succeeded 4h 0m 0s ago}
+
+  - name: a repairs itself after an hour, b has corruption that stays, and the scrubs of c fail
+    interval: 5m
+    input_series:
+      - {series: 'kedge_repair_last_timestamp_seconds{job="kedge", instance="a"}', values: '0x11 3600x320'}
+      - {series: 'kedge_scrub_corruption_unrepaired{job="kedge", instance="a"}', values: '0x10 1 0x20'}
+      - {series: 'kedge_scrub_corruption_unrepaired{job="kedge", instance="b"}', values: '0x10 1x20'}
+      - {series: 'kedge_scrubs_total{job="kedge", instance="c", result="failed"}', values: '0x10 1x71 2x71'}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: MemberRepaired, exp_alerts: []}
+      - {eval_time: 26h, alertname: MemberRepaired, exp_alerts: []}
+      - {eval_time: 5h, alertname: ScrubFailing, exp_alerts: []}
+      - eval_time: 2h
+        alertname: MemberRepaired
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kedge, instance: a}
+            exp_annotations:
+              summary: a repaired itself, or tried to, in the last 24 hours
+              description: "`kedgectl status` shows the cause and the outcome. Check the member's disk."
+      - eval_time: 2h
+        alertname: CorruptionNotRepaired
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kedge, instance: b}
+            exp_annotations:
+              summary: b has corrupt files that are not repaired
+              description: The member may not start again. `kedgectl status` names the file.
+      - eval_time: 8h
+        alertname: ScrubFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kedge, instance: c, result: failed}
+            exp_annotations: {summary: scrubs of c cannot finish, description: "`kedgectl status` shows the error."}

@@ -41,6 +41,25 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.alarm_type }} alarm on member {{ $labels.server_id }}: writes are rejected"
+      - alert: MemberRepaired
+        expr: kedge_repair_last_timestamp_seconds > 0 and time() - kedge_repair_last_timestamp_seconds < 24 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} repaired itself, or tried to, in the last 24 hours"
+          description: "`kedgectl status` shows the cause and the outcome. Check the member's disk."
+      - alert: CorruptionNotRepaired
+        expr: kedge_scrub_corruption_unrepaired == 1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has corrupt files that are not repaired"
+          description: The member may not start again. `kedgectl status` names the file.
+      - alert: ScrubFailing
+        expr: increase(kedge_scrubs_total{result="failed"}[1d]) > 1.5
+        labels: {severity: warning}
+        annotations:
+          summary: scrubs of {{ $labels.instance }} cannot finish
+          description: "`kedgectl status` shows the error."
       - alert: SlowDisk
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m]))) > 0.1
         for: 10m

@@ -3,6 +3,7 @@
 
 #include "base/text/escape.h"
 #include "base/version.h"
+#include "core/priority.h"
 #include "kv/cluster/alarm_name.h"
 #include "kv/lease/lease.h"
 #include "kv/watch/watch.h"
@@ -373,6 +374,21 @@ static void print_members(const struct server_metrics *metrics, struct buffer *o
     free(links);
 }
 
+static void print_priority(const struct core *core, struct buffer *out)
+{
+    const struct priority_status *status = priority_status(core);
+    metrics_gauge(out, "kedge_leader_priority", "This member's --leader-priority.", status->priority);
+    metrics_head(out, "kedge_leader_transfers_total", "counter",
+                 "Automatic leadership transfers from this member, by reason.");
+    for (enum priority_reason reason = 0; reason < PRIORITY_REASONS; reason++) {
+        char labels[48];
+        snprintf(labels, sizeof labels, "reason=\"%s\"", priority_reason_name(reason));
+        metrics_row(out, "kedge_leader_transfers_total", labels, (double)status->succeeded[reason]);
+    }
+    metrics_counter(out, "kedge_leader_transfer_failures_total",
+                    "Automatic leadership transfers from this member that failed.", status->failed);
+}
+
 /* --- all together ------------------------------------------------------------------------------------------------- */
 
 static void print(struct metrics_source *source, struct buffer *out)
@@ -390,6 +406,7 @@ static void print(struct metrics_source *source, struct buffer *out)
     print_tracing(&metrics->services->trace, out);
     print_alarms(metrics->news, out);
     print_members(metrics, out);
+    print_priority(core, out);
     time_metrics_print(metrics, out);
 }
 

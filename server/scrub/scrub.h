@@ -1,15 +1,45 @@
-/* Reads the database and the WAL from disk on a schedule, to find corruption early. */
+/* Reads the database and the WAL from disk on a schedule or on request, to find corruption early, and starts the repair of
+ * what it finds. It also reports scrubs and repairs to the status and the metrics.
+ *
+ * Thread: event loop only. */
 #ifndef SERVER_SCRUB_SCRUB_H
 #define SERVER_SCRUB_SCRUB_H
 
 #include "grpc/metrics/metrics_endpoint.h"
 #include "grpc/service/services.h"
 #include "server/member.h"
+#include "server/scrub/pass.h"
+#include "server/scrub/repair_report.h"
+#include "server/scrub/schedule.h"
 
 struct scrub {
     struct member *member;
+    struct vitals *vitals;
+    struct vitals_integrity integrity;
+    struct metrics_source metrics;
+    struct repair_report repairs;
+    struct loop_timer tick;
+    struct loop_hook hook; /* while a pass runs */
+    struct scrub_schedule schedule;
+    const char *scrubbed_path; /* an empty file whose modification time is last_clean_s */
+    int64_t last_clean_s;
+    uint64_t results[SCRUB_FAILED + 1]; /* counts of passes */
+
+    /* The current or last pass. */
+    struct scrub_pass pass;
+    bool running;
+    int64_t started_ms; /* wall clock; 0 = there has been none */
+    uint64_t started_ns, ended_ns;
+
+    /* Corruption that is not repaired yet. */
+    enum scrub_result finding; /* SCRUB_CLEAN = none */
+    char finding_reason[512];
+    const char *action;   /* what the member does about it */
+    uint64_t wal_repairs; /* that had finished before the finding */
+    bool restart_wanted;
 };
 
+/* After the status page has started. `self` must live until the process exits. */
 void scrub_start(struct scrub *self, struct member *member, struct services *services,
                  struct metrics_endpoint *metrics);
 /* When the member stops serving clients, before the core stops. */

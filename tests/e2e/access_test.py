@@ -99,6 +99,7 @@ METHODS = {
     "Insight/History": (ROOT, HUSH, NAMED),
     "Insight/Activity": (ROOT, {}, None),
     "Insight/Vitals": (USERS, {}, None),
+    "Insight/Scrub": (ROOT, {}, None),
 }
 REFUSALS = re.compile("user name is empty|invalid auth token|permission denied|CommonName of client")
 
@@ -123,6 +124,7 @@ PAGES = {(port, path): ("GET", "", 200) for port in ("client", "metrics") for pa
     ("peer", "/raft/snapshot"): ("POST", "", {"member": 400, "unknown member": 400, "": 412}),
     ("peer", "/raft/stream/"): ("GET", "message/1", {"member": 404, "unknown member": 404, "": 412}),
     ("peer", "/kedge/vitals"): ("GET", "", {"member": 200, "unknown member": 403, "": 412}),
+    ("peer", "/kedge/repair/"): ("GET", "snapshot?min-index=0", {"member": 403, "unknown member": 403, "": 412}),
     ("peer", "/kedge/backup"): ("POST", "", {"member": 409, "unknown member": 403, "": 412}),
     ("peer", "/kedge/backup/request"): ("POST", "", {"member": 200, "unknown member": 403, "": 412}),
 }

@@ -50,13 +50,16 @@ static const Kedgepb__Integrity *ask(struct target *t, bool start)
     return NULL;
 }
 
-/* A member that restarts forgets its scrub. If it did so to repair itself, the repair has the finding. */
-static void explain_restart(struct target *t, const Kedgepb__Repair *repair)
+/* The member no longer reports the scrub that was followed. If it has restarted to repair itself, the repair has the
+ * finding. A later scrub is as good as the first. */
+static void handle_lost_scrub(struct target *t, const Kedgepb__Integrity *now)
 {
-    if (repair != NULL && repair->time >= t->scrub.started_ms / 1000) {
+    if (now->repair != NULL && now->repair->time >= t->scrub.started_ms / 1000) {
         t->scrub.state = KEDGEPB__SCRUB__STATE__CORRUPT;
-        t->scrub.reason = repair->cause;
-        t->scrub.action = text_of("the member has restarted to repair itself");
+        t->scrub.reason = now->repair->cause;
+        t->scrub.action = text_of("the member has started a repair; see kedgectl status");
+    } else if (now->scrub != NULL && now->scrub->started_ms > t->scrub.started_ms) {
+        t->scrub = *now->scrub;
     } else {
         t->scrub.state = KEDGEPB__SCRUB__STATE__FAILED;
         t->scrub.reason = text_of("the member restarted during the scrub, or the endpoint leads to several members");
@@ -73,8 +76,8 @@ static void follow(struct target *t)
             return;
         }
         if (now->scrub == NULL || (!start && now->scrub->started_ms != t->scrub.started_ms)) {
-            explain_restart(t, now->repair);
-            return;
+            handle_lost_scrub(t, now);
+            continue;
         }
         t->scrub = *now->scrub;
         if (t->scrub.total_bytes > 0 && clock_monotonic_ns() - shown_ns >= (uint64_t)PROGRESS_MS * 1000000) {

@@ -1,0 +1,41 @@
+/* A summary of the record of repairs (core/member/repair_log.h) for the status and the metrics. It comes from the disk, so
+ * it includes the repairs of earlier runs.
+ *
+ * Thread: event loop only. */
+#ifndef SERVER_SCRUB_REPAIR_REPORT_H
+#define SERVER_SCRUB_REPAIR_REPORT_H
+
+#include "base/net/loop.h"
+#include "core/health/vitals.h"
+#include "core/member/repair_log.h"
+
+struct repair_summary {
+    uint64_t counts[REPAIR_KINDS][REPAIR_STATES];
+    struct repair_record last; /* time_ms is 0 if there is none */
+    uint64_t damaged_bytes;
+};
+
+struct repair_report {
+    struct repair_summary summary;
+
+    /* private */
+    struct loop *loop;
+    struct repair_log log;
+    char *log_path;
+    int64_t log_bytes; /* when it was last read; -1 = there was none */
+    uint64_t read_ms;
+    struct loop_work work;
+    struct repair_summary next; /* the worker's */
+    bool reading;
+};
+
+/* Reads the record before it returns. The report must live until the process exits. */
+void repair_report_init(struct repair_report *report, struct loop *loop, const struct repair_log *log);
+/* Reads the record again in the background if it has changed. */
+void repair_report_refresh(struct repair_report *report);
+
+/* NULL if there has been no repair. */
+Kedgepb__Repair *repair_report_last(const struct repair_report *report, struct arena *arena);
+void repair_report_metrics(const struct repair_report *report, struct buffer *out);
+
+#endif
