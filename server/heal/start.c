@@ -220,6 +220,16 @@ static void prepare_to_join(struct member *member, const struct join_cluster *cl
     bootstrap_free(&begin);
 }
 
+/* A replaced member's flags may be outdated, but they describe the member itself. Flags that do not are a mistake with
+ * a new member, which the ordinary start explains. */
+static bool is_misconfigured(const struct healing *healing)
+{
+    const struct config *config = healing->member->config;
+    const struct config_member *self = config_self(config);
+    return healing->heal.damage == HEAL_EMPTY && healing->heal.joins &&
+           (self == NULL || !url_list_has(&self->peer_urls, config->initial_advertise_peer_urls.items[0].text));
+}
+
 static int look(struct heal *heal, struct heal_cluster *out, char **reason)
 {
     struct healing *healing = of_heal(heal);
@@ -230,6 +240,7 @@ static int look(struct heal *heal, struct heal_cluster *out, char **reason)
     if (error != 0) {
         return outcome == PEER_NEVER ? ERR_ABSENT : error;
     }
+    view.awaited = view.awaited && !is_misconfigured(healing);
     *out = (struct heal_cluster){.cluster_id = view.cluster.cluster_id, .quorum = view.quorum};
     if (view.self != NULL) {
         out->id = view.self->id;
