@@ -12,14 +12,14 @@ import shutil
 import socket
 import subprocess
 
-import grpc
-from etcd3.etcdrpc import rpc_pb2 as pb
-
 import programs
 import tally
 from cluster import Cluster, Stubs
+from etcd3.etcdrpc import rpc_pb2 as pb
 from member import Member
 from tally import check, check_equal, wait_for
+
+import grpc
 
 FAST = ("--heartbeat-interval=20", "--election-timeout=200", "--strict-reconfig-check=false")
 SHORT_WAL = ("--snapshot-count=10", "--snapshot-catchup-entries=5")
@@ -242,9 +242,10 @@ def voters(cluster):
 def test_a_corrupt_database_is_fetched_from_the_one_peer_that_runs(cluster):
     member, helper, third = cluster.members
     old_id = check_keys(member)
-    check_keys(helper)
-    for each in cluster.members:
-        each.stop()
+    member.stop()
+    check_keys(helper)  # so it has applied everything that the member's checkpoints cover
+    helper.stop()
+    third.stop()
     corrupt(store(member), value(20))
     member.begin()
     wait_for("a reason for waiting", lambda: logged(member, "the repair of the member is waiting"))
@@ -282,7 +283,7 @@ def test_a_failed_read_restarts_the_member(cluster):
         while systemd.recv(100) != b"READY=1":
             pass
         corrupt(store(member), value(20))
-        wait_for("a restart", lambda: not read_all(member) and repairs(member, "needed"))
+        wait_for("a read after a restart", lambda: read_all(member) and repairs(member, "needed"))
         while (word := systemd.recv(100)) != b"READY=1":
             check(word.startswith(b"EXTEND_TIMEOUT"), word)
     member.environment = {}
