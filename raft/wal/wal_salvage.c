@@ -73,14 +73,27 @@ static void assume_end(struct salvaging *s)
     }
 }
 
+static bool contradicts_run(const struct wal *w, struct raft_position at)
+{
+    if (at.index > w->end.index) {
+        return true;
+    }
+    uint64_t term = wal_term(w, at.index);
+    if (term != 0) {
+        return term != at.term;
+    }
+    /* The damage hides that entry, but terms never fall after it. */
+    uint64_t later_term = w->base.term != 0 ? w->base.term : wal_term(w, w->base.index + 1);
+    return later_term != 0 && later_term < at.term;
+}
+
 /* A snapshot from the leader replaces the whole log. A checkpoint of the member's own leaves it alone. */
 static void accept_snapshot(struct salvaging *s)
 {
     struct raft_position at = s->pending;
     s->pending = (struct raft_position){0};
     assume_end(s);
-    uint64_t term = wal_term(s->w, at.index);
-    if (at.index > s->w->end.index || (term != 0 && term != at.term)) {
+    if (contradicts_run(s->w, at)) {
         begin_run(s, at);
     } else if (at.index == s->w->base.index) {
         s->w->base = at;

@@ -390,6 +390,24 @@ static void test_salvage_after_a_snapshot_from_the_leader(void **state)
     }
 }
 
+/* The damage hides the term at the snapshot's index, so only the lower terms after it show that the entries are void. */
+static void test_a_snapshot_from_the_leader_voids_a_run_that_begins_after_it(void **state)
+{
+    struct wal_fixture *f = *state;
+    struct wal_salvage s;
+    const struct raft_position at = {LAST - 1, 3};
+    char *path = wal_path(f->w, wal_tail(f->w)->name);
+    memory_fs_overwrite(f->m, path, f->w->synced_bytes - 220, bytes_str("garbage in the last entry"));
+    put(f, LAST + 1, 2, LAST - 2);
+    assert_int_equal(wal_save_snapshot(f->w, at, &conf), 0);
+    assert_int_equal(wal_salvage(&f->config, &s, NULL), 0);
+    assert_non_null(s.damage);
+    assert_int_equal(s.first_index, at.index + 1);
+    assert_int_equal(s.last_index, at.index);
+    wal_salvage_free(&s);
+    free(path);
+}
+
 static void test_an_open_log_goes_on_after_a_rebase(void **state)
 {
     struct wal_fixture *f = *state;
@@ -422,6 +440,7 @@ int main(void)
         TEST(test_a_crash_at_every_call_of_a_rebase),
         TEST(test_rebase_at_a_snapshot_of_a_later_term),
         TEST(test_salvage_after_a_snapshot_from_the_leader),
+        TEST(test_a_snapshot_from_the_leader_voids_a_run_that_begins_after_it),
         TEST(test_an_open_log_goes_on_after_a_rebase),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
