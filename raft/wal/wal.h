@@ -158,7 +158,7 @@ uint64_t wal_written_bytes(const struct wal *w);
 const char *
 wal_reason(const struct wal *w); /* of the last failure of save, sync, flush, prepare or release; "" if none */
 
-/* Writes what was saved, or a sync marker (without syncing), and frees everything; the files stay. */
+/* Syncs what was saved, ends it with a sync marker, and frees everything; the files stay. */
 void wal_close(struct wal *w);
 /* Frees everything and writes nothing, as if the process had died. For tests and the simulator. */
 void wal_abandon(struct wal *w);

@@ -159,6 +159,8 @@ struct wal {
     struct raft_position end;  /* the last entry that counts, or the snapshot that replaced it */
     uint64_t checkpoint_index; /* of the newest snapshot record */
     bool marker_due;           /* nothing has been added since the last sync */
+    bool marker_waits;         /* one has been added, but not written */
+    uint32_t synced_crc;       /* running, at the last sync */
     bool ended_with_marker;    /* when it was opened */
     size_t superseded;         /* segments that an interrupted rebase left behind, until wal_open_finish */
 

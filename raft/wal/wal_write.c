@@ -100,6 +100,7 @@ void wal_add_marker(struct wal *w)
     size_t len = wal_marker_encode(frame, &marker);
     memcpy(stage(w, len), frame, len);
     w->marker_due = false;
+    w->marker_waits = true;
 }
 
 void wal_add_state(struct wal *w)
@@ -274,9 +275,17 @@ int wal_write_waiting(struct wal *w, struct wal_file *file)
     w->offset += w->waiting_bytes;
     atomic_fetch_add_explicit(&w->written_bytes, w->waiting_bytes, memory_order_relaxed);
     w->waiting_bytes = 0;
+    w->marker_waits = false;
     w->part_count = 0;
     w->staged.len = 0;
     return error;
+}
+
+static int write_tail(struct wal *w)
+{
+    uint64_t offset = w->offset;
+    int error = wal_write_waiting(w, wal_tail(w)->file);
+    return error == 0 ? 0 : die(w, "write", wal_tail(w)->name, offset, error);
 }
 
 int wal_flush(struct wal *w)
@@ -285,9 +294,7 @@ int wal_flush(struct wal *w)
         return ERR_IO;
     }
     wal_add_state(w);
-    uint64_t offset = w->offset;
-    int error = wal_write_waiting(w, wal_tail(w)->file);
-    return error == 0 ? 0 : die(w, "write", wal_tail(w)->name, offset, error);
+    return write_tail(w);
 }
 
 uint64_t wal_written_bytes(const struct wal *w)
@@ -298,6 +305,7 @@ uint64_t wal_written_bytes(const struct wal *w)
 void wal_note_synced(struct wal *w)
 {
     w->marker_due = !w->no_sync;
+    w->synced_crc = w->crc;
     pthread_mutex_lock(&w->lock);
     w->synced_sequence = wal_tail(w)->name.sequence;
     w->synced_bytes = w->offset;
@@ -306,7 +314,7 @@ void wal_note_synced(struct wal *w)
 
 bool wal_marker_due(const struct wal *w)
 {
-    return w->marker_due && !w->dead && w->offset + WAL_MARKER_MAX <= w->allocated;
+    return !w->dead && (w->marker_waits || (w->marker_due && w->offset + WAL_MARKER_MAX <= w->allocated));
 }
 
 int wal_write_marker(struct wal *w)
@@ -314,8 +322,10 @@ int wal_write_marker(struct wal *w)
     if (!wal_marker_due(w)) {
         return 0;
     }
-    wal_add_marker(w);
-    return wal_flush(w);
+    if (w->marker_due) {
+        wal_add_marker(w);
+    }
+    return write_tail(w); /* a new commit index goes on waiting, so that the marker is the last record */
 }
 
 static int sync_tail(struct wal *w)
@@ -476,10 +486,11 @@ void wal_close(struct wal *w)
     if (w == NULL) {
         return;
     }
-    if (!w->dead) {
-        wal_flush(w);
-        wal_write_marker(w);
+    /* Sync what is new, so that a marker can follow it. */
+    if (wal_flush(w) == 0 && w->crc != w->synced_crc && sync_tail(w) == 0) {
+        wal_note_synced(w);
     }
+    wal_write_marker(w);
     if (w->next != NULL) {
         char *path = wal_next_path(w);
         w->fs->unlink(w->fs, path);

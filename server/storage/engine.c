@@ -13,11 +13,10 @@
 #include <malloc.h>
 #include <stdlib.h>
 
-/* How often what a full disk held back is tried again, and the next segment is. */
+/* How often what a full disk held back is tried again. */
 #define FULL_DISK_RETRY_MS 100
-#define PREPARE_RETRY_MS 1000
-/* How long the log must be idle before a sync marker is written on its own. */
-#define MARKER_IDLE_MS 1000
+/* When the log has been idle this long, a sync marker is written on its own, and a failed preallocation is retried. */
+#define LOG_IDLE_MS 1000
 
 static void finish(struct engine *engine, struct core_job *job)
 {
@@ -118,7 +117,7 @@ static bool prepare(struct wal *wal, bool failing)
 static bool wait_for_log_jobs(struct engine *engine, struct list *jobs, bool prepare_failing)
 {
     if (prepare_failing || wal_marker_due(engine->log_jobs.wal)) {
-        return mailbox_wait_ms(&engine->log.box, jobs, prepare_failing ? PREPARE_RETRY_MS : MARKER_IDLE_MS);
+        return mailbox_wait_ms(&engine->log.box, jobs, LOG_IDLE_MS);
     }
     return mailbox_wait(&engine->log.box, jobs);
 }

@@ -60,6 +60,15 @@ def test_a_hole_in_the_last_acknowledged_write_is_not_cut_off(member):
     check(head_of(only_segment(member)) == before, "the segment was changed")
 
 
+def test_damage_in_the_last_write_of_an_idle_member_is_repaired(member):
+    put_keys(member.start(), "a")
+    said(member, "defrag")  # the database now has every key, and a new commit index waits for the WAL
+    wait_for("the marker of an idle log", lambda: ends_with_marker(only_segment(member)))
+    member.kill()
+    zero_a_sector_of(member, f"a{KEYS - 1}")
+    check_equal("keys", count_keys(member.start()), KEYS)
+
+
 def test_etcd_reads_markers_and_a_rebased_log(member):
     reader = programs.ETCD if programs.is_there(programs.ETCD) else programs.KEDGE
     put_keys(member.start(), "a")

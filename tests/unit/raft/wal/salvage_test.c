@@ -183,7 +183,7 @@ static void test_every_flipped_byte(void **state)
         bool last = segment + 1 == SEGMENTS;
         for (size_t at = 0; at < used_bytes(f, segment) + (last ? 16 : 0); at++, total++) {
             struct copy c = copy_of(f, segment);
-            uint8_t byte = memory_fs_get(c.m, c.path).data[at] ^ (at % 3 == 0 ? 0xff : 1 << at % 8);
+            uint8_t byte = (uint8_t)(memory_fs_get(c.m, c.path).data[at] ^ (at % 3 == 0 ? 0xff : 1 << at % 8));
             memory_fs_overwrite(c.m, c.path, at, bytes_of(&byte, 1));
             uint64_t first = repair(f, &c, !last || at < f->w->synced_bytes);
             assert_true(segment > 0 || first <= f->w->segments[1].name.index);
@@ -244,6 +244,25 @@ static void test_the_last_entries_are_lost_with_an_older_segment(void **state)
     }
     assert_int_equal(wal_fixture_reopen(f), ERR_CORRUPT_DATA);
     assert_non_null(strstr(f->reason, "the previous segment is missing"));
+}
+
+/* After a write, the core saves the new commit index without a sync. The log must still end with a marker. */
+static void test_an_unsynced_commit_index_does_not_leave_the_end_in_doubt(void **state)
+{
+    struct wal_fixture *f = *state;
+    struct wal_marker marker;
+    put(f, LAST + 1, 3, LAST);
+    const struct wal_name name = wal_tail(f->w)->name;
+    const uint64_t synced = f->w->offset;
+    wal_fixture_save_state(f, 3, 3, LAST + 1);
+    assert_true(wal_marker_due(f->w));
+    assert_int_equal(wal_write_marker(f->w), 0);
+    assert_false(wal_marker_due(f->w));
+    assert_int_equal(wal_marker_find(f->w, name, synced, &marker), 1);
+    assert_int_equal(marker.state.commit, LAST);
+    assert_int_equal(wal_fixture_reopen(f), 0);
+    assert_int_equal(wal_marker_find(f->w, name, synced + 8, &marker), 1);
+    assert_int_equal(marker.state.commit, LAST + 1);
 }
 
 static void test_a_damaged_end_is_not_rebased(void **state)
@@ -435,6 +454,7 @@ int main(void)
         TEST(test_every_zeroed_or_unreadable_sector),
         TEST(test_a_missing_or_truncated_segment),
         TEST(test_the_last_entries_are_lost_with_an_older_segment),
+        TEST(test_an_unsynced_commit_index_does_not_leave_the_end_in_doubt),
         TEST(test_a_damaged_end_is_not_rebased),
         TEST(test_a_marker_in_a_value_proves_nothing),
         TEST(test_a_crash_at_every_call_of_a_rebase),
