@@ -92,3 +92,30 @@ int wal_decode_snapshot(struct bytes data, struct raft_position *at, struct raft
     }
     return 0;
 }
+
+bool wal_record_parses(const struct wal_record *record)
+{
+    struct wal_metadata ids;
+    struct raft_entry entry;
+    struct bytes content;
+    struct raft_hard_state state;
+    struct raft_position at;
+    struct raft_conf_state conf;
+    bool has_conf;
+    switch (record->type) {
+    case WAL_RECORD_METADATA:
+        return wal_decode_metadata(record->data, &ids) == 0;
+    case WAL_RECORD_ENTRY:
+        return wal_decode_entry(record->data, &entry, &content) == 0;
+    case WAL_RECORD_STATE:
+        return wal_decode_state(record->data, &state) == 0;
+    case WAL_RECORD_SNAPSHOT:
+        if (wal_decode_snapshot(record->data, &at, &conf, &has_conf) != 0) {
+            return false;
+        }
+        raft_conf_state_free(&conf);
+        return true;
+    default:
+        return record->type == WAL_RECORD_CRC && record->data.data == NULL;
+    }
+}

@@ -185,8 +185,11 @@ static int next(struct taking *t, uint64_t *type)
         return error;
     }
     if (wal_record_decode(bytes_of(t->x->room + t->at + 8, (size_t)n), &record) != 0 ||
-        (record.type != WAL_RECORD_CRC && crc32c(t->crc, record.data.data, record.data.len) != record.crc)) {
+        crc32c(t->crc, record.data.data, record.data.len) != record.crc) {
         return fault(t, ERR_CORRUPT_DATA, "a record's checksum doesn't match");
+    }
+    if (!wal_record_parses(&record)) { /* its type is not under the checksum */
+        return fault(t, ERR_CORRUPT_DATA, "a record can't be parsed");
     }
     *type = record.type;
     t->crc = record.crc;

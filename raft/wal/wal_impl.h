@@ -229,5 +229,7 @@ int wal_decode_entry(struct bytes data, struct raft_entry *entry, struct bytes *
 int wal_decode_state(struct bytes data, struct raft_hard_state *out);
 /* *conf is the caller's to free; *has_conf tells whether the field was there. */
 int wal_decode_snapshot(struct bytes data, struct raft_position *at, struct raft_conf_state *conf, bool *has_conf);
+/* True if the record holds what its type says. */
+bool wal_record_parses(const struct wal_record *record);
 
 #endif

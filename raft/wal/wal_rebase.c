@@ -21,11 +21,13 @@ static int system_fault(char **reason, const char *what, const char *path, int n
 struct copying {
     struct wal *to;
     char **reason;
+    bool write_failed;
 };
 
 static int write_out(struct copying *c)
 {
     int error = wal_write_waiting(c->to, wal_tail(c->to)->file);
+    c->write_failed = error != 0;
     return error == 0 ? 0 : system_fault(c->reason, "write a new segment in", c->to->dir, error);
 }
 
@@ -70,7 +72,7 @@ static int write_segment(struct wal *old, struct wal *fresh, const struct wal_re
     int error = keeps_entries ? wal_replay(old, at.index + 1, copy_entry, &c, reason) : 0;
     error = error != 0 ? error : write_out(&c);
     if (error != 0) {
-        return error == ERR_ABSENT ? ERR_CORRUPT_DATA : error;
+        return c.write_failed ? error : ERR_CORRUPT_DATA; /* entries that cannot be read are damage too */
     }
     error = fresh->fs->sync(wal_tail(fresh)->file);
     return error == 0 ? 0 : system_fault(reason, "sync a new segment in", fresh->dir, error);

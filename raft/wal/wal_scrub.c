@@ -63,34 +63,6 @@ static int system_fault(const struct wal_segment_file *segment, uint64_t offset,
     return fault(segment, offset, error, strerror(-negative_errno), reason);
 }
 
-/* A record's type is not under its checksum, so its data must be parsed too. */
-static bool parses(const struct wal_record *record)
-{
-    struct wal_metadata ids;
-    struct raft_entry entry;
-    struct bytes content;
-    struct raft_hard_state state;
-    struct raft_position at;
-    struct raft_conf_state conf;
-    bool has_conf;
-    switch (record->type) {
-    case WAL_RECORD_METADATA:
-        return wal_decode_metadata(record->data, &ids) == 0;
-    case WAL_RECORD_ENTRY:
-        return wal_decode_entry(record->data, &entry, &content) == 0;
-    case WAL_RECORD_STATE:
-        return wal_decode_state(record->data, &state) == 0;
-    case WAL_RECORD_SNAPSHOT:
-        if (wal_decode_snapshot(record->data, &at, &conf, &has_conf) != 0) {
-            return false;
-        }
-        raft_conf_state_free(&conf);
-        return true;
-    default:
-        return true;
-    }
-}
-
 /* A finished segment may end in zeroes, but nothing may follow them. */
 static int check_end(struct wal_scan *scan, const struct wal_segment_file *segment, bool has_head, char **reason)
 {
@@ -112,7 +84,7 @@ static int check_records(struct wal_scan *scan, const struct wal_segment_file *s
         uint64_t offset = scan->offset;
         switch (wal_scan_next(scan, &record)) {
         case WAL_SCAN_RECORD:
-            if (!parses(&record) || (record.type == WAL_RECORD_METADATA) != (records == 1)) {
+            if (!wal_record_parses(&record) || (record.type == WAL_RECORD_METADATA) != (records == 1)) {
                 return fault(segment, offset, ERR_CORRUPT_DATA, "a record can't be parsed", reason);
             }
             break;

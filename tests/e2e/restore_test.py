@@ -127,6 +127,17 @@ def check_stopped_member(member, folder):
     expect("a member of a defragmented store", "one" in good("get", run(KEDGECTL, f"--endpoints={member.endpoint}", "get", "last")))
 
 
+def without_markers(segment):
+    """The records of a WAL segment, except for kedge's sync markers: the CRC records after the first."""
+    kept, at = b"", 0
+    while word := int.from_bytes(segment[at:at + 8], "little"):
+        end = at + 8 + (word & 0xffffffff) + (word >> 56 & 7)
+        if at == 0 or segment[at + 8:at + 10] != b"\x08\x04":
+            kept += segment[at:end]
+        at = end
+    return kept
+
+
 def check_beside_etcdutl(folder, path):
     if not is_there(ETCDUTL):
         print("etcdutl is not here: not compared")
@@ -142,7 +153,7 @@ def check_beside_etcdutl(folder, path):
         expect(f"{name}: the same content, members and positions included", {**mine, "totalSize": 0} == {**other, "totalSize": 0}, (mine, other))
         names = [sorted(os.listdir(f"{d}/member/{sub}")) for d in (ours, theirs) for sub in ("wal",)]
         expect(f"{name}: the same log files", names[0] == names[1], names)
-        logs = [open(f"{d}/member/wal/{names[0][0]}", "rb").read(4096).rstrip(b"\0") for d in (ours, theirs)]
+        logs = [without_markers(open(f"{d}/member/wal/{names[0][0]}", "rb").read(4096)).rstrip(b"\0") for d in (ours, theirs)]
         # Ours says auto_leave of the configuration too, as raft itself writes it: two bytes in the last record.
         expect(f"{name}: the log up to its checkpoint", logs[0][:300] == logs[1][:300] and logs[0].endswith(b"\x28"), [x.hex() for x in logs])
     copy = f"{folder}/copy.db"

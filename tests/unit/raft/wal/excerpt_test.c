@@ -126,6 +126,39 @@ static void test_damage_in_the_log_ends_in_no_excerpt(void **state)
     free(damaged);
 }
 
+static int count_entry(void *count, const struct raft_entry *e)
+{
+    (void)e;
+    ++*(size_t *)count;
+    return 0;
+}
+
+/* Types, length words and the checksums of markers are not under any checksum. */
+static void test_no_flipped_bit_makes_an_unreadable_excerpt(void **state)
+{
+    struct wal_fixture *f = *state;
+    struct wal_excerpt x = {0};
+    wal_fixture_create(f);
+    for (uint64_t i = 1; i <= 3; i++) {
+        assert_int_equal(wal_test_save(f->w, i, 1, "text"), 0);
+        wal_fixture_save_state(f, 1, 1, i);
+        assert_int_equal(wal_sync(f->w), 0);
+    }
+    for (size_t bit = 0; bit < 8 * wal_written_bytes(f->w); bit++) {
+        const uint8_t byte = memory_fs_get(f->m, WAL_FIRST_SEGMENT).data[bit / 8];
+        const uint8_t flipped = (uint8_t)(byte ^ 1 << bit % 8);
+        memory_fs_overwrite(f->m, WAL_FIRST_SEGMENT, bit / 8, bytes_of(&flipped, 1));
+        if (wal_excerpt_take(&x, f->w, ids, 1, 3, SIZE_MAX, &f->reason) == 0) {
+            struct wal_metadata metadata;
+            size_t count = 0;
+            assert_int_equal(wal_excerpt_read(x.segment, &metadata, count_entry, &count, &f->reason), 0);
+            assert_int_equal(count, 3);
+        }
+        memory_fs_overwrite(f->m, WAL_FIRST_SEGMENT, bit / 8, bytes_of(&byte, 1));
+    }
+    wal_excerpt_free(&x);
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, wal_fixture_open, wal_fixture_close)
 
 int main(void)
@@ -133,6 +166,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(test_excerpts_have_the_entries_that_count),
         T(test_damage_in_the_log_ends_in_no_excerpt),
+        T(test_no_flipped_bit_makes_an_unreadable_excerpt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

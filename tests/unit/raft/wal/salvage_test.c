@@ -431,6 +431,11 @@ static void test_an_open_log_goes_on_after_a_rebase(void **state)
 {
     struct wal_fixture *f = *state;
     struct wal_rebase rebase = {.at = position(LAST - 2), .conf = &conf, .damaged_dir = DAMAGED_DIR};
+    char *path = wal_path(f->w, f->w->segments[0].name);
+    memory_fs_unreadable(f->m, path, 1024, SECTOR);
+    free(path);
+    assert_int_equal(wal_rebase_open(f->w, &(struct wal_rebase){.at = position(1), .conf = &conf}, NULL),
+                     ERR_CORRUPT_DATA);
     assert_int_equal(wal_rebase_open(f->w, &rebase, NULL), 0);
     assert_int_equal(wal_first_index(f->w), LAST - 1);
     assert_int_equal(files_ending(f->m, DAMAGED_DIR, ".wal"), SEGMENTS);
