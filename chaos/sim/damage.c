@@ -164,6 +164,7 @@ static struct sim_member *victim(struct sim *s, bool leader_too)
     } while (m->damage.hit || (!leader_too && m == sim_leader(s)));
     m->damage.hit = true;
     m->damage.scrubbed = false;
+    m->damage.interruptions = (unsigned)random_below(&s->random, 4);
     return m;
 }
 
@@ -246,6 +247,15 @@ static void lose_majority(struct sim *s)
     await_whole(s, STOPPED_FOR_MS, whole);
 }
 
+/* A power loss could otherwise bring back a damaged segment of an earlier episode. */
+static void forget_released_segments(struct sim_member *m)
+{
+    const struct wal_fs *fs = memory_fs_vtable(m->disk);
+    memory_fs_quiet(m->disk, true);
+    (void)fs->sync_dir(fs, SIM_WAL_DIR);
+    memory_fs_quiet(m->disk, false);
+}
+
 static void begin_episode(struct sim *s)
 {
     bool next_day = !sim_chance(s, 3);
@@ -255,7 +265,9 @@ static void begin_episode(struct sim *s)
         struct sim_damage *d = &s->members[i].damage;
         d->hit = d->wal_hit = d->needs_peer = d->may_lose_id = d->snapshot_doomed = false;
         d->excuse = SIM_NO_EXCUSE;
+        d->interruptions = 0;
         d->hits_today = next_day ? 0 : d->hits_today;
+        forget_released_segments(&s->members[i]);
         sim_damage_keep_copy(&s->members[i]);
     }
     storm(s, 5000);
@@ -263,6 +275,7 @@ static void begin_episode(struct sim *s)
 
 static void check_whole(struct sim *s)
 {
+    sim_nemesis_end(s);
     for (unsigned i = 0; i < s->member_count; i++) {
         sim_check_state(&s->members[i]);
         sim_member_hash(&s->members[i]);

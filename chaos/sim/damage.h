@@ -41,6 +41,8 @@ struct sim_damage {
     bool may_lose_id; /* its WAL may no longer tell what it promised */
     bool scrubbed;    /* a scrub has found nothing since the last hit */
 
+    unsigned interruptions; /* how many more of its repairs a crash interrupts */
+
     enum sim_excuse excuse;
     bool forgot; /* it runs, or has run, without some of its promises */
     uint64_t promised_term;
@@ -118,7 +120,9 @@ void sim_repair_attach(struct sim_member *m); /* to its new core */
 void sim_repair_damaged(struct core_env *env, enum core_damage damage, const char *reason);
 void sim_repair_removed(struct sim_member *m); /* the running member has learned that it was removed */
 void sim_repair_scrub(struct sim_member *m);   /* if it is due */
-void sim_repair_end(struct sim_member *m);     /* its process ends */
+bool sim_repair_plan_crash(struct sim_member *m,
+                           uint64_t calls); /* within this many calls to the disk, if any is left */
+void sim_repair_end(struct sim_member *m);  /* its process ends */
 struct repair_log sim_repair_log(const struct sim_member *m);
 
 /* repair_peers.c: three functions of struct heal_host */

@@ -14,6 +14,7 @@
 #define WORK_LATE_MS 20
 #define REPORT_LATE_MS 3
 #define FULL_DISK_RETRY_MS 100
+#define REPAIR_CALLS 60 /* to the disk, in a typical repair of the WAL in place */
 
 static void finish(struct sim_member *m, struct core_job *job)
 {
@@ -62,6 +63,8 @@ static void log_trouble(struct log_jobs *log, const char *what, const char *reas
     }
     if (of_repair && m->damage.hits_today > REPAIR_LIMIT && strstr(reason, "24 hours") != NULL) {
         sim_damage_count(m, SIM_REPAIR_LIMITED);
+    } else if (of_repair && sim_disk_dead(m)) {
+        sim_damage_count(m, SIM_REPAIR_INTERRUPTED);
     } else if (!sim_disk_dead(m)) {
         sim_fail(m->sim, "member %u %s: %s%s", m->slot, what, reason, fatal ? "" : ", and goes on");
     }
@@ -191,6 +194,9 @@ static void start(struct core_env *env, struct core_job *job)
     }
     if (job->kind == CORE_CHECKPOINT) {
         checkpoint_fill(&job->checkpoint, m->kv);
+    }
+    if (job->kind == CORE_CHECKPOINT && job->checkpoint.repair != NULL) {
+        sim_repair_plan_crash(m, REPAIR_CALLS);
     }
     if (job->kind == CORE_SAVE) {
         sim_check_saving(m, job->save.entries, job->save.count);

@@ -13,6 +13,7 @@
 #define RETRY_MS 1000
 #define SUPERVISOR_MS 3000
 #define SCRUB_MS 4000
+#define START_CALLS 120 /* to the disk, in a typical repair at a start */
 
 static struct sim_member *member_of(struct heal *heal)
 {
@@ -146,6 +147,17 @@ void sim_repair_end(struct sim_member *m)
     release(m);
 }
 
+bool sim_repair_plan_crash(struct sim_member *m, uint64_t calls)
+{
+    if (m->damage.interruptions == 0 || sim_disk_dead(m)) {
+        return false;
+    }
+    m->damage.interruptions--;
+    memory_fs_fail(m->disk, sim_between(m->sim, 1, calls), -EIO, true);
+    sim_check_heal_over(m->sim); /* this calm period has a fault after all */
+    return true;
+}
+
 static void attempt(struct sim_member *m)
 {
     struct sim *s = m->sim;
@@ -159,9 +171,7 @@ static void attempt(struct sim_member *m)
         r->open = true;
         r->peer_answered = false;
     }
-    if (m->damage.hit && !s->ending && sim_chance(s, 2)) {
-        memory_fs_fail(m->disk, sim_between(s, 1, 200), -EIO, true);
-    }
+    bool planned = sim_repair_plan_crash(m, START_CALLS);
     const struct sim_files before = sim_check_files(m);
     r->result = heal_run(&r->heal);
     r->damage = r->heal.damage;
@@ -170,6 +180,10 @@ static void attempt(struct sim_member *m)
         fprintf(stderr, "    %s; %s\n", r->heal.cause, r->heal.why == NULL ? "" : r->heal.why);
     }
     m->crashed = sim_disk_dead(m);
+    if (planned && !m->crashed) {
+        memory_fs_fail(m->disk, 0, 0, false);
+        m->damage.interruptions++;
+    }
     if (!m->crashed) {
         sim_check_attempt(m, &before);
     } else if (m->damage.hit && r->damage != HEAL_INTACT) {
@@ -268,6 +282,7 @@ static void healed(void *arg, enum core_heal_outcome outcome)
 void sim_repair_attach(struct sim_member *m)
 {
     core_on_heal(m->core, healed, m);
+    m->damage.scrubbed = false; /* a power loss may have brought back a released segment */
     m->repair.scrub_ms = m->sim->now_ms + random_below(&m->sim->random, SCRUB_MS);
 }
 
