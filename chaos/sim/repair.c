@@ -191,17 +191,24 @@ static void attempt(struct sim_member *m)
     }
 }
 
+/* The operator goes on if the member bootstraps between its removal and the addition of the learner. */
+static void operate(struct sim_member *m)
+{
+    struct sim_repair *r = &m->repair;
+    struct heal_cluster cluster;
+    bool unusable = r->result == HEAL_STOP || (m->damage.excuse == SIM_BOOTSTRAPPED_ALONE && r->result == HEAL_READY);
+    if (unusable && m->sim->episodes.operator_replaces && sim_repair_look(&r->heal, &cluster, NULL) == 0) {
+        r->replacing = cluster.id != 0 && cluster.started ? cluster.id : r->replacing;
+        sim_repair_replace(&r->heal, r->replacing, NULL);
+    }
+}
+
 static void stay_down(struct sim_member *m, enum heal_result before)
 {
     struct sim *s = m->sim;
     struct sim_repair *r = &m->repair;
     if (r->result != before && (r->result == HEAL_STOP || r->result == HEAL_LIMIT)) {
         sim_damage_count(m, r->result == HEAL_STOP ? SIM_REPAIR_REFUSED : SIM_REPAIR_LIMITED);
-    }
-    struct heal_cluster cluster;
-    if (r->result == HEAL_STOP && s->episodes.operator_replaces && sim_repair_look(&r->heal, &cluster, NULL) == 0) {
-        r->replacing = cluster.id != 0 && cluster.started ? cluster.id : r->replacing;
-        sim_repair_replace(&r->heal, r->replacing, NULL);
     }
     if (r->result != HEAL_WAIT) {
         sim_life_stop(m);
@@ -220,6 +227,7 @@ bool sim_repair_start(struct sim_member *m)
     if (m->crashed || m->sim->result->failed) {
         return false;
     }
+    operate(m);
     if (r->result != HEAL_READY && r->result != HEAL_JOINED) {
         stay_down(m, before);
         return false;
