@@ -80,6 +80,9 @@ static bool hashed(struct sim *s)
 
 static void storm(struct sim *s, uint64_t most_ms)
 {
+    if (s->result->failed) {
+        return;
+    }
     sim_nemesis_resume(s);
     sim_pass(s, s->now_ms + sim_between(s, 200, most_ms), NULL);
 }
@@ -131,7 +134,7 @@ static bool await_whole(struct sim *s, uint64_t within_ms, bool (*enough)(struct
             lift_limits(s);
             s->episodes.operator_replaces = s->episodes.mode == SELF_HEAL_REPAIR && !s->episodes.quorum_at_risk;
         }
-        if (!done && s->episodes.operator_replaces) {
+        if (!done && !s->result->failed && s->episodes.operator_replaces) {
             sim_reshape_promote(s);
         }
     }
@@ -194,8 +197,11 @@ static void damage_one(struct sim *s)
 static void damage_wal_end(struct sim *s)
 {
     steady(s);
-    struct sim_member *m = victim(s, false);
     sim_pass(s, s->now_ms + random_below(&s->random, 100), NULL);
+    if (s->result->failed) {
+        return;
+    }
+    struct sim_member *m = victim(s, false);
     stop(m);
     sim_damage_wal_end(m);
     await_repair(s, MOST_STORMS);
@@ -205,6 +211,9 @@ static void alter_row(struct sim *s)
 {
     s->episodes.keeps_history = true;
     steady(s);
+    if (s->result->failed) {
+        return;
+    }
     struct sim_member *m = victim(s, true);
     s->episodes.quorum_at_risk = true; /* a CORRUPT alarm refuses all writes */
     if (sim_chance(s, 2)) {

@@ -182,10 +182,10 @@ bool sim_pass(struct sim *s, uint64_t until, bool (*enough)(struct sim *s))
     unsigned still = 0;
     while (!s->result->failed) {
         moment(s);
-        if (enough != NULL && enough(s)) {
+        if (enough != NULL && !s->result->failed && enough(s)) {
             return true;
         }
-        uint64_t next = next_due(s);
+        uint64_t next = s->result->failed ? until : next_due(s); /* a member may be half started */
         if (next <= s->now_ms) {
             if (++still > MOMENTS_MAX) {
                 sim_fail(s, "time stands still");
@@ -204,7 +204,7 @@ bool sim_pass(struct sim *s, uint64_t until, bool (*enough)(struct sim *s))
 
 void sim_must(struct sim *s, bool (*enough)(struct sim *s), uint64_t within_ms, const char *failure)
 {
-    if (!s->result->failed && !sim_pass(s, s->now_ms + within_ms, enough)) {
+    if (!s->result->failed && !sim_pass(s, s->now_ms + within_ms, enough) && !s->result->failed) {
         sim_tell(s);
         sim_fail(s, "%s", failure);
     }
