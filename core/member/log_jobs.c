@@ -107,13 +107,22 @@ static int save_or_refuse(struct log_jobs *log, struct list *jobs)
 
 /* --- the others --------------------------------------------------------------------------------------------------- */
 
+/* Only this thread releases segments. So if the log should have the entries but they are absent, a file was lost. */
+static bool is_damage(struct wal *wal, const struct core_log_read *read, int error)
+{
+    if (error == ERR_ABSENT) {
+        return read->from >= wal_first_index(wal) && wal_term(wal, read->to) != 0;
+    }
+    return error == ERR_CORRUPT_DATA || error == ERR_IO;
+}
+
 /* Returns a fatal error, or 0 with the outcome in job->error. */
 static int read_entries(struct log_jobs *log, struct core_job *job)
 {
     struct core_log_read *read = &job->log_read;
     char *reason = NULL;
     int error = wal_read(log->wal, read->from, read->to, read->max_bytes, &read->entries, &read->count, &reason);
-    if (error != 0 && error != ERR_ABSENT && read->repairable && log->repairs != NULL) {
+    if (read->repairable && log->repairs != NULL && is_damage(log->wal, read, error)) {
         read->damage = reason;
         job->error = ERR_CORRUPT_DATA;
         return 0;

@@ -104,7 +104,8 @@ int wal_restore(struct wal *w, struct raft *raft, uint64_t applied, size_t bytes
 
 /* Entries from..to (both included) out of the segments, at most max_bytes of data but at least one: *out is a heap
  * array of *count, each with a reference to its data; free with wal_entries_free. Only what was synced before may be
- * asked for. Any thread. 0, ERR_ABSENT (the segment was released, or an installed snapshot covers the entry), ERR_CORRUPT_DATA, ERR_IO. */
+ * asked for. Any thread. 0, ERR_ABSENT (the segment was released, or an installed snapshot covers the entry),
+ * ERR_CORRUPT_DATA, ERR_IO, or ERR_AGAIN for a failure that says nothing about the file, such as EMFILE. */
 int wal_read(struct wal *w, uint64_t from, uint64_t to, size_t max_bytes, struct raft_entry **out, size_t *count,
              char **reason);
 void wal_entries_free(struct raft_entry *entries, size_t count);

@@ -21,7 +21,7 @@ void wal_excerpt_free(struct wal_excerpt *x); /* leaves it valid */
 
 /* Entries from `from` on, up to `to` or to where about max_bytes are full, to where a segment of the log ends or where
  * replaced entries stand: at least one. They must be committed, and durable in this log, whose bytes are taken as they are
- * once their checksums were compared. 0, ERR_ABSENT (the segment was released), ERR_CORRUPT_DATA, ERR_IO. */
+ * once their checksums were compared. Errors are as for wal_read. */
 int wal_excerpt_take(struct wal_excerpt *x, struct wal *w, struct wal_metadata metadata, uint64_t from, uint64_t to,
                      size_t max_bytes, char **reason);
 

@@ -153,7 +153,8 @@ static int read_more(struct taking *t)
     make_room(t->x, t->filled, t->read_bytes);
     int error = t->file->fs->read(t->file, t->x->room + t->filled, t->read_bytes, t->read_at, &got);
     if (error != 0 || got == 0) {
-        return fault(t, ERR_IO, error != 0 ? strerror(-error) : "the segment is truncated");
+        return error != 0 ? fault(t, wal_read_error(error), strerror(-error))
+                          : fault(t, ERR_IO, "the segment is truncated");
     }
     t->filled += got;
     t->read_at += got;
@@ -215,10 +216,10 @@ static int begin(struct taking *t, const struct wal_mark *mark)
     free(path);
     if (error != 0) {
         t->file = NULL;
-        return fault(t, wal_error(error), strerror(-error));
+        return fault(t, wal_read_error(error), strerror(-error));
     }
     error = fs->size(t->file, &t->size);
-    return error == 0 ? 0 : fault(t, ERR_IO, strerror(-error));
+    return error == 0 ? 0 : fault(t, wal_read_error(error), strerror(-error));
 }
 
 /* From one stretch to the next only other records may stand, such as states: where entries were replaced it ends. */

@@ -31,6 +31,9 @@ int wal_make_dir(const struct wal_fs *fs, const char *dir); /* durably, unless i
 
 /* base/error.h's error for what a wal_fs function returned. */
 int wal_error(int negative_errno);
+/* The same for a failure to read a segment: ERR_ABSENT, ERR_IO if the disk or the file system is at fault, and ERR_AGAIN
+ * if the failure says nothing about the file, such as EMFILE. */
+int wal_read_error(int negative_errno);
 
 /* Puts a formatted reason into *reason if that isn't NULL (freeing what was there), and returns error. */
 int wal_fail(char **reason, int error, const char *format, ...) __attribute__((format(printf, 3, 4)));

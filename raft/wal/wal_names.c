@@ -127,6 +127,20 @@ int wal_error(int negative_errno)
     }
 }
 
+int wal_read_error(int negative_errno)
+{
+    switch (-negative_errno) {
+    case ENOENT:
+        return ERR_ABSENT;
+    case EIO:
+    case EBADMSG:
+    case EUCLEAN:
+        return ERR_IO;
+    default:
+        return ERR_AGAIN;
+    }
+}
+
 int wal_fail(char **reason, int error, const char *format, ...)
 {
     if (reason != NULL) {

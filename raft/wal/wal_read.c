@@ -68,11 +68,11 @@ static int go_to(struct reading *r, const struct wal_mark *mark)
     free(path);
     if (error != 0) {
         r->file = NULL;
-        return fault(r, mark, 0, wal_error(error), strerror(-error));
+        return fault(r, mark, 0, wal_read_error(error), strerror(-error));
     }
     r->sequence = mark->segment.sequence;
     error = wal_scan_open(&r->scan, r->file, mark->offset, mark->crc);
-    return error == 0 ? 0 : fault(r, mark, 0, ERR_IO, strerror(-error));
+    return error == 0 ? 0 : fault(r, mark, 0, wal_read_error(error), strerror(-error));
 }
 
 /* Entries from `from` up to `until`, beginning to read at the mark. */
@@ -87,7 +87,7 @@ static int read_stretch(struct reading *r, const struct wal_mark *mark, uint64_t
         if (result == WAL_SCAN_RECORD) {
             error = take(r, mark, offset, &record, from, &due);
         } else if (result == WAL_SCAN_FAILED) {
-            error = fault(r, mark, offset, ERR_IO, strerror(-r->scan.error));
+            error = fault(r, mark, offset, wal_read_error(r->scan.error), strerror(-r->scan.error));
         } else {
             error = fault(r, mark, offset, ERR_CORRUPT_DATA,
                           result == WAL_SCAN_END ? "the segment is truncated" : r->scan.fault);

@@ -4,6 +4,7 @@
 #include "core/wal_repair.h"
 #include "tests/support/cluster_fixture.h"
 #include "tests/support/memory_fs.h"
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -141,9 +142,8 @@ static void test_a_repair_waits_for_disk_space(void **state)
     core_fixture_close(&bed);
 }
 
-static void test_damage_in_entries_that_apply_needs_goes_to_the_host(void **state)
+static void damage_entries_that_apply_needs(bool lose_segment)
 {
-    (void)state;
     struct cluster_fixture c = {0};
     struct bed_request puts[PUTS];
     struct repair_log repairs;
@@ -161,7 +161,11 @@ static void test_damage_in_entries_that_apply_needs_goes_to_the_host(void **stat
     }
     core_fixture_crash(bed); /* it now has more to apply than fits in memory */
     allow_repairs(bed, &repairs);
-    memory_fs_overwrite(bed->disk, FIRST_SEGMENT, MIDDLE, bytes_str("corrupt bytes in an entry"));
+    if (lose_segment) {
+        memory_fs_lose(bed->disk, FIRST_SEGMENT);
+    } else {
+        memory_fs_overwrite(bed->disk, FIRST_SEGMENT, MIDDLE, bytes_str("corrupt bytes in an entry"));
+    }
     cluster_fixture_advance(&c, 1000);
     assert_int_equal(damage_reports, 1);
     assert_false(core_wal_repairing(bed->core));
@@ -169,11 +173,43 @@ static void test_damage_in_entries_that_apply_needs_goes_to_the_host(void **stat
     cluster_fixture_close(&c);
 }
 
+static void test_damage_in_entries_that_apply_needs_goes_to_the_host(void **state)
+{
+    (void)state;
+    damage_entries_that_apply_needs(false);
+    damage_entries_that_apply_needs(true);
+}
+
+static void keep_job(struct log_jobs *log, struct core_job *job)
+{
+    (void)log;
+    (void)job;
+}
+
 static void note_fatal(struct log_jobs *log, const char *what, const char *reason, bool fatal)
 {
     (void)log;
     assert_true(fatal);
     snprintf(fatal_reason, sizeof fatal_reason, "%s: %s", what, reason);
+}
+
+static void test_a_lack_of_descriptors_is_not_damage(void **state)
+{
+    (void)state;
+    struct core_fixture bed = {0};
+    struct repair_log repairs;
+    struct list jobs;
+    struct core_job job = {.kind = CORE_LOG_READ, .log_read = {.from = 1, .to = 1, .repairable = true}};
+    open_alone(&bed, &repairs);
+    struct log_jobs log = {.wal = bed.log.wal, .repairs = &repairs, .done = keep_job, .trouble = note_fatal};
+    list_init(&jobs);
+    list_init(&job.node);
+    list_push_back(&jobs, &job.node);
+    memory_fs_fail(bed.disk, 1, -EMFILE, false);
+    assert_int_not_equal(log_jobs_run(&log, &jobs), 0);
+    assert_null(job.log_read.damage);
+    assert_non_null(strstr(fatal_reason, strerror(EMFILE)));
+    core_fixture_close(&bed);
 }
 
 static void test_repairs_are_limited(void **state)
@@ -221,6 +257,7 @@ int main(void)
         cmocka_unit_test(test_a_leader_survives_an_old_entry_that_only_a_follower_needs),
         cmocka_unit_test(test_the_repair_waits_for_the_database_and_keeps_later_entries),
         cmocka_unit_test(test_a_repair_waits_for_disk_space),
+        cmocka_unit_test(test_a_lack_of_descriptors_is_not_damage),
         cmocka_unit_test(test_damage_in_entries_that_apply_needs_goes_to_the_host),
         cmocka_unit_test(test_repairs_are_limited),
         cmocka_unit_test(test_nothing_is_repaired_with_self_heal_off),

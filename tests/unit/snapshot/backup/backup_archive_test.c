@@ -6,6 +6,7 @@
 #include "snapshot/backup/backup_archive.h"
 #include "snapshot/backup/backup_plan.h"
 #include "tests/support/wal_fixture.h"
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -234,6 +235,30 @@ static void test_what_the_target_lacks_stays_in_the_log_up_to_a_limit(void **sta
     bed_close(&bed);
 }
 
+/* Reported damage makes the member repair its WAL, and it may do that only a few times a day. */
+static void test_a_lack_of_descriptors_or_memory_is_not_damage(void **state)
+{
+    struct bed bed;
+    bed_open(&bed, *state, 1);
+    bed.store.target->ops = &sound;
+    wal_fixture_fill(bed.log, 1, 1);
+    put_backup(&bed, 1);
+    struct backup_archive a = archive_of(&bed);
+    assert_int_equal(backup_archive_find_end(&a, UINT64_MAX), 0);
+    wal_fixture_fill(bed.log, 2, 3);
+    static const int errors[] = {-EMFILE, -ENOMEM, -EACCES, -EIO};
+    for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
+        memory_fs_fail(bed.log->m, 1, errors[i], true);
+        assert_int_not_equal(archive_up_to(&a, 3), 0);
+        assert_int_equal(a.damage[0] != '\0', errors[i] == -EIO);
+    }
+    memory_fs_fail(bed.log->m, 0, 0, false);
+    assert_int_equal(archive_up_to(&a, 3), 0);
+    assert_int_equal(expect_whole(&bed, 1).index, 3);
+    backup_archive_free(&a);
+    bed_close(&bed);
+}
+
 static void test_another_history_is_not_followed(void **state)
 {
     struct bed bed;
@@ -447,6 +472,7 @@ int main(void)
         T(test_what_the_target_lacks_stays_in_the_log_up_to_a_limit),
         T(test_much_in_a_second_is_stored_as_it_is),
         T(test_a_corrupt_record_in_the_wal_is_a_gap),
+        T(test_a_lack_of_descriptors_or_memory_is_not_damage),
         T(test_another_history_is_not_followed),
         cmocka_unit_test(test_a_piece_is_known_by_its_name_alone),
         T(test_damage_in_a_piece_is_found),
