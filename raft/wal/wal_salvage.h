@@ -73,7 +73,7 @@ struct wal_segment_file {
     bool follows;   /* it continues the previous segment in the list */
 };
 
-/* Lists the segments, oldest first. Any thread. 0 or ERR_IO. */
+/* Lists the segments, oldest first. Any thread. 0, ERR_IO, or ERR_CORRUPT_DATA if the last segment is missing. */
 int wal_list_segments(struct wal *w, struct wal_segment_file **out, size_t *count, char **reason);
 void wal_segment_files_free(struct wal_segment_file *segments, size_t count);
 

@@ -17,6 +17,20 @@ static int file_size(const struct wal_fs *fs, const char *path, uint64_t *size)
     return error;
 }
 
+/* A rebase moves the last segment away only after synced_sequence has changed, and nothing else removes it. */
+static bool tail_is_lost(struct wal *w, uint64_t sequence, const struct wal_name *names, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (names[i].sequence == sequence) {
+            return false;
+        }
+    }
+    pthread_mutex_lock(&w->lock);
+    bool lost = w->synced_sequence == sequence;
+    pthread_mutex_unlock(&w->lock);
+    return lost;
+}
+
 int wal_list_segments(struct wal *w, struct wal_segment_file **out, size_t *count, char **reason)
 {
     struct wal_name *names;
@@ -24,10 +38,15 @@ int wal_list_segments(struct wal *w, struct wal_segment_file **out, size_t *coun
     pthread_mutex_lock(&w->lock);
     const uint64_t last = w->synced_sequence, synced_bytes = w->synced_bytes;
     pthread_mutex_unlock(&w->lock);
-    if (wal_names_require(w->fs, w->dir, &names, &name_count, reason) != 0) {
-        return ERR_IO;
+    int error = wal_names_list(w->fs, w->dir, &names, &name_count);
+    if (error != 0) {
+        return wal_fail(reason, ERR_IO, "list %s: %s", w->dir, strerror(-error));
     }
-    *out = mem_zalloc(name_count * sizeof **out);
+    if (tail_is_lost(w, last, names, name_count)) {
+        free(names);
+        return wal_fail(reason, ERR_CORRUPT_DATA, "%s: the segment that is being written is missing", w->dir);
+    }
+    *out = mem_zalloc((name_count + 1) * sizeof **out);
     *count = 0;
     for (size_t i = 0; i < name_count && names[i].sequence <= last; i++) {
         struct wal_segment_file *segment = &(*out)[(*count)++];

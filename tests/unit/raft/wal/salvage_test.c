@@ -451,6 +451,29 @@ static void test_an_open_log_goes_on_after_a_rebase(void **state)
     free(entries);
 }
 
+/* Writes to the open file go on succeeding, and the next start would take the log for a shorter one. */
+static void test_a_scrub_notices_that_the_open_segment_is_lost(void **state)
+{
+    struct wal_fixture *f = *state;
+    struct wal_segment_file *segments = NULL;
+    size_t count = 0;
+    uint64_t checkpoint = 0;
+    for (size_t i = SEGMENTS; i-- > 0;) {
+        char *path = wal_path(f->w, f->w->segments[i].name);
+        memory_fs_lose(f->m, path);
+        free(path);
+        assert_int_equal(wal_list_segments(f->w, &segments, &count, &f->reason), ERR_CORRUPT_DATA);
+        assert_non_null(strstr(f->reason, "is missing"));
+    }
+    struct wal_rebase rebase = {.at = position(LAST), .conf = &conf, .damaged_dir = DAMAGED_DIR};
+    assert_int_equal(wal_rebase_open(f->w, &rebase, NULL), 0);
+    assert_int_equal(wal_list_segments(f->w, &segments, &count, NULL), 0);
+    wal_segment_files_free(segments, count);
+    wal_fixture_abandon(f);
+    assert_int_equal(open_whole(&f->config, &checkpoint), 0);
+    assert_int_equal(checkpoint, LAST);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, build, wal_fixture_close)
@@ -467,6 +490,7 @@ int main(void)
         TEST(test_salvage_after_a_snapshot_from_the_leader),
         TEST(test_a_snapshot_from_the_leader_voids_a_run_that_begins_after_it),
         TEST(test_an_open_log_goes_on_after_a_rebase),
+        TEST(test_a_scrub_notices_that_the_open_segment_is_lost),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
