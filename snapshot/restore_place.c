@@ -238,8 +238,8 @@ static void set_paths(struct restore_place *p, const char *data_dir, const char 
     free(log);
 }
 
-/* Is there nothing in the data directory but what an interrupted restore may have left, and the lost+found of a new
- * volume? */
+/* Whether the data directory has only the leftovers of an interrupted restore, the lost+found of a new volume, and the
+ * files that self-repair has set aside. */
 static bool is_free(const struct restore_place *p)
 {
     char *log = NULL, *part = NULL;
@@ -248,7 +248,7 @@ static bool is_free(const struct restore_place *p)
         log = mem_printf("%.*s", (int)strcspn(below, "/"), below);
         part = mem_printf("%s" PART, log);
     }
-    const char *const names[] = {INSIDE, "lost+found", log, part, NULL};
+    const char *const names[] = {INSIDE, "lost+found", "damaged", log, part, NULL};
     bool free_now = access(p->data_dir, F_OK) != 0 || holds_only(p->data_dir, names);
     free(log);
     free(part);

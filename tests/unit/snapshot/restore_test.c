@@ -182,6 +182,20 @@ static void test_a_directory_of_a_member_of_two(void **state)
     check_directory(bed, &result);
 }
 
+static void test_damaged_files_stay_beside_the_restored_member(void **state)
+{
+    struct bed *bed = *state;
+    struct snapshot_restore_config config = settings(bed);
+    char *damaged = mem_printf("%s/damaged", bed->dir);
+    assert_int_equal(mkdir(bed->dir, 0700), 0);
+    assert_int_equal(mkdir(damaged, 0700), 0);
+    struct snapshot_restore_result result;
+    assert_int_equal(run(&config, &result), SNAPSHOT_DONE);
+    assert_int_equal(rmdir(damaged), 0);
+    check_directory(bed, &result);
+    free(damaged);
+}
+
 static void test_into_an_empty_directory_with_a_log_elsewhere_and_bumped(void **state)
 {
     struct bed *bed = *state;
@@ -470,6 +484,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_directory_of_a_member_of_two, open_bed, close_bed),
+        cmocka_unit_test_setup_teardown(test_damaged_files_stay_beside_the_restored_member, open_bed, close_bed),
         cmocka_unit_test_setup_teardown(test_into_the_root_of_a_new_volume, open_bed, close_bed),
         cmocka_unit_test_setup_teardown(test_into_an_empty_directory_with_a_log_elsewhere_and_bumped, open_bed,
                                         close_bed),
