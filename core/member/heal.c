@@ -9,6 +9,7 @@
 #include "raft/wal/snap_file.h"
 #include <errno.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* How long a database that was only marked as corrupt waits for a peer before it is verified again. A passing fault of
@@ -96,6 +97,9 @@ static void finish_all(struct heal *heal)
             heal->begun[kind].state == REPAIR_BEGUN ? &heal->begun[kind] : repair_history_unfinished(&history, kind);
         if (open != NULL) {
             struct repair_record record = *open;
+            if (kind == REPAIR_REPLACE && heal->wal != NULL && record.member_id == heal->self.node_id) {
+                snprintf(record.cause, sizeof record.cause, "the WAL is back, so the member keeps its ID");
+            }
             (void)repair_log_finish(&heal->log, &record, now_ms(heal)); /* the next start tries again */
             report(heal, &record);
         }
@@ -237,8 +241,9 @@ static enum heal_result ask_for_replacement(struct heal *heal, const struct heal
         return over_limit(heal);
     }
     const struct repair_record *record;
-    const unsigned marks =
-        REPAIR_MARK_LOST | REPAIR_MARK_ASKED | (cluster->id != 0 && !cluster->learner ? REPAIR_MARK_PROMOTE : 0);
+    /* A WAL that is missing may come back, with its volume or the right --wal-dir. Then nothing is lost. */
+    const unsigned lost = heal->damage == HEAL_WAL_MISSING ? 0 : REPAIR_MARK_LOST;
+    const unsigned marks = lost | REPAIR_MARK_ASKED | (cluster->id != 0 && !cluster->learner ? REPAIR_MARK_PROMOTE : 0);
     heal->self = (struct wal_metadata){old_id, cluster->cluster_id};
     int error = begin(heal, &record);
     error = error != 0 || (heal->marks & marks) == marks ? error : set_marks(heal, marks);
@@ -512,7 +517,7 @@ enum heal_result heal_run(struct heal *heal)
     }
     if (result == HEAL_READY) {
         /* Without a WAL there is no data that the marks could describe. */
-        int error = clear_marks(heal, heal->wal == NULL ? ~0U : REPAIR_MARK_JOINING);
+        int error = clear_marks(heal, heal->wal == NULL ? ~0U : REPAIR_MARK_JOINING | REPAIR_MARK_ASKED);
         if (error != 0) {
             return failed(heal, error);
         }

@@ -183,7 +183,8 @@ int heal_diagnose(struct heal *heal)
         return error;
     }
     const bool empty = heal->wal == NULL && heal->damage == HEAL_INTACT;
-    if ((heal->marks & REPAIR_MARK_LOST) != 0 || (empty && (heal->marks & REPAIR_MARK_JOINING) != 0)) {
+    if ((heal->marks & REPAIR_MARK_LOST) != 0 ||
+        (empty && (heal->marks & (REPAIR_MARK_JOINING | REPAIR_MARK_ASKED)) != 0)) {
         found(heal, HEAL_ENTRIES_LOST, recorded_cause(heal, REPAIR_REPLACE, "the WAL lacks acknowledged entries"));
     } else if (empty) {
         found(heal, HEAL_EMPTY, mem_strdup("the data directory is empty"));

@@ -157,7 +157,7 @@ enum peer_outcome peer_client_fetch(struct peer_client *client, uint64_t min_ind
             client->fetched = download.frame;
             return PEER_DONE;
         }
-        if (download.frame.part >= FRAME_DATABASE) {
+        if (download.frame.part >= FRAME_DATABASE && !download.failed_locally) {
             log_warn("failed to download a snapshot", log_hex("remote-peer-id", peer->member->id),
                      log_str("error", question.failure));
         }
@@ -192,6 +192,30 @@ static bool vetoed(struct peer_client *client, uint64_t old_id)
     return false;
 }
 
+/* This process has no peer port yet, so an answer at its peer URLs comes from another one. To wait for that one's silence
+ * would turn its next restart into its removal. */
+static bool is_duplicate(struct peer_client *client)
+{
+    const struct config *config = client->config.config;
+    const struct url_list *own = &config->initial_advertise_peer_urls;
+    struct question *questions = arena_alloc(&client->arena, (own->count + 1) * sizeof *questions);
+    for (size_t i = 0; i < own->count; i++) {
+        questions[i] = (struct question){.url = own->items[i].text, .path = "/members"};
+    }
+    ask_peers(config, &client->arena, questions, own->count, config->election_timeout_ms + 1000, NULL);
+    for (size_t i = 0; i < own->count; i++) {
+        struct join_cluster cluster;
+        if (join_read_cluster(&questions[i], &client->arena, &cluster) == NULL) {
+            client->reason = arena_printf(&client->arena,
+                                          "a running member already answers at %s: do not start a member twice, and "
+                                          "give a new member peer URLs of its own",
+                                          questions[i].url);
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum peer_outcome ask_to_replace(struct peer_client *client, const struct peer_client_config *as)
 {
     struct peer_survey *found = &client->survey;
@@ -218,6 +242,7 @@ enum peer_outcome peer_client_replace(struct peer_client *client, uint64_t old_i
     struct peer_client_config as = client->config;
     as.member_id = old_id;
     enum peer_outcome outcome = survey(client, &as);
+    outcome = outcome == PEER_DONE && is_duplicate(client) ? PEER_NEVER : outcome;
     if (outcome == PEER_DONE && !is_replaced(cluster, old_id)) {
         outcome = vetoed(client, old_id) ? PEER_LATER : ask_to_replace(client, &as);
         outcome = outcome == PEER_DONE ? survey(client, &as) : outcome;

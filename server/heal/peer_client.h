@@ -63,7 +63,8 @@ enum peer_outcome peer_client_fetch(struct peer_client *client, uint64_t min_ind
 
 /* Asks a kedge peer to remove old_id and to add a learner with this member's peer URLs, unless any kedge peer has heard
  * from old_id recently. Safe to repeat, also after old_id was removed: so the caller must know that it was not an
- * operator who removed it. With PEER_DONE, out->awaited is true. */
+ * operator who removed it. With PEER_DONE, out->awaited is true. PEER_NEVER if a member answers at this member's own
+ * peer URLs. */
 enum peer_outcome peer_client_replace(struct peer_client *client, uint64_t old_id, struct peer_cluster *out);
 
 #endif

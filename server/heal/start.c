@@ -280,6 +280,10 @@ static int fetch(struct heal *heal, uint64_t min_index, struct raft_position *at
 static int replace(struct heal *heal, uint64_t old_id, char **reason)
 {
     struct peer_cluster view;
+    if (heal->damage == HEAL_WAL_MISSING && data_dir_unused_log(of_heal(heal)->member) != NULL) {
+        *reason = mem_strdup("the data directory has a WAL, so --wal-dir may be wrong");
+        return ERR_NOT_CAPABLE;
+    }
     return error_of(of_heal(heal), peer_client_replace(peers_of(of_heal(heal)), old_id, &view), reason);
 }
 
@@ -339,8 +343,8 @@ static enum heal_result run_until_settled(struct healing *healing)
     while ((result = heal_run(heal)) == HEAL_WAIT) {
         const uint64_t now_ms = clock_monotonic_ns() / 1000000;
         if (told == NULL || strcmp(told, heal->why) != 0 || now_ms - told_ms >= REMIND_MS) {
-            log_warn("the repair of the member is waiting", log_str("cause", heal->cause),
-                     log_str("reason", heal->why));
+            log_warn("the repair of the member is waiting", log_str("cause", heal->cause), log_str("reason", heal->why),
+                     log_str("advice", verdict_while_waiting(healing->cluster)));
             free(told);
             told = mem_strdup(heal->why);
             told_ms = now_ms;

@@ -59,6 +59,18 @@ void verdict_report_restore(struct member *member, const struct heal *heal)
     }
 }
 
+/* --- waiting ------------------------------------------------------------------------------------------------------ */
+
+#define WITHOUT_QUORUM                                                                                                 \
+    "if a majority is lost for good, start one surviving member with `--force-new-cluster` and add the others again"
+
+const char *verdict_while_waiting(struct verdict_cluster cluster)
+{
+    return cluster.quorum ? "the member keeps trying; act only if this reason persists"
+                          : "start the other members, or make them reachable; " WITHOUT_QUORUM
+                            "; if none survives, restore a backup";
+}
+
 /* --- exiting ------------------------------------------------------------------------------------------------------ */
 
 static const char *what_is_wrong(enum heal_damage damage)
@@ -112,9 +124,10 @@ static const char *advice(struct member *member, const struct heal *heal, struct
     return arena_printf(
         arena,
         "%sif the other members have a quorum, run `kedgectl member replace %s` against one of them and "
-        "start this member again with the same flags%s; if they are lost too, %s",
+        "start this member again with the same flags%s%s; if they are lost too, %s",
         first_check(member, heal->damage), advice_shell_quote(arena, config->name),
-        could_ask ? ", or start it with `--self-heal=replace`" : "", restore);
+        could_ask ? ", or start it with `--self-heal=replace`" : "", cluster.quorum ? "" : "; " WITHOUT_QUORUM,
+        restore);
 }
 
 void verdict_refuse(struct member *member, const struct heal *heal, enum heal_result result,

@@ -19,4 +19,7 @@ void verdict_report_restore(struct member *member, const struct heal *heal);
 __attribute__((noreturn)) void verdict_refuse(struct member *member, const struct heal *heal, enum heal_result result,
                                               struct verdict_cluster cluster);
 
+/* The advice for a member whose repair is waiting. */
+const char *verdict_while_waiting(struct verdict_cluster cluster);
+
 #endif

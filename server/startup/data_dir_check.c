@@ -58,11 +58,18 @@ static const char *without_log(struct member *member, const char *first)
 
 /* --- without the other half --------------------------------------------------------------------------------------- */
 
-const char *data_dir_where_log_may_be(struct member *member)
+const char *data_dir_unused_log(struct member *member)
 {
     bool there = false;
     const char *usual = arena_printf(&member->arena, "%s/wal", member->member_dir);
-    if (*member->config->wal_dir != '\0' && wal_exists(wal_fs_posix(), usual, &there, NULL) == 0 && there) {
+    return *member->config->wal_dir != '\0' && wal_exists(wal_fs_posix(), usual, &there, NULL) == 0 && there ? usual
+                                                                                                             : NULL;
+}
+
+const char *data_dir_where_log_may_be(struct member *member)
+{
+    const char *usual = data_dir_unused_log(member);
+    if (usual != NULL) {
         return arena_printf(&member->arena, "there is a WAL in %s: to use it, omit --wal-dir", usual);
     }
     return *member->config->wal_dir != '\0' ? "if the WAL is elsewhere, set --wal-dir to its directory"

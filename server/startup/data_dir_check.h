@@ -13,6 +13,8 @@ __attribute__((noreturn)) void data_dir_refuse_etcds_store(struct member *member
 
 /* Advice for a WAL that was not found. */
 const char *data_dir_where_log_may_be(struct member *member);
+/* The data directory's own WAL directory, if it has a WAL although --wal-dir is set; otherwise NULL. */
+const char *data_dir_unused_log(struct member *member);
 /* Recovery advice for a database, or a WAL, that is unreadable or in use. error is from base/error.h. Returns NULL
  * if the error needs no advice. */
 const char *data_dir_advice_without_store(struct member *member, int error);

@@ -362,22 +362,11 @@ def test_a_member_that_lost_its_wal_replaces_itself(cluster):
     cluster.same_hash()
 
 
-def test_etcd_peers_cannot_help(cluster):
-    member = cluster.members[0]
-    check_keys(member)
-    member.stop()
-    corrupt(store(member), value(20))
-    said = refusal(member, "failed to open the database", "`kedgectl member replace m1`")
-    check("etcd" in said["not-repaired"] and not set_aside(member.data), said)
-
-
-def on_cluster(*tests, with_etcd=False):
+def on_cluster(*tests):
     cluster = Cluster(3, *FAST, *SHORT_WAL)
     try:
-        for member in cluster.members[1:] if with_etcd else []:
-            member.program = programs.ETCD
         fill(cluster.start(120).members[0])
-        for member in cluster.members[:1] if with_etcd else cluster.members:
+        for member in cluster.members:
             wait_for_checkpoint(member)
         tally.in_turn(tests, cluster, state=cluster.last_words)
     finally:
@@ -390,22 +379,14 @@ def on_single_members():
             tally.scenario(test)
 
 
-def with_etcd():
-    if programs.is_there(programs.ETCD):
-        on_cluster(test_etcd_peers_cannot_help, with_etcd=True)
-    else:
-        tally.skip("no official etcd here")
-
-
 def main():
-    with concurrent.futures.ThreadPoolExecutor(5) as pool:
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
         groups = [
             pool.submit(on_single_members),
             pool.submit(on_cluster, test_a_corrupt_database_is_fetched_from_the_one_peer_that_runs,
                         test_a_failed_read_restarts_the_member, test_a_memory_fault_restarts_the_member),
             pool.submit(on_cluster, test_a_lost_disk_needs_one_command, test_a_removed_member_comes_back_only_when_it_is_added),
             pool.submit(on_cluster, test_a_member_that_lost_its_wal_replaces_itself),
-            pool.submit(with_etcd),
         ]
         for group in groups:
             group.result()

@@ -152,6 +152,10 @@ static void *run_peers(void *arg)
                 close(fd);
             }
         }
+        int own = accept(world.own_listener, NULL, NULL); /* no member runs there */
+        if (own >= 0) {
+            close(own);
+        }
     }
     return arg;
 }
