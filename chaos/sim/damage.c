@@ -226,21 +226,22 @@ static void alter_row(struct sim *s)
     s->episodes.keeps_history = false;
 }
 
-/* Any outcome is allowed that the checkers accept, unless every member can repair itself alone. */
+/* Any outcome is allowed that the checkers accept, unless a majority can repair itself without peers. */
 static bool damage_several(struct sim *s)
 {
-    bool local = true;
+    unsigned need_peers = 0;
     s->episodes.quorum_at_risk = true;
     for (uint64_t n = s->member_count == 1 ? 1 : sim_between(s, 2, s->member_count); n > 0; n--) {
         struct sim_member *m = victim(s, true);
         damage_detectably(m);
-        local &= !m->damage.needs_peer;
+        need_peers += m->damage.needs_peer;
     }
     storm(s, 6000);
-    if (local) {
+    bool repairable = 2 * need_peers < s->member_count;
+    if (repairable) {
         await_repair(s, MOST_STORMS);
     }
-    return local || await_whole(s, STOPPED_FOR_MS, whole);
+    return repairable || await_whole(s, STOPPED_FOR_MS, whole);
 }
 
 /* The survivors keep answering. Members that are all empty and reach nobody else cannot tell this from a new cluster. */
@@ -272,9 +273,8 @@ static void begin_episode(struct sim *s)
     s->episodes.quorum_at_risk = s->episodes.operator_replaces = s->episodes.milestone = false;
     for (unsigned i = 0; i < s->member_count; i++) {
         struct sim_damage *d = &s->members[i].damage;
-        d->hit = d->wal_hit = d->needs_peer = d->may_lose_id = d->snapshot_doomed = false;
+        d->hit = d->wal_hit = d->needs_peer = d->may_lose_id = false;
         d->excuse = SIM_NO_EXCUSE;
-        d->interruptions = 0;
         d->hits_today = next_day ? 0 : d->hits_today;
         forget_released_segments(&s->members[i]);
         sim_damage_keep_copy(&s->members[i]);
@@ -286,6 +286,8 @@ static void check_whole(struct sim *s)
 {
     sim_nemesis_end(s);
     for (unsigned i = 0; i < s->member_count; i++) {
+        s->members[i].damage.snapshot_doomed = false;
+        s->members[i].damage.interruptions = 0;
         sim_check_state(&s->members[i]);
         sim_member_hash(&s->members[i]);
     }

@@ -254,9 +254,10 @@ static void restart(struct sim_member *m, enum repair_kind kind, const char *rea
         sim_fail(m->sim, "member %u finds damage where there is none: %s", m->slot, reason);
     }
     sim_trace(m->sim, reason, m->slot, kind);
-    (void)repair_log_need(&log, kind, m->id, sim_member_wall(m), reason);
+    bool marked = repair_log_need(&log, kind, m->id, sim_member_wall(m), reason) == 0 && kind != REPAIR_WAL;
     sim_damage_count(m, SIM_REPAIR_RESTART);
-    m->sim->episodes.milestone = true;
+    sim_check_heal_over(m->sim);
+    m->sim->episodes.milestone |= marked;
     m->crashed = true;
 }
 
