@@ -10,6 +10,7 @@
 #define LEADER_STEADY_MS 2500
 #define WAITING_THIN 8 /* clients slow down during long waits, which saves CPU time */
 #define MOST_STORMS 3
+#define MOST_EPISODES 6
 
 void sim_damage_count(struct sim_member *m, enum sim_damage_count what)
 {
@@ -161,10 +162,10 @@ static void await_repair(struct sim *s, unsigned storms)
 
 static struct sim_member *victim(struct sim *s, bool leader_too)
 {
-    struct sim_member *m;
-    do {
+    struct sim_member *m = &s->members[s->episodes.failing_disk ? 0 : random_below(&s->random, s->member_count)];
+    while (m->damage.hit || (!leader_too && m == sim_leader(s))) {
         m = &s->members[random_below(&s->random, s->member_count)];
-    } while (m->damage.hit || (!leader_too && m == sim_leader(s)));
+    }
     m->damage.hit = true;
     m->damage.scrubbed = false;
     m->damage.interruptions = (unsigned)random_below(&s->random, 4);
@@ -268,7 +269,7 @@ static void forget_released_segments(struct sim_member *m)
 
 static void begin_episode(struct sim *s)
 {
-    bool next_day = !sim_chance(s, 3);
+    bool next_day = !s->episodes.failing_disk && !sim_chance(s, 3);
     s->episodes.skipped_ms += next_day ? 2 * REPAIR_WINDOW_MS : 0;
     s->episodes.quorum_at_risk = s->episodes.operator_replaces = s->episodes.milestone = false;
     for (unsigned i = 0; i < s->member_count; i++) {
@@ -322,8 +323,9 @@ static bool episode(struct sim *s, bool last)
 
 bool sim_damage_run(struct sim *s)
 {
+    s->episodes.failing_disk = sim_chance(s, 5);
     steady(s);
-    for (uint64_t left = sim_between(s, 2, 6); left > 0 && !s->result->failed; left--) {
+    for (uint64_t left = s->episodes.failing_disk ? MOST_EPISODES : sim_between(s, 2, MOST_EPISODES); left > 0 && !s->result->failed; left--) {
         bool is_whole = episode(s, left == 1);
         if (s->result->failed) {
             return false;

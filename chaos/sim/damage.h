@@ -74,6 +74,7 @@ struct sim_repair {
 
 struct sim_episodes {
     enum self_heal mode;
+    bool failing_disk; /* the same member is hit again and again in one day, up to the rate limit */
     bool quorum_at_risk;        /* the cluster need not commit anything in a calm period */
     bool majority_lost;         /* no damaged member may run again */
     bool operator_replaces;     /* someone runs `kedgectl member replace` for a member that has stopped */
