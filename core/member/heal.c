@@ -21,12 +21,26 @@ static int64_t now_ms(struct heal *heal)
     return heal->host->wall_ms(heal);
 }
 
-static enum repair_kind kind_of(enum heal_damage damage)
+/* A repair of the WAL or of the hash may set the database aside. After a crash, the missing database continues that
+ * repair, so that it does not count against the rate limit again. */
+static enum repair_kind kind_of_missing_store(const struct heal *heal)
 {
-    return damage >= HEAL_WAL_END         ? REPAIR_REPLACE
-           : damage == HEAL_STORE_DIFFERS ? REPAIR_HASH
-           : damage == HEAL_WAL_HOLE      ? REPAIR_WAL
-                                          : REPAIR_DATABASE;
+    struct repair_history history;
+    repair_log_read(&heal->log, &history);
+    const enum repair_kind kind = repair_history_unfinished(&history, REPAIR_HASH) != NULL  ? REPAIR_HASH
+                                  : repair_history_unfinished(&history, REPAIR_WAL) != NULL ? REPAIR_WAL
+                                                                                            : REPAIR_DATABASE;
+    repair_history_free(&history);
+    return kind;
+}
+
+static enum repair_kind kind_of(const struct heal *heal)
+{
+    return heal->damage >= HEAL_WAL_END         ? REPAIR_REPLACE
+           : heal->damage == HEAL_STORE_DIFFERS ? REPAIR_HASH
+           : heal->damage == HEAL_WAL_HOLE      ? REPAIR_WAL
+           : heal->damage == HEAL_STORE_MISSING ? kind_of_missing_store(heal)
+                                                : REPAIR_DATABASE;
 }
 
 /* --- results and the record --------------------------------------------------------------------------------------- */
@@ -54,7 +68,7 @@ static void record_declined(struct heal *heal, enum repair_kind kind, const char
 
 static bool allowed(struct heal *heal)
 {
-    return repair_log_allows(&heal->log, kind_of(heal->damage), now_ms(heal));
+    return repair_log_allows(&heal->log, kind_of(heal), now_ms(heal));
 }
 
 static enum heal_result over_limit(struct heal *heal)
@@ -72,7 +86,7 @@ static void report(struct heal *heal, const struct repair_record *record)
 /* Records the repair of the current damage as begun, once. */
 static int begin(struct heal *heal, const struct repair_record **out)
 {
-    const enum repair_kind kind = kind_of(heal->damage);
+    const enum repair_kind kind = kind_of(heal);
     struct repair_record *record = &heal->begun[kind];
     *out = record;
     if (record->state == REPAIR_BEGUN) {
@@ -526,7 +540,7 @@ enum heal_result heal_run(struct heal *heal)
         because(heal, result, "no other member can help");
     }
     if (result == HEAL_STOP || result == HEAL_LIMIT) {
-        record_declined(heal, kind_of(heal->damage), heal->why);
+        record_declined(heal, kind_of(heal), heal->why);
     }
     return result;
 }
