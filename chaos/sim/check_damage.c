@@ -127,6 +127,23 @@ void sim_check_set_aside(struct sim_member *m)
     repair_history_free(&history);
 }
 
+/* An interrupted repair must not count against the rate limit again. Damage to the record can duplicate its lines. */
+void sim_check_repair_count(struct sim_member *m)
+{
+    const struct repair_log log = sim_repair_log(m);
+    struct repair_history history;
+    unsigned begun = 0;
+    repair_log_read(&log, &history);
+    for (size_t i = 0; i < history.count; i++) {
+        const struct repair_record *record = &history.records[i];
+        begun += record->state == REPAIR_BEGUN && sim_member_wall(m) - record->time_ms < REPAIR_WINDOW_MS;
+    }
+    if (begun > m->damage.hits_today && !memory_fs_damaged(m->disk, SIM_REPAIR_LOG)) {
+        sim_fail(m->sim, "member %u has begun %u repairs for %u faults", m->slot, begun, m->damage.hits_today);
+    }
+    repair_history_free(&history);
+}
+
 /* --- attempts ----------------------------------------------------------------------------------------------------- */
 
 static bool may_stop(const struct sim_member *m)

@@ -118,7 +118,7 @@ static void lift_limits(struct sim *s)
     for (unsigned i = 0; i < s->member_count; i++) {
         struct sim_member *m = &s->members[i];
         if (m->damage.hits_today > REPAIR_LIMIT) {
-            memory_fs_lose(m->disk, SIM_DATA_DIR "/damaged/repairs.log");
+            memory_fs_lose(m->disk, SIM_REPAIR_LOG);
         }
     }
 }
@@ -290,6 +290,7 @@ static void check_whole(struct sim *s)
         s->members[i].damage.snapshot_doomed = false;
         s->members[i].damage.interruptions = 0;
         sim_check_state(&s->members[i]);
+        sim_check_repair_count(&s->members[i]);
         sim_member_hash(&s->members[i]);
     }
     sim_must(s, hashed, REPAIR_WITHIN_MS, "HashKV never comes");
@@ -325,7 +326,8 @@ bool sim_damage_run(struct sim *s)
 {
     s->episodes.failing_disk = sim_chance(s, 5);
     steady(s);
-    for (uint64_t left = s->episodes.failing_disk ? MOST_EPISODES : sim_between(s, 2, MOST_EPISODES); left > 0 && !s->result->failed; left--) {
+    for (uint64_t left = s->episodes.failing_disk ? MOST_EPISODES : sim_between(s, 2, MOST_EPISODES);
+         left > 0 && !s->result->failed; left--) {
         bool is_whole = episode(s, left == 1);
         if (s->result->failed) {
             return false;

@@ -74,7 +74,7 @@ struct sim_repair {
 
 struct sim_episodes {
     enum self_heal mode;
-    bool failing_disk; /* the same member is hit again and again in one day, up to the rate limit */
+    bool failing_disk;          /* the same member is hit again and again in one day, up to the rate limit */
     bool quorum_at_risk;        /* the cluster need not commit anything in a calm period */
     bool majority_lost;         /* no damaged member may run again */
     bool operator_replaces;     /* someone runs `kedgectl member replace` for a member that has stopped */
@@ -140,6 +140,7 @@ struct sim_files {
 struct sim_files sim_check_files(struct sim_member *m);
 void sim_check_attempt(struct sim_member *m, const struct sim_files *before); /* after heal_run */
 void sim_check_set_aside(struct sim_member *m);                               /* after a repair in place */
+void sim_check_repair_count(struct sim_member *m);                            /* at the end of an episode */
 void sim_check_identity(struct sim_member *m, uint64_t id, bool new_log);     /* before its log is checked */
 void sim_check_forgotten(struct sim_member *m, const struct wal_contents *log);
 void sim_check_silent(struct sim_member *m, const struct raft_message *message);

@@ -72,6 +72,18 @@ void sim_net_heal(struct sim *s)
     sim_net_links(s);
 }
 
+/* A member that was removed is told so by those that know it (peer.md "Checks, in order"). */
+static bool refused(struct sim_member *m, struct sim_member *from)
+{
+    if (!kv_member_removed(m->kv, from->id)) {
+        return false;
+    }
+    if (!from->leaving && from->state == SIM_UP) {
+        sim_member_leave(from);
+    }
+    return true;
+}
+
 /* --- sending ------------------------------------------------------------------------------------------------------ */
 
 static uint64_t latency(struct sim *s, const struct sim_member *from, const struct sim_member *to)
@@ -100,12 +112,24 @@ static void post(struct sim *s, struct sim_member *from, struct sim_member *to, 
     s->result->messages++;
 }
 
+/* A message for a founder that was replaced reaches its replacement, which has the same peer URL. */
+static void reach_replacement(struct sim_member *from, uint64_t id)
+{
+    struct sim *s = from->sim;
+    for (unsigned i = 0; s->config.damage && i < s->member_count; i++) {
+        if (s->first_ids[i] == id && reached(s, from, &s->members[i])) {
+            (void)refused(&s->members[i], from);
+        }
+    }
+}
+
 static void send_one(struct sim_member *m, const struct raft_message *message)
 {
     struct sim *s = m->sim;
     struct sim_member *to = sim_member_of(s, message->to);
     sim_check_sending(m, message);
     if (to == NULL) {
+        reach_replacement(m, message->to);
         return;
     }
     if (cut(s, m, to) || to->state != SIM_UP) {
@@ -138,18 +162,6 @@ static void send(struct core_env *env, const struct raft_message *messages, size
 }
 
 /* --- receiving ---------------------------------------------------------------------------------------------------- */
-
-/* A member that was removed is told so by those that know it (peer.md "Checks, in order"). */
-static bool refused(struct sim_member *m, struct sim_member *from)
-{
-    if (!kv_member_removed(m->kv, from->id)) {
-        return false;
-    }
-    if (!from->leaving && from->state == SIM_UP) {
-        sim_member_leave(from);
-    }
-    return true;
-}
 
 static void deliver(struct sim *s, struct packet *p)
 {

@@ -38,6 +38,7 @@ enum { SIM_CLIENTS = 6, SIM_CROWD = 40, SIM_WATCHERS = 3, SIM_WATCHES = 4 };
 #define SIM_DATA_DIR "data"
 #define SIM_WAL_DIR SIM_DATA_DIR "/member/wal"
 #define SIM_SNAP_DIR SIM_DATA_DIR "/member/snap"
+#define SIM_REPAIR_LOG SIM_DATA_DIR "/damaged/repairs.log"
 #define SIM_URL_BYTES 64
 #define SIM_HEARTBEAT_MS 100
 #define SIM_ELECTION_MS 1000
