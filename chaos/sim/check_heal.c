@@ -18,14 +18,15 @@ void sim_check_heal_over(struct sim *s)
     s->check.heal_until_ms = s->check.room_until_ms = 0;
 }
 
-/* Members may have been added or removed since. */
+/* Members may have been added or removed since. Without a leader, the most advanced member knows the voters. */
 static bool majority_has_room(struct sim *s)
 {
-    const struct sim_member *leader = sim_leader(s);
-    if (leader == NULL) {
+    const struct sim_member *informed = sim_leader(s);
+    informed = informed != NULL ? informed : sim_best_informed(s);
+    if (informed == NULL) {
         return true;
     }
-    const struct raft_ids *voters = &raft_conf(leader->raft)->voters;
+    const struct raft_ids *voters = &raft_conf(informed->raft)->voters;
     size_t with_room = 0;
     for (size_t i = 0; i < voters->count; i++) {
         const struct sim_member *m = sim_member_of(s, voters->ids[i]);

@@ -231,7 +231,7 @@ static bool late(struct core_env *env)
 void sim_jobs_init(struct sim_member *m)
 {
     m->env = (struct core_env){.start = start, .space = space, .late = late, .write_index_cache = sim_index_keep};
-    m->env.damaged = m->sim->config.damage ? sim_repair_damaged : NULL;
+    m->env.damaged = m->sim->episodes.mode != SELF_HEAL_OFF ? sim_repair_damaged : NULL;
     sim_net_env(&m->env);
     queue_init(&m->log_queue);
     queue_init(&m->store_queue);

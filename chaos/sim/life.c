@@ -247,7 +247,7 @@ static struct core_config core_settings(struct sim_member *m)
         .initial_corrupt_check = m->sim->config.seed % 3 == 0,
         .corrupt_check_ms = 1500,
         .compact_hash_check_ms = 700,
-        .self_heal = m->sim->config.damage ? m->sim->episodes.mode : SELF_HEAL_OFF,
+        .self_heal = m->sim->episodes.mode,
         .promote_self = (m->repair.marks & REPAIR_MARK_PROMOTE) != 0,
         .hash_rebuilt = (m->repair.marks & REPAIR_MARK_REBUILT) != 0,
         .name = "sim",

@@ -119,7 +119,7 @@ void sim_reshape_cut(struct sim_member *m)
 /* --- the administrator -------------------------------------------------------------------------------------------- */
 
 /* Who has applied the most of those that are up: there may be no leader until another member is started. */
-static struct sim_member *best_informed(struct sim *s)
+struct sim_member *sim_best_informed(struct sim *s)
 {
     struct sim_member *best = NULL;
     for (unsigned i = 0; i < s->member_count; i++) {
@@ -137,7 +137,7 @@ void sim_reshape_look(struct sim *s)
         return;
     }
     s->reshape.look_ms = s->now_ms + LOOK_MS;
-    struct sim_member *best = best_informed(s);
+    struct sim_member *best = sim_best_informed(s);
     if (best == NULL) {
         return;
     }

@@ -350,6 +350,15 @@ static void plant(struct sim *s, struct sim_member *m)
     }
 }
 
+/* Half of the fresh seeds without damage use the default mode too, in which no member may report any. */
+static enum self_heal self_heal_of(const struct sim_config *config)
+{
+    if (config->damage) {
+        return config->seed / 8 % 4 == 3 ? SELF_HEAL_REPAIR : SELF_HEAL_REPLACE;
+    }
+    return (config->seed >> 42 & 1) != 0 ? SELF_HEAL_REPAIR : SELF_HEAL_OFF;
+}
+
 static void set_up(struct sim *s)
 {
     random_seed(&s->random, s->config.seed);
@@ -361,7 +370,7 @@ static void set_up(struct sim *s)
     if (s->config.seconds == 0) {
         s->config.seconds = (unsigned)sim_between(s, 20, 120);
     }
-    s->episodes.mode = s->config.seed / 8 % 4 == 3 ? SELF_HEAL_REPAIR : SELF_HEAL_REPLACE;
+    s->episodes.mode = self_heal_of(&s->config);
     list_init(&s->calls);
     list_init(&s->images);
     sim_check_init(s);

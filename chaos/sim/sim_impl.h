@@ -307,11 +307,12 @@ void sim_nemesis_end(struct sim *s);                    /* all is mended, until 
 void sim_nemesis_resume(struct sim *s);                 /* a storm begins */
 
 /* reshape.c */
-void sim_reshape_transfer(struct sim *s);   /* leadership to somebody else */
-void sim_reshape_members(struct sim *s);    /* somebody is added, promoted or removed */
-void sim_reshape_promote(struct sim *s);    /* a learner, if there is one */
-void sim_reshape_cut(struct sim_member *m); /* what was asked of this member is forgotten */
-void sim_reshape_look(struct sim *s);       /* members that are to be started or stopped */
+void sim_reshape_transfer(struct sim *s);            /* leadership to somebody else */
+void sim_reshape_members(struct sim *s);             /* somebody is added, promoted or removed */
+void sim_reshape_promote(struct sim *s);             /* a learner, if there is one */
+struct sim_member *sim_best_informed(struct sim *s); /* the running member that has applied most; may be NULL */
+void sim_reshape_cut(struct sim_member *m);          /* what was asked of this member is forgotten */
+void sim_reshape_look(struct sim *s);                /* members that are to be started or stopped */
 
 /* peer_call.c */
 void sim_calls_env(struct core_env *env);
