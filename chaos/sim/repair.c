@@ -109,7 +109,7 @@ static void report(struct heal *heal, const struct repair_record *record)
                                                                [REPAIR_DATABASE] = SIM_REPAIR_STORE,
                                                                [REPAIR_HASH] = SIM_REPAIR_HASH,
                                                                [REPAIR_REPLACE] = SIM_REPAIR_REPLACE};
-    if (record->state == REPAIR_FINISHED) {
+    if (record->state == REPAIR_FINISHED && !sim_disk_dead(member_of(heal))) {
         sim_damage_count(member_of(heal), counts[record->kind]);
     }
 }

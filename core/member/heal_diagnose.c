@@ -59,12 +59,35 @@ static char *recorded_cause(const struct heal *heal, enum repair_kind kind, cons
     return copy;
 }
 
+/* Opening reads only the segments since the last checkpoint. The damage that an interrupted repair was about may be in
+ * an older one. */
+static void resume_log_repair(struct heal *heal)
+{
+    struct repair_history history;
+    repair_log_read(&heal->log, &history);
+    const bool interrupted = repair_history_unfinished(&history, REPAIR_WAL) != NULL;
+    repair_history_free(&history);
+    struct wal_salvage salvage;
+    if (!interrupted || wal_salvage(&heal->wal_config, &salvage, NULL) != 0) {
+        return;
+    }
+    if (salvage.damage == NULL || !salvage.end_intact || !salvage.has_metadata) {
+        wal_salvage_free(&salvage);
+        return;
+    }
+    heal_close_log(heal);
+    heal->salvage = salvage;
+    heal->salvaged = true;
+    found(heal, HEAL_WAL_HOLE, mem_strdup(salvage.damage));
+}
+
 static int look_at_log(struct heal *heal)
 {
     char *reason = NULL;
     int error = wal_open_inspect(&heal->wal_config, &heal->wal, &heal->contents, &reason);
     if (error == 0) {
         heal->self = heal->contents.metadata;
+        resume_log_repair(heal);
         return 0;
     }
     heal->wal = NULL;
