@@ -46,7 +46,7 @@ static void repair_database(struct scrub *self)
         return;
     }
     set_action(self, "the member restarts to rebuild its database");
-    if (clock_monotonic_ns() < self->ended_ns + RESTART_DELAY_NS) {
+    if (clock_monotonic_ns() < self->restart_ns) {
         return;
     }
     self->restart_wanted = false;
@@ -71,6 +71,9 @@ static void handle_corruption(struct scrub *self)
         core_wal_damaged(self->member->core, self->finding_reason);
         loop_again(self->member->loop);
     } else {
+        if (!self->restart_wanted) { /* repeated scrubs must not postpone it */
+            self->restart_ns = self->ended_ns + RESTART_DELAY_NS;
+        }
         self->restart_wanted = true;
         repair_database(self);
     }

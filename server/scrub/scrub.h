@@ -37,6 +37,7 @@ struct scrub {
     const char *action;   /* what the member does about it */
     uint64_t wal_repairs; /* that had finished before the finding */
     bool restart_wanted;
+    uint64_t restart_ns; /* not before then */
 };
 
 /* After the status page has started. `self` must live until the process exits. */

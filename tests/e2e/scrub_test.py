@@ -112,6 +112,7 @@ def test_corruption_is_repaired_and_reported():
         for member, kind, path in zip(cluster.followers(), ("wal", "database"), (segment, database)):
             corrupt(path(member))
             check_equal("exit status", ctl(member, "scrub").status, CORRUPT)
+            wait_for("a repair, although scrubs keep coming", lambda m=member: ctl(m, "scrub").status == 0)
             wait_for(f"the {kind} repair",
                      lambda m=member, k=kind: metric(m, "kedge_repairs_total", kind=k, outcome="finished") == 1
                      and metric(m, "kedge_scrub_corruption_unrepaired") == 0)
