@@ -9,6 +9,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import socket
 import subprocess
 
@@ -193,6 +194,22 @@ def test_a_background_verification_leads_to_a_repair():
         wait_for("the repair", lambda: repairs(member) == ["database"])
         check_equal("restarts", repairs(member, "needed"), ["database"])
         check_keys(member)
+
+
+def test_a_failed_assertion_of_lmdb_leads_to_a_repair():
+    with alone() as member:
+        member.start().process.send_signal(signal.SIGSTOP)  # a commit could reuse one of the pages meanwhile
+        os.waitpid(member.process.pid, os.WUNTRACED)
+        data = content(store(member))
+        branches = [at for at in range(0, len(data), 4096) if data[at + 10:at + 12] == b"\x01\x00"]
+        check(branches, "the database has no branch page")
+        with open(store(member), "r+b") as file:
+            for at in branches:
+                os.pwrite(file.fileno(), b"\x12\x00", at + 12)  # the page now has one child, and LMDB expects two
+        member.process.send_signal(signal.SIGCONT)
+        check_keys(member)
+        check_equal("repairs", repairs(member), ["database"])
+        check("Assertion" in logged(member, "restarting the member")[0]["cause"], "another check found the corruption")
 
 
 def test_files_that_are_not_needed_may_be_corrupt():

@@ -19,7 +19,8 @@ static const uint64_t map_usual = (uint64_t)1 << 40, kept_most = (uint64_t)256 <
 /* LMDB's own assertions: the file contradicts itself in a way that LMDB noticed. */
 __attribute__((noreturn)) static void assertion(MDB_env *env, const char *text)
 {
-    const struct lmdb *l = mdb_env_get_userctx(env);
+    struct lmdb *l = mdb_env_get_userctx(env);
+    lmdb_damage(l, NULL, text); /* the owner may restart the process to repair the file */
     log_fatal("corrupt database", log_str("path", l->path), log_str("error", text));
 }
 
