@@ -1,7 +1,7 @@
 /* Leadership transfer (Raft thesis 3.10). The leader stops accepting proposals, brings the transferee up to date and
  * tells it to campaign at once. If that fails within an election timeout, the leader continues. */
-#include "base/error.h"
 #include "base/check.h"
+#include "base/error.h"
 #include "raft/raft_impl.h"
 
 /* Who is no member any more has nothing left to lead then (4.2.2), and nobody would tell it of its successor. */
