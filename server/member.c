@@ -241,6 +241,7 @@ static void make_core(struct member *member, bool have_log)
         .raft = {.seed = random_entropy(), .notice_ms = 1, .pre_vote = config->pre_vote, .log_bytes = LOG_MEMORY_BYTES},
         .watch = {.max_request_bytes = config->max_request_bytes,
                   .progress_interval_ms = (uint64_t)config->watch_progress_notify_interval_ns / 1000000,
+                  .prompt_progress = strcmp(config->watch_progress, "prompt") == 0,
                   .seed = random_entropy(),
                   .ready = service_watch_ready},
     };

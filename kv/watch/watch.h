@@ -60,6 +60,7 @@ struct watch_config {
     size_t stream_credit_bytes;    /* events queued on one stream before its watchers lag; 0 = 1 MiB */
     size_t held_bytes;             /* events held by all streams together beyond the ring; 0 = 64 MiB */
     uint64_t seed;                 /* jitter, hash */
+    bool prompt_progress;          /* --watch-progress=prompt */
     struct watch_source source;
     /* The stream has something to pull. Called once; again only after a watch_pull has returned false. Called from
      * inside watch_step, watch_create, watch_cancel, watch_refuse, watch_progress: note it down, don't pull from
@@ -133,7 +134,8 @@ typedef bool watch_may(void *arg, struct bytes key, struct bytes range_end);
 bool watch_authorize(struct watch_stream *s, size_t *left, watch_may *may, void *arg, const char *reason,
                      size_t budget);
 /* WatchProgressRequest: one response with id -1 if all watchers of the stream are synced and none starts in the future,
- * else nothing. */
+ * else nothing. With prompt_progress, the stream's progress_notify watchers are then notified of new revisions for a
+ * short time. */
 void watch_progress(struct watch_stream *s);
 /* Control answers pile up unread: stop reading requests from this stream until a pull has made it false. */
 bool watch_stream_full(const struct watch_stream *s);

@@ -21,8 +21,8 @@ struct watch_hub *watch_hub_new(const struct watch_config *config, uint64_t now_
     h->config.held_bytes = or_default(config->held_bytes, 64 * MIB);
     h->now_ms = now_ms;
     random_seed(&h->random, config->seed);
-    struct list *lists[] = {&h->streams,    &h->closing,    &h->waiting, &h->sweeping,
-                            &h->touched[0], &h->touched[1], &h->by_pull, &h->progress_wait};
+    struct list *lists[] = {&h->streams,    &h->closing, &h->waiting,       &h->sweeping,      &h->touched[0],
+                            &h->touched[1], &h->by_pull, &h->progress_wait, &h->prompt.streams};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
         list_init(lists[i]);
     }
@@ -277,6 +277,7 @@ bool watch_step(struct watch_hub *h, uint64_t now_ms, size_t budget)
     watch_progress_due(h, now_ms);
     size_t done = fan_step(h, budget);
     watch_progress_step(h);
+    watch_prompt_step(h);
     /* Laggards get a share even when the fan-out could use all of it. */
     size_t left = budget > done ? budget - done : 0;
     size_t rest = left > budget / 4 ? left : budget / 4 + 1;
@@ -301,7 +302,8 @@ bool watch_busy(const struct watch_hub *h)
 uint64_t watch_deadline(const struct watch_hub *h)
 {
     const struct heap_node *first = heap_min(&h->progress);
-    return first == NULL ? UINT64_MAX : first->key;
+    uint64_t prompt = watch_prompt_deadline(h);
+    return first != NULL && first->key < prompt ? first->key : prompt;
 }
 
 size_t watch_backlog_bytes(const struct watch_hub *h)

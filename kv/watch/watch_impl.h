@@ -5,6 +5,7 @@
  *   watch_hub.c      publishing, fan-out in slices, the order of work
  *   watch_catchup.c  laggards: parking, the sweep through history and ring, rejoining, giving memory back
  *   watch_stream.c   streams and watchers: create, cancel, close, progress
+ *   watch_prompt.c   progress notifications that follow a progress request
  *   watch_queue.c    a stream's queue of what is to be sent
  *   watch_pull.c     encoding responses when they are pulled
  *
@@ -196,6 +197,7 @@ struct watch_item {
     struct watch_segment one, *segments;
     uint32_t segment_count, segment_capacity, revisions;
     bool catch_up;
+    bool prompt; /* PROGRESS: dropped if events have brought the watcher to its revision */
 };
 
 struct watch_stream {
@@ -226,6 +228,12 @@ struct watch_stream {
     int64_t told;
     struct heap_node progress_due;
     uint64_t progress_interval_ms;
+    struct {
+        struct list node;  /* in the hub's prompt.streams */
+        uint64_t until_ms; /* the end of the window; 0 = the next round sets it */
+        int64_t rev;       /* progress up to here was queued for all progress_notify watchers */
+        size_t queued;     /* prompt items in the queue */
+    } prompt;
     bool idle, closed;
 };
 
@@ -279,6 +287,12 @@ struct watch_hub {
     int64_t kept_from, kept_to;
     struct list touched[2], by_pull, progress_wait;
     struct heap progress;
+    struct {
+        struct list streams; /* those that asked for progress recently */
+        uint64_t next_ms;    /* the earliest time of the next round */
+        int64_t rev;         /* `fanned` at the last round */
+        bool retry;          /* a round is needed even if the revision stays */
+    } prompt;
     uint64_t evictions;
     struct watch_item *free_items; /* kept for reuse, up to a limit */
     size_t free_item_count;
@@ -341,6 +355,13 @@ struct watcher *watcher_find(const struct watch_stream *s, int64_t id);
 bool watch_close_step(struct watch_hub *h, size_t *budget);
 void watch_progress_step(struct watch_hub *h); /* answers progress requests that waited for the fan-out */
 void watch_progress_due(struct watch_hub *h, uint64_t now_ms); /* periodic notifications */
+/* Queues a progress response at `fanned` and wakes the stream. */
+struct watch_item *watch_queue_progress(struct watch_stream *s, enum watch_item_kind kind, int64_t id, uint64_t number);
+
+/* watch_prompt.c */
+void watch_prompt_request(struct watch_stream *s);
+void watch_prompt_step(struct watch_hub *h);
+uint64_t watch_prompt_deadline(const struct watch_hub *h);
 
 /* watch_catchup.c */
 void watch_park(struct watch_group *g, int64_t rev);

@@ -285,6 +285,9 @@ static void pull_progress(struct watch_stream *s, const struct watch_item *item,
         }
         CHECK(item->rev >= w->told, "watch %lld gets progress %lld after %lld", (long long)w->id, (long long)item->rev,
               (long long)w->told);
+        if (item->prompt && item->rev == w->told) {
+            return;
+        }
         w->told = item->rev;
     }
     uint8_t header[WATCH_HEADER_BYTES];

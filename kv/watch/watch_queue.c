@@ -52,6 +52,8 @@ void watch_item_free(struct watch_stream *s, struct watch_item *item)
         if (item->data != item->small) {
             free(item->data);
         }
+    } else if (item->prompt) {
+        s->prompt.queued--;
     }
     struct watch_group *g = item->group;
     if (g != NULL) {

@@ -344,13 +344,14 @@ void watch_cancel(struct watch_stream *s, int64_t watch_id)
 
 /* --- progress ----------------------------------------------------------------------------------------------------- */
 
-static void send_progress(struct watch_stream *s, enum watch_item_kind kind, int64_t id, uint64_t number)
+struct watch_item *watch_queue_progress(struct watch_stream *s, enum watch_item_kind kind, int64_t id, uint64_t number)
 {
     struct watch_item *item = watch_item_new(s, kind);
     item->watch_id = id;
     item->rev = s->hub->fanned; /* all up to here stands in the queue before this */
     item->number = number;
     watch_wake(s);
+    return item;
 }
 
 /* A watcher that asked for a revision which is not there yet; one that asked for "from now on" did not. */
@@ -374,12 +375,14 @@ static void answer_progress(struct watch_stream *s)
     list_remove(&s->progress_wait);
     if (s->watcher_count > 0 && s->ended_count == 0 && (s->lagging_count == 0 || CANARY(PROGRESS_AHEAD)) &&
         !starts_in_future(s, s->hub->fanned)) {
-        send_progress(s, WATCH_ITEM_PROGRESS_ALL, NO_WATCH_ID, ++s->progress_number);
+        watch_queue_progress(s, WATCH_ITEM_PROGRESS_ALL, NO_WATCH_ID, ++s->progress_number);
+        s->prompt.rev = s->hub->fanned;
     }
 }
 
 void watch_progress(struct watch_stream *s)
 {
+    watch_prompt_request(s);
     if (s->hub->fanned == s->hub->published) {
         answer_progress(s);
     } else if (list_empty(&s->progress_wait)) {
@@ -408,7 +411,7 @@ static void tick(struct watch_stream *s)
         struct watcher *w = container_of(node, struct watcher, in_progress);
         if (w->progress_due && (w->group->state == WATCH_LIVE || CANARY(PROGRESS_AHEAD)) &&
             w->start <= s->hub->fanned && w->next_rev <= s->hub->fanned + 1) {
-            send_progress(s, WATCH_ITEM_PROGRESS, w->id, w->serial);
+            watch_queue_progress(s, WATCH_ITEM_PROGRESS, w->id, w->serial);
         }
         w->progress_due = true;
     }
@@ -436,8 +439,8 @@ struct watch_stream *watch_stream_open(struct watch_hub *h, void *stream_arg, ui
     s->serial = ++h->serials;
     s->idle = true;
     s->tail = &s->head;
-    struct list *lists[] = {&s->touched[0], &s->touched[1], &s->by_pull,       &s->watchers,         &s->ended,
-                            &s->parked,     &s->all,        &s->progress_wait, &s->progress_watchers};
+    struct list *lists[] = {&s->touched[0], &s->touched[1], &s->by_pull,       &s->watchers,          &s->ended,
+                            &s->parked,     &s->all,        &s->progress_wait, &s->progress_watchers, &s->prompt.node};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
         list_init(lists[i]);
     }
@@ -458,6 +461,7 @@ void watch_stream_close(struct watch_stream *s)
     s->hub->stream_count--;
     heap_remove(&s->hub->progress, &s->progress_due);
     list_remove(&s->progress_wait);
+    list_remove(&s->prompt.node);
     list_remove(&s->touched[0]);
     list_remove(&s->touched[1]);
 }

@@ -89,6 +89,7 @@ struct config {
     struct string_list host_whitelist; /* host names; "*" or none = all */
     bool enable_grpc_gateway;
     int64_t watch_progress_notify_interval_ns;
+    const char *watch_progress; /* "prompt" or "etcd" */
     int64_t warning_apply_duration_ns, warning_unary_duration_ns;
 
     /* log */

@@ -347,6 +347,7 @@ static void run_world(uint64_t seed, int steps, struct world *totals)
         .ring_bytes = 1 + random_below(&w->random, 6000),
         .held_bytes = 5000 + random_below(&w->random, 10000),
         .progress_interval_ms = 300,
+        .prompt_progress = seed % 2 == 0,
         .seed = seed,
     };
     w->hub = watch_fixture_hub(&w->store, config);

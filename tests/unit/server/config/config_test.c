@@ -65,6 +65,7 @@ static void test_defaults_are_etcd_s(void **state)
     assert_int_equal(config.grpc_keepalive_interval_ns, INT64_C(7200000000000));
     assert_int_equal(config.watch_progress_notify_interval_ns, INT64_C(600000000000));
     assert_true(config.strict_reconfig_check && config.pre_vote && config.enable_grpc_gateway);
+    assert_string_equal(config.watch_progress, "prompt");
     assert_false(config.unsafe_no_fsync);
     assert_string_equal(config.cors.items[0], "*");
     assert_int_equal(config.io_threads, 0);
