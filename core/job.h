@@ -48,6 +48,7 @@ struct core_checkpoint {
     struct bytes data;        /* the .snap file's data (the v2 JSON): the environment's to make, in start */
     struct buffer data_owner; /* holds it; freed by the core */
     const struct kv *kv;      /* whose members the data tells; NULL = the core's */
+    uint64_t store_bytes;     /* the backend's size; set together with data */
     uint64_t first_index;     /* out: the oldest entry that the log still has */
     /* Not NULL: the log is corrupt, and is replaced by one that begins here. */
     const struct core_wal_repair *repair;

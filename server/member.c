@@ -20,6 +20,7 @@
 #include "server/startup/identity_check.h"
 #include "server/startup/refuse.h"
 #include "server/storage/index_cache_file.h"
+#include "server/storage/wal_settings.h"
 #include <unistd.h>
 
 /* Entries that are kept in memory behind the log: what a member that is a little behind asks for. Older ones come back
@@ -44,8 +45,10 @@ int64_t member_wall_ms(void)
 
 struct wal_config member_wal_settings(const struct member *member)
 {
-    return (struct wal_config){
-        .fs = wal_fs_posix(), .dir = member->wal_dir, .no_sync = member->config->unsafe_no_fsync};
+    return (struct wal_config){.segment_bytes = wal_settings_segment_bytes(),
+                               .fs = wal_fs_posix(),
+                               .dir = member->wal_dir,
+                               .no_sync = member->config->unsafe_no_fsync};
 }
 
 /* --- a new member ------------------------------------------------------------------------------------------------- */
@@ -271,13 +274,15 @@ static struct background_verify what_is_left_to_check(struct member *member)
 static void start_engine(struct member *member)
 {
     const struct config *config = member->config;
-    const struct log_jobs log = {.wal = member->wal,
-                                 .fs = wal_fs_posix(),
-                                 .snap_dir = member->snap_dir,
-                                 .max_wals = config->max_wals,
-                                 .max_snapshots = config->max_snapshots,
-                                 .catchup_entries = config->snapshot_catchup_entries,
-                                 .repairs = member->repairs};
+    const struct log_jobs log = {
+        .wal = member->wal,
+        .fs = wal_fs_posix(),
+        .snap_dir = member->snap_dir,
+        .max_wals = config->max_wals,
+        .max_snapshots = config->max_snapshots,
+        .catchup_entries = config->snapshot_catchup_entries,
+        .retention = wal_settings_retention(config, member->wal_dir, core_checkpoint_index(member->core)),
+        .repairs = member->repairs};
     const struct background_verify background_verify = what_is_left_to_check(member);
     engine_start(&member->engine, member->loop, &log, member->backend, &background_verify);
     take_damage_reports(member);

@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "core/member/log_retention.h"
 #include "core/member/repair_log.h"
 #include "kv/kv.h"
 #include "raft/wal/snap_file.h"
@@ -35,13 +36,13 @@ void checkpoint_fill(struct core_checkpoint *checkpoint, const struct kv *kv)
     buffer_free(&checkpoint->data_owner);
     checkpoint_v2_json(checkpoint->kv != NULL ? checkpoint->kv : kv, &checkpoint->data_owner);
     checkpoint->data = buffer_bytes(&checkpoint->data_owner);
+    checkpoint->store_bytes = kv_stats(checkpoint->kv != NULL ? checkpoint->kv : kv).size_bytes;
 }
 
-static void release(struct log_jobs *log, uint64_t index)
+static void release(struct log_jobs *log, const struct core_checkpoint *checkpoint)
 {
     char *reason = NULL;
-    uint64_t kept = log->catchup_entries;
-    int error = wal_release(log->wal, index > kept ? index - kept : 0, log->max_wals, NULL);
+    int error = log_retention_checkpoint(log, checkpoint->at.index, checkpoint->store_bytes);
     if (error == 0) {
         error = snap_file_purge(log->fs, log->snap_dir, log->max_snapshots, &reason);
     }
@@ -79,6 +80,7 @@ static int repair_wal(struct log_jobs *log, const struct core_checkpoint *checkp
     if (error != 0) {
         *reason = mem_printf("write to %s/damaged: %s", log->repairs->data_dir, error_text(error));
     } else {
+        log_retention_drop(log); /* the old segments stay in dir until an operator removes them */
         const struct wal_rebase rebase = {.at = checkpoint->at, .conf = &checkpoint->conf, .damaged_dir = dir};
         error = wal_rebase_open(log->wal, &rebase, reason);
     }
@@ -111,7 +113,7 @@ int checkpoint_save(struct log_jobs *log, struct core_checkpoint *checkpoint)
     }
     FAILPOINT(raftAfterSnapshotRecord);
     if (error == 0) {
-        release(log, checkpoint->at.index);
+        release(log, checkpoint);
         checkpoint->first_index = wal_first_index(log->wal);
     } else if (!checkpoint_may_retry(checkpoint, error)) {
         const char *what =

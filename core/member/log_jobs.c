@@ -4,6 +4,7 @@
 #include "base/canary.h"
 #include "base/error.h"
 #include "core/member/checkpoint.h"
+#include "core/member/log_retention.h"
 #include <stdlib.h>
 
 static struct core_job *job_of(struct list *node)
@@ -171,6 +172,9 @@ int log_jobs_run(struct log_jobs *log, struct list *jobs)
     if (error == ERR_DISK_FULL) {
         int passing = pass_by(log, jobs);
         error = passing != 0 ? passing : ERR_DISK_FULL;
+    }
+    if (error == 0 || error == ERR_DISK_FULL) {
+        log_retention_poll(log);
     }
     return error;
 }

@@ -21,12 +21,28 @@ enum log_work {
 
 struct repair_log;
 
+struct log_jobs;
+
+/* Keeps more than max_wals segments (core/member/log_retention.h). All zero = off. */
+struct log_retention {
+    uint64_t age_ms;
+    uint64_t (*now_ms)(void);                           /* monotonic */
+    uint64_t (*free_bytes)(const struct log_jobs *log); /* on the WAL's disk */
+    const char *wal_dir;                                /* for free_bytes */
+    uint64_t checkpoint_index;                          /* the newest; at first, the one that the WAL was opened at */
+
+    /* private */
+    bool checkpointed; /* in this run */
+    uint64_t store_bytes, due_ms;
+};
+
 struct log_jobs {
     struct wal *wal;
     const struct wal_fs *fs; /* of the .snap files */
     const char *snap_dir;
-    size_t max_wals, max_snapshots;   /* how many old files stay; 0 = all */
-    uint64_t catchup_entries;         /* that stay behind a checkpoint, for members that are behind */
+    size_t max_wals, max_snapshots; /* how many old files stay; 0 = all */
+    uint64_t catchup_entries;       /* that stay behind a checkpoint, for members that are behind */
+    struct log_retention retention;
     const struct repair_log *repairs; /* NULL: the log cannot be repaired, so damage is fatal */
 
     /* The job is over, job->error says how: it is to go back to its core. */

@@ -136,6 +136,13 @@ int wal_save_snapshot(struct wal *w, struct raft_position at, const struct raft_
  * segments (0 = keep all) removed, as long as nobody else holds a lock on them. *removed (NULL allowed) counts them. */
 int wal_release(struct wal *w, uint64_t index, size_t max_files, size_t *removed);
 
+/* The number of segments on disk. */
+size_t wal_segment_count(const struct wal *w);
+
+/* Counts the newest segments that wal_read can read, that were finished less than age_ms ago, and that fit into
+ * max_bytes together. A segment's age starts at the first call after it was finished. now_ms is not 0. */
+size_t wal_recent_segments(struct wal *w, uint64_t now_ms, uint64_t age_ms, uint64_t max_bytes);
+
 /* Somebody still needs the entries from `from` on (UINT64_MAX: nobody does): wal_release leaves their segments as long as
  * all of them have no more than max_bytes. Any thread. */
 void wal_hold(struct wal *w, uint64_t from, uint64_t max_bytes);

@@ -138,6 +138,7 @@ bool wal_catalog_find(const struct wal_catalog *c, uint64_t index, struct wal_ma
 struct wal_segment {
     struct wal_name name;
     struct wal_file *file; /* open and locked; NULL once released or if it was never needed */
+    uint64_t finished_ms;  /* when wal_recent_segments first saw a later segment; 0 = not yet */
 };
 
 /* A piece of what is waiting to be written: bytes of `staged`, or of an entry's own data. */

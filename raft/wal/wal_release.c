@@ -42,6 +42,25 @@ static size_t needless(const struct wal *w, uint64_t index)
     return n;
 }
 
+size_t wal_segment_count(const struct wal *w)
+{
+    return w->segment_count;
+}
+
+size_t wal_recent_segments(struct wal *w, uint64_t now_ms, uint64_t age_ms, uint64_t max_bytes)
+{
+    const uint64_t first = wal_first_index(w);
+    size_t count = 1;
+    for (size_t i = w->segment_count - 1; i-- > 0;) {
+        struct wal_segment *segment = &w->segments[i];
+        if (segment->finished_ms == 0) {
+            segment->finished_ms = now_ms;
+        }
+        count += segment[1].name.index > first && now_ms - segment->finished_ms < age_ms;
+    }
+    return count < max_bytes / w->segment_bytes ? count : (size_t)(max_bytes / w->segment_bytes);
+}
+
 void wal_hold(struct wal *w, uint64_t from, uint64_t max_bytes)
 {
     pthread_mutex_lock(&w->lock);

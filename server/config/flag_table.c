@@ -48,7 +48,9 @@ const struct flag_info flag_table[] = {
           "shorten the first election timeout after startup, once peers are reachable"),
     WORKS("max-snapshots", FLAG_UINT, "5", max_snapshots, MEMBER,
           "maximum number of checkpoint (.snap) files to keep; 0 = unlimited (deprecated in etcd)"),
-    WORKS("max-wals", FLAG_UINT, "5", max_wals, MEMBER, "maximum number of WAL segments to keep; 0 = unlimited"),
+    WORKS("max-wals", FLAG_UINT, "5", max_wals, MEMBER,
+          "maximum number of WAL segments to keep; 0 = unlimited. Unless this flag, --snapshot-count or "
+          "--snapshot-catchup-entries is set, kedge also keeps the last 10 minutes, up to half the database size"),
     WORKS("memory-mlock", FLAG_BOOL, "false", memory_mlock, MEMBER,
           "lock database pages in memory once they have been read; requires CAP_IPC_LOCK or an unlimited memlock "
           "limit"),

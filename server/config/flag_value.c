@@ -198,6 +198,9 @@ const char *flags_set(struct config *c, const struct flag_info *flag, const char
     if (flag->field != FLAG_NO_FIELD) {
         store_value(c, flag, &value);
     }
+    c->etcd_log_retention |= flag->field == offsetof(struct config, snapshot_count) ||
+                             flag->field == offsetof(struct config, snapshot_catchup_entries) ||
+                             flag->field == offsetof(struct config, max_wals);
     return NULL;
 }
 
@@ -214,4 +217,5 @@ void flags_set_defaults(struct config *c, bool own)
         }
         flags_set(c, flag, flag->preset);
     }
+    c->etcd_log_retention = false;
 }

@@ -8,6 +8,7 @@
 #include "base/os/clock.h"
 #include "base/os/thread.h"
 #include "core/member/checkpoint.h"
+#include "core/member/log_retention.h"
 #include "core/member/repair_log.h"
 #include "core/member/store_jobs.h"
 #include <malloc.h>
@@ -116,7 +117,7 @@ static bool prepare(struct wal *wal, bool failing)
 /* False when the thread is to end. `jobs` stays empty after a timeout. */
 static bool wait_for_log_jobs(struct engine *engine, struct list *jobs, bool prepare_failing)
 {
-    if (prepare_failing || wal_marker_due(engine->log_jobs.wal)) {
+    if (prepare_failing || wal_marker_due(engine->log_jobs.wal) || log_retention_pending(&engine->log_jobs)) {
         return mailbox_wait_ms(&engine->log.box, jobs, LOG_IDLE_MS);
     }
     return mailbox_wait(&engine->log.box, jobs);

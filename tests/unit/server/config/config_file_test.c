@@ -56,6 +56,18 @@ static void starts(const char *file)
     expect((struct row){.file = file}, CONFIG_SERVE);
 }
 
+static void test_any_setting_for_the_log_s_length_selects_etcd_s_retention(void **state)
+{
+    (void)state;
+    const char *files[] = {"max-wals: 5", "snapshot-count: 10000", "snapshot-catchup-entries: 5000"};
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+        starts(files[i]);
+        assert_true(config.etcd_log_retention);
+    }
+    starts("max-snapshots: 5");
+    assert_false(config.etcd_log_retention);
+}
+
 static void test_merge_keys_have_etcd_s_precedence(void **state)
 {
     (void)state;
@@ -247,6 +259,7 @@ static int free_config(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_any_setting_for_the_log_s_length_selects_etcd_s_retention),
         cmocka_unit_test(test_merge_keys_have_etcd_s_precedence),
         cmocka_unit_test(test_tags_numbers_lists_and_repeated_keys),
         cmocka_unit_test(test_limits_apply_while_parsing),
