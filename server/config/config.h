@@ -57,7 +57,7 @@ struct config {
     struct url_list listen_peer_urls, listen_client_urls, listen_metrics_urls; /* http or https, host is an address */
     struct url_list listen_client_http_urls; /* empty: the client URLs also serve HTTP */
     uint64_t max_snapshots, max_wals;        /* files kept, 0 = all */
-    bool etcd_log_retention;                 /* --snapshot-count, --snapshot-catchup-entries or --max-wals was given */
+    bool etcd_log_retention;                 /* the operator has set the length of the log with the flags of etcd */
     int64_t quota_backend_bytes;             /* > 0, or negative: no quota */
     int64_t backend_batch_interval_ns;
     uint64_t max_txn_ops, max_request_bytes, max_concurrent_streams;

@@ -198,9 +198,11 @@ const char *flags_set(struct config *c, const struct flag_info *flag, const char
     if (flag->field != FLAG_NO_FIELD) {
         store_value(c, flag, &value);
     }
-    c->etcd_log_retention |= flag->field == offsetof(struct config, snapshot_count) ||
-                             flag->field == offsetof(struct config, snapshot_catchup_entries) ||
-                             flag->field == offsetof(struct config, max_wals);
+    /* kubeadm always passes the default --snapshot-count, which is no choice of the operator's. */
+    c->etcd_log_retention |=
+        (flag->field == offsetof(struct config, snapshot_count) && strcmp(text, flag->preset) != 0) ||
+        flag->field == offsetof(struct config, snapshot_catchup_entries) ||
+        flag->field == offsetof(struct config, max_wals);
     return NULL;
 }
 

@@ -1,12 +1,15 @@
 /* Gives the WAL's retention its clock and its view of the disk. */
 #include "server/storage/wal_settings.h"
 
+#include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/dir.h"
+#include "base/text/size.h"
 #include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#define LEAST_SEGMENT_BYTES (UINT64_C(64) << 10)
 #define RETENTION_MS (UINT64_C(10) * 60 * 1000)
 
 static uint64_t now_ms(void)
@@ -38,5 +41,9 @@ struct log_retention wal_settings_retention(const struct config *config, const c
 uint64_t wal_settings_segment_bytes(void)
 {
     const char *text = getenv("KEDGE_TEST_WAL_SEGMENT_BYTES");
-    return text == NULL ? 0 : strtoull(text, NULL, 10);
+    uint64_t bytes = 0;
+    if (text != NULL && (!size_parse(text, &bytes) || bytes < LEAST_SEGMENT_BYTES)) {
+        log_fatal("KEDGE_TEST_WAL_SEGMENT_BYTES must be a size of at least 64KiB; it is meant for tests, so unset it");
+    }
+    return bytes;
 }

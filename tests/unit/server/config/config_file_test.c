@@ -59,12 +59,12 @@ static void starts(const char *file)
 static void test_any_setting_for_the_log_s_length_selects_etcd_s_retention(void **state)
 {
     (void)state;
-    const char *files[] = {"max-wals: 5", "snapshot-count: 10000", "snapshot-catchup-entries: 5000"};
+    const char *files[] = {"max-wals: 5", "snapshot-count: 9999", "snapshot-catchup-entries: 5000"};
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
         starts(files[i]);
         assert_true(config.etcd_log_retention);
     }
-    starts("max-snapshots: 5");
+    starts("max-snapshots: 5\nsnapshot-count: 10000");
     assert_false(config.etcd_log_retention);
 }
 
