@@ -17,18 +17,18 @@ from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 from member import Member
 from ports import free_port
 from programs import has_sanitizer
-from tally import end, expect, skip
+from tally import end, expect, skip, wait
 
 
-def stopped(member, wait=12):
+def stopped(member, seconds=12):
     """Seconds until it ended by SIGTERM; a description if it did not."""
     begin = time.monotonic()
     member.process.send_signal(signal.SIGTERM)
     try:
-        status = member.process.wait(wait)
+        status = member.process.wait(seconds)
     except subprocess.TimeoutExpired:
         member.kill()
-        return f"still there after {wait} s"
+        return f"still there after {seconds} s"
     return time.monotonic() - begin if status == -signal.SIGTERM else f"status {status}\n{member.output()}"
 
 
@@ -162,7 +162,7 @@ try:
     writers = [threading.Thread(target=write, args=(w,)) for w in range(10)]
     for w in writers:
         w.start()
-    time.sleep(0.5)
+    wait("the writers are under way", lambda: sum(list(acknowledged.values())) > 100, 120)
     revision = kv.Range(pb.RangeRequest(key=b"x"), timeout=10).header.revision
     waiting = [maintenance.Hash.future(pb.HashRequest(), timeout=30) for _ in range(5)]
     waiting.append(kv.Compact.future(pb.CompactionRequest(revision=revision, physical=True), timeout=30))
@@ -180,7 +180,6 @@ try:
     for writer, n in acknowledged.items():
         got = kv.Range(pb.RangeRequest(key=b"w/%d" % writer), timeout=10).kvs
         expect(f"writer {writer}'s last acknowledged value", got and int(got[0].value) >= n, f"{got}, not {n}")
-    expect("there were some", sum(acknowledged.values()) > (10 if has_sanitizer() else 100), str(acknowledged))
 
     # small values, then large ones: the stream's chunks do not grow with them
     for i in range(2000):
