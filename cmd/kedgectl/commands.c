@@ -167,6 +167,22 @@ static const struct cli_flag check_datascale_flags[] = {
     BOOL("auto-defrag", "defragment the endpoints after the test"),
     END,
 };
+static const struct cli_flag check_kubernetes_flags[] = {
+    {"nodes", 0, CLI_INT, "500", NULL, false, "number of nodes; with --find-max, the first number to try"},
+    TIME("duration", "1m", "how long each run applies the load"),
+    BOOL("find-max", "search for the largest number of nodes that passes, to within 10%"),
+    {"dialect", 0, CLI_STRING, "1.37", "1.37|1.38", false, "Kubernetes version whose requests are sent"},
+    {"api-servers", 0, CLI_INT, "3", NULL, false, "number of API servers; they are spread over the endpoints"},
+    {"pods-per-node", 0, CLI_INT, "30", NULL, false, "pods of 10 KB to create for each node before the load"},
+    {"pod-churn", 0, CLI_INT, "20", NULL, false, "pod lifecycles per second for every 1,000 nodes"},
+    BOOL("list-storm", "after a third of the run, all API servers list everything at once"),
+    BOOL("join-storm", "after half of the run, nodes join for a minute at 2,000 per minute"),
+    TIME("compact-interval", "0s", "compact the whole store's history this often (Kubernetes: 5m); 0 = never"),
+    {"prefix", 0, CLI_STRING, "/kedgectl-check-kubernetes/", NULL, false, "prefix for the test keys"},
+    BOOL("auto-compact", "compact the history after each run"),
+    BOOL("auto-defrag", "defragment the endpoints after each run"),
+    END,
+};
 
 static const struct cli_flag make_mirror_flags[] = {
     {"prefix", 0, CLI_STRING, "", NULL, false, "mirror only keys with this prefix"},
@@ -274,6 +290,16 @@ static const char check_datascale_about[] =
     "Writes 10,000 (s), 100,000 (m), 1,000,000 (l) or 3,000,000 (xl) random key-value pairs of 1024 bytes each, as\n"
     "fast as possible. Compares the memory usage in the first endpoint's /metrics before and after, then deletes the\n"
     "keys. The check does not start if keys with the prefix already exist.";
+
+static const char check_kubernetes_about[] =
+    "Sends the requests that the API servers of a Kubernetes cluster send: node leases, node statuses, pods, events,\n"
+    "watches, consistent reads and lists. It works against kedge and etcd. Requests are due at fixed times, and\n"
+    "latency counts from then. The check passes if write p99 is below 100 ms, watch lag p99 is below 1 s, no request\n"
+    "fails, and each watcher sees each revision once. Progress goes to standard error.\n"
+    "\n"
+    "The check does not start if keys with the prefix already exist. It stops when the database is 70% full, and it\n"
+    "deletes its keys and leases afterwards. Their history takes space until the next compaction. The check compacts\n"
+    "only with --compact-interval or --auto-compact, which discard the history of all keys, not only its own.";
 
 static const char completion_about[] =
     "Load the script into the current shell, or save it in the shell's completion directory:\n"
@@ -528,6 +554,8 @@ static const struct cli_command commands[] = {
     VERB("check datascale", "", "Measure the first endpoint's memory usage for a given number of keys",
          check_datascale_about,
          check_datascale_flags, verb_check_datascale),
+    VERB("check kubernetes", "", "Check how large a Kubernetes cluster the store can serve", check_kubernetes_about,
+         check_kubernetes_flags, verb_check_kubernetes),
     TOP("completion", UTILITY, "[bash|zsh|fish|powershell]", "Generate a shell completion script",
         completion_about, NULL, cli_run_completion),
     TOP("help", UTILITY, "[command]", "Show help for a command", NULL, NULL, cli_run_help),

@@ -1,4 +1,5 @@
 /* The check perf and check datascale commands, with etcdctl's workloads, thresholds and output. */
+#include "cmd/kedgectl/check/check.h"
 #include "base/net/http/http1_client.h"
 #include "base/net/loop.h"
 #include "base/text/gotext.h"
@@ -9,7 +10,6 @@
 #include <signal.h>
 #include <stdlib.h>
 
-#define CLEANUP_MS 30000 /* deletion, compaction, defragmentation: each */
 #define FETCH_MS 30000
 #define PAGE_MOST ((size_t)16 << 20) /* of /metrics; what comes behind it isn't looked at */
 #define MB (1024.0 * 1024.0)
@@ -60,7 +60,7 @@ static void range_of_prefix(struct session *s, ProtobufCBinaryData *key, Protobu
 }
 
 /* A load of its own keys only: those that stood there before would be deleted with them. */
-static int expect_no_keys(struct session *s, const char *quote)
+int check_expect_no_keys(struct session *s, const char *quote)
 {
     struct cli_call *call = s->call;
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
@@ -81,7 +81,7 @@ static int expect_no_keys(struct session *s, const char *quote)
     return 0;
 }
 
-static const char *delete_keys(struct session *s, uint64_t timeout_ms, int64_t *revision)
+const char *check_delete_keys(struct session *s, uint64_t timeout_ms, int64_t *revision)
 {
     Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
     Etcdserverpb__DeleteRangeResponse *response;
@@ -93,53 +93,53 @@ static const char *delete_keys(struct session *s, uint64_t timeout_ms, int64_t *
     return error;
 }
 
-static int compact(struct session *s, int64_t revision)
+static int compact(struct session *s, int64_t revision, FILE *out)
 {
     Etcdserverpb__CompactionRequest request = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
     ProtobufCMessage *response;
-    struct session_call what = {KV_COMPACT, false, CLEANUP_MS};
+    struct session_call what = {KV_COMPACT, false, CHECK_CLEANUP_MS};
     request.revision = revision;
     request.physical = true;
-    printf("Compacting with revision %lld\n", (long long)revision);
+    fprintf(out, "Compacting with revision %lld\n", (long long)revision);
     const char *error =
         session_unary(s, &what, &request.base, &etcdserverpb__compaction_response__descriptor, &response);
     if (error != NULL) {
         return cli_fail(CLI_ERROR, "%s", error);
     }
-    printf("Compacted with revision %lld\n", (long long)revision);
+    fprintf(out, "Compacted with revision %lld\n", (long long)revision);
     return 0;
 }
 
-static int defragment(struct session *s, const char *endpoint)
+static int defragment(struct session *s, const char *endpoint, FILE *out)
 {
     const char *const one[] = {endpoint, NULL};
     const char *quoted = gotext_quoted(&s->call->arena, endpoint);
     struct client_options options = session_options(s, one);
     Etcdserverpb__DefragmentRequest request = ETCDSERVERPB__DEFRAGMENT_REQUEST__INIT;
     ProtobufCMessage *response;
-    struct session_call what = {MAINTENANCE_DEFRAGMENT, false, CLEANUP_MS};
+    struct session_call what = {MAINTENANCE_DEFRAGMENT, false, CHECK_CLEANUP_MS};
     struct client *client = client_new(client_loop(s->client), &options);
-    printf("Defragmenting %s\n", quoted);
+    fprintf(out, "Defragmenting %s\n", quoted);
     const char *error = session_unary_on(s, client, &s->call->arena, &what, &request.base,
                                          &etcdserverpb__defragment_response__descriptor, &response);
     client_free(client);
     if (error != NULL) {
         return cli_fail(CLI_ERROR, "%s", error);
     }
-    printf("Defragmented %s\n", quoted);
+    fprintf(out, "Defragmented %s\n", quoted);
     return 0;
 }
 
 /* What the two flags ask for once the keys are gone. */
-static int tidy(struct session *s, int64_t deleted_at)
+int check_tidy(struct session *s, int64_t deleted_at, FILE *out)
 {
     int status = 0;
     if (cli_bool(s->call, "auto-compact") && deleted_at != 0) {
-        status = compact(s, deleted_at);
+        status = compact(s, deleted_at, out);
     }
     bool all = cli_bool(s->call, "auto-defrag");
     for (size_t i = 0; all && status == 0 && s->endpoints[i] != NULL; i++) {
-        status = defragment(s, s->endpoints[i]);
+        status = defragment(s, s->endpoints[i], out);
     }
     return status;
 }
@@ -164,7 +164,13 @@ static void on_interrupt(int number)
     interrupted = 1;
 }
 
-static bool is_interrupted(void)
+void check_catch_signal(int number)
+{
+    struct sigaction action = {.sa_handler = on_interrupt, .sa_flags = (int)SA_RESETHAND};
+    sigaction(number, &action, NULL);
+}
+
+bool check_interrupted(void)
 {
     return interrupted;
 }
@@ -204,18 +210,17 @@ static int run_perf(struct session *s, const struct model *model)
         .clients = model->perf_clients,
         .rate = model->rate,
         .seconds = PERF_SECONDS,
-        .stopped = is_interrupted,
+        .stopped = check_interrupted,
     };
     struct load_bar bar;
     int64_t deleted_at;
-    struct sigaction action = {.sa_handler = on_interrupt, .sa_flags = (int)SA_RESETHAND};
-    sigaction(SIGINT, &action, NULL); /* ends the load; a second one ends the program */
+    check_catch_signal(SIGINT);
     struct load_result result = load_run(s, &options, &bar);
-    const char *error = delete_keys(s, CLEANUP_MS, &deleted_at);
+    const char *error = check_delete_keys(s, CHECK_CLEANUP_MS, &deleted_at);
     if (error != NULL) {
         printf("FAIL: Cleanup failed during key deletion: ERROR(%s)\n", error);
     }
-    int status = tidy(s, deleted_at);
+    int status = check_tidy(s, deleted_at, stdout);
     return status != 0 ? status : judge(&result, model->rate);
 }
 
@@ -231,7 +236,7 @@ static int check(struct cli_call *call, const char *quote, int (*run)(struct ses
     if (status != 0) {
         return status;
     }
-    status = expect_no_keys(&s, quote);
+    status = check_expect_no_keys(&s, quote);
     return session_end(&s, status != 0 ? status : run(&s, model));
 }
 
@@ -355,11 +360,11 @@ static int run_datascale(struct session *s, const struct model *model)
     if (after == 0) {
         return CLI_ERROR;
     }
-    const char *error = delete_keys(s, 0, &deleted_at);
+    const char *error = check_delete_keys(s, 0, &deleted_at);
     if (error != NULL) {
         return cli_fail(CLI_ERROR, "%s", error);
     }
-    int status = tidy(s, deleted_at);
+    int status = check_tidy(s, deleted_at, stdout);
     if (status == 0 && result.errors != NULL) {
         tell_errors(&result);
         status = CLI_ERROR;

@@ -1,0 +1,122 @@
+/* Declarations that are private to the load generator of check kubernetes: kube_run.c (the schedule), kube_write.c
+ * (transactions, leases and compaction), kube_watch.c (watches), kube_read.c (reads) and kube_call.c (unary calls). */
+#ifndef CMD_KEDGECTL_CHECK_KUBE_IMPL_H
+#define CMD_KEDGECTL_CHECK_KUBE_IMPL_H
+
+#include "base/random.h"
+#include "cmd/kedgectl/check/kube.h"
+#include "kv/rpc.pb-c.h"
+
+#define KUBE_TIMEOUT_MS 10000
+#define KUBE_RETRY_NS (100 * KUBE_MS)
+#define KUBE_LARGE_VALUE 10000
+#define KUBE_NOISE_BYTES ((size_t)1 << 20)
+
+/* Resources below KUBE_WATCHED have a watch cache. Most of them never change. */
+enum { KUBE_LEASES, KUBE_NODES, KUBE_PODS, KUBE_WATCHED = 70, KUBE_EVENTS = KUBE_WATCHED, KUBE_ADDRESSES };
+
+struct kube;
+struct kube_write;
+
+/* A key that is written more than once. Its writes run one after another, because each compares the last revision. */
+struct kube_object {
+    int64_t revision;        /* 0 = it does not exist */
+    struct kube_write *last; /* of its unfinished writes */
+};
+
+struct kube_watcher {
+    struct kube_server *server;
+    unsigned resource;
+    struct client_call *call; /* NULL = not open */
+    int64_t revision;         /* it has received everything up to here */
+    uint64_t asked_ns;        /* the last progress request */
+    bool created, cancelled;
+};
+
+/* One API server. */
+struct kube_server {
+    struct kube *kube;
+    unsigned index, endpoint;
+    const char *endpoints[2];
+    struct client *client;
+    uint64_t reconnect_ns; /* when to move to the next endpoint; 0 = the connection works */
+    struct list ready;     /* of kube_write.node: not sent yet */
+    unsigned in_flight;
+    struct kube_watcher watchers[KUBE_WATCHED];
+};
+
+struct kube {
+    struct session *session;
+    const struct kube_options *options;
+    struct kube_result *result;
+    struct loop *loop;
+    struct arena scratch; /* reset in every step */
+    struct random random;
+    uint8_t *noise; /* values are slices of it */
+    struct kube_server *servers;
+    bool measuring, closing;
+    uint64_t writes, calls; /* unfinished */
+    struct list retries;    /* of kube_write.node */
+    struct list reads;      /* of kube_read.node: they wait for a watch */
+
+    int64_t revision;              /* of the latest write */
+    int64_t written[KUBE_WATCHED]; /* the same for each resource */
+    int64_t first_revision;        /* of the watches */
+    struct buffer sightings; /* a uint16_t per revision: a bit for each API server that saw it, and one for its write */
+
+    struct buffer leases; /* the int64_t IDs to revoke */
+    int64_t event_lease;
+    uint64_t event_lease_ns, event_lease_uses;
+    int64_t compact_version, compact_revision;
+    struct {
+        int64_t quota, size, in_use; /* from the latest status; quota 0 = there was none yet */
+        int64_t expected;            /* the first status plus what has been sent since */
+        int64_t next_status;         /* the value of `expected` at which to ask again */
+    } database;
+    bool no_range_stream;
+};
+
+/* --- kube_call.c -------------------------------------------------------------------------------------------------- */
+/* `response` is NULL after an error, which has been counted. Otherwise it is valid until the function returns. */
+typedef void kube_done(struct kube_server *server, void *state, const ProtobufCMessage *response);
+void kube_call(struct kube_server *server, const char *path, const ProtobufCMessage *request,
+               const ProtobufCMessageDescriptor *type, kube_done *done, void *state);
+void kube_error(struct kube *k, const char *text);
+void kube_stop(struct kube *k, const char *reason);
+ProtobufCBinaryData kube_resource_prefix(struct kube *k, unsigned resource);
+void kube_request_status(struct kube_server *server);
+/* Counts a value that is sent, and stops the load before it can raise the NOSPACE alarm. */
+void kube_check_quota(struct kube_server *server, size_t bytes);
+
+/* --- kube_write.c ------------------------------------------------------------------------------------------------- */
+struct kube_change {
+    unsigned resource;
+    uint64_t name;
+    struct kube_object *object; /* NULL = the key is written only once */
+    size_t bytes;               /* of the value; 0 = delete */
+    int64_t lease;
+    uint64_t due_ns;
+};
+void kube_write(struct kube_server *server, struct kube_change change);
+void kube_write_event(struct kube_server *server, uint64_t name, uint64_t due_ns);
+void kube_write_address(struct kube_server *server, struct kube_object *object);
+void kube_grant_event_lease(struct kube_server *server);
+void kube_compact(struct kube_server *server);
+/* Sends the writes that are ready. Once the load has stopped, it drops them instead. */
+void kube_send_writes(struct kube *k);
+
+/* --- kube_watch.c ------------------------------------------------------------------------------------------------- */
+void kube_open_watches(struct kube_server *server);
+void kube_expect_event(struct kube *k, unsigned resource, int64_t revision);
+void kube_receive_event(struct kube_watcher *w, const Mvccpb__KeyValue *kv, uint64_t now);
+bool kube_watches_current(const struct kube *k);
+uint64_t kube_count_missed(const struct kube *k);
+
+/* --- kube_read.c -------------------------------------------------------------------------------------------------- */
+void kube_consistent_read(struct kube_watcher *watcher, uint64_t due_ns);
+/* Finishes the reads whose watch has caught up, and requests progress for the others. */
+void kube_serve_reads(struct kube *k);
+void kube_list(struct kube_server *server, unsigned resource, int64_t revision, uint64_t due_ns);
+void kube_count(struct kube_server *server, unsigned resource);
+
+#endif
