@@ -6,12 +6,12 @@ import glob
 import sys
 import time
 
-import grpc
-from etcd3.etcdrpc import rpc_pb2 as pb
-
 import tally
 from cluster import Cluster, Stubs
+from etcd3.etcdrpc import rpc_pb2 as pb
 from tally import check
+
+import grpc
 
 CHECKPOINT_ENTRIES = 10_000
 WHOLE_LOG = 1_000_000
