@@ -108,6 +108,17 @@ static void print_store(const struct member *member, struct buffer *out)
                   (double)wal_written_bytes(member->engine.log_jobs.wal));
 }
 
+static void print_disk_writes(const struct engine *engine, struct buffer *out)
+{
+    static const char name[] = "kedge_disk_written_bytes_total";
+    uint64_t wal, backend;
+    if (engine_thread_written_bytes(&engine->log, &wal) && engine_thread_written_bytes(&engine->store, &backend)) {
+        metrics_head(out, name, "counter", "Bytes written to the WAL and the backend, including padding and rewrites.");
+        metrics_row(out, name, "to=\"wal\"", (double)wal);
+        metrics_row(out, name, "to=\"backend\"", (double)backend);
+    }
+}
+
 static void print_watchers(struct core *core, struct buffer *out)
 {
     struct watch_stats stats = watch_stats(core_watch(core));
@@ -399,6 +410,7 @@ static void print(struct metrics_source *source, struct buffer *out)
     print_gates(metrics, out);
     print_consensus(core, out);
     print_store(metrics->member, out);
+    print_disk_writes(&metrics->member->engine, out);
     print_watchers(core, out);
     print_leases(core, out);
     print_work(metrics, out);

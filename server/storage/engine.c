@@ -12,7 +12,9 @@
 #include "core/member/repair_log.h"
 #include "core/member/store_jobs.h"
 #include <malloc.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 /* How often what a full disk held back is tried again. */
 #define FULL_DISK_RETRY_MS 100
@@ -129,6 +131,7 @@ static void *log_thread(void *arg)
     struct wal *wal = engine->log_jobs.wal;
     struct list jobs;
     list_init(&jobs);
+    engine->log.id = gettid();
     /* A member that begins on a full disk stands aside, and may have nothing to save: it looks for room by itself. */
     bool failing = wal_space(wal).ordinary_bytes != UINT64_MAX;
     while (wait_for_log_jobs(engine, &jobs, failing)) {
@@ -205,6 +208,7 @@ static void *store_thread(void *arg)
     struct engine *engine = arg;
     struct list jobs;
     list_init(&jobs);
+    engine->store.id = gettid();
     bool may_write = background_verify_run(&engine->background_verify, engine->backend, &engine->giving_up);
     while (mailbox_wait(&engine->store.box, &jobs)) {
         struct list *node;
@@ -499,6 +503,26 @@ void engine_start(struct engine *engine, struct loop *loop, const struct log_job
     start_thread(&engine->store, "store", store_thread, engine);
     start_thread(&engine->worker, "worker", worker_thread, engine);
     start_thread(&engine->builder, "builder", builder_thread, engine);
+}
+
+/* LMDB does not report what it writes. The kernel's write_bytes is no use either: it counts a whole folio of the page
+ * cache for a change to one of its pages. */
+bool engine_thread_written_bytes(const struct engine_thread *thread, uint64_t *out)
+{
+    static const char field[] = "wchar: ";
+    char path[64], line[64];
+    snprintf(path, sizeof path, "/proc/self/task/%d/io", (int)thread->id);
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return false;
+    }
+    bool found = false;
+    while (!found && fgets(line, sizeof line, file) != NULL) {
+        found = strncmp(line, field, sizeof field - 1) == 0;
+    }
+    fclose(file);
+    *out = found ? strtoull(line + sizeof field - 1, NULL, 10) : 0;
+    return found;
 }
 
 void engine_attach(struct engine *engine, struct core *core)

@@ -19,6 +19,7 @@
 struct engine_thread {
     pthread_t thread;
     struct mailbox box;
+    atomic_int id; /* the kernel's thread ID, for engine_thread_written_bytes; 0 = not known */
 };
 
 struct peers;
@@ -54,6 +55,8 @@ void engine_start(struct engine *engine, struct loop *loop, const struct log_job
 /* Enables installing snapshots. config belongs to the caller and must outlive the engine. */
 void engine_enable_snapshot_install(struct engine *engine, const struct generation_config *config);
 void engine_attach(struct engine *engine, struct core *core);
+/* The bytes that the WAL thread or the backend thread has passed to write system calls. False if /proc does not say. */
+bool engine_thread_written_bytes(const struct engine_thread *thread, uint64_t *out);
 /* Call before core_stop. Jobs that are waiting for WAL space fail with ERR_STOPPED (core/job.h). */
 void engine_abort_jobs(struct engine *engine);
 /* After core_stopped: ends the threads. Then the core may be freed, and log and store be closed. */

@@ -50,6 +50,21 @@ def test_three_members_and_one_that_goes(_):
         cluster.close()
 
 
+def test_disk_writes_are_counted_for_the_wal_and_the_backend(_):
+    def written(to):
+        return Page(member).value("kedge_disk_written_bytes_total", to=to)
+
+    member = Member().start()
+    try:
+        wal, backend = written("wal"), written("backend")
+        for i in range(12):
+            check_equal("put", kedgectl("put", f"k{i}", "v" * 100000, endpoints=member.endpoint).status, 0)
+        check(written("wal") >= wal + 1200000, "the WAL has all values")
+        wait_for("the backend has the first mebibyte", lambda: written("backend") >= backend + 1000000)
+    finally:
+        member.close()
+
+
 def test_a_page_takes_some_turns_in_which_who_asked_may_go(_):
     def ask(text, answered=True):
         with socket.create_connection(member.endpoint.split(":"), timeout=20) as connection:
