@@ -177,6 +177,7 @@ static void finish(struct core *core)
     core->applied = apply->index;
     core->apply.running = false;
     core->stats.applied_total++;
+    store_entry_applied(core, apply->request);
     notice_own_term(core);
     if (apply->effects & KV_EFFECT_CONF_CHANGE) {
         change_members(core);

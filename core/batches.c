@@ -7,6 +7,9 @@
 #define DISK_FULL_RETRY_MS 1000
 #define FULL_HURRY 4 /* a full batch waits for this part of the time: the disk is others' as well */
 #define REPACK_SLICE_BYTES ((size_t)1 << 20)
+#define SMALL_BATCH_BYTES ((size_t)1 << 20)
+#define SMALL_BATCH_MS 10000
+#define QUOTA_MARGIN_BYTES (4 * SMALL_BATCH_BYTES) /* more than the commit of a small batch adds to the file */
 
 void store_init(struct core *core, uint64_t checkpoint_index)
 {
@@ -30,11 +33,24 @@ void store_replaced(struct core *core, uint64_t index)
 void store_applied(struct core *core)
 {
     if (core->commits.due_ms == 0 && kv_batch_wanted(core->kv)) {
+        core->commits.since_ms = core->now_ms;
         core->commits.due_ms =
             core->now_ms + core->config.batch_interval_ms / (kv_batch_full(core->kv) ? FULL_HURRY : 1);
     }
     if (kv_pending_bytes(core->kv) >= CORE_BATCH_BYTES) {
         core->commits.wanted = true;
+    }
+}
+
+/* Startup and the offline tools read members, users, alarms and versions from the backend. Those rarely change, so
+ * deferring them would gain nothing. */
+void store_entry_applied(struct core *core, const Etcdserverpb__InternalRaftRequest *request)
+{
+    bool keys_or_leases = request != NULL && (request->txn != NULL || request->put != NULL ||
+                                              request->delete_range != NULL || request->lease_grant != NULL ||
+                                              request->lease_revoke != NULL || request->lease_checkpoint != NULL);
+    if (!keys_or_leases) {
+        store_do_not_defer(core);
     }
 }
 
@@ -148,11 +164,43 @@ static bool commit_blocked(const struct core *core)
            !durable_in_log(core);
 }
 
+/* Only a commit updates the size that the quota checks, and only a commit shows whether the backend has room. */
+static bool space_is_tight(const struct core *core, const struct kv_stats *stats)
+{
+    return core->space.disk_full || core->env->space(core->env).total_bytes != UINT64_MAX ||
+           kv_alarm(core->kv, ETCDSERVERPB__ALARM_TYPE__NOSPACE) ||
+           (stats->quota_bytes != 0 && stats->size_bytes + QUOTA_MARGIN_BYTES >= stats->quota_bytes);
+}
+
+static bool background_work_waits(const struct core *core)
+{
+    return checkpoint_due(core, core->config.checkpoints_told ? core->checkpoints.told.index : core->applied) ||
+           core->wal_repair.needed || !kv_compact_stored(core->kv);
+}
+
+/* A commit rewrites several pages however little has changed, and the WAL already holds the changes durably. */
+static bool may_defer(const struct core *core)
+{
+    if (!core->config.defer_small_batches || core->now_ms >= core->commits.since_ms + SMALL_BATCH_MS ||
+        kv_pending_bytes(core->kv) >= SMALL_BATCH_BYTES || kv_batch_full(core->kv)) {
+        return false;
+    }
+    const struct kv_stats stats = kv_stats(core->kv);
+    return stats.stored_index >= core->commits.urgent_index && !space_is_tight(core, &stats) &&
+           !background_work_waits(core);
+}
+
 static void commit(struct core *core)
 {
-    bool due =
-        core->commits.wanted || core->stopping || (core->commits.due_ms != 0 && core->now_ms >= core->commits.due_ms);
+    bool at_once = core->commits.wanted || core->stopping;
+    bool due = at_once || (core->commits.due_ms != 0 && core->now_ms >= core->commits.due_ms);
     if (!due || commit_blocked(core) || (core->now_ms < core->commits.retry_ms && !core->stopping)) {
+        return;
+    }
+    if (!at_once && may_defer(core)) {
+        /* Deciding again after each interval means that whatever needs a commit waits no longer than that. */
+        core->commits.due_ms = core->now_ms + core->config.batch_interval_ms;
+        save_commit(core);
         return;
     }
     core->commits.wanted = false;

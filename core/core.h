@@ -31,6 +31,7 @@ struct core_config {
     uint32_t heartbeat_ms, election_ms; /* 0 = 100, 1000 */
     uint32_t request_timeout_ms;        /* 0 = 5 s + 2 x election timeout (limits.tsv) */
     uint32_t batch_interval_ms;         /* 0 = 100: how long an applied change may wait for its commit to the store */
+    bool defer_small_batches;           /* a small batch of keys and leases may wait longer, to spare the disk */
     uint64_t snapshot_count;            /* 0 = 10,000: applied entries between two checkpoints on disk */
     bool checkpoints_told;              /* they are made only where core_checkpoint_at says */
     uint32_t expiry_interval_ms;        /* 0 = 500: how often expired leases are looked for */

@@ -219,6 +219,11 @@ static inline void store_hurry(struct core *core) /* somebody waits for what was
 {
     core->commits.wanted = true;
 }
+static inline void store_do_not_defer(struct core *core) /* what is applied now waits one batch interval at most */
+{
+    core->commits.urgent_index = core->applied;
+}
+void store_entry_applied(struct core *core, const Etcdserverpb__InternalRaftRequest *request); /* NULL: it has none */
 static inline void store_want_checkpoint(struct core *core) /* at what is applied now, or later */
 {
     core->checkpoints.wanted_index = core->applied;

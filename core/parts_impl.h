@@ -139,10 +139,12 @@ struct apply {
 struct commits {
     struct core_job job;
     bool out;
-    bool wanted;       /* somebody needs the store up to date */
-    uint64_t due_ms;   /* 0 = nothing waits */
-    uint64_t retry_ms; /* after a full disk */
-    bool given_up;     /* stopping, and there was no space for the rest */
+    bool wanted;           /* somebody needs the store up to date */
+    uint64_t due_ms;       /* 0 = nothing waits */
+    uint64_t retry_ms;     /* after a full disk */
+    uint64_t since_ms;     /* when the batch began to wait */
+    uint64_t urgent_index; /* the last entry whose commit must not be deferred */
+    bool given_up;         /* stopping, and there was no space for the rest */
 };
 
 /* batches.c */

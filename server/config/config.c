@@ -372,7 +372,6 @@ static void fill_defaults(struct config *c)
         log_warn("'data-dir' was empty; using default", log_str("data-dir", c->data_dir));
     }
     c->quota_backend_bytes = c->quota_backend_bytes == 0 ? DEFAULT_QUOTA : c->quota_backend_bytes;
-    c->backend_batch_interval_ns = c->backend_batch_interval_ns == 0 ? 100 * MS : c->backend_batch_interval_ns;
     int64_t notify = c->watch_progress_notify_interval_ns;
     c->watch_progress_notify_interval_ns = notify == 0 ? 600000 * MS : notify < 100 * MS ? 100 * MS : notify;
 }

@@ -43,6 +43,109 @@ static void test_what_is_applied_is_stored_within_the_batch_interval(void **stat
     core_fixture_close(&bed);
 }
 
+static void assert_stored_after(struct core_fixture *bed, uint64_t ms)
+{
+    core_fixture_run(bed);
+    core_fixture_advance(bed, ms - 1);
+    assert_true(kv_stats(bed->kv).stored_index < kv_applied_index(bed->kv));
+    core_fixture_advance(bed, 1);
+    assert_int_equal(kv_stats(bed->kv).stored_index, kv_applied_index(bed->kv));
+}
+
+static void test_a_small_batch_is_deferred_for_ten_seconds(void **state)
+{
+    (void)state;
+    struct core_fixture bed = {.config.defer_small_batches = true};
+    settle(&bed);
+    size_t commits = bed.commits;
+    for (unsigned i = 0; i < 45; i++) {
+        put(&bed, "k");
+        core_fixture_advance(&bed, 200);
+    }
+    assert_stored_after(&bed, 1000);
+    assert_int_equal(bed.commits, commits + 1);
+
+    put(&bed, "k");
+    core_fixture_stop(&bed);
+    assert_int_equal(bed.commits, commits + 2);
+    core_fixture_close(&bed);
+}
+
+static void test_a_batch_of_a_mebibyte_waits_for_the_batch_interval(void **state)
+{
+    (void)state;
+    struct core_fixture bed = {.config.defer_small_batches = true};
+    struct bed_request puts[2];
+    settle(&bed);
+    core_fixture_put_bytes(&bed, &puts[0], "k", 600000);
+    core_fixture_put_bytes(&bed, &puts[1], "k", 600000);
+    assert_stored_after(&bed, 100);
+    core_fixture_close(&bed);
+}
+
+static void test_a_compaction_is_not_deferred(void **state)
+{
+    (void)state;
+    struct core_fixture bed = {.config.defer_small_batches = true};
+    struct bed_request request;
+    settle(&bed);
+    put(&bed, "k");
+    put(&bed, "k");
+    assert_int_equal(core_fixture_compact(&bed, &request, 3), 0);
+    core_fixture_advance(&bed, 300);
+    assert_true(kv_compact_finished(bed.kv, 3));
+    core_fixture_close(&bed);
+}
+
+static void test_only_keys_and_leases_are_deferred(void **state)
+{
+    (void)state;
+    struct core_fixture bed = {.config.defer_small_batches = true};
+    struct bed_request request;
+    settle(&bed);
+    assert_int_equal(core_fixture_grant(&bed, &request, 7, 3600), 0);
+    assert_stored_after(&bed, 10000);
+    core_fixture_alarm(&bed, &request, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE,
+                       ETCDSERVERPB__ALARM_TYPE__CORRUPT);
+    assert_stored_after(&bed, 100);
+    core_fixture_close(&bed);
+}
+
+static void test_a_checkpoint_is_not_deferred(void **state)
+{
+    (void)state;
+    struct core_fixture bed = {.config = {.defer_small_batches = true, .snapshot_count = 20}};
+    settle(&bed);
+    size_t checkpoints = bed.checkpoints;
+    for (unsigned i = 0; i < 20; i++) {
+        put(&bed, "k");
+    }
+    assert_stored_after(&bed, 100);
+    assert_int_equal(bed.checkpoints, checkpoints + 1);
+    core_fixture_close(&bed);
+}
+
+static void test_nothing_is_deferred_near_the_quota(void **state)
+{
+    (void)state;
+    struct core_fixture bed = {.config.defer_small_batches = true, .quota_bytes = 2 << 20};
+    settle(&bed);
+    put(&bed, "k");
+    assert_stored_after(&bed, 100);
+    core_fixture_close(&bed);
+}
+
+static void test_nothing_is_deferred_when_the_wal_finds_the_disk_full(void **state)
+{
+    (void)state;
+    struct core_fixture bed = {.config.defer_small_batches = true};
+    settle(&bed);
+    put(&bed, "k");
+    bed.space = (struct core_space){.ordinary_bytes = 40 << 20, .total_bytes = 41 << 20};
+    assert_stored_after(&bed, 100);
+    core_fixture_close(&bed);
+}
+
 static void test_a_big_batch_does_not_wait(void **state)
 {
     (void)state;
@@ -304,6 +407,13 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_what_is_applied_is_stored_within_the_batch_interval),
+        cmocka_unit_test(test_a_small_batch_is_deferred_for_ten_seconds),
+        cmocka_unit_test(test_a_batch_of_a_mebibyte_waits_for_the_batch_interval),
+        cmocka_unit_test(test_a_compaction_is_not_deferred),
+        cmocka_unit_test(test_only_keys_and_leases_are_deferred),
+        cmocka_unit_test(test_a_checkpoint_is_not_deferred),
+        cmocka_unit_test(test_nothing_is_deferred_near_the_quota),
+        cmocka_unit_test(test_nothing_is_deferred_when_the_wal_finds_the_disk_full),
         cmocka_unit_test(test_a_big_batch_does_not_wait),
         cmocka_unit_test(test_a_commit_that_came_due_during_repacking_is_made_after_it),
         cmocka_unit_test(test_defragmenting_waits_for_the_compaction_and_holds_nothing_back),

@@ -58,7 +58,7 @@ static void test_defaults_are_etcd_s(void **state)
     assert_int_equal(config.heartbeat_interval_ms, 100);
     assert_int_equal(config.election_timeout_ms, 1000);
     assert_int_equal(config.quota_backend_bytes, INT64_C(2) << 30);
-    assert_int_equal(config.backend_batch_interval_ns, 100000000);
+    assert_int_equal(config.backend_batch_interval_ns, 0);
     assert_int_equal(config.max_txn_ops, 128);
     assert_int_equal(config.max_request_bytes, 1572864);
     assert_int_equal(config.max_concurrent_streams, UINT32_MAX);
