@@ -164,7 +164,7 @@ static bool commit_blocked(const struct core *core)
            !durable_in_log(core);
 }
 
-/* Only a commit updates the size that the quota checks, and only a commit shows whether the backend has room. */
+/* Only a commit updates the size that the quota checks, and only a commit shows whether the disk has space. */
 static bool space_is_tight(const struct core *core, const struct kv_stats *stats)
 {
     return core->space.disk_full || core->env->space(core->env).total_bytes != UINT64_MAX ||

@@ -1,7 +1,7 @@
 /* The parts of self-repair that need a running cluster: replacing another member, promoting this one, and comparing
  * hashes (docs/internals/cluster.md, "Self-repair").
  *
- * The core also watches by itself for signs that this member's data is wrong, and reports them through
+ * The core also watches for signs that this member's data is wrong, and reports them through
  * core_env.damaged, at most once in a run:
  *   CORE_DAMAGE_HASH          a majority of the voters agree on another hash. Raft keeps running, so that the host can
  *                             transfer leadership before it restarts.
@@ -27,7 +27,7 @@ bool core_heard_recently(const struct core *core, uint64_t id);
 
 enum core_replace_result {
     CORE_REPLACE_DONE,     /* the old ID is removed; new_id is a learner with these URLs that has never started */
-    CORE_REPLACE_LATER,    /* ask again: the obstacle may pass by itself */
+    CORE_REPLACE_LATER,    /* ask again: the obstacle may be temporary */
     CORE_REPLACE_DECLINED, /* this member will not do it unless an operator changes something */
 };
 

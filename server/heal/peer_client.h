@@ -11,7 +11,7 @@ struct peer_client;
 
 enum peer_outcome {
     PEER_DONE,
-    PEER_LATER, /* a peer did not answer, or cannot help yet; or this member's disk has no room */
+    PEER_LATER, /* a peer did not answer, or cannot help yet; or this member's disk is full */
     PEER_NEVER, /* there are no other members, or all answered and none can help: etcd, an older kedge, --self-heal=off */
     PEER_REMOVED, /* peer_client_fetch only: the cluster has removed this member's ID */
 };
