@@ -1,4 +1,5 @@
 #!/usr/bin/python3
+# Only in make prove with the thread sanitizer: it tests the client.
 """kedgectl member replace and member add --auto-promote, against kedge and against etcd.
 
 The servers run without their own membership checks, which take five seconds for each change. So every refusal here is

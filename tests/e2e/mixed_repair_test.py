@@ -1,4 +1,5 @@
 #!/usr/bin/python3
+# Only in make prove with the thread sanitizer: self_repair_test.py runs the same threads.
 """Self-repair in clusters that etcd leads: each kind of repair works or declines with a reason, and a member that is
 healthy keeps its ID. The two clusters run side by side."""
 
