@@ -72,8 +72,14 @@ def test_reads_never_go_back(*flags):
         behind = cluster.followers()[0]
         endpoints = ",".join(member.endpoint for member in cluster.members)
         with Proxy(programs.KEDGE, f"--endpoints={endpoints}", *flags) as proxy, Stubs(proxy) as stubs:
-            for member in cluster.members:
-                stubs.kv.Range(pb.RangeRequest(key=member.name.encode(), serializable=True), timeout=10)
+            # The proxy sends nothing to a member until its connection is ready, and a stopped member never completes it.
+            served = set()
+
+            def all_have_served():
+                served.add(stubs.kv.Range(pb.RangeRequest(key=b"o", serializable=True), timeout=10).header.member_id)
+                return len(served) == len(cluster.members)
+
+            wait_for("a response from each member", all_have_served, 20)
             behind.process.send_signal(signal.SIGSTOP)
             with Stubs(cluster.leader()) as direct:
                 for i in range(500):
