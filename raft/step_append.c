@@ -35,6 +35,15 @@ static void append(struct raft *r, const struct raft_message *m)
     }
 }
 
+/* An empty append that advances the commit index needs no response if its position was acknowledged before: the
+ * response would only wake the leader. If that acknowledgement was lost, the leader sends another empty append after
+ * the next heartbeat, which advances nothing and gets a response. */
+static bool only_commits(const struct raft *r, const struct raft_message *m)
+{
+    return m->entry_count == 0 && m->commit > r->commit && m->index > r->commit && r->ack.to == m->from &&
+           m->index <= r->ack.index;
+}
+
 void raft_step_append(struct raft *r, const struct raft_message *m)
 {
     if (r->installing) {
@@ -52,6 +61,8 @@ void raft_step_append(struct raft *r, const struct raft_message *m)
     append(r, m);
     /* Figure 3.1, step 5: only what this message has shown to agree may be committed. */
     uint64_t last = m->index + m->entry_count;
+    if (!only_commits(r, m)) {
+        raft_owe_ack(r, m->from, last);
+    }
     raft_commit_to(r, m->commit < last ? m->commit : last);
-    raft_owe_ack(r, m->from, last);
 }

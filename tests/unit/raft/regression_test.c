@@ -145,6 +145,43 @@ static void test_a_heartbeats_commit_beyond_the_own_log_is_capped(void **state)
     raft_fixture_free(bed);
 }
 
+/* Returns how many messages the follower sent in response. */
+static size_t responses_to(struct raft_fixture_member *follower, const struct raft_message *message)
+{
+    size_t before = follower->bed->packet_count;
+    raft_step(follower->raft, message);
+    raft_fixture_settle(follower);
+    raft_fixture_disk(follower, raft_fixture_jobs(follower));
+    raft_fixture_settle(follower);
+    return follower->bed->packet_count - before;
+}
+
+static void test_an_append_that_only_commits_gets_no_response_until_it_is_repeated(void **state)
+{
+    (void)state;
+    struct raft_fixture *bed = raft_fixture_new(1);
+    struct raft_fixture_member *m = newcomer(bed, 4);
+    struct raft_entry entry = {.index = 1, .term = 7};
+    const struct raft_message append = {RAFT_MSG_APPEND, .to = 4,           .from = 1,
+                                        .term = 7,       .entries = &entry, .entry_count = 1};
+    struct raft_message commit = {RAFT_MSG_APPEND, .to = 4,       .from = 1,  .term = 7,
+                                  .index = 1,      .log_term = 7, .commit = 1};
+    assert_int_equal(responses_to(m, &append), 1);
+    assert_int_equal(responses_to(m, &commit), 0);
+    assert_int_equal(raft_status(m->raft).commit, 1);
+    assert_int_equal(responses_to(m, &commit), 1);
+
+    /* A new leader has no earlier acknowledgement to rely on. */
+    struct raft_entry second = {.index = 2, .term = 7};
+    const struct raft_message more = {RAFT_MSG_APPEND, .to = 4,       .from = 1,          .term = 7,
+                                      .index = 1,      .log_term = 7, .entries = &second, .entry_count = 1};
+    assert_int_equal(responses_to(m, &more), 1);
+    commit.term = 8;
+    commit.index = commit.commit = 2;
+    assert_int_equal(responses_to(m, &commit), 1);
+    raft_fixture_free(bed);
+}
+
 /* --- images ------------------------------------------------------------------------------------------------------- */
 
 static void send_image_at(struct raft_fixture_member *m, uint64_t index, const struct raft_conf_state *conf)
@@ -332,6 +369,7 @@ int main(void)
         cmocka_unit_test(test_a_message_for_another_id_changes_nothing),
         cmocka_unit_test(test_indexes_above_int64_hurt_nobody),
         cmocka_unit_test(test_a_heartbeats_commit_beyond_the_own_log_is_capped),
+        cmocka_unit_test(test_an_append_that_only_commits_gets_no_response_until_it_is_repeated),
         cmocka_unit_test(test_an_image_from_before_a_learner_was_added_leaves_it_waiting_for_the_next),
         cmocka_unit_test(test_of_several_images_one_is_put_in_place_at_a_time_and_the_latest_counts),
         cmocka_unit_test(test_an_image_of_a_joint_configuration_restores_both_halves),
