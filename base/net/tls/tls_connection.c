@@ -67,7 +67,7 @@ static void follow(struct records *r, const uint8_t *data, size_t len)
     }
 }
 
-static size_t etcd_readable_bytes(const struct records *r, size_t cap)
+static size_t readable_bytes(const struct records *r, size_t cap)
 {
     return r->left > 0 ? r->left : r->head_len > 0 ? HEAD_BYTES - r->head_len : cap;
 }
@@ -464,7 +464,7 @@ static ssize_t tls_read(struct connection *connection, uint8_t *out, size_t cap)
         }
         return n;
     }
-    ssize_t n = connection_plain.read(connection, raw, etcd_readable_bytes(&t->records, cap));
+    ssize_t n = connection_plain.read(connection, raw, readable_bytes(&t->records, cap));
     if (n <= 0) {
         return n;
     }
