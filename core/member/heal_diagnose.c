@@ -3,9 +3,9 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/os/read_error.h"
 #include "core/member/history.h"
 #include "kv/recovery/store_meta.h"
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -92,7 +92,7 @@ static int look_at_log(struct heal *heal)
     }
     heal->wal = NULL;
     heal_close_log(heal);
-    if (error == ERR_CORRUPT_DATA || (error == ERR_IO && reason != NULL && strstr(reason, strerror(EIO)) != NULL)) {
+    if (read_error_reports_corruption(error, reason)) {
         error = wal_salvage(&heal->wal_config, &heal->salvage, &heal->why);
         heal->salvaged = error == 0;
     } else if (error != ERR_ABSENT) {

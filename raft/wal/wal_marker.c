@@ -1,9 +1,9 @@
 /* Encodes sync markers and searches a segment for them (wal.md "Sync markers"). */
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "base/os/read_error.h"
 #include "base/pb/wire.h"
 #include "raft/wal/wal_impl.h"
-#include <errno.h>
 #include <stdlib.h>
 
 enum {
@@ -99,13 +99,13 @@ struct wal_marker wal_marker_at(const struct wal *w, uint64_t sequence, uint64_t
 static int read_blocks(struct wal_file *file, uint8_t *to, size_t len, uint64_t offset, size_t *got)
 {
     int error = file->fs->read(file, to, len, offset, got);
-    if (error != -EIO) {
+    if (!read_error_is_corruption(-error)) {
         return error;
     }
     *got = 0;
     for (size_t n = WAL_FS_BLOCK; n == WAL_FS_BLOCK && *got < len; *got += n) {
         error = file->fs->read(file, to + *got, WAL_FS_BLOCK, offset + *got, &n);
-        if (error == -EIO) {
+        if (read_error_is_corruption(-error)) {
             n = WAL_FS_BLOCK;
             memset(to + *got, 0, n);
         } else if (error != 0) {

@@ -1,5 +1,6 @@
 /* Formats, parses and lists the names of WAL segments, and translates file system errors. */
 #include "base/error.h"
+#include "base/os/read_error.h"
 #include "raft/wal/wal_impl.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -129,16 +130,10 @@ int wal_error(int negative_errno)
 
 int wal_read_error(int negative_errno)
 {
-    switch (-negative_errno) {
-    case ENOENT:
+    if (negative_errno == -ENOENT) {
         return ERR_ABSENT;
-    case EIO:
-    case EBADMSG:
-    case EUCLEAN:
-        return ERR_IO;
-    default:
-        return ERR_AGAIN;
     }
+    return read_error_is_corruption(-negative_errno) ? ERR_IO : ERR_AGAIN;
 }
 
 int wal_fail(char **reason, int error, const char *format, ...)

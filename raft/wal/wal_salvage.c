@@ -3,8 +3,8 @@
  * last unbroken run of entries, and whose base is the position before that run. */
 #include "raft/wal/wal_salvage.h"
 #include "base/error.h"
+#include "base/os/read_error.h"
 #include "raft/wal/wal_impl.h"
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -42,11 +42,10 @@ static void break_chain(struct salvaging *s, uint64_t offset, const char *why)
     s->w->catalog.interrupted = true;
 }
 
-/* EIO is damage. Any other failure says nothing about the file. */
 static int system_fault(struct salvaging *s, uint64_t offset, int negative_errno)
 {
-    if (negative_errno == -EIO) {
-        break_chain(s, offset, strerror(EIO));
+    if (read_error_is_corruption(-negative_errno)) {
+        break_chain(s, offset, strerror(-negative_errno));
         return 0;
     }
     char *path = wal_path(s->w, s->segment);
@@ -235,8 +234,8 @@ static int read_chain(struct salvaging *s, struct stop *stop)
         enum wal_scan_result result = wal_scan_next(&s->scan, &record);
         *stop = (struct stop){.result = result, .offset = place.offset, .crc = place.crc, .why = s->scan.fault};
         if (result == WAL_SCAN_FAILED) {
-            stop->why = strerror(EIO);
-            return s->scan.error == -EIO ? 0 : system_fault(s, place.offset, s->scan.error);
+            stop->why = strerror(-s->scan.error);
+            return read_error_is_corruption(-s->scan.error) ? 0 : system_fault(s, place.offset, s->scan.error);
         }
         if (result != WAL_SCAN_RECORD) {
             stop->why = result == WAL_SCAN_END ? WAL_HOLE : stop->why;

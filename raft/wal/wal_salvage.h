@@ -25,7 +25,7 @@ struct wal_salvage {
     struct wal *log; /* private */
 };
 
-/* Reads every segment of a log, damaged or not. It changes nothing and takes no lock. A read that fails with EIO and a
+/* Reads every segment of a log, damaged or not. It changes nothing and takes no lock. An unreadable block and a
  * missing or truncated segment count as damage. Returns 0 (free *out with wal_salvage_free), ERR_ABSENT if there is no
  * log, ERR_INVALID if the segments are of different members, or ERR_IO if a failure says nothing about the files,
  * such as EACCES. */
@@ -79,8 +79,8 @@ void wal_segment_files_free(struct wal_segment_file *segments, size_t count);
 
 /* Verifies a listed segment. It opens the file through `fs` without flags, and reads forwards in pieces of about 1 MiB
  * that are not aligned. *crc carries the checksum from one segment to the next: pass 0 for the first one and after any
- * error. Any thread. Returns 0; ERR_CORRUPT_DATA, also for EIO; ERR_ABSENT if the segment has been released since;
- * or ERR_IO for any other failure of `fs`, such as -ECANCELED. */
+ * error. Any thread. Returns 0; ERR_CORRUPT_DATA, also for an unreadable block; ERR_ABSENT if the segment has been
+ * released since; or ERR_IO for any other failure of `fs`, such as -ECANCELED. */
 int wal_check_segment(const struct wal_fs *fs, const struct wal_segment_file *segment, uint32_t *crc, char **reason);
 
 #endif

@@ -6,6 +6,7 @@
  * records inside the range that a bad frame claims. Its length field was then corrupted in the middle of the WAL,
  * and truncating there would lose acknowledged entries. */
 #include "base/crc32c.h"
+#include "base/os/read_error.h"
 #include "raft/wal/wal_impl.h"
 #include <errno.h>
 
@@ -37,7 +38,8 @@ static const uint8_t *bytes_at(struct wal_scan *s, uint64_t offset, size_t len)
     uint8_t *to = buffer_reserve(&s->window, (size_t)want + 8);
     size_t got;
     s->error = s->file->fs->read(s->file, to, (size_t)want, offset, &got);
-    if (s->error == -EIO && want > len) { /* the bad sector may lie after the bytes that are needed */
+    if (read_error_is_corruption(-s->error) && want > len) {
+        /* The bad sector may lie after the bytes that are needed. */
         s->suspect_end = offset + want;
         s->error = s->file->fs->read(s->file, to, len, offset, &got);
     }

@@ -1,5 +1,6 @@
 /* Lists and verifies the segments of an open WAL, from any thread. */
 #include "base/error.h"
+#include "base/os/read_error.h"
 #include "raft/wal/wal_impl.h"
 #include "raft/wal/wal_salvage.h"
 #include <errno.h>
@@ -78,7 +79,8 @@ static int fault(const struct wal_segment_file *segment, uint64_t offset, int er
 
 static int system_fault(const struct wal_segment_file *segment, uint64_t offset, int negative_errno, char **reason)
 {
-    int error = negative_errno == -EIO ? ERR_CORRUPT_DATA : negative_errno == -ENOENT ? ERR_ABSENT : ERR_IO;
+    int error = negative_errno == -ENOENT ? ERR_ABSENT : ERR_IO;
+    error = read_error_is_corruption(-negative_errno) ? ERR_CORRUPT_DATA : error;
     return fault(segment, offset, error, strerror(-negative_errno), reason);
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "base/os/clock.h"
+#include "base/os/read_error.h"
 #include "core/member/heal.h"
 #include "kv/cluster/lineage.h"
 #include "server/heal/peer_client.h"
@@ -58,12 +59,6 @@ static void distrust_caches(const struct member *member)
     }
 }
 
-/* ERR_IO also stands for failures that say nothing about the file, such as a lack of address space. */
-static bool is_damage(int error, const char *reason)
-{
-    return error == ERR_CORRUPT_DATA || (error == ERR_IO && reason != NULL && strstr(reason, strerror(EIO)) != NULL);
-}
-
 /* An etcd database that cannot be converted is left to the operator, unless it is kedge's own spare copy. */
 static int convert(struct healing *healing, char **reason)
 {
@@ -90,7 +85,7 @@ static int open_backend(struct healing *healing, char **reason)
         distrust_caches(member);
     }
     error = member_try_open_store(member, reason);
-    if (error != 0 && !is_damage(error, *reason)) {
+    if (error != 0 && !read_error_reports_corruption(error, *reason)) {
         member_refuse_store(member, error, *reason);
     }
     return error == 0 ? 0 : ERR_CORRUPT_DATA;
@@ -115,7 +110,7 @@ static int open_store(struct heal *heal, const struct wal_contents *log, struct 
     error = member_try_open_state(member, reason);
     if (error != 0) {
         member_close_store(member);
-        return is_damage(error, *reason) ? ERR_CORRUPT_DATA : error;
+        return read_error_reports_corruption(error, *reason) ? ERR_CORRUPT_DATA : error;
     }
     member_set_generation(member);
     if (log != NULL) {

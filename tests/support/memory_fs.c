@@ -136,7 +136,11 @@ static int m_read(struct wal_file *file, void *data, size_t len, uint64_t offset
     }
     const struct inode *inode = file_of(file)->inode;
     int error = count_file_call(file_of(file), "read");
-    return error == 0 && offset < inode->bad_to && offset + *got > inode->bad_from ? -EIO : error;
+    if (error != 0 || offset >= inode->bad_to || offset + *got <= inode->bad_from) {
+        return error;
+    }
+    error = file_of(file)->m->unreadable_errno;
+    return error != 0 ? error : -EIO;
 }
 
 uint64_t memory_fs_used(const struct memory_fs *m)

@@ -45,6 +45,7 @@ const char *memory_fs_path(const struct memory_fs *m, size_t number);
 void memory_fs_overwrite(struct memory_fs *m, const char *path, size_t offset, struct bytes with); /* never grows it */
 void memory_fs_shorten(struct memory_fs *m, const char *path, size_t len);
 void memory_fs_unreadable(struct memory_fs *m, const char *path, size_t offset, size_t len); /* reads fail with -EIO */
+void memory_fs_set_unreadable_errno(struct memory_fs *m, int negative_errno);                /* in place of -EIO */
 void memory_fs_lose(struct memory_fs *m, const char *path); /* whoever has it open keeps it */
 /* Did one of the first three hit this file, also under an earlier name? */
 bool memory_fs_damaged(const struct memory_fs *m, const char *path);

@@ -39,6 +39,7 @@ struct memory_fs {
     size_t change_count;
     uint64_t calls, fail_at;
     int fail_errno;
+    int unreadable_errno; /* 0 stands for -EIO */
     bool fail_on;
     bool quiet;
     const char *failed;

@@ -115,6 +115,11 @@ void memory_fs_unreadable(struct memory_fs *m, const char *path, size_t offset, 
     inode->bad_to = offset + len;
 }
 
+void memory_fs_set_unreadable_errno(struct memory_fs *m, int negative_errno)
+{
+    m->unreadable_errno = negative_errno;
+}
+
 void memory_fs_lose(struct memory_fs *m, const char *path)
 {
     char *own = mem_strdup(path); /* it may be a view of the name that goes */

@@ -4,6 +4,7 @@
 
 #include "base/error.h"
 #include "base/os/direct_file.h"
+#include "base/os/read_error.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include "kv/backend/lmdb/lmdb_file.h"
 #include <errno.h>
@@ -63,9 +64,7 @@ static int read_extent(struct copy *c, uint64_t from, uint64_t to)
     }
     ssize_t got = direct_file_read(&c->file, c->image + from, to - from, from);
     if (got < 0) {
-        /* File systems with checksums report a mismatch as EIO or EBADMSG, and bad metadata as EUCLEAN. */
-        bool unreadable = errno == EIO || errno == EBADMSG || errno == EUCLEAN;
-        return unreadable ? corrupt(c, from, strerror(errno)) : fail(c, ERR_IO, strerror(errno));
+        return read_error_is_corruption(errno) ? corrupt(c, from, strerror(errno)) : fail(c, ERR_IO, strerror(errno));
     }
     c->loaded = mem_realloc(c->loaded, (c->loaded_count + 1) * sizeof *c->loaded);
     c->loaded[c->loaded_count++] = (struct extent){from, to};

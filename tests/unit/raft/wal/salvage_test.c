@@ -213,6 +213,29 @@ static void test_every_zeroed_or_unreadable_sector(void **state)
     }
 }
 
+static void test_only_some_read_errors_are_corruption(void **state)
+{
+    static const int errors[] = {-EIO, -EBADMSG, -EUCLEAN, -ENOMEM};
+    struct wal_fixture *f = *state;
+    for (size_t i = 0; i < sizeof errors / sizeof errors[0]; i++) {
+        const bool corrupt = errors[i] != -ENOMEM;
+        struct wal_salvage s;
+        uint32_t crc = 0;
+        struct copy c = copy_of(f, 0);
+        const struct wal_segment_file segment = {.path = c.path, .bytes = used_bytes(f, 0)};
+        memory_fs_unreadable(c.m, c.path, 2 * SECTOR, SECTOR);
+        memory_fs_set_unreadable_errno(c.m, errors[i]);
+        assert_int_equal(wal_check_segment(c.config.fs, &segment, &crc, NULL), corrupt ? ERR_CORRUPT_DATA : ERR_IO);
+        assert_int_equal(wal_salvage(&c.config, &s, NULL), corrupt ? 0 : ERR_IO);
+        if (corrupt) {
+            assert_non_null(strstr(s.damage, strerror(-errors[i])));
+            assert_true(s.has_metadata && s.end_intact);
+            wal_salvage_free(&s);
+        }
+        copy_free(&c);
+    }
+}
+
 static void test_a_missing_or_truncated_segment(void **state)
 {
     struct wal_fixture *f = *state;
@@ -480,6 +503,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_every_flipped_byte),
         TEST(test_every_zeroed_or_unreadable_sector),
+        TEST(test_only_some_read_errors_are_corruption),
         TEST(test_a_missing_or_truncated_segment),
         TEST(test_the_last_entries_are_lost_with_an_older_segment),
         TEST(test_an_unsynced_commit_index_does_not_leave_the_end_in_doubt),
