@@ -17,6 +17,7 @@
 
 #define READ_AHEAD_BYTES ((uint64_t)128 << 10)
 #define PIN_TRIES 8
+#define META_TXN_AT 144
 
 struct extent {
     uint64_t from, to;
@@ -106,13 +107,31 @@ static bool is_newest(const struct copy *c)
     return info.me_last_txnid == mdb_txn_id(c->txn);
 }
 
+/* The offset of a transaction ID that is impossible while `id` is the last commit, or 0. The other meta page is that of
+ * an earlier commit, or of the next one while it is being synced. */
+static uint64_t impossible_txn_at(const struct copy *c, uint64_t id)
+{
+    for (uint64_t page = 0; page < 2; page++) {
+        uint64_t offset = page * c->l->page_bytes + META_TXN_AT, stored;
+        memcpy(&stored, c->l->map + offset, sizeof stored);
+        if (page == (id & 1) ? stored != id : (stored & 1) != page || stored > id + 1) {
+            return offset;
+        }
+    }
+    return 0;
+}
+
 /* Copies the transaction's meta page from LMDB's map. */
 static int pin_meta(struct copy *c, uint8_t meta[LMDB_FILE_META_END])
 {
+    uint64_t impossible_at = 0;
+    bool always_impossible = true;
     for (unsigned i = 0; i < PIN_TRIES; i++) {
-        c->slice.meta = (unsigned)(mdb_txn_id(c->txn) & 1);
+        const uint64_t id = mdb_txn_id(c->txn);
+        c->slice.meta = (unsigned)(id & 1);
         memcpy(meta, c->l->map + (size_t)c->slice.meta * c->l->page_bytes, LMDB_FILE_META_END);
-        if (is_newest(c)) {
+        impossible_at = impossible_txn_at(c, id);
+        if (impossible_at == 0 && is_newest(c)) {
             return 0;
         }
         mdb_txn_reset(c->txn);
@@ -120,6 +139,10 @@ static int pin_meta(struct copy *c, uint8_t meta[LMDB_FILE_META_END])
         if (rc != 0) {
             return fail(c, ERR_IO, mdb_strerror(rc));
         }
+        always_impossible = always_impossible && impossible_at != 0 && mdb_txn_id(c->txn) == id;
+    }
+    if (always_impossible) {
+        return corrupt(c, impossible_at, "the meta page has a wrong transaction ID");
     }
     return fail(c, ERR_AGAIN, "no read transaction sees the newest commit");
 }

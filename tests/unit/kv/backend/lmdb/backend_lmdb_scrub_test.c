@@ -121,6 +121,33 @@ static void test_a_scrub_reads_all_and_names_the_place_of_corruption(void **stat
     backend_close(b);
 }
 
+static void test_a_corrupt_transaction_id_is_found_without_a_commit(void **state)
+{
+    enum { TXN_AT = 144 };
+    struct lmdb_fixture *f = *state;
+    struct backend *b = lmdb_fixture_open(f, MAP_BYTES);
+    struct backend_scrub scrub;
+    int fd = open(f->path, O_RDWR | O_CLOEXEC);
+    assert_int_equal(lmdb_fixture_put(b, 1, 10, 300), 0);
+    for (off_t page = 0; page < 2; page++) {
+        const off_t at = page * ((struct lmdb *)b)->page_bytes + TXN_AT;
+        uint64_t id;
+        assert_int_equal(pread(fd, &id, sizeof id, at), sizeof id);
+        const uint64_t wrong[] = {id ^ 1, id + 4, id ^ ((uint64_t)1 << 63)};
+        char *place = mem_printf("%s: offset %jd: ", f->path, (intmax_t)at);
+        for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
+            assert_int_equal(pwrite(fd, &wrong[i], sizeof id, at), sizeof id);
+            assert_int_equal(scrub_all(b, &scrub), ERR_CORRUPT_DATA);
+            assert_non_null(strstr(scrub.reason, place));
+        }
+        assert_int_equal(pwrite(fd, &id, sizeof id, at), sizeof id);
+        assert_int_equal(scrub_all(b, &scrub), 0);
+        free(place);
+    }
+    close(fd);
+    backend_close(b);
+}
+
 struct writer {
     struct backend *backend;
     atomic_uint commits;
@@ -193,6 +220,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         ON_DISK(test_slices_find_corrupt_records_nodes_and_keys),
         ON_DISK(test_a_scrub_reads_all_and_names_the_place_of_corruption),
+        ON_DISK(test_a_corrupt_transaction_id_is_found_without_a_commit),
         ON_DISK(test_commits_cause_no_false_alarm),
         ON_DISK(test_a_scrub_goes_on_in_a_file_that_replaces_the_first),
     };
