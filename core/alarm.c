@@ -16,6 +16,19 @@
 #define WARNING_PERCENT 80        /* of the quota, from which `kedgectl status` warns */
 #define PARTS 16                  /* of the quota: one of them has to be free */
 
+void alarm_propose(struct core *core, struct core_own *own, Etcdserverpb__AlarmRequest__AlarmAction action,
+                   Etcdserverpb__AlarmType type, uint64_t member,
+                   void (*done)(struct core_request *request, int error, ProtobufCMessage *response))
+{
+    Etcdserverpb__AlarmRequest alarm = ETCDSERVERPB__ALARM_REQUEST__INIT;
+    alarm.action = action;
+    alarm.alarm = type;
+    alarm.memberid = member;
+    Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    internal.alarm = &alarm;
+    own_propose(core, own, &internal, PROPOSE_OWN, done);
+}
+
 static bool own_alarm(const struct core *core)
 {
     struct arena arena = {0};
@@ -146,13 +159,8 @@ static void cleared(struct core_request *request, int error, ProtobufCMessage *r
 static void deactivate(struct core *core, uint64_t member,
                        void (*done)(struct core_request *request, int error, ProtobufCMessage *response))
 {
-    Etcdserverpb__AlarmRequest alarm = ETCDSERVERPB__ALARM_REQUEST__INIT;
-    alarm.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
-    alarm.alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
-    alarm.memberid = member;
-    Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
-    internal.alarm = &alarm;
-    own_propose(core, &core->alarm.clear, &internal, PROPOSE_OWN, done);
+    alarm_propose(core, &core->alarm.clear, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE,
+                  ETCDSERVERPB__ALARM_TYPE__NOSPACE, member, done);
 }
 
 static void take_back(struct core *core)

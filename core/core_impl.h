@@ -313,6 +313,10 @@ void alarm_started(struct core *core);                      /* all that the log 
 void alarm_changed(struct core *core, uint64_t request_id); /* an applied entry changed the alarms */
 void alarm_slice(struct core *core, bool disk_lacks);
 bool alarm_watches(const struct core *core); /* slices are due though nobody asks for anything */
+/* Proposes to raise or clear a member's alarm, with own_propose. */
+void alarm_propose(struct core *core, struct core_own *own, Etcdserverpb__AlarmRequest__AlarmAction action,
+                   Etcdserverpb__AlarmType type, uint64_t member,
+                   void (*done)(struct core_request *request, int error, ProtobufCMessage *response));
 /* Something was refused, or done, over quota: the next slice comes at once. What the log had before this start says
  * nothing of now. */
 static inline void alarm_over_quota(struct core *core)

@@ -27,13 +27,8 @@ static void raise_next(struct core *core)
     if (check->accused_count == 0 || check->alarm.in_flight) {
         return;
     }
-    Etcdserverpb__AlarmRequest alarm = ETCDSERVERPB__ALARM_REQUEST__INIT;
-    alarm.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;
-    alarm.alarm = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
-    alarm.memberid = check->accused[--check->accused_count];
-    Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
-    internal.alarm = &alarm;
-    own_propose(core, &check->alarm, &internal, PROPOSE_OWN, raised);
+    alarm_propose(core, &check->alarm, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE,
+                  ETCDSERVERPB__ALARM_TYPE__CORRUPT, check->accused[--check->accused_count], raised);
 }
 
 /* --- all data: own hash, the others' at its revision, a read round, and the own hash once more --------------------- */

@@ -183,14 +183,9 @@ static void disarmed(struct core_request *request, int error, ProtobufCMessage *
 static void disarm(struct core *core, uint64_t id)
 {
     struct heal_hash *state = &core->heal.hash;
-    Etcdserverpb__AlarmRequest alarm = ETCDSERVERPB__ALARM_REQUEST__INIT;
-    alarm.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
-    alarm.alarm = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
-    alarm.memberid = id;
-    Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
-    internal.alarm = &alarm;
     state->disarming = id;
-    own_propose(core, &state->disarm, &internal, PROPOSE_OWN, disarmed);
+    alarm_propose(core, &state->disarm, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE,
+                  ETCDSERVERPB__ALARM_TYPE__CORRUPT, id, disarmed);
     if (!state->disarm.in_flight) {
         retry(core, "the CORRUPT alarm could not be cleared");
     }
