@@ -159,6 +159,15 @@ static void log_hint(const struct snapshot_restore_config *config, const struct 
     }
 }
 
+/* The file does not show whether its member stopped cleanly. */
+static void warn_of_bare_database(const struct restore_point *past, const struct snapshot_restore_result *result)
+{
+    if (result->kind == SNAPSHOT_INPUT_LMDB && past->plan.lineage == NULL && past->backup == NULL) {
+        log_warn("the db file of a running or crashed member can lack the last ten seconds of writes",
+                 log_str("hint", "they are only in its WAL: start the member and stop it before you copy the file"));
+    }
+}
+
 static void print_dry(struct cli_call *call, const struct snapshot_restore_config *config,
                       const struct restore_point *past, const struct snapshot_restore_result *r)
 {
@@ -231,10 +240,12 @@ static int run(struct cli_call *call, const struct snapshot_restore_config *conf
             cli_fail(CLI_ERROR, "%s%s%s", reason, result->hash_missing ? missing_hash_hint(config) : "",
                      progress == ERR_CORRUPT_DATA || past->plan.lineage == NULL ? restore_point_hint(call, past) : "");
     } else if (config->dry_run) {
+        warn_of_bare_database(past, result);
         print_dry(call, config, past, result);
     } else {
         log_result(config, result);
         log_restore(call, config, "restored snapshot");
+        warn_of_bare_database(past, result);
         log_hint(config, result);
         restore_report(call, config, past, result);
     }

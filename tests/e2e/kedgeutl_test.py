@@ -47,6 +47,8 @@ def main():
         expect("a whole store", kedgeutl("check", member.data), 0, "is intact: ")
         test_a_store_is_read_by_who_may_write_nothing(member)
         path = os.path.join(member.data, "member/snap/db")
+        for how in ("--dry-run", f"--data-dir={member.folder}/restored"):
+            expect("a bare db", kedgeutl("snapshot", "restore", path, how), 0, "can lack the last ten seconds of writes")
         with open(path, "r+b") as f:
             data = f.read()
             # All copies of it: some stand on pages that were freed since.
