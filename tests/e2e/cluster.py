@@ -9,6 +9,10 @@ from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 from member import Member
 from programs import kedgectl
 
+# A membership change that fails with one of these errors may still be applied. The next attempt is then refused.
+IN_DOUBT = ("timed out", "deadline exceeded", "leader changed")
+ALREADY_DONE = {"add": "Peer URLs already exists", "remove": "member not found"}
+
 
 class Cluster:
     def __init__(self, size=3, *flags, program=None, scheme="http", identity=()):
@@ -68,8 +72,11 @@ class Cluster:
 
     def change(self, *arguments, wait=60):
         """kedgectl member …, tried until it is taken: all members must have been there for five seconds."""
-        end = time.monotonic() + wait
+        end, in_doubt = time.monotonic() + wait, False
         while (result := kedgectl("member", *arguments, endpoints=self.endpoints)).status != 0:
+            if in_doubt and arguments[0] in ALREADY_DONE and ALREADY_DONE[arguments[0]] in result.errors:
+                break
+            in_doubt |= any(text in result.errors for text in IN_DOUBT)
             if time.monotonic() > end:
                 raise AssertionError(f"member {arguments}: {result.errors}")
             time.sleep(0.1)

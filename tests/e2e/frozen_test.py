@@ -46,8 +46,9 @@ def all_give_up(endpoint, cause):
     with contextlib.ExitStack() as stack:
         processes = [stack.enter_context(running(endpoint, command, stdin=subprocess.PIPE)) for command in UNLIMITED]
         for process in processes:
-            process.stdin.write("\n\n\n")  # an empty transaction
-            process.stdin.flush()
+            with contextlib.suppress(BrokenPipeError):  # it may have given up while the others were started
+                process.stdin.write("\n\n\n")  # an empty transaction
+                process.stdin.flush()
         for command, process in zip(UNLIMITED, processes):
             result = programs.ended(process, 40)
             check(result.status > 0 and cause in result.errors, f"{command}: {result}")

@@ -19,7 +19,7 @@ class Log:
         """Those whose message begins so."""
         with open(self.path, encoding="utf-8") as f:
             f.seek(self.at)
-            return [json.loads(line) for line in f if f'"msg":"{message}' in line]
+            return [json.loads(line) for line in f if f'"msg":"{message}' in line and line.endswith("\n")]
 
     def wait_for(self, message, seconds=10):
         return tally.wait_for(message, lambda: self.lines(message), seconds)

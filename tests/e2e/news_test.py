@@ -4,7 +4,6 @@
 import fcntl
 import os
 import signal
-import threading
 import time
 import urllib.error
 import urllib.request
@@ -133,10 +132,12 @@ def test_a_leader_that_is_held_up():
         for follower in followers:
             follower.process.send_signal(signal.SIGSTOP)
         with Stubs(leader) as stubs:
-            threading.Timer(1.2, lambda: [f.process.send_signal(signal.SIGCONT) for f in followers]).start()
-            stubs.kv.Range(pb.RangeRequest(key=b"k"), timeout=10)
-        check_equal("a read that nobody confirms", log.wait_for("waiting for ReadIndex response took too long")[0]["retry-timeout"],
-                    "500ms")
+            read = stubs.kv.Range.future(pb.RangeRequest(key=b"k"), timeout=10)
+            waiting = log.wait_for("waiting for ReadIndex response took too long")[0]
+            for follower in followers:
+                follower.process.send_signal(signal.SIGCONT)
+            read.result()
+        check_equal("a read that nobody confirms", waiting["retry-timeout"], "500ms")
     finally:
         cluster.close()
 

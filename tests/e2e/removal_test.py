@@ -82,6 +82,7 @@ class Clients:
         self.threads = [threading.Thread(target=self.go_on, args=kind) for kind in kinds for _ in range(3)]
         for thread in self.threads:
             thread.start()
+        tally.wait_for("the first answer", lambda: self.outcomes)
 
     def go_on(self, call, request):
         answer = "done"

@@ -207,7 +207,7 @@ def test_a_member_that_lags(cluster):
     enable(leader)
     add_admin(leader, "eve")
     token = login(leader, "eve")
-    check_equal("the follower has caught up", call(follower, "auth/user/list", {}, token)[0], 200)
+    wait_for("the follower has caught up", lambda: call(follower, "auth/user/list", {}, token)[0] == 200)
     link = send(follower, "watch", WATCH, token)
     watch = link.getresponse()
     check(json.loads(watch.readline())["result"]["created"], "the watch did not start")

@@ -37,6 +37,8 @@ def plant(member):
     """Writes the marker. It is long enough to get a page of its own, which later commits do not copy."""
     check_equal("put", ctl(member, "put", "marker", MARKER.decode() + "." * 5000).status, 0)
     check_equal("put", ctl(member, "put", "later", "v").status, 0)
+    # A scrub sees only finished commits, and a hash waits for one.
+    check_equal("hash", ctl(member, "endpoint", "hashkv").status, 0)
 
 
 def corrupt(path):

@@ -103,7 +103,7 @@ def repairs(member, state="finished"):
 
 
 def logged(member, message):
-    return [json.loads(line) for line in member.output(10**6).splitlines() if f'"msg":"{message}' in line]
+    return [json.loads(line) for line in member.output(10**6).splitlines() if f'"msg":"{message}' in line and line.endswith("}")]
 
 
 def refusal(member, *words):

@@ -67,11 +67,13 @@ def test_a_server_that_forgot_the_token_gives_a_new_one(member):
     watch = Running(member, "--user=root:root", "watch", "w")
     shell = Running(member, "--user=root:root", "lease", "keep-alive", said(member, "--user=root:root", "lease", "grant", "5").split()[1])
     try:
-        time.sleep(0.5)
+        wait_for("both have a token", lambda: said(member, "--user=root:root", "put", "w", "before")
+                 and "before" in watch.text() and "keepalived" in shell.text())
         member.kill()
+        renewals = shell.text().count("keepalived")
         member.start()
-        wait_for("the watch", lambda: said(member, "--user=root:root", "put", "w", "1") and "PUT" in watch.text())
-        wait_for("a lease that is kept alive", lambda: shell.text().count("keepalived") >= 3)
+        wait_for("the watch", lambda: said(member, "--user=root:root", "put", "w", "restarted") and "PUT\nw\nrestarted" in watch.text())
+        wait_for("a lease that is kept alive", lambda: shell.text().count("keepalived") >= renewals + 2)
     finally:
         watch.close()
         shell.close()
