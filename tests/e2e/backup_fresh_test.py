@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """A backup has everything that was committed when it was ordered. A follower that is behind catches up or declines."""
-# Only in make prove with the thread sanitizer: it verifies a backup of 70 MB every second, which takes over a minute there.
+# Only in make prove with sanitizers: it verifies a backup of 70 MB every second, which is slow in those builds.
 
 import json
 import os

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# Only in make prove with the thread sanitizer: it takes minutes in that build.
+# Only in make prove with sanitizers: it is slow in those builds, and undelete_model_test.py runs the command there.
 """kedgectl undelete: refusals, limits, races, interruptions, authentication, times and backups."""
 
 import os
