@@ -1,4 +1,4 @@
-/* Only in make prove with the thread sanitizer: the simulator is slow and schedules all work itself. */
+/* Only in make prove with sanitizers: the simulator is slow in those builds. */
 #include "chaos/sim/diagnose.h"
 
 #include <setjmp.h>

@@ -1,4 +1,4 @@
-/* Only in make prove with the thread sanitizer: the simulator is slow and schedules all work itself. */
+/* Only in make prove with sanitizers: the simulator is slow in those builds. */
 #include "base/canary.h"
 #include "base/log.h"
 #include "chaos/sim/sim.h"

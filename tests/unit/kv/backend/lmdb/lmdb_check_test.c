@@ -1,4 +1,5 @@
 /* Damage of a store file: what the page walk refuses, what a server that did not walk reports when it meets it. */
+/* Only in make prove with the thread sanitizer: it takes over a minute in that build. */
 #include "base/error.h"
 #include "base/log.h"
 #include "base/random.h"
