@@ -7,7 +7,7 @@ metadata:
   labels: {app.kubernetes.io/name: kedge}
 data:
   # With "new", members without data bootstrap a cluster. Change it to "existing" once the cluster is up. A member that lost its
-  # volume then rejoins (after `member remove` and `member add`) and cannot bootstrap a second cluster by mistake.
+  # volume then rejoins (after `kedgectl member replace`) and cannot bootstrap a second cluster by mistake.
   ETCD_INITIAL_CLUSTER_STATE: new
   # Writes fail once the database reaches this size. Each volume must hold twice this size plus the WAL (statefulset.yaml).
   ETCD_QUOTA_BACKEND_BYTES: "2147483648"

@@ -6,6 +6,7 @@ Kubernetes)."""
 import os
 import re
 import shutil
+import signal
 import subprocess
 import tempfile
 import time
@@ -49,9 +50,10 @@ class Cluster:
     def page(self, page):
         script = subprocess.run([f"{ROOT}/tests/docs/run", "--show", "kubernetes", f"{ROOT}/docs/guides/{page}"], check=True,
                                 capture_output=True, text=True).stdout  # fmt: skip
-        before, change, after = script.partition("id=$(")
+        before, change, after = script.partition("kubectl exec kedge-0 -- kedgectl member replace")
         self.sh(before)
         if change:
+            os.kill(self.kube().state["pods"]["kedge-2"]["pid"], signal.SIGTERM)  # the page replaces a member that is down
             time.sleep(5.5)  # members are not changed before all have reached each other for five seconds
             self.sh(change + after)
 
