@@ -7,8 +7,8 @@
 #include "base/canary.h"
 #include "kv/watch/watch_impl.h"
 
-/* Covers the client's 100 ms with a margin. After the window, the client's next read sends a request at once. */
-#define WINDOW_MS 250
+/* The client's 100 ms begin before its request arrives, so it is free to ask again when the window ends. */
+#define WINDOW_MS 100
 /* Revisions within this interval share a notification, because each one costs the client work. */
 #define INTERVAL_MS 5
 /* The interval grows by 1 ms for this many streams and watchers, which bounds the core thread's share. */

@@ -135,11 +135,11 @@ static void test_the_window_ends_unless_a_request_renews_it(void **state)
     struct scene t;
     begin_and_ask(&t, (struct watch_config){.prompt_progress = true});
     watch_progress(t.stream);
-    step(&t, 200);
-    put(&t, "other", 449);
+    step(&t, 80);
+    put(&t, "other", 179);
     expect(&t, "-1:1 0:2");
-    put(&t, "other", 460);
-    put(&t, "other", 461);
+    put(&t, "other", 184);
+    put(&t, "other", 190);
     expect(&t, "");
     assert_true(watch_deadline(t.hub) >= NO_DEADLINE_BEFORE_MS);
     end(&t);
@@ -150,12 +150,12 @@ static void test_notifications_do_not_pile_up_on_an_unread_stream(void **state)
     (void)state;
     struct scene t;
     begin_and_ask(&t, (struct watch_config){.prompt_progress = true});
-    for (uint64_t ms = 10; ms <= 100; ms += 10) {
+    for (uint64_t ms = 10; ms <= 80; ms += 10) {
         put(&t, "other", ms);
     }
     expect(&t, "0:2");
-    step(&t, 110);
-    expect(&t, "0:11");
+    step(&t, 90);
+    expect(&t, "0:9");
     end(&t);
 }
 
