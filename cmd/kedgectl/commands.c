@@ -381,7 +381,7 @@ static const char backup_now_about[] =
 
 static const char snapshot_save_about[] =
     "The snapshot is written to FILE.part, checked against the server's checksum,\n"
-    "read back page by page and synced to disk. Only then is it renamed to FILE,\n"
+    "validated page by page and synced to disk. Only then is it renamed to FILE,\n"
     "replacing any existing file. Only the owner can read the file.\n"
     "\n"
     "If the save fails or is interrupted (an error, a full disk, SIGINT, SIGTERM),\n"

@@ -84,11 +84,18 @@ int reader_page_head(struct snapshot_reader *r, uint64_t id, struct page_head *h
 
 /* --- reader_tree.c ------------------------------------------------------------------------------------------------ */
 int reader_tree_open(struct snapshot_reader *r, struct reader_tree *tree, uint64_t root);
+/* A tree of one leaf page, which is at this offset in the file. */
+int reader_tree_open_leaf(struct snapshot_reader *r, struct reader_tree *tree, struct bytes page, uint64_t offset);
 /* image: the leaf's bytes, which are at this offset in the file */
 int reader_tree_open_inline(struct snapshot_reader *r, struct reader_tree *tree, struct bytes image, uint64_t offset);
 /* The next row: 1; 0 at the end; or an error. *offset: of the value. */
 int reader_tree_next(struct snapshot_reader *r, struct reader_tree *tree, struct bytes *key, struct bytes *value,
                      bool *is_bucket, uint64_t *offset);
 void reader_tree_close(struct reader_tree *tree);
+
+/* Copies a branch page, which is at this offset in the file, and checks its elements. */
+int reader_branch_open(struct snapshot_reader *r, struct reader_branch *b, struct bytes page, uint64_t offset);
+struct bytes reader_branch_key(const struct reader_branch *b, unsigned i);
+uint64_t reader_branch_child(const struct reader_branch *b, unsigned i);
 
 #endif

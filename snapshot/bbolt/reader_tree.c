@@ -39,11 +39,16 @@ static int check_count(struct snapshot_reader *r, uint64_t offset, unsigned coun
     return 0;
 }
 
-static struct bytes branch_key(const struct reader_branch *b, unsigned i)
+struct bytes reader_branch_key(const struct reader_branch *b, unsigned i)
 {
     size_t at = PAGE_HEAD + (size_t)i * PAGE_ELEMENT;
     struct page_branch_element e = page_branch_get(b->page.data + at);
     return bytes_of(b->page.data + at + e.pos, e.key_len);
+}
+
+uint64_t reader_branch_child(const struct reader_branch *b, unsigned i)
+{
+    return page_branch_get(b->page.data + PAGE_HEAD + (size_t)i * PAGE_ELEMENT).child;
 }
 
 /* --- pages -------------------------------------------------------------------------------------------------------- */
@@ -64,33 +69,35 @@ static int check_branch(struct snapshot_reader *r, struct reader_branch *b)
             return reader_refuse(r, b->offset + at, "a child is out of range: page %" PRIu64 " of %" PRIu64, e.child,
                                  r->meta.high_water);
         }
-        if (i > 0 && bytes_compare(branch_key(b, i - 1), branch_key(b, i)) >= 0) {
+        if (i > 0 && bytes_compare(reader_branch_key(b, i - 1), reader_branch_key(b, i)) >= 0) {
             return reader_refuse(r, b->offset + at, "a branch page's keys are out of order");
         }
     }
     return 0;
 }
 
-static int enter_branch(struct snapshot_reader *r, struct reader_tree *tree, uint64_t offset, unsigned count,
-                        size_t len)
+int reader_branch_open(struct snapshot_reader *r, struct reader_branch *b, struct bytes page, uint64_t offset)
+{
+    unsigned count = page_head_get(page.data).count;
+    if (count == 0) {
+        return reader_refuse(r, offset, "a branch page has no children");
+    }
+    struct buffer own = b->page;
+    own.len = 0;
+    *b = (struct reader_branch){.offset = offset, .page = own, .count = count};
+    buffer_append(&b->page, page.data, page.len);
+    int error = check_count(r, offset, count, page.len);
+    return error != 0 ? error : check_branch(r, b);
+}
+
+static int enter_branch(struct snapshot_reader *r, struct reader_tree *tree, uint64_t offset, size_t len)
 {
     struct bytes page;
     if (tree->depth == READER_DEPTH) {
         return reader_refuse(r, offset, "the tree has more than %d levels", READER_DEPTH);
     }
-    if (count == 0) {
-        return reader_refuse(r, offset, "a branch page has no children");
-    }
-    struct reader_branch *b = &tree->branches[tree->depth++];
-    struct buffer own = b->page;
-    own.len = 0;
-    *b = (struct reader_branch){.offset = offset, .page = own, .count = count};
     int error = reader_fetch(r, offset, len, &page);
-    if (error != 0) {
-        return error;
-    }
-    buffer_append(&b->page, page.data, page.len);
-    return check_branch(r, b);
+    return error != 0 ? error : reader_branch_open(r, &tree->branches[tree->depth++], page, offset);
 }
 
 static int enter_leaf(struct snapshot_reader *r, struct reader_tree *tree, uint64_t offset, unsigned count, size_t len)
@@ -120,7 +127,7 @@ static int enter(struct snapshot_reader *r, struct reader_tree *tree, uint64_t i
     }
     switch (head.flags) {
     case PAGE_BRANCH:
-        return enter_branch(r, tree, offset, head.count, len);
+        return enter_branch(r, tree, offset, len);
     case PAGE_LEAF:
         return enter_leaf(r, tree, offset, head.count, len);
     default:
@@ -143,9 +150,17 @@ int reader_tree_open(struct snapshot_reader *r, struct reader_tree *tree, uint64
     return enter(r, tree, root);
 }
 
+int reader_tree_open_leaf(struct snapshot_reader *r, struct reader_tree *tree, struct bytes page, uint64_t offset)
+{
+    unsigned count = page_head_get(page.data).count;
+    tree_reset(tree);
+    tree->leaf = (struct reader_leaf){
+        .offset = offset, .page = page, .count = count, .data_end = PAGE_HEAD + (size_t)count * PAGE_ELEMENT};
+    return check_count(r, offset, count, page.len);
+}
+
 int reader_tree_open_inline(struct snapshot_reader *r, struct reader_tree *tree, struct bytes image, uint64_t offset)
 {
-    tree_reset(tree);
     if (image.len < PAGE_HEAD) {
         return reader_refuse(r, offset, "an inline bucket has only %zu bytes", image.len);
     }
@@ -153,11 +168,7 @@ int reader_tree_open_inline(struct snapshot_reader *r, struct reader_tree *tree,
     if (head.id != 0 || head.flags != PAGE_LEAF || head.overflow != 0) {
         return reader_refuse(r, offset, "an inline bucket is not a leaf page");
     }
-    tree->leaf = (struct reader_leaf){.offset = offset,
-                                      .page = image,
-                                      .count = head.count,
-                                      .data_end = PAGE_HEAD + (size_t)head.count * PAGE_ELEMENT};
-    return check_count(r, offset, head.count, image.len);
+    return reader_tree_open_leaf(r, tree, image, offset);
 }
 
 /* To the next leaf. 1, 0 at the end, or an error. */
@@ -170,8 +181,7 @@ static int next_leaf(struct snapshot_reader *r, struct reader_tree *tree)
             continue;
         }
         unsigned depth = tree->depth;
-        struct page_branch_element e = page_branch_get(b->page.data + PAGE_HEAD + (size_t)b->next++ * PAGE_ELEMENT);
-        int error = enter(r, tree, e.child);
+        int error = enter(r, tree, reader_branch_child(b, b->next++));
         if (error != 0) {
             return error;
         }
@@ -187,8 +197,8 @@ static bool in_its_place(const struct reader_tree *tree, struct bytes key)
 {
     for (unsigned i = 0; i < tree->depth; i++) {
         const struct reader_branch *b = &tree->branches[i];
-        if (bytes_compare(branch_key(b, b->next - 1), key) > 0 ||
-            (b->next < b->count && bytes_compare(key, branch_key(b, b->next)) >= 0)) {
+        if (bytes_compare(reader_branch_key(b, b->next - 1), key) > 0 ||
+            (b->next < b->count && bytes_compare(key, reader_branch_key(b, b->next)) >= 0)) {
             return false;
         }
     }

@@ -184,6 +184,17 @@ def test_no_room_is_an_error_and_nothing_stays(member, folder):
         check(status == 5 and b"could not write snapshot (no space left on device)" in errors, f"{status} {errors}")
 
 
+def test_a_corrupt_page_under_a_right_checksum_is_refused(member, folder):
+    content = whole(member, folder)[:-32]
+    for at in (2 * 4096, len(content) - 4096):  # the IDs of the first and the last page of the trees
+        body = content[:at] + bytes(8) + content[at + 8:]
+        with Half(body + hashlib.sha256(body).digest()) as server:
+            server.go_on.set()
+            status, _, errors = save(server.endpoint, os.path.join(folder, "a.db"))
+        check(status == 5 and b"cannot be restored: offset %d" % at in errors, f"{status} {errors}")
+        check(os.listdir(folder) == [], str(os.listdir(folder)))
+
+
 def test_two_saves_to_one_name_do_not_mix(member, folder):
     path = os.path.join(folder, "a.db")
     with Half(whole(member, folder)) as server:

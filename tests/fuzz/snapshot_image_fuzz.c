@@ -1,12 +1,13 @@
 /* The reader of images on images with patches, one that we wrote and one that etcd wrote (which has inline buckets and
  * a freelist): whatever they are, reading ends without a fault, gives out no more bytes than the file has, and says why
- * when it refuses; what it refuses is neither installed nor restored.
+ * when it refuses; what it refuses is neither installed nor restored, and does not pass the stream check.
  *
  * Input: a byte that chooses the image (bit 0) and whether meta pages get right checksums again (bit 1), then patches
  * of eight bytes: a 24-bit place, a length of 1 to 4, bytes. */
 #include "base/check.h"
 #include "base/error.h"
 #include "snapshot/bbolt/page.h"
+#include "snapshot/bbolt/stream_check.h"
 #include "snapshot/install.h"
 #include "snapshot/restore.h"
 #include "tests/support/image_support.h"
@@ -127,6 +128,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     int error = image_read(buffer_bytes(&image), false, &rows, &reason);
     CHECK(error == 0 || (error == ERR_CORRUPT_DATA && strstr(reason, "offset ") != NULL));
     CHECK(rows.len <= image.len * 2);
+    struct stream_check *check = stream_check_new();
+    size_t first_piece = size * 1021 % image.len;
+    stream_check_feed(check, bytes_of(image.data, first_piece));
+    enum stream_check_state state = stream_check_feed(check, bytes_skip(buffer_bytes(&image), first_piece));
+    CHECK(error == 0 || state != STREAM_CHECK_VALID, "what is refused passes the stream check");
+    stream_check_free(check);
     int installed = install(buffer_bytes(&image));
     CHECK(installed == 0 || installed == ERR_CORRUPT_DATA);
     CHECK(error == 0 || installed != 0, "what is refused is installed");

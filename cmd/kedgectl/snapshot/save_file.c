@@ -132,6 +132,16 @@ const char *save_file_write(struct save_file *f, struct bytes data)
     return f->part != NULL ? settle(f, (off_t)data.len) : NULL;
 }
 
+void save_file_evict(struct save_file *f)
+{
+    /* The kernel keeps a large page that the range covers only in part. */
+    const off_t largest_page = 2 << 20, end = f->settled / largest_page * largest_page;
+    if (end > f->evicted) {
+        (void)posix_fadvise(f->fd, f->evicted, end - f->evicted, POSIX_FADV_DONTNEED);
+        f->evicted = end;
+    }
+}
+
 static void sync_now(struct save_file *f)
 {
     /* What can't be synced (a pipe, a device) needs no sync. */

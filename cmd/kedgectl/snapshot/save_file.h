@@ -25,6 +25,7 @@ struct save_file {
     bool is_stdout;          /* printed output would corrupt the snapshot */
     int fd;
     off_t written, settled; /* settled: written back to disk */
+    off_t evicted;          /* dropped from the page cache */
     pthread_t syncer;
     bool syncing;
     int sync_error; /* an errno; read after the syncer has ended */
@@ -35,6 +36,9 @@ struct save_file {
 /* path lives as long as the file. It must not be a directory or a terminal. */
 const char *save_file_open(struct save_file *f, struct arena *arena, const char *path);
 const char *save_file_write(struct save_file *f, struct bytes data);
+/* Drops what has reached the disk from the page cache. The kernel then reuses the same few pages for the whole file,
+ * which is faster than allocating new ones and leaves a member's database in memory. */
+void save_file_evict(struct save_file *f);
 /* Call after the last write. Starts syncing in the background, so that the file can be verified meanwhile. */
 void save_file_sync_begin(struct save_file *f);
 /* Opens FILE.part for reading. The caller closes *out. */

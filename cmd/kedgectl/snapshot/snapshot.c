@@ -1,5 +1,5 @@
 /* The snapshot save command. It downloads a snapshot of one member, verifies the checksum that the server sends
- * last, and reads the whole snapshot as a restore would. Only then does the file (save_file.h) or S3 object
+ * last, and checks every page as a restore would. Only then does the file (save_file.h) or S3 object
  * (save_bucket.h) get its final name, so that name always refers to a complete snapshot. Standard output, pipes and
  * devices receive a stream, and only its checksum is verified. */
 #include "base/log.h"
@@ -12,6 +12,7 @@
 #include "cmd/kedgectl/snapshot/snapshot_source.h"
 #include "cmd/kedgectl/verbs.h"
 #include "snapshot/bbolt/reader.h"
+#include "snapshot/bbolt/stream_check.h"
 #include "snapshot/s3/object_url.h"
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -26,6 +27,8 @@ struct save {
     bool to_bucket;   /* it is one of: */
     struct save_file file;
     struct save_bucket bucket;
+    struct stream_check *check; /* NULL unless the destination is a regular file */
+    enum stream_check_state checked;
     struct progress progress;
     EVP_MD_CTX *digest; /* of all but the last CHECKSUM bytes */
     /* What was received and is not written yet. Its last CHECKSUM bytes may be the checksum. */
@@ -39,11 +42,23 @@ struct save {
 
 /* --- what is received --------------------------------------------------------------------------------------------- */
 
+static const char *write_file(struct save *s, struct bytes data)
+{
+    const char *error = save_file_write(&s->file, data);
+    if (error == NULL && s->check != NULL) {
+        s->checked = stream_check_feed(s->check, data);
+        if (s->checked != STREAM_CHECK_UNKNOWN) { /* otherwise the file will be read back */
+            save_file_evict(&s->file);
+        }
+    }
+    return error;
+}
+
 static void write_out(struct save *s, size_t len)
 {
     if (s->error == NULL) {
         struct bytes data = bytes_of(s->waiting.data, len);
-        s->error = s->to_bucket ? save_bucket_write(&s->bucket, data) : save_file_write(&s->file, data);
+        s->error = s->to_bucket ? save_bucket_write(&s->bucket, data) : write_file(s, data);
     }
     buffer_consume(&s->waiting, len);
     s->digested -= len;
@@ -234,7 +249,7 @@ static void finish(struct save *s)
     }
     if (s->error == NULL && s->to_bucket) {
         check_object(s);
-    } else if (s->error == NULL && s->file.part != NULL) {
+    } else if (s->error == NULL && s->file.part != NULL && s->checked != STREAM_CHECK_VALID) {
         check_file(s);
     }
     end(s);
@@ -286,6 +301,7 @@ static const char *save(struct save *s, const char *path)
     }
     if (s->file.part != NULL) {
         log_info("created temporary db file", log_str("path", s->file.part));
+        s->check = stream_check_new();
     }
     uint64_t begun_ns = clock_monotonic_ns();
     progress_begin(&s->progress, STDERR_FILENO);
@@ -297,6 +313,7 @@ static const char *save(struct save *s, const char *path)
     finish(s);
     save_file_on_signal(NULL);
     EVP_MD_CTX_free(s->digest);
+    stream_check_free(s->check);
     buffer_free(&s->waiting);
     if (s->error == NULL) {
         tell_saved(s, clock_monotonic_ns() - begun_ns);

@@ -1,4 +1,5 @@
 #include "cmd/kedgectl/snapshot/save_file.h"
+#include "tests/support/test_file.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -317,10 +318,28 @@ static void test_the_locked_file_is_not_opened_again(void **state)
     save_file_discard(&f);
 }
 
+static void test_an_evicted_file_leaves_the_page_cache(void **state)
+{
+    enum { PIECES = 8 };
+    static const uint8_t piece[1 << 20];
+    struct save_file f;
+    (void)state;
+    assert_null(save_file_open(&f, &arena, path));
+    for (int i = 0; i < PIECES; i++) {
+        assert_null(save_file_write(&f, bytes_of(piece, sizeof piece)));
+        assert_int_equal(fdatasync(f.fd), 0); /* overlayfs ignores sync_file_range */
+        save_file_evict(&f);
+    }
+    assert_null(save_file_commit(&f));
+    size_t cached = test_file_in_memory(path, 0, PIECES * sizeof piece);
+    assert_true(cached < PIECES * sizeof piece || !test_file_cool(path)); /* tmpfs keeps everything */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_the_name_comes_last, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_an_evicted_file_leaves_the_page_cache, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_locked_file_is_not_opened_again, setup, teardown),
         cmocka_unit_test_setup_teardown(test_an_older_file_stays_until_then, setup, teardown),
         cmocka_unit_test_setup_teardown(test_what_a_killed_save_left_is_written_over, setup, teardown),
