@@ -94,7 +94,9 @@ bool compact_slice(struct core *core)
         hash_begin(core);
         break;
     case KV_COMPACT_RUN:
-        if (!core->stopping) {
+        if (kv_compact_backlogged(core->kv)) {
+            store_hurry(core); /* the end of that commit wakes the loop */
+        } else if (!core->stopping) {
             uint64_t begun_ns = core_clock_ns(core);
             int progress = kv_compact_step(core->kv, core_budget(core));
             CHECK(progress >= 0, "%s", error_name(progress));

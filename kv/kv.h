@@ -366,6 +366,8 @@ struct kv_hash *kv_compact_hash(struct kv *kv, struct backend_read *view);
 void kv_compact_hashed(struct kv *kv, bool ok, uint32_t hash);
 /* Works on a slice. KV_MORE: there is more for now, here or for a hash. */
 int kv_compact_step(struct kv *kv, size_t budget);
+/* Are enough deletes queued to keep the backend busy? Later writes would wait behind any more of them. */
+bool kv_compact_backlogged(const struct kv *kv);
 /* Is nothing left in the store that a compaction deletes? */
 bool kv_compact_stored(const struct kv *kv);
 /* Has the compaction at `revision` finished and been stored? (For CompactionRequest.physical.) */

@@ -175,15 +175,25 @@ static size_t rows_between(struct revision from, struct revision to)
     return rows >= 0 && rows < BATCH_PAGE_ROWS ? (size_t)rows : BATCH_PAGE_ROWS;
 }
 
-void batch_delete_revision(struct kv *kv, struct revision revision, bool tombstone)
+void batch_delete_revision(struct kv *kv, const struct drop *drop)
 {
+    const struct revision revision = drop_revision(drop);
     uint8_t key[ROW_REVISION_MAX];
-    size_t len = row_revision_put(key, revision, tombstone);
+    size_t len = row_revision_put(key, revision, drop->tombstone);
     batch_delete(kv, BACKEND_KEY, bytes_of(key, len));
     struct batch *batch = open_batch(kv);
-    batch->passed += rows_between(batch->deleted, revision);
+    batch->passed += drop->large ? BATCH_PAGE_ROWS : rows_between(batch->deleted, revision);
     batch->deleted = revision;
     tell_drops(kv, revision);
+}
+
+size_t batch_closed_with_deletes(const struct kv *kv)
+{
+    size_t count = 0;
+    for (struct list *node = kv->batches.queue.next; node != kv->batches.queue.prev; node = node->next) {
+        count += container_of(node, struct batch, node)->deleted.main != 0;
+    }
+    return count;
 }
 
 void batch_finished_compact(struct kv *kv, int64_t revision, const struct index_digest *dropped)

@@ -6,6 +6,7 @@
 #include "base/arena.h"
 #include "base/containers/list.h"
 #include "kv/backend/backend.h"
+#include "kv/mvcc/compact_deletes.h"
 #include "kv/mvcc/row.h"
 #include "kv/recovery/index_cache_load.h"
 #include "kv/recovery/store_meta.h"
@@ -26,7 +27,7 @@ struct batch {
     size_t bytes;                     /* of ops' keys and values */
     size_t held;                      /* memory that goes when it is done: kv_pending_bytes */
     size_t purged;                    /* the same, of a purge's rows */
-    size_t passed;                    /* rows between those deleted, a page's at most each time */
+    size_t passed;                    /* pages that its deletes touch, times BATCH_PAGE_ROWS */
     struct revision deleted;          /* the last one */
     struct arena arena;               /* rows, and the keys and values of other ops */
     uint64_t index, term;             /* of the last entry in it */
@@ -59,7 +60,9 @@ const struct row *batch_add_kept(struct kv *kv, struct batch *batch, struct revi
 void batch_put(struct kv *kv, enum backend_table table, struct bytes key, struct bytes value);
 void batch_delete(struct kv *kv, enum backend_table table, struct bytes key);
 /* In order of revision. */
-void batch_delete_revision(struct kv *kv, struct revision revision, bool tombstone);
+void batch_delete_revision(struct kv *kv, const struct drop *drop);
+/* The number of uncommitted batches, other than the open one, that hold deletes of a compaction. */
+size_t batch_closed_with_deletes(const struct kv *kv);
 /* The compaction at this revision is over, and dropped these changes: stores finishedCompactRev and remembers when that is
  * durable. */
 void batch_finished_compact(struct kv *kv, int64_t revision, const struct index_digest *dropped);

@@ -95,6 +95,12 @@ enum kv_compact_state kv_compact_state(struct kv *kv)
     return held || kv->applying ? KV_COMPACT_WAIT : KV_COMPACT_RUN;
 }
 
+/* One batch is being committed, and the next one is ready. */
+bool kv_compact_backlogged(const struct kv *kv)
+{
+    return kv->compactions.phase == COMPACTION_DELETE && batch_closed_with_deletes(kv) >= 2;
+}
+
 uint64_t kv_compact_index(const struct kv *kv)
 {
     return kv->compactions.count == 0 ? 0 : kv->compactions.queue[0].index;
@@ -153,9 +159,8 @@ static void collect(void *arg, const struct index_key *key, const struct index_c
     struct kv *kv = arg;
     index_cache_writer_dropped(kv, key, change);
     index_digest_add(&kv->compactions.dropped, index_hash(index_key_bytes(key)), change);
-    compact_deletes_add(
-        &kv->compactions.drops,
-        &(struct drop){.main = change->main, .sub = change->sub, .tombstone = !index_change_live(change)});
+    const struct drop drop = drop_of(change);
+    compact_deletes_add(&kv->compactions.drops, &drop);
 }
 
 static void keep_hash(struct compactions *c, const struct compaction *done)
@@ -193,8 +198,7 @@ static void delete_some(struct kv *kv, size_t budget)
 {
     struct compact_deletes *drops = &kv->compactions.drops;
     for (; compact_deletes_count(drops) > 0 && budget > 0; budget--) {
-        const struct drop *drop = compact_deletes_at(drops, drops->first);
-        batch_delete_revision(kv, drop_revision(drop), drop->tombstone);
+        batch_delete_revision(kv, compact_deletes_at(drops, drops->first));
         compact_deletes_shift(drops);
     }
     if (compact_deletes_count(drops) == 0) {

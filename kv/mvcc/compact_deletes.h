@@ -6,12 +6,16 @@
 #ifndef KV_MVCC_COMPACT_DELETES_H
 #define KV_MVCC_COMPACT_DELETES_H
 
+#include "kv/index/index.h"
 #include "kv/mvcc/row.h"
+
+#define DROP_LARGE_BYTES 2000 /* about half a page */
 
 struct drop {
     int64_t main;
     uint32_t sub;
     bool tombstone;
+    bool large; /* the value has pages of its own, and deleting it reads the first of them */
 };
 
 struct compact_deletes {
@@ -32,6 +36,14 @@ void compact_deletes_free(struct compact_deletes *drops); /* empty and valid aft
 static inline size_t compact_deletes_count(const struct compact_deletes *drops)
 {
     return drops->end - drops->first;
+}
+
+static inline struct drop drop_of(const struct index_change *change)
+{
+    return (struct drop){.main = change->main,
+                         .sub = change->sub,
+                         .tombstone = !index_change_live(change),
+                         .large = change->len > DROP_LARGE_BYTES};
 }
 
 static inline struct revision drop_revision(const struct drop *drop)

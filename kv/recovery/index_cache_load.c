@@ -170,11 +170,10 @@ static void drop_again(void *arg, const struct index_key *key, const struct inde
 {
     struct interrupted_compaction *begun = arg;
     struct bytes name = index_key_bytes(key);
-    bool tombstone = !index_change_live(change);
+    const struct drop drop = drop_of(change);
     index_digest_add(&begun->from.digest, index_hash(name), change);
-    compact_deletes_add(&begun->drops,
-                        &(struct drop){.main = change->main, .sub = change->sub, .tombstone = tombstone});
-    if (tombstone) {
+    compact_deletes_add(&begun->drops, &drop);
+    if (drop.tombstone) {
         index_tombstone_add(&begun->tombstones, name, change);
     }
 }
