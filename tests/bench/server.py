@@ -161,6 +161,10 @@ class Cluster:
         for member in self.members:
             member.process.wait()
 
+    def kill(self):
+        for member in self.members:
+            member.kill()
+
 
 def endpoints(server, members):
     """Flags of the load program."""

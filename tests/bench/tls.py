@@ -70,7 +70,7 @@ def stream_snapshots(server, figures):
     load(server, "snapshot", total=1)  # what is left to do for the keys is done meanwhile
     result = load(server, "snapshot", total=5)
     figures.add("tls-snapshot", server.kind, result["cpu_us"] / 1e6)
-    if server.kind == "kedge":
+    if server.kind == "kedge" and not figures.get("tls-seal", "kedge"):
         figures.add("tls-seal", "kedge", sum(result["bytes"] / result["calls"] / speed("-bytes", "16384", "-evp", kind)
                                              for kind in ("sha256", "aes-128-gcm")))
 
@@ -87,7 +87,7 @@ def one_member(kind, figures, folder, authority, seconds, clients):
     figures.add("tls-watch", kind, result["cpu_event_us"])
     figures.add("tls-connect", kind, connect(server, clients)["cpu_us"])
     connect_beside_puts(server, figures, clients)
-    server.stop()
+    server.kill()
     shutil.rmtree(data)
 
 
@@ -95,7 +95,7 @@ def one_member_of_small_keys(kind, figures, folder, authority, clients):
     data = os.path.join(folder, "tls-ec-" + kind)
     server = Server(kind, data, authority=authority)
     figures.add("tls-connect-ec", kind, connect(server, clients)["cpu_us"])
-    server.stop()
+    server.kill()
     shutil.rmtree(data)
 
 
@@ -105,7 +105,7 @@ def three_members(kind, figures, folder, authority, seconds):
     load(cluster, "fill", keys=10000, total=100, batch=100, connections=10, clients=20)
     figures.add("tls-cluster-put", kind, load(cluster, "put", seconds=seconds)["cpu_us"])
     figures.add("tls-cluster-range", kind, load(cluster, "get", seconds=seconds)["cpu_us"])
-    cluster.stop()
+    cluster.kill()
     shutil.rmtree(data)
 
 
@@ -117,13 +117,13 @@ def authority_of(folder, name):
     return authority
 
 
-def round_of_tls(kind, figures, folder, quick):
-    seconds, clients = (1, 200) if quick else (2, 2000)
+def round_of_tls(kind, figures, folder, seconds, quick):
+    seconds, clients = min(seconds, 2), 200 if quick else 2000
     with tempfile.TemporaryDirectory(dir=folder) as own:
         authority = authority_of(own, "")
         one_member(kind, figures, own, authority, seconds, clients)
         one_member_of_small_keys(kind, figures, own, authority_of(own, "-ec"), clients)
         three_members(kind, figures, own, authority, seconds)
-    if kind == "kedge":
+    if kind == "kedge" and not figures.get("tls-sign", kind):
         figures.add("tls-sign", kind, 1e6 / speed("rsa2048"))
         figures.add("tls-sign-ec", kind, 1e6 / speed("ecdsap256"))
