@@ -33,6 +33,7 @@ enum { WAL_FS_BLOCK = 4096 };
 /* An open file. An implementation's own struct begins with it. */
 struct wal_file {
     const struct wal_fs *fs;
+    bool large_entries; /* a hint from the writer of a WAL_FS_APPEND file; it never changes what the file holds */
 };
 
 struct wal_fs {

@@ -31,6 +31,21 @@ static bool refused(struct wal_fs_append *a, int fd)
     return set_direct(a, fd, false);
 }
 
+/* Linux 6.1 and later report it. Trying a small write would not do: btrfs silently sends it through the page cache. */
+static size_t sector_bytes(int fd)
+{
+#ifdef STATX_DIOALIGN
+    struct statx st;
+    if (statx(fd, "", AT_EMPTY_PATH, STATX_DIOALIGN, &st) == 0 && (st.stx_mask & STATX_DIOALIGN) != 0) {
+        size_t bytes = st.stx_dio_offset_align > st.stx_dio_mem_align ? st.stx_dio_offset_align : st.stx_dio_mem_align;
+        return bytes != 0 && WAL_FS_BLOCK % bytes == 0 ? bytes : WAL_FS_BLOCK;
+    }
+#else
+    (void)fd;
+#endif
+    return WAL_FS_BLOCK;
+}
+
 static int write_blocks(struct wal_fs_append *a, int fd, size_t from, size_t to)
 {
     while (from < to) {
@@ -77,6 +92,7 @@ static int move_window(struct wal_fs_append *a, int fd, uint64_t to)
     if (a->window == NULL) {
         a->window = aligned_alloc(WAL_FS_BLOCK, WAL_FS_WINDOW);
         CHECK(a->window != NULL);
+        a->sector = sector_bytes(fd);
     }
     CHECK(to < end);
     a->at = to;
@@ -122,6 +138,20 @@ static bool in_window(const struct wal_fs_append *a, uint64_t offset)
     return a->window != NULL && a->at <= offset && offset < a->at + a->len;
 }
 
+/* Writes the changed bytes from..to of the window. */
+static int write_changed(struct wal_fs_append *a, int fd, size_t from, size_t to)
+{
+    /* The kernel would fill the rest of a new block with zeroes anyway, in a request of its own. */
+    size_t block_end = (to + WAL_FS_BLOCK - 1) / WAL_FS_BLOCK * WAL_FS_BLOCK;
+    if (a->large_entries) {
+        return write_blocks(a, fd, from / a->sector * a->sector, block_end);
+    }
+    /* Whole blocks are fastest: a device with larger physical sectors must read one to change a part of it. */
+    size_t end = a->fresh ? a->len : block_end;
+    a->fresh = false;
+    return write_blocks(a, fd, from / WAL_FS_BLOCK * WAL_FS_BLOCK, end);
+}
+
 static int write_all(struct wal_fs_append *a, int fd, struct parts parts, uint64_t offset, uint64_t end)
 {
     while (offset < end) {
@@ -132,12 +162,10 @@ static int write_all(struct wal_fs_append *a, int fd, struct parts parts, uint64
         size_t from = (size_t)(offset - a->at), to = end - a->at < a->len ? (size_t)(end - a->at) : a->len;
         gather(&parts, a->window + from, to - from);
         offset = a->at + to;
-        error = write_blocks(a, fd, from / WAL_FS_BLOCK * WAL_FS_BLOCK,
-                             a->fresh ? a->len : (to + WAL_FS_BLOCK - 1) / WAL_FS_BLOCK * WAL_FS_BLOCK);
+        error = write_changed(a, fd, from, to);
         if (error != 0) {
             return error;
         }
-        a->fresh = false;
     }
     return 0;
 }

@@ -1,11 +1,13 @@
-/* Writing at a file's end past the page cache (O_DIRECT): a put waits for the log, and of the time that a small write
- * and its fdatasync take a tenth is the page cache's writeback.
+/* Appends to a file with O_DIRECT. A put waits for the WAL, and the page cache's writeback would take a tenth of the
+ * time of a small write and its fdatasync.
  *
- * The file's space is there before (wal_fs.allocate), and zeroes. A window of it is kept in memory as it stands in the
- * file, so that whole blocks can be written again and again as they fill. The first write into a window goes on to the
- * window's end: it makes all of its blocks ones that were written, and a later write into them is nothing but data.
+ * The file's space is already allocated (wal_fs.allocate) and reads as zeroes. A window of the file is kept in memory,
+ * so that a partly filled block can be written again as it fills.
  *
- * Where the file system has no such writes the same ones go through the page cache. */
+ * The first write into a window continues with zeroes to the window's end. Later syncs in that window then have no
+ * extent to update. The zeroes double the bytes written, so large entries go without them (storage.md "Bytes written").
+ *
+ * If the file system has no direct I/O, the same writes go through the page cache. */
 #ifndef RAFT_WAL_WAL_FS_APPEND_H
 #define RAFT_WAL_WAL_FS_APPEND_H
 
@@ -17,7 +19,9 @@ enum { WAL_FS_WINDOW = 256 << 10 };
 /* Zeroed before. One thread at a time, as the file. */
 struct wal_fs_append {
     bool direct, refused; /* the descriptor has O_DIRECT; the file system wants none of it */
-    bool fresh;           /* nothing of the window was written yet */
+    bool large_entries;   /* set by the caller before a write (wal_file.large_entries) */
+    bool fresh;           /* the window has not been written to its end */
+    size_t sector;        /* the alignment that direct writes need; set with the window */
     uint8_t *window;      /* NULL: none */
     size_t len;           /* of what is kept, in whole blocks */
     uint64_t at;          /* where in the file it stands: a multiple of WAL_FS_WINDOW */

@@ -20,6 +20,7 @@ enum {
     FRAME_EXTRA = WAL_RECORD_HEAD_MAX + RAFT_ENTRY_HEAD_MAX + 8,
     GROW_BYTES = 1 << 20,   /* a segment that must exceed its nominal size grows by this at least */
     FLUSH_BYTES = 16 << 20, /* more than this doesn't wait for a sync */
+    RECENT_ENTRIES = 256,   /* the span of the moving average of entry sizes */
 };
 
 /* --- collecting --------------------------------------------------------------------------------------------------- */
@@ -87,6 +88,7 @@ void wal_add_entry(struct wal *w, const struct raft_entry *e)
     add_record(w, WAL_RECORD_ENTRY, bytes_of(head, len),
                e->data == NULL ? bytes_of("", 0) : bytes_of(e->data->data, e->data->len));
     wal_catalog_add(&w->catalog, e->index, e->term, &at);
+    w->recent_entry_bytes += raft_entry_bytes(e) - w->recent_entry_bytes / RECENT_ENTRIES;
     w->last_index = e->index;
     if (e->index > w->checkpoint_index) {
         w->end = (struct raft_position){e->index, e->term};
@@ -271,6 +273,7 @@ int wal_write_waiting(struct wal *w, struct wal_file *file)
         const uint8_t *data = part->data != NULL ? part->data : w->staged.data + part->staged_at;
         w->iov[i] = (struct iovec){.iov_base = (void *)(uintptr_t)data, .iov_len = part->len};
     }
+    file->large_entries = w->recent_entry_bytes / RECENT_ENTRIES >= WAL_FS_BLOCK;
     int error = w->fs->write(file, w->iov, w->part_count, w->offset);
     w->offset += w->waiting_bytes;
     atomic_fetch_add_explicit(&w->written_bytes, w->waiting_bytes, memory_order_relaxed);

@@ -236,6 +236,7 @@ static void test_what_is_appended_in_pieces_of_any_size_is_what_the_file_holds(v
             size_t bytes =
                 seed % 3 == 0 && random_below(&random, 40) == 0 ? FILE_BYTES / 8 : 1 + random_below(&random, most);
             bytes = at + bytes < FILE_BYTES ? bytes : FILE_BYTES - at;
+            file->large_entries = seed > 20 || (seed > 10 && random_below(&random, 4) != 0);
             append_random(&random, file, expected, at, bytes);
             at += bytes;
             if (random_below(&random, 20) == 0) {
@@ -304,6 +305,74 @@ static void test_a_file_that_grows_or_is_cut_is_appended_to_where_it_then_ends(v
     free(expected);
 }
 
+/* A byte that another descriptor puts into the window shows whether a write covers that place. */
+static bool write_covers(struct wal_file *file, int fd, size_t offset, size_t bytes, size_t place)
+{
+    static uint8_t zeroes[10000];
+    uint8_t byte = 1;
+    assert_int_equal(pwrite(fd, &byte, 1, (off_t)place), 1);
+    assert_int_equal(fdatasync(fd), 0);
+    assert_int_equal(file->fs->write(file, &(struct iovec){.iov_base = zeroes, .iov_len = bytes}, 1, offset), 0);
+    assert_int_equal(pread(fd, &byte, 1, (off_t)place), 1);
+    return byte == 0;
+}
+
+static void test_only_small_entries_are_followed_by_zeroes(void **state)
+{
+    struct fixture *f = *state;
+    char path[128];
+    snprintf(path, sizeof path, "%s/zeroes", f->root);
+    struct wal_file *file = open_appended(path);
+    assert_int_equal(file->fs->allocate(file, 0, FILE_BYTES), 0);
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    file->large_entries = true;
+    assert_true(write_covers(file, fd, 0, 10000, 9999));
+    assert_false(write_covers(file, fd, 10000, 10000, 5 * WAL_FS_BLOCK));
+    file->large_entries = false;
+    assert_true(write_covers(file, fd, 20000, 100, WAL_FS_WINDOW - 1));
+    assert_false(write_covers(file, fd, 20100, 100, WAL_FS_WINDOW - 1));
+    close(fd);
+    file->fs->close(file);
+}
+
+static bool last_hint;
+
+static int write_noting_hint(struct wal_file *file, struct iovec *iov, size_t count, uint64_t offset)
+{
+    last_hint = file->large_entries;
+    return wal_fs_posix()->write(file, iov, count, offset);
+}
+
+static bool hint_after(struct wal *w, uint64_t *index, size_t count, size_t entry_bytes)
+{
+    char *text = mem_zalloc(entry_bytes + 1);
+    memset(text, 'x', entry_bytes);
+    for (size_t i = 0; i < count; i++) {
+        assert_int_equal(wal_test_save(w, ++*index, 1, text), 0);
+    }
+    assert_int_equal(wal_sync(w), 0);
+    free(text);
+    return last_hint;
+}
+
+static void test_the_hint_follows_the_average_size_of_recent_entries(void **state)
+{
+    struct fixture *f = *state;
+    struct wal_fs fs = *wal_fs_posix();
+    struct wal *w;
+    uint64_t index = 0;
+    fs.write = write_noting_hint;
+    f->config.fs = &fs;
+    f->config.segment_bytes = 4 << 20;
+    assert_int_equal(wal_create(&f->config, (struct wal_metadata){1, 2}, NULL, 0, NULL, &w, NULL), 0);
+    assert_false(hint_after(w, &index, 1000, 256));
+    assert_false(hint_after(w, &index, 1, 100000));
+    assert_true(hint_after(w, &index, 12, 100000));
+    assert_true(hint_after(w, &index, 1, 256));
+    assert_false(hint_after(w, &index, 500, 256));
+    wal_close(w);
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -316,6 +385,8 @@ int main(void)
         T(test_what_is_appended_in_pieces_of_any_size_is_what_the_file_holds),
         T(test_where_the_page_cache_cannot_be_passed_the_file_holds_the_same),
         T(test_a_file_that_grows_or_is_cut_is_appended_to_where_it_then_ends),
+        T(test_only_small_entries_are_followed_by_zeroes),
+        T(test_the_hint_follows_the_average_size_of_recent_entries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
