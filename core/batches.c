@@ -7,7 +7,7 @@
 #define DISK_FULL_RETRY_MS 1000
 #define FULL_HURRY 4 /* a full batch waits for this part of the time: the disk is others' as well */
 #define REPACK_SLICE_BYTES ((size_t)1 << 20)
-#define SMALL_BATCH_BYTES ((size_t)1 << 20)
+#define SMALL_BATCH_BYTES ((size_t)4 << 20)
 #define SMALL_BATCH_MS 10000
 #define QUOTA_MARGIN_BYTES (4 * SMALL_BATCH_BYTES) /* more than the commit of a small batch adds to the file */
 

@@ -71,14 +71,20 @@ static void test_a_small_batch_is_deferred_for_ten_seconds(void **state)
     core_fixture_close(&bed);
 }
 
-static void test_a_batch_of_a_mebibyte_waits_for_the_batch_interval(void **state)
+static void test_a_batch_of_four_mebibytes_waits_for_the_batch_interval(void **state)
 {
     (void)state;
     struct core_fixture bed = {.config.defer_small_batches = true};
-    struct bed_request puts[2];
+    struct bed_request puts[5];
     settle(&bed);
-    core_fixture_put_bytes(&bed, &puts[0], "k", 600000);
-    core_fixture_put_bytes(&bed, &puts[1], "k", 600000);
+    size_t commits = bed.commits;
+    for (unsigned i = 0; i < 4; i++) {
+        core_fixture_put_bytes(&bed, &puts[i], "k", 1000000);
+    }
+    core_fixture_run(&bed);
+    core_fixture_advance(&bed, 1000);
+    assert_int_equal(bed.commits, commits);
+    core_fixture_put_bytes(&bed, &puts[4], "k", 1000000);
     assert_stored_after(&bed, 100);
     core_fixture_close(&bed);
 }
@@ -408,7 +414,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_what_is_applied_is_stored_within_the_batch_interval),
         cmocka_unit_test(test_a_small_batch_is_deferred_for_ten_seconds),
-        cmocka_unit_test(test_a_batch_of_a_mebibyte_waits_for_the_batch_interval),
+        cmocka_unit_test(test_a_batch_of_four_mebibytes_waits_for_the_batch_interval),
         cmocka_unit_test(test_a_compaction_is_not_deferred),
         cmocka_unit_test(test_only_keys_and_leases_are_deferred),
         cmocka_unit_test(test_a_checkpoint_is_not_deferred),
