@@ -8,6 +8,7 @@
 #include "base/os/write_all.h"
 #include "base/os/writeback.h"
 #include "cmd/common/signals.h"
+#include "cmd/kedgectl/snapshot/direct_writer.h"
 #include "cmd/kedgectl/snapshot/save_target.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -114,10 +115,8 @@ const char *save_file_open(struct save_file *f, struct arena *arena, const char 
 /* --- writing ------------------------------------------------------------------------------------------------------ */
 
 /* The member's log may be on the same disk. */
-static const char *settle(struct save_file *f, off_t len)
+static const char *settle(struct save_file *f, off_t from)
 {
-    off_t from = f->written;
-    f->written += len;
     int error = writeback_quickly(f->fd, f->settled, from, f->written);
     f->settled = from;
     return error == 0 ? NULL : failed(f, "could not write snapshot", error);
@@ -125,21 +124,26 @@ static const char *settle(struct save_file *f, off_t len)
 
 const char *save_file_write(struct save_file *f, struct bytes data)
 {
-    int error = write_all(f->fd, data);
+    int error = f->direct != NULL ? direct_writer_write(f->direct, data) : write_all(f->fd, data);
     if (error != 0) {
         return failed(f, "could not write snapshot", error);
     }
-    return f->part != NULL ? settle(f, (off_t)data.len) : NULL;
+    off_t from = f->written;
+    f->written += (off_t)data.len;
+    return f->part != NULL && f->direct == NULL ? settle(f, from) : NULL;
 }
 
-void save_file_evict(struct save_file *f)
+void save_file_direct_begin(struct save_file *f)
 {
-    /* The kernel keeps a large page that the range covers only in part. */
-    const off_t largest_page = 2 << 20, end = f->settled / largest_page * largest_page;
-    if (end > f->evicted) {
-        (void)posix_fadvise(f->fd, f->evicted, end - f->evicted, POSIX_FADV_DONTNEED);
-        f->evicted = end;
-    }
+    CHECK(f->part != NULL && f->written == 0);
+    f->direct = direct_writer_begin(f->fd);
+}
+
+const char *save_file_direct_end(struct save_file *f)
+{
+    int error = f->direct == NULL ? 0 : direct_writer_end(f->direct);
+    f->direct = NULL;
+    return error == 0 ? NULL : failed(f, "could not write snapshot", error);
 }
 
 static void sync_now(struct save_file *f)
@@ -207,6 +211,7 @@ static const char *commit_named(struct save_file *f)
 
 const char *save_file_commit(struct save_file *f)
 {
+    CHECK(f->direct == NULL);
     sync_end(f);
     if (f->part != NULL) {
         return commit_named(f);
@@ -218,6 +223,7 @@ const char *save_file_commit(struct save_file *f)
 
 void save_file_discard(struct save_file *f)
 {
+    (void)save_file_direct_end(f);
     if (f->syncing) {
         sync_end(f);
     }

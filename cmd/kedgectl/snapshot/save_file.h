@@ -24,8 +24,8 @@ struct save_file {
     const char *file, *part; /* the resolved paths; both NULL for a stream */
     bool is_stdout;          /* printed output would corrupt the snapshot */
     int fd;
-    off_t written, settled; /* settled: written back to disk */
-    off_t evicted;          /* dropped from the page cache */
+    off_t written, settled;       /* settled: written back to disk */
+    struct direct_writer *direct; /* NULL = writes go through the page cache */
     pthread_t syncer;
     bool syncing;
     int sync_error; /* an errno; read after the syncer has ended */
@@ -36,9 +36,11 @@ struct save_file {
 /* path lives as long as the file. It must not be a directory or a terminal. */
 const char *save_file_open(struct save_file *f, struct arena *arena, const char *path);
 const char *save_file_write(struct save_file *f, struct bytes data);
-/* Drops what has reached the disk from the page cache. The kernel then reuses the same few pages for the whole file,
- * which is faster than allocating new ones and leaves a member's database in memory. */
-void save_file_evict(struct save_file *f);
+/* Before the first write to FILE.part: bypasses the page cache, if the file system can (direct_writer.h). Writes are
+ * then buffered until save_file_direct_end, which must precede syncing, reading and committing. */
+void save_file_direct_begin(struct save_file *f);
+/* Does nothing unless writes are direct. */
+const char *save_file_direct_end(struct save_file *f);
 /* Call after the last write. Starts syncing in the background, so that the file can be verified meanwhile. */
 void save_file_sync_begin(struct save_file *f);
 /* Opens FILE.part for reading. The caller closes *out. */

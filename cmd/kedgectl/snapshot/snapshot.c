@@ -47,8 +47,8 @@ static const char *write_file(struct save *s, struct bytes data)
     const char *error = save_file_write(&s->file, data);
     if (error == NULL && s->check != NULL) {
         s->checked = stream_check_feed(s->check, data);
-        if (s->checked != STREAM_CHECK_UNKNOWN) { /* otherwise the file will be read back */
-            save_file_evict(&s->file);
+        if (s->checked == STREAM_CHECK_UNKNOWN) { /* the file will be read back, which is faster from the page cache */
+            error = save_file_direct_end(&s->file);
         }
     }
     return error;
@@ -72,7 +72,7 @@ static void take_blob(struct save *s, struct bytes blob)
         size_t sure = s->waiting.len - CHECKSUM;
         EVP_DigestUpdate(s->digest, s->waiting.data + s->digested, sure - s->digested);
         s->digested = sure;
-        if (sure >= WRITE_BYTES) {
+        if (sure >= WRITE_BYTES || s->file.direct != NULL) { /* direct writes have their own buffer */
             write_out(s, sure);
         }
     }
@@ -247,6 +247,9 @@ static void finish(struct save *s)
     if (s->error == NULL) {
         write_out(s, s->waiting.len);
     }
+    if (s->error == NULL) {
+        s->error = save_file_direct_end(&s->file);
+    }
     if (s->error == NULL && s->to_bucket) {
         check_object(s);
     } else if (s->error == NULL && s->file.part != NULL && s->checked != STREAM_CHECK_VALID) {
@@ -302,6 +305,7 @@ static const char *save(struct save *s, const char *path)
     if (s->file.part != NULL) {
         log_info("created temporary db file", log_str("path", s->file.part));
         s->check = stream_check_new();
+        save_file_direct_begin(&s->file);
     }
     uint64_t begun_ns = clock_monotonic_ns();
     progress_begin(&s->progress, STDERR_FILENO);

@@ -318,28 +318,57 @@ static void test_the_locked_file_is_not_opened_again(void **state)
     save_file_discard(&f);
 }
 
-static void test_an_evicted_file_leaves_the_page_cache(void **state)
+static void test_direct_and_cached_writes_join_at_any_offset(void **state)
 {
-    enum { PIECES = 8 };
-    static const uint8_t piece[1 << 20];
+    enum { STEP = 50000 };
+    static uint8_t content[(4 << 20) + 2 * STEP];
+    static const size_t switches[] = {0, 1, 2 << 20, (4 << 20) + STEP, sizeof content};
+    (void)state;
+    for (size_t at = 0; at < sizeof content; at += 8) {
+        put_le64(content + at, at);
+    }
+    for (size_t i = 0; i < sizeof switches / sizeof switches[0]; i++) {
+        struct save_file f;
+        size_t end = switches[i];
+        assert_null(save_file_open(&f, &arena, path));
+        save_file_direct_begin(&f);
+        for (size_t at = 0; at < end; at += STEP) {
+            assert_null(save_file_write(&f, bytes_of(content + at, end - at < STEP ? end - at : STEP)));
+        }
+        assert_null(save_file_direct_end(&f));
+        assert_null(save_file_write(&f, bytes_of(content + end, sizeof content - end)));
+        assert_null(save_file_commit(&f));
+        struct buffer saved = test_file_read(path);
+        assert_true(bytes_equal(buffer_bytes(&saved), bytes_of(content, sizeof content)));
+        buffer_free(&saved);
+    }
+}
+
+static void test_an_error_in_the_last_direct_write_is_reported(void **state)
+{
+    static uint8_t piece[2 << 20];
+    struct rlimit before;
     struct save_file f;
     (void)state;
+    assert_int_equal(getrlimit(RLIMIT_FSIZE, &before), 0);
     assert_null(save_file_open(&f, &arena, path));
-    for (int i = 0; i < PIECES; i++) {
-        assert_null(save_file_write(&f, bytes_of(piece, sizeof piece)));
-        assert_int_equal(fdatasync(f.fd), 0); /* overlayfs ignores sync_file_range */
-        save_file_evict(&f);
-    }
-    assert_null(save_file_commit(&f));
-    size_t cached = test_file_in_memory(path, 0, PIECES * sizeof piece);
-    assert_true(cached < PIECES * sizeof piece || !test_file_cool(path)); /* tmpfs keeps everything */
+    save_file_direct_begin(&f);
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &(struct rlimit){.rlim_cur = 10000, .rlim_max = before.rlim_max}), 0);
+    const char *error = save_file_write(&f, bytes_of(piece, sizeof piece));
+    error = error != NULL ? error : save_file_direct_end(&f);
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &before), 0);
+    assert_non_null(error);
+    assert_string_equal(error, "could not write snapshot (file too large)");
+    save_file_discard(&f);
+    assert_false(exists(part) || exists(path));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_the_name_comes_last, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_an_evicted_file_leaves_the_page_cache, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_direct_and_cached_writes_join_at_any_offset, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_an_error_in_the_last_direct_write_is_reported, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_locked_file_is_not_opened_again, setup, teardown),
         cmocka_unit_test_setup_teardown(test_an_older_file_stays_until_then, setup, teardown),
         cmocka_unit_test_setup_teardown(test_what_a_killed_save_left_is_written_over, setup, teardown),
