@@ -64,15 +64,32 @@ static void write_out(struct save *s, size_t len)
     s->digested -= len;
 }
 
+/* Direct writes have a buffer of their own, so only the last CHECKSUM bytes of a blob need to wait. Returns those. */
+static struct bytes write_through(struct save *s, struct bytes blob)
+{
+    struct bytes sure = bytes_of(blob.data, blob.len - CHECKSUM);
+    if (s->waiting.len > 0) {
+        EVP_DigestUpdate(s->digest, s->waiting.data + s->digested, s->waiting.len - s->digested);
+        s->digested = s->waiting.len;
+        write_out(s, s->waiting.len);
+    }
+    EVP_DigestUpdate(s->digest, sure.data, sure.len);
+    s->error = s->error != NULL ? s->error : write_file(s, sure);
+    return bytes_skip(blob, sure.len);
+}
+
 static void take_blob(struct save *s, struct bytes blob)
 {
-    buffer_append(&s->waiting, blob.data, blob.len);
     s->bytes += blob.len;
+    if (s->file.direct != NULL && blob.len > CHECKSUM) {
+        blob = write_through(s, blob);
+    }
+    buffer_append(&s->waiting, blob.data, blob.len);
     if (s->waiting.len > CHECKSUM) {
         size_t sure = s->waiting.len - CHECKSUM;
         EVP_DigestUpdate(s->digest, s->waiting.data + s->digested, sure - s->digested);
         s->digested = sure;
-        if (sure >= WRITE_BYTES || s->file.direct != NULL) { /* direct writes have their own buffer */
+        if (sure >= WRITE_BYTES) {
             write_out(s, sure);
         }
     }
