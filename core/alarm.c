@@ -78,10 +78,9 @@ static void raise_own(struct core *core)
         return;
     }
     core->alarm.raise_waits = false;
-    struct arena arena = {0};
     core->alarm.ours = true;
-    own_propose(core, &core->alarm.raise, kv_no_space_alarm(core->kv, &arena), PROPOSE_OWN, raised);
-    arena_free(&arena);
+    alarm_propose(core, &core->alarm.raise, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE,
+                  ETCDSERVERPB__ALARM_TYPE__NOSPACE, core->config.member_id, raised);
 }
 
 /* --- the quota ---------------------------------------------------------------------------------------------------- */

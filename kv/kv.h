@@ -188,7 +188,7 @@ bool kv_txn_serializable(const Etcdserverpb__TxnRequest *request);
 
 /* What the request would add to the database by etcd's reckoning (mvcc.md "Quota"); 0 = always passes. */
 uint64_t kv_request_cost(const Etcdserverpb__InternalRaftRequest *request);
-/* May this request be proposed now? ERR_NO_SPACE (*raise_no_space = the alarm is not on yet: propose kv_no_space_alarm
+/* May this request be proposed now? ERR_NO_SPACE (*raise_no_space = the alarm is not on yet: propose it
  * as well), ERR_CORRUPT, or 0. Encoded size is the caller's to check: kv_check_size. */
 int kv_admit(const struct kv *kv, const Etcdserverpb__InternalRaftRequest *request, bool *raise_no_space);
 int kv_check_size(const struct kv *kv, size_t encoded_bytes); /* ERR_REQUEST_TOO_LARGE */
@@ -199,7 +199,7 @@ enum kv_entry_type { KV_ENTRY_NORMAL, KV_ENTRY_CONF_CHANGE };
 
 /* What an applied entry asks of core besides the answer. */
 enum kv_effect {
-    KV_EFFECT_RAISE_NO_SPACE = 1,  /* over quota at apply: propose kv_no_space_alarm */
+    KV_EFFECT_RAISE_NO_SPACE = 1,  /* over quota at apply: propose the NOSPACE alarm */
     KV_EFFECT_ALARMS = 2,          /* the set of alarms changed */
     KV_EFFECT_CLUSTER_VERSION = 4, /* kv_cluster_version changed */
     KV_EFFECT_MEMBERS = 8,         /* members or their attributes changed */
@@ -254,9 +254,6 @@ int kv_apply_step(struct kv *kv, struct kv_apply *apply, size_t budget);
  * is nothing (more). */
 int kv_bulk_delete_step(struct kv *kv, size_t budget);
 bool kv_bulk_deleting(const struct kv *kv);
-
-/* The request that raises this member's NOSPACE alarm, for core to propose (header.ID is core's to fill). */
-Etcdserverpb__InternalRaftRequest *kv_no_space_alarm(const struct kv *kv, struct arena *arena);
 
 /* --- to the store ------------------------------------------------------------------------------------------------- */
 

@@ -179,17 +179,3 @@ Etcdserverpb__AlarmResponse *alarm_apply(struct kv *kv, const Etcdserverpb__Alar
     }
     return response;
 }
-
-Etcdserverpb__InternalRaftRequest *kv_no_space_alarm(const struct kv *kv, struct arena *arena)
-{
-    Etcdserverpb__InternalRaftRequest *internal = arena_alloc(arena, sizeof *internal);
-    etcdserverpb__internal_raft_request__init(internal);
-    internal->header = arena_alloc(arena, sizeof *internal->header);
-    etcdserverpb__request_header__init(internal->header);
-    internal->alarm = arena_alloc(arena, sizeof *internal->alarm);
-    etcdserverpb__alarm_request__init(internal->alarm);
-    internal->alarm->action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;
-    internal->alarm->memberid = kv->config.member_id;
-    internal->alarm->alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
-    return internal;
-}
