@@ -60,6 +60,7 @@ bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms)
     corrupt_check_slice(core);
     wal_repair_slice(core);
     priority_slice(core);
+    watch_readers_slice(core);
     more |= watch_step(core->hub, now_ms, CORE_WATCH_BUDGET);
     more |= lease_expiry_slice(core);
     more |= lease_call_slice(core);
@@ -203,6 +204,7 @@ void core_step(struct core *core, const struct raft_message *message)
     } else if (!space_turns_away(core, message) && !forwarded_hold(core, message) &&
                !forwarded_hold_stand(core, message)) {
         raft_step(core->raft, message);
+        watch_readers_step(core, message);
     }
 }
 

@@ -62,6 +62,7 @@ struct core {
     struct members members;
     struct list promotes; /* of core_promote.node */
     struct reads reads;
+    struct watch_readers readers;
     struct lease_calls lease_calls;
 
     struct elected elected;
@@ -208,6 +209,11 @@ bool read_serve(struct core *core);
 bool read_retry(struct core *core); /* true: more have timed out */
 void read_fail_all(struct core *core, int error);
 uint64_t read_deadline(const struct core *core);
+
+/* watch_readers.c */
+void watch_readers_note(struct core *core); /* a linearizable read is in progress */
+void watch_readers_step(struct core *core, const struct raft_message *message);
+void watch_readers_slice(struct core *core);
 
 /* batches.c */
 void store_init(struct core *core, uint64_t checkpoint_index);

@@ -77,6 +77,12 @@ struct reads {
     struct list txns;   /* core_txn_read.node */
 };
 
+/* watch_readers.c */
+struct watch_readers {
+    bool waiting;
+    uint64_t index; /* the last entry that a waiting reader may have seen */
+};
+
 /* lease_call.c. The lists are of core_lease_call.node. */
 struct lease_calls {
     struct list queued, delayed, out, held;

@@ -66,6 +66,7 @@ void read_ask(struct core *core)
 
 void read_answered(struct core *core, const struct raft_read *read)
 {
+    watch_readers_note(core);
     list_each(node, &core->reads.batches)
     {
         struct core_read_batch *batch = container_of(node, struct core_read_batch, node);

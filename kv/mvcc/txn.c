@@ -189,6 +189,10 @@ static void enter_branch(struct txn_run *run, bool succeeded)
     };
     frame.answers = arena_alloc(run->arena, (frame.count + 1) * sizeof frame.answers[0]);
     answer->succeeded = succeeded;
+    if (!succeeded && run->kv->config.watch != NULL) {
+        /* After a conflict, kube-apiserver 1.38 waits for its watch to reach the response's revision. */
+        watch_progress_wanted(run->kv->config.watch);
+    }
     answer->n_responses = frame.count;
     answer->responses = frame.answers;
     run->frames = grown(run->arena, run->frames, run->depth, &run->frame_capacity, sizeof frame);

@@ -134,9 +134,11 @@ typedef bool watch_may(void *arg, struct bytes key, struct bytes range_end);
 bool watch_authorize(struct watch_stream *s, size_t *left, watch_may *may, void *arg, const char *reason,
                      size_t budget);
 /* WatchProgressRequest: one response with id -1 if all watchers of the stream are synced and none starts in the future,
- * else nothing. With prompt_progress, the stream's progress_notify watchers are then notified of new revisions for a
- * short time. */
+ * else nothing. With prompt_progress, the stream then takes part in watch_progress_wanted for a short time. */
 void watch_progress(struct watch_stream *s);
+/* A client may be waiting for its watch to reach the last published revision. The progress_notify watchers of streams
+ * that asked for progress recently are notified. */
+void watch_progress_wanted(struct watch_hub *h);
 /* Control answers pile up unread: stop reading requests from this stream until a pull has made it false. */
 bool watch_stream_full(const struct watch_stream *s);
 

@@ -291,6 +291,7 @@ struct watch_hub {
         struct list streams; /* those that asked for progress recently */
         uint64_t next_ms;    /* the earliest time of the next round */
         int64_t rev;         /* `fanned` at the last round */
+        int64_t wanted;      /* the highest revision that a client may be waiting for */
         bool retry;          /* a round is needed even if the revision stays */
     } prompt;
     uint64_t evictions;

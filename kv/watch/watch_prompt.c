@@ -2,17 +2,28 @@
  *
  * For a consistent read, kube-apiserver fetches the store's revision and waits until its watch has reached it. It asks
  * for progress at most every 100 ms, so a read that arrives just after a request would wait for the next one. A
- * request therefore opens a window in which the stream's progress_notify watchers are notified of each new revision.
- * This does not depend on which member served the read. */
+ * request therefore opens a window in which the stream's progress_notify watchers are notified after each such read.
+ * Writes alone cause no notifications, because each one costs the API server CPU. */
 #include "base/canary.h"
 #include "kv/watch/watch_impl.h"
 
 /* The client's 100 ms begin before its request arrives, so it is free to ask again when the window ends. */
 #define WINDOW_MS 100
-/* Revisions within this interval share a notification, because each one costs the client work. */
+/* Reads within this interval share a notification. */
 #define INTERVAL_MS 5
 /* The interval grows by 1 ms for this many streams and watchers, which bounds the core thread's share. */
 #define VISITS_PER_MS 100
+
+void watch_progress_wanted(struct watch_hub *h)
+{
+    h->prompt.wanted = h->published;
+}
+
+/* Has a client been waiting for more than `rev`, and is there more to tell? */
+static bool is_behind(const struct watch_hub *h, int64_t rev)
+{
+    return rev < h->prompt.wanted && rev < h->fanned;
+}
 
 void watch_prompt_request(struct watch_stream *s)
 {
@@ -23,6 +34,7 @@ void watch_prompt_request(struct watch_stream *s)
     /* The hub's clock is as old as its last step, so the next round sets the end of the window. */
     s->prompt.until_ms = 0;
     h->prompt.retry = true;
+    watch_progress_wanted(h);
     if (list_empty(&s->prompt.node)) {
         list_push_back(&h->prompt.streams, &s->prompt.node);
     }
@@ -52,7 +64,7 @@ static bool notify_stream(struct watch_stream *s, size_t *visits)
 
 uint64_t watch_prompt_deadline(const struct watch_hub *h)
 {
-    bool wanted = !list_empty(&h->prompt.streams) && (h->prompt.retry || h->prompt.rev < h->fanned);
+    bool wanted = !list_empty(&h->prompt.streams) && (h->prompt.retry || is_behind(h, h->prompt.rev));
     return wanted ? h->prompt.next_ms : UINT64_MAX;
 }
 
@@ -73,7 +85,7 @@ void watch_prompt_step(struct watch_hub *h)
         }
         if (h->now_ms >= s->prompt.until_ms) {
             list_remove(node);
-        } else if (s->prompt.rev < h->fanned) {
+        } else if (is_behind(h, s->prompt.rev)) {
             visits++;
             if (notify_stream(s, &visits)) {
                 s->prompt.rev = h->fanned;

@@ -1,32 +1,35 @@
 #!/usr/bin/python3
-"""--watch-progress with a real member. tests/unit/kv/watch/watch_prompt_test.c has the rules and their timing."""
+"""--watch-progress with real members. tests/unit/kv/watch/watch_prompt_test.c has the rules and their timing."""
 
 import contextlib
 import queue
 
 import tally
-from cluster import Stubs, pb
+from cluster import Cluster, Stubs, pb
 from member import Member
 from tally import check, check_equal
 
 PROGRESS_REQUEST = pb.WatchRequest.FromString(bytes([3 << 3 | 2, 0]))  # the stubs predate this field
 
 
-def unrequested_notifications(rounds, *flags):
-    """Each round writes another key and asks for progress. Returns the first notifications that answer no request."""
+def unrequested_notifications(rounds, watched, other, read):
+    """Each round writes a key, calls `read` and asks for progress. Returns the first notifications that answer no request."""
     requests = queue.Queue()
-    with contextlib.closing(Member(*flags).start()) as member, Stubs(member) as stubs:
+    with Stubs(watched) as watching, Stubs(other) as stubs:
         requests.put(pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"quiet", progress_notify=True)))
-        stream = stubs.watch.Watch(iter(requests.get, None), timeout=120)
+        stream = watching.watch.Watch(iter(requests.get, None), timeout=120)
         try:
             check(next(stream).created, "the watch is created")
             found = []
             for _ in range(rounds):
                 revision = stubs.kv.Put(pb.PutRequest(key=b"other"), timeout=60).header.revision
-                requests.put(PROGRESS_REQUEST)
-                while (response := next(stream)).watch_id != -1:
-                    found.append(response)
-                check_equal("revision of the answer", response.header.revision, revision)
+                read(stubs)
+                answered = 0
+                while answered < revision:  # the watched member may be behind
+                    requests.put(PROGRESS_REQUEST)
+                    while (response := next(stream)).watch_id != -1:
+                        found.append(response)
+                    answered = response.header.revision
                 if found:
                     break
             return found
@@ -35,16 +38,30 @@ def unrequested_notifications(rounds, *flags):
             requests.put(None)
 
 
-def test_a_request_is_followed_by_notifications_by_default():
-    found = unrequested_notifications(1000)
-    check(found, "a notification follows a write")
-    check_equal("watch and events", (found[0].watch_id, len(found[0].events)), (0, 0))
+def get(stubs):
+    stubs.kv.Range(pb.RangeRequest(key=b"quiet"), timeout=60)
+
+
+def conflict(stubs):
+    compare = pb.Compare(key=b"other", target=pb.Compare.MOD, result=pb.Compare.EQUAL, mod_revision=0)
+    put = pb.RequestOp(request_put=pb.PutRequest(key=b"other"))
+    check(not stubs.kv.Txn(pb.TxnRequest(compare=[compare], success=[put]), timeout=60).succeeded, "the transaction fails")
+
+
+def test_a_read_on_any_member_is_followed_by_a_notification():
+    with contextlib.closing(Cluster().start()) as cluster:
+        leader, (first, second) = cluster.leader(), cluster.followers()
+        for watched, other, read in (leader, leader, get), (leader, first, get), (first, second, get), (leader, first, conflict):
+            found = unrequested_notifications(1000, watched, other, read)
+            check(found, f"a notification on {watched.name} after a {read.__name__} on {other.name}")
+            check_equal("watch and events", (found[0].watch_id, len(found[0].events)), (0, 0))
 
 
 def test_etcd_mode_only_answers_requests():
-    check_equal("notifications", unrequested_notifications(20, "--watch-progress=etcd"), [])
+    with contextlib.closing(Member("--watch-progress=etcd").start()) as member:
+        check_equal("notifications", unrequested_notifications(20, member, member, get), [])
 
 
-tally.scenario(test_a_request_is_followed_by_notifications_by_default)
+tally.scenario(test_a_read_on_any_member_is_followed_by_a_notification)
 tally.scenario(test_etcd_mode_only_answers_requests)
 tally.end()

@@ -300,8 +300,10 @@ static void random_action(struct world *w)
         struct model *m = &w->models[stream][id];
         watch_cancel(w->streams[stream], m->used && !m->canceled ? id : 9999);
         m->given_up = true;
-    } else if (what < 985) {
+    } else if (what < 970) {
         watch_progress(w->streams[stream]);
+    } else if (what < 985) {
+        watch_progress_wanted(w->hub);
     } else if (what < 993) {
         int64_t room = w->store.current - w->store.compacted;
         w->store.compacted += room > 0 ? (int64_t)random_below(&w->random, (uint64_t)room + 1) : 0;

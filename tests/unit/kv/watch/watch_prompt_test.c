@@ -47,9 +47,11 @@ static void expect(struct scene *t, const char *expected)
     arena_free(&arena);
 }
 
+/* A write, followed by a linearizable read. */
 static void put(struct scene *t, const char *key, uint64_t ms)
 {
     watch_fixture_put(&t->store, key, "v");
+    watch_progress_wanted(t->hub);
     step(t, ms);
 }
 
@@ -96,6 +98,21 @@ static void test_etcd_mode_only_answers_the_request(void **state)
     put(&t, "other", 10);
     expect(&t, "");
     assert_true(watch_deadline(t.hub) >= NO_DEADLINE_BEFORE_MS);
+    end(&t);
+}
+
+static void test_a_write_is_reported_only_after_a_read(void **state)
+{
+    (void)state;
+    struct scene t;
+    begin_and_ask(&t, (struct watch_config){.prompt_progress = true});
+    watch_fixture_put(&t.store, "other", "v");
+    step(&t, 10);
+    expect(&t, "");
+    assert_true(watch_deadline(t.hub) >= NO_DEADLINE_BEFORE_MS);
+    watch_progress_wanted(t.hub);
+    step(&t, 20);
+    expect(&t, "0:2");
     end(&t);
 }
 
@@ -211,6 +228,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_nothing_is_sent_or_scheduled_without_a_request),
         cmocka_unit_test(test_etcd_mode_only_answers_the_request),
+        cmocka_unit_test(test_a_write_is_reported_only_after_a_read),
         cmocka_unit_test(test_revisions_within_the_interval_share_a_notification),
         cmocka_unit_test(test_an_event_replaces_the_notification_of_its_revision),
         cmocka_unit_test(test_the_window_ends_unless_a_request_renews_it),
