@@ -227,7 +227,8 @@ int lmdb_commit(struct backend *b, const struct backend_batch *batch)
         atomic_store(&l->largest, batch->bytes);
     }
     struct lmdb_guard *before = lmdb_guard_enter(l->guard);
-    int rc = put_all(&w, batch);
+    int rc = lmdb_expect_deletes(l, w.txn, batch);
+    rc = rc != 0 ? rc : put_all(&w, batch);
     if (rc != 0) {
         mdb_txn_abort(w.txn);
         error = lmdb_commit_failed(l, rc, "commit");

@@ -91,6 +91,31 @@ void lmdb_expect(const struct lmdb *l, MDB_val value)
     }
 }
 
+int lmdb_expect_deletes(const struct lmdb *l, MDB_txn *txn, const struct backend_batch *batch)
+{
+    MDB_stat stat;
+    int rc = mdb_stat(txn, l->tables[BACKEND_KEY], &stat);
+    if (rc != 0 || stat.ms_overflow_pages <= stat.ms_leaf_pages) {
+        return rc; /* with mostly small values, the extra lookups would cost more than they save */
+    }
+    for (size_t i = 0; i < batch->count; i++) {
+        const struct backend_op *op = &batch->ops[i];
+        if (op->kind != BACKEND_DELETE || op->table != BACKEND_KEY) {
+            continue;
+        }
+        MDB_val k = lmdb_val(op->key), v;
+        rc = mdb_get(txn, l->tables[BACKEND_KEY], &k, &v);
+        if (rc != 0 && rc != MDB_NOTFOUND) {
+            return rc;
+        }
+        if (rc == 0 && v.mv_size > l->page_bytes / 2) {
+            struct asked nothing = {0};
+            ask(l, &nothing, v.mv_data, 1);
+        }
+    }
+    return 0;
+}
+
 static void touch(const struct lmdb *l, struct bytes value)
 {
     for (size_t i = 0; i < value.len; i += l->page_bytes) {

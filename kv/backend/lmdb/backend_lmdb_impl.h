@@ -182,6 +182,9 @@ void lmdb_ahead_end(struct lmdb_ahead *ahead);
 
 /* A value is about to be read: a long one is asked for as a whole. */
 void lmdb_expect(const struct lmdb *l, MDB_val value);
+/* LMDB reads the first page of each large value that it deletes. This requests all of those pages at once. Call it before
+ * the transaction changes anything. Returns 0 or LMDB's error. */
+int lmdb_expect_deletes(const struct lmdb *l, MDB_txn *txn, const struct backend_batch *batch);
 bool lmdb_waited(struct backend_read *r);
 bool lmdb_fetch(struct backend_read *r, const struct bytes *keys, size_t count);
 
