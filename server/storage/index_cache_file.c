@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/os/deferred_unlink.h"
+#include "base/os/dir.h"
 #include "base/os/thread.h"
 #include "base/os/write_all.h"
 #include "base/os/writeback.h"
@@ -15,8 +16,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
+
+#define SPARE_BYTES ((off_t)256 << 20)
 
 struct index_cache_reading {
     pthread_t thread;
@@ -102,27 +104,32 @@ void index_cache_file_trim(const char *snap_dir, const struct kv *kv)
 
 /* --- writing ------------------------------------------------------------------------------------------------------ */
 
-/* The next start needs some itself: an index takes about a tenth of what small keys take in the store, and much less than
- * that of larger values. */
 static int open_new(struct index_cache_file *file)
 {
-    struct statvfs disk;
-    char *path = path_of(file->snap_dir, ".new"), *store = mem_printf("%s/db", file->snap_dir);
-    struct stat info = {0};
-    bool room = stat(store, &info) == 0 && statvfs(file->snap_dir, &disk) == 0 &&
-                (uint64_t)disk.f_bavail * disk.f_frsize > (uint64_t)info.st_size;
-    file->fd = room ? open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600) : -1;
+    char *path = path_of(file->snap_dir, ".new");
+    file->fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    int error = file->fd < 0 ? errno : 0;
     file->open = file->fd >= 0;
     file->written = file->settled = 0;
-    free(store);
     free(path);
-    return file->open ? 0 : room ? errno : ENOSPC;
+    return error;
+}
+
+/* The cache only saves time, so it must leave space for the WAL and the database. A small database needs little. */
+static bool has_space(const struct index_cache_file *file, size_t bytes)
+{
+    char *store = mem_printf("%s/db", file->snap_dir);
+    struct stat info;
+    bool exists = stat(store, &info) == 0;
+    free(store);
+    return exists &&
+           dir_free_bytes(file->fd) > bytes + (uint64_t)(info.st_size < SPARE_BYTES ? info.st_size : SPARE_BYTES);
 }
 
 /* Little by little: the log is on the same disk. */
 static int write_new(struct index_cache_file *file, struct bytes piece)
 {
-    int error = write_all(file->fd, piece);
+    int error = has_space(file, piece.len) ? write_all(file->fd, piece) : ENOSPC;
     file->written += (int64_t)piece.len;
     if (error == 0 && !file->ending && file->written - file->settled >= WRITEBACK_BYTES) {
         error = writeback_file(file->fd, file->settled, file->written);

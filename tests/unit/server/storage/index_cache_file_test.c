@@ -106,12 +106,21 @@ static void test_one_that_cannot_have_its_name_goes(void **state)
     assert_int_equal(rmdir(bed->file), 0);
 }
 
+static void test_a_database_larger_than_the_free_space_gets_a_cache(void **state)
+{
+    struct bed *bed = *state;
+    assert_int_equal(truncate(bed->store, (off_t)1 << 42), 0); /* a sparse file */
+    index_cache_file_write(bed->folder, bed->kv.kv);
+    assert_int_equal(access(bed->file, F_OK), 0);
+}
+
 int main(void)
 {
     log_configure(LOG_ERROR, LOG_CONSOLE);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_stop_while_an_image_is_made_leaves_the_one_before, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_one_that_cannot_have_its_name_goes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_database_larger_than_the_free_space_gets_a_cache, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
