@@ -17,9 +17,10 @@ static const char check_about[] =
     "its offset in the file.";
 
 static const char export_about[] =
-    "Converts the data directory of a stopped kedge member into one that etcd 3.7 can start from, for example to\n"
-    "roll back. The result is the same member of the same cluster, with all its data. The output directory must be\n"
-    "empty or must not exist. It is created atomically.";
+    "Converts the data directory of a stopped kedge member into one that etcd can start from, for example to\n"
+    "roll back. The result is the same member of the same cluster, with all its data. It is written for the\n"
+    "cluster version (3.5, 3.6 or 3.7), which the command prints. An older etcd cannot start on it. The output\n"
+    "directory must be empty or must not exist. It is created atomically.";
 static const struct cli_flag export_flags[] = {
     {"wal-dir", 0, CLI_STRING, "", NULL, false, "the member's WAL directory (default: inside the data directory)"},
     {0},

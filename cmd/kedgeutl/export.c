@@ -1,10 +1,14 @@
 /* kedgeutl export: converts a kedge member's data directory to etcd's format. The database becomes a bbolt file. The
  * WAL and the .snap files are already in etcd's format and are copied. The result is the same member of the same
- * cluster at the same Raft index, so etcd continues where kedge stopped. */
+ * cluster at the same Raft index, so etcd continues where kedge stopped. If the cluster version is below 3.7, the copy
+ * also gets the checkpoint that the older etcd needs (core/member/etcd_version.h). */
 #include "snapshot/export.h"
 #include "base/error.h"
+#include "base/version.h"
 #include "cmd/kedgeutl/commands.h"
+#include "cmd/kedgeutl/data.h"
 #include "cmd/kedgeutl/export_files.h"
+#include "core/member/etcd_version.h"
 #include "raft/wal/wal.h"
 #include "server/storage/generation.h"
 #include <inttypes.h>
@@ -21,7 +25,8 @@ struct export
     struct backend *store;
     struct backend_read *read;
     struct wal_contents log;
-    uint64_t index, term;
+    struct etcd_version version;
+    uint64_t index;
 };
 
 static int fail(struct export *e, const char *path, char *reason)
@@ -84,7 +89,7 @@ static int read_log(struct export *e)
 {
     const struct wal_config config = {.fs = wal_fs_posix(), .dir = e->wal_dir};
     char *reason = NULL;
-    int error = wal_verify(&config, &e->log, &reason);
+    int error = etcd_version_find(e->read, &config, &e->log, &e->version, &reason);
     if (error == ERR_ABSENT) {
         free(reason);
         return cli_fail(CLI_ERROR, "%s: no write-ahead log found; if it is in another directory, pass --wal-dir",
@@ -99,7 +104,6 @@ static int check_fit(struct export *e)
 {
     uint64_t id = number(e, BACKEND_KEDGE, MARK_MEMBER_ID);
     e->index = number(e, BACKEND_META, "consistent_index");
-    e->term = number(e, BACKEND_META, "term");
     if (id != 0 &&
         (id != e->log.metadata.node_id || number(e, BACKEND_KEDGE, MARK_CLUSTER_ID) != e->log.metadata.cluster_id)) {
         return cli_fail(CLI_ERROR, "%s is the database of member %" PRIx64 ", but %s is the WAL of member %" PRIx64,
@@ -155,24 +159,29 @@ static int write_db(struct export *e)
     return status;
 }
 
-/* What a crash tore at the log's end is cut off in the copy, so that etcd has nothing to repair. */
-static int repair_log(struct export *e)
+/* Opening the copy removes a torn write at its end, so that etcd has nothing to repair. */
+static int prepare_log(struct export *e)
 {
     struct wal *wal;
     struct wal_contents contents;
     char *reason = NULL;
     const char *dir = arena_printf(&e->call->arena, "%s/member/wal", e->files.part);
     const struct wal_config config = {.fs = wal_fs_posix(), .dir = dir};
-    if (!e->log.repaired) {
+    const bool older = e->version.minor < VERSION_MINOR;
+    if (!e->log.repaired && !older) {
         return CLI_OK;
     }
     int error = wal_open(&config, &wal, &contents, &reason);
     if (error != 0) {
         return fail(e, dir, reason != NULL ? reason : mem_strdup(error_text(error)));
     }
+    if (older) {
+        const char *snap_dir = arena_printf(&e->call->arena, "%s/member/snap", e->files.part);
+        error = etcd_version_checkpoint(e->read, wal, &contents, snap_dir, &reason);
+    }
     wal_close(wal);
     wal_contents_free(&contents);
-    return CLI_OK;
+    return error == 0 ? CLI_OK : fail(e, e->files.part, reason);
 }
 
 static int make(struct export *e)
@@ -186,7 +195,7 @@ static int make(struct export *e)
                               export_files_copy(&e->files, e->snap_dir, ".snap.db", "member/snap"))) {
         status = cli_fail(CLI_ERROR, "%s", e->files.reason);
     }
-    status = status != CLI_OK ? status : repair_log(e);
+    status = status != CLI_OK ? status : prepare_log(e);
     if (status == CLI_OK && !export_files_end(&e->files)) {
         status = cli_fail(CLI_ERROR, "%s", e->files.reason);
     }
@@ -197,6 +206,29 @@ static int make(struct export *e)
 }
 
 /* --- the command -------------------------------------------------------------------------------------------------- */
+
+static void print_version(const struct etcd_version *version)
+{
+    printf("Written for etcd 3.%u.", version->minor);
+    if (version->minor < VERSION_MINOR) {
+        printf("\n");
+        return;
+    }
+    printf(" Older etcd versions cannot start on it.\n");
+    if (version->unapplied) {
+        printf("The database has not applied a version change or a snapshot in the WAL. If the cluster version is "
+               "below 3.%u, start the member, wait until it is healthy, stop it, and export again.\n",
+               version->minor);
+    } else if (version->downgrading) {
+        printf("A downgrade is enabled, but this member's cluster version is still 3.%u. Start all members, wait until "
+               "`etcdctl endpoint status` shows storage version 3.%u, and export again.\n",
+               version->minor, version->minor - 1);
+    } else {
+        printf("To go back to etcd 3.%u, start the member, run `etcdctl downgrade enable 3.%u`, wait until `etcdctl "
+               "endpoint status` shows that storage version, and export again.\n",
+               version->minor - 1, version->minor - 1);
+    }
+}
 
 static int run(struct export *e)
 {
@@ -209,6 +241,7 @@ static int run(struct export *e)
                "\n",
                e->files.out, e->log.metadata.node_id, e->log.metadata.cluster_id, backend_count(e->read, BACKEND_KEY),
                e->log.last_index);
+        print_version(&e->version);
     }
     return status;
 }
@@ -222,7 +255,7 @@ int commands_export(struct cli_call *call)
     }
     const char *wal_dir = cli_string(call, "wal-dir");
     e.snap_dir = arena_printf(&call->arena, "%s/member/snap", call->args[0]);
-    e.db = arena_printf(&call->arena, "%s/db", e.snap_dir);
+    e.db = data_store_in_use(call, call->args[0]);
     e.wal_dir = wal_dir[0] != '\0' ? wal_dir : arena_printf(&call->arena, "%s/member/wal", call->args[0]);
     int status = run(&e);
     if (e.read != NULL) {

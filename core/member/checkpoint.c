@@ -10,6 +10,19 @@
 #include "raft/wal/wal_salvage.h"
 #include <stdlib.h>
 
+struct snap_file_member checkpoint_member(const struct kv_member *member)
+{
+    return (struct snap_file_member){
+        .id = member->id,
+        .peer_urls = (const char *const *)member->peer_urls,
+        .peer_url_count = member->peer_url_count,
+        .name = member->name,
+        .client_urls = (const char *const *)member->client_urls,
+        .client_url_count = member->client_url_count,
+        .learner = member->learner,
+    };
+}
+
 void checkpoint_v2_json(const struct kv *kv, struct buffer *out)
 {
     size_t count, removed_count;
@@ -17,15 +30,7 @@ void checkpoint_v2_json(const struct kv *kv, struct buffer *out)
     const uint64_t *removed = kv_members_removed(kv, &removed_count);
     struct snap_file_member *list = mem_zalloc((count + 1) * sizeof *list);
     for (size_t i = 0; i < count; i++) {
-        list[i] = (struct snap_file_member){
-            .id = members[i].id,
-            .peer_urls = (const char *const *)members[i].peer_urls,
-            .peer_url_count = members[i].peer_url_count,
-            .name = members[i].name,
-            .client_urls = (const char *const *)members[i].client_urls,
-            .client_url_count = members[i].client_url_count,
-            .learner = members[i].learner,
-        };
+        list[i] = checkpoint_member(&members[i]);
     }
     snap_file_v2_json(out, list, count, removed, removed_count, kv_cluster_version(kv));
     free(list);

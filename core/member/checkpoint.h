@@ -4,9 +4,13 @@
 #define CORE_MEMBER_CHECKPOINT_H
 
 #include "core/member/log_jobs.h"
+#include "raft/wal/snap_file.h"
 
 struct kv;
+struct kv_member;
 
+/* The result points into `member`. */
+struct snap_file_member checkpoint_member(const struct kv_member *member);
 /* The v2 store's JSON of the members and the cluster's version as they are now. On the core's thread. */
 void checkpoint_v2_json(const struct kv *kv, struct buffer *out);
 /* The same as the checkpoint's data. kv: the core's own; an image's checkpoint tells of the image's members. */

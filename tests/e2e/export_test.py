@@ -49,6 +49,7 @@ def test_all_of_it_comes_back(member, answers, folder):
     out = os.path.join(folder, "out")
     status, text, errors = kedgeutl("export", member.data, out)
     check(status == 0 and text.startswith(f"Exported to {out}: member "), f"{status} {text} {errors}")
+    check("Written for etcd 3.7. Older" in text and "`etcdctl downgrade enable 3.6`" in text, text)
     check(os.stat(out).st_mode & 0o777 == 0o700, "others may look into it")
     check(os.listdir(out) == ["member"] and sorted(os.listdir(out + "/member")) == ["snap", "wal"], f"{os.listdir(out)}")
     with open(out + "/member/snap/db", "rb") as f:
