@@ -1,14 +1,48 @@
-/* Failpoints: named places where a chaos build can crash, sleep or fail. Shipped binaries contain none. A failpoint
- * has etcd's name if etcd has one at the same place. Enable them with KEDGE_FAILPOINTS="name=panic;other=sleep(100)"
- * (milliseconds). */
+/* Failpoints: named places where a chaos build can crash, sleep or fail, controlled as etcd's are with gofail
+ * (docs/internals/failpoints.md). A failpoint has etcd's name if etcd has one at the same place.
+ *
+ * Outside a chaos build the macros evaluate nothing, so shipped binaries contain none of this.
+ *
+ * Thread: any. */
 #ifndef BASE_FAILPOINT_H
 #define BASE_FAILPOINT_H
 
+#include "base/arena.h"
+#include "base/bytes.h"
+
 #ifdef KEDGE_CHAOS
-void failpoint_hit(const char *name);
-#define FAILPOINT(name) failpoint_hit(#name)
+/* The linker gathers the names in one section, so a failpoint is known before it is first reached. */
+#define FAILPOINT_NAME(name)                                                                                           \
+    ({                                                                                                                 \
+        static const char *failpoint_name __attribute__((used, section("failpoint_names"))) = #name;                   \
+        failpoint_name;                                                                                                \
+    })
+#define FAILPOINT(name) ((void)failpoint_hit(FAILPOINT_NAME(name), NULL))
+#define FAILPOINT_IF(condition, name) ((condition) ? FAILPOINT(name) : (void)0)
+/* True if the term is `return`. Then *reason is the term's value, which the caller frees. */
+#define FAILPOINT_FAILS(name, reason) failpoint_hit(FAILPOINT_NAME(name), reason)
 #else
 #define FAILPOINT(name) ((void)0)
+#define FAILPOINT_IF(condition, name) ((void)(false && (condition)))
+#define FAILPOINT_FAILS(name, reason) false
 #endif
+
+bool failpoint_hit(const char *name, char **reason);
+
+/* --- control: those that return a text return NULL on success, or gofail's error, which lives as long as the arena - */
+
+const char *failpoint_enable(struct arena *arena, const char *name, const char *terms);
+/* "name=terms;name=terms". Enables none of them if one is invalid. */
+const char *failpoint_enable_all(struct arena *arena, const char *settings);
+const char *failpoint_disable(const char *name);
+/* *count is how often a term has run since the failpoint was enabled. */
+const char *failpoint_status(struct arena *arena, const char *name, const char **terms, uint64_t *count);
+bool failpoint_exists(const char *name);
+/* The names in ascending order: the first one after `previous`, or NULL. Start with "". */
+const char *failpoint_next(const char *previous);
+
+/* A `panic` waits between these two calls, so that whoever enabled it gets a response first. */
+void failpoint_hold_panics(void);
+void failpoint_release_panics(void);
 
 #endif

@@ -4,6 +4,7 @@
 #include "core/core_impl.h"
 
 #include "base/check.h"
+#include "base/failpoint.h"
 
 #define ARENA_AT_ONCE ((size_t)256 * 1024)
 #define SPENT_BLOCKS 32
@@ -47,6 +48,8 @@ static bool begin(struct core *core)
     };
     core->apply.begun_ns = core->clock_ns;
     core->apply.revision = kv_revision(core->kv);
+    FAILPOINT_IF(entry->type == RAFT_ENTRY_CONF_CHANGE, beforeApplyOneConfChange);
+    FAILPOINT_IF(entry->type != RAFT_ENTRY_CONF_CHANGE, beforeApplyOneEntryNormal);
     kv_apply_begin(core->kv, &core->apply.entry);
     core->apply.running = true;
     return true;

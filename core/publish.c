@@ -5,6 +5,7 @@
 
 #include "base/canary.h"
 #include "base/check.h"
+#include "base/failpoint.h"
 #include "base/hash128.h"
 
 #define VERSION_CHECK_MS 4000
@@ -96,6 +97,7 @@ static void publish(struct core *core)
     request.lineage = &lineage;
     Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     internal.cluster_member_attr_set = &request;
+    FAILPOINT(beforePublishing);
     own_propose(core, &core->publish.own, &internal, PROPOSE_OWN, published);
 }
 

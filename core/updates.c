@@ -4,10 +4,13 @@
 
 #include "base/canary.h"
 #include "base/check.h"
+#include "base/failpoint.h"
 
 static void send(struct core *core, const struct raft_message *messages, size_t count)
 {
     if (count > 0 && core->env->send != NULL) {
+        FAILPOINT_IF(raft_status(core->raft).role == RAFT_LEADER, raftBeforeLeaderSend);
+        FAILPOINT_IF(raft_status(core->raft).role != RAFT_LEADER, raftBeforeFollowerSend);
         core->env->send(core->env, messages, count);
     }
 }
@@ -111,6 +114,7 @@ static void tell_waiting(struct core *core)
 
 static void taken_up(struct core *core, struct raft_save given)
 {
+    FAILPOINT(raftBeforeAdvance);
     raft_update_done(core->raft);
     if (CANARY(ANSWER_BEFORE_SYNC)) {
         raft_durable(core->raft, given);

@@ -1,4 +1,5 @@
 /* Revision pins, record lookup and the write transaction: the basis of apply, txns, ranges and compaction. */
+#include "base/failpoint.h"
 #include "kv/kv_impl.h"
 
 /* --- pins --------------------------------------------------------------------------------------------------------- */
@@ -173,6 +174,8 @@ void kv_write_end(struct kv *kv)
     if (kv->config.watch != NULL) {
         watch_publish_end(kv->config.watch);
     }
+    FAILPOINT(beforeWritebackBuf);
     kv->revision = kv->write.main;
+    FAILPOINT(afterWritebackBuf);
     kv->write = (struct kv_write){0};
 }

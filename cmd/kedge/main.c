@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "server/config/config.h"
 #include "server/config/flags.h"
+#include "server/failpoint_http.h"
 #include "server/fd_limits.h"
 #include "server/heal/restart.h"
 #include "server/proxy/proxy.h"
@@ -54,6 +55,9 @@ int main(int argc, char **argv)
     if (status == CONFIG_SERVE) {
         flags_hide_secrets(argc, argv);
         fd_limits_raise();
+#ifdef KEDGE_CHAOS
+        failpoint_http_start();
+#endif
         end(serve(&config));
     }
     log_finish();

@@ -105,20 +105,21 @@ bool checkpoint_may_retry(const struct core_checkpoint *checkpoint, int error)
 int checkpoint_save(struct log_jobs *log, struct core_checkpoint *checkpoint)
 {
     char *reason = NULL;
-    FAILPOINT(raftBeforeSaveSnap);
+    FAILPOINT_IF(checkpoint->kv != NULL, raftBeforeSaveSnap);
     log_jobs_working(log, LOG_CHECKPOINTING, true);
     int error = snap_file_write(log->fs, log->snap_dir, checkpoint->at, &checkpoint->conf, checkpoint->data, &reason);
     if (error == 0) {
         log_jobs_working(log, LOG_CHECKPOINTING, false);
     }
-    FAILPOINT(raftAfterSaveSnap);
+    FAILPOINT(raftBeforeWALSaveSnaphot);
     if (error == 0) {
         error = checkpoint->repair != NULL ? repair_wal(log, checkpoint, &reason)
                                            : wal_save_snapshot(log->wal, checkpoint->at, &checkpoint->conf);
     }
-    FAILPOINT(raftAfterSnapshotRecord);
+    FAILPOINT_IF(checkpoint->kv != NULL, raftAfterSaveSnap);
     if (error == 0) {
         release(log, checkpoint);
+        FAILPOINT_IF(checkpoint->kv != NULL, raftAfterWALRelease);
         checkpoint->first_index = wal_first_index(log->wal);
     } else if (!checkpoint_may_retry(checkpoint, error)) {
         const char *what =

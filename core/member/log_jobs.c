@@ -3,6 +3,7 @@
 
 #include "base/canary.h"
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "core/member/checkpoint.h"
 #include "core/member/log_retention.h"
 #include <stdlib.h>
@@ -69,6 +70,7 @@ static int save_group(struct log_jobs *log, struct list *jobs)
     size_t saved = 0;
     bool must_sync = false;
     int error = 0;
+    FAILPOINT(raftBeforeSave);
     for (struct list *node = jobs->next; node != jobs && job_of(node)->kind == CORE_SAVE; node = node->next) {
         error = save(log, &job_of(node)->save);
         if (error != 0) {
@@ -88,6 +90,7 @@ static int save_group(struct log_jobs *log, struct list *jobs)
     if (unsynced != 0) {
         return fatal(log, unsynced, "failed to sync the write-ahead log", wal_reason(log->wal));
     }
+    FAILPOINT(raftAfterSave);
     report_saves(log, jobs, saved);
     return error;
 }

@@ -2,6 +2,7 @@
 #include "core/member/store_jobs.h"
 
 #include "base/check.h"
+#include "base/failpoint.h"
 #include "kv/kv.h"
 
 enum job_queue job_queue(enum core_job_kind kind)
@@ -26,11 +27,42 @@ enum job_queue job_queue(enum core_job_kind kind)
     return JOB_QUEUE_WORKER;
 }
 
+static bool sets_meta(const struct backend_batch *batch, const char *key)
+{
+    for (size_t i = 0; i < batch->count; i++) {
+        if (batch->ops[i].table == BACKEND_META && bytes_equal(batch->ops[i].key, bytes_str(key))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool advances_compaction(const struct backend_batch *batch)
+{
+    for (size_t i = 0; i < batch->count; i++) {
+        if (batch->ops[i].table == BACKEND_KEY && batch->ops[i].kind == BACKEND_DELETE) {
+            return true;
+        }
+    }
+    return sets_meta(batch, "finishedCompactRev");
+}
+
+/* A compaction has no commits of its own, so a batch's contents decide which of etcd's failpoints it passes. */
+static int commit(struct backend *backend, const struct backend_batch *batch)
+{
+    FAILPOINT_IF(sets_meta(batch, "scheduledCompactRev"), compactBeforeCommitScheduledCompact);
+    FAILPOINT_IF(advances_compaction(batch), compactBeforeCommitBatch);
+    int error = backend_commit(backend, batch);
+    FAILPOINT_IF(error == 0 && sets_meta(batch, "scheduledCompactRev"), compactAfterCommitScheduledCompact);
+    FAILPOINT_IF(error == 0 && advances_compaction(batch), compactAfterCommitBatch);
+    return error;
+}
+
 int store_job(struct backend **backend, struct core_job *job)
 {
     switch (job->kind) {
     case CORE_COMMIT:
-        return backend_commit(*backend, &job->commit);
+        return commit(*backend, &job->commit);
     case CORE_VIEW:
         return backend_view_open(*backend, &job->view);
     case CORE_PLACE: /* who still reads from the old one goes on with it */

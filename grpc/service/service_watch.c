@@ -2,6 +2,7 @@
  * (kv/watch/watch.h), and responses are pulled from it as flow control allows. */
 #include "grpc/service/services.h"
 
+#include "base/failpoint.h"
 #include "grpc/call_counts.h"
 #include "grpc/frame.h"
 #include "grpc/service/revocation.h"
@@ -73,6 +74,7 @@ static void pull(struct watch_call *watch)
     uint64_t begun_ns = clock_monotonic_ns(), events = watch_stats(hub).events;
     watch->ready = watch_pull(watch->stream, &watch->out, PULL_BYTES);
     if (watch->out.total > 0) {
+        FAILPOINT(beforeSendWatchResponse);
         send_out(watch);
         call_count_sent(watch->call, watch->out.messages, watch->out.total - watch->out.messages * FRAME_HEAD);
         client_counts_sent(&watch->services->counts, watch_stats(hub).events - events, clock_monotonic_ns() - begun_ns);

@@ -2,6 +2,7 @@
 #include "kv/mvcc/bulk_delete.h"
 #include "base/budget.h"
 #include "base/check.h"
+#include "base/failpoint.h"
 #include "kv/kv_impl.h"
 #include "kv/mvcc/op.h"
 
@@ -39,7 +40,9 @@ static void begin(struct kv *kv, const struct index_range *range)
     index_range_delete(kv->index, &p->range, p->main);
     pending_reserve(&kv->pending, p->main, (uint64_t)p->keys);
     p->batch = batch_keep(kv, (size_t)p->keys);
+    FAILPOINT(beforeWritebackBuf);
     kv->revision = p->main;
+    FAILPOINT(afterWritebackBuf);
     kv->quotas.known = false;
     kv->counts.deletes++;
     if (kv->config.watch != NULL) {

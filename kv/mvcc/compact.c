@@ -204,6 +204,7 @@ static void delete_some(struct kv *kv, size_t budget)
     if (compact_deletes_count(drops) == 0) {
         FAILPOINT(compactBeforeSetFinishedCompact);
         finish(kv);
+        FAILPOINT(compactAfterSetFinishedCompact);
     }
     batch_entry_end(kv, (struct bytes){0}); /* a batch of deletes is bounded as well */
 }

@@ -42,7 +42,7 @@ def stepped(folder):
         wait("backups come", lambda: metric(member, "kedge_backup_successes_total") >= 3)
         for step in STEPS:
             member.stop()
-            member.environment = {"KEDGE_FAILPOINTS": f"{step}=exit"}
+            member.environment = {"GOFAIL_FAILPOINTS": f"{step}=panic"}
             before = backups(target)[-1]
             member.begin()
             wait(f"it ends at {step}", lambda: not member.running())

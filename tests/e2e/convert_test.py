@@ -188,9 +188,9 @@ def test_a_crash_at_each_step_leaves_it_whole():
     skip_without_failpoints()
     for step in STEPS:
         with closing(Old()) as old:
-            old.environment = {"KEDGE_FAILPOINTS": f"{step}=exit"}
+            old.environment = {"GOFAIL_FAILPOINTS": f"{step}=panic"}
             old.begin()
-            check(old.process.wait(30) == 1, f"{step} was not reached: {old.output()}")
+            check(old.process.wait(30) == 2, f"{step} was not reached: {old.output()}")
             old.environment = {}
             old.start()
             old.is_whole()

@@ -135,7 +135,7 @@ def test_a_crash_at_each_step_leaves_the_store_as_it_was(member):
     skip_without_failpoints()
     for step in ("defragBeforeCopy", "defragBeforeRename", "defragAfterRename"):
         member.stop()
-        member.environment = {"KEDGE_FAILPOINTS": f"{step}=exit"}
+        member.environment = {"GOFAIL_FAILPOINTS": f"{step}=panic"}
         member.start()
         fill(member, keys=120)
         ctl(member, "del", "k00000", "k00100")

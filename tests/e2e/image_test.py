@@ -27,8 +27,8 @@ from tally import Skipped, check, until, wait_for
 VALUE = bytes(1000000)
 PUTS = 150  # one segment of the log has 64 MB, and the open one stays
 ROUNDS = int(os.environ.get("IMAGE_ROUNDS", "3"))
-STEPS = ["applyBeforeOpenSnapshot", "applyAfterOpenSnapshot", "raftBeforeSaveSnap", "raftAfterSaveSnap",
-         "raftAfterSnapshotRecord", "raftBeforeApplySnap", "raftAfterApplySnap"]
+STEPS = ["applyBeforeOpenSnapshot", "applyAfterOpenSnapshot", "raftBeforeSaveSnap", "raftBeforeWALSaveSnaphot",
+         "raftAfterSaveSnap", "raftAfterWALRelease", "raftBeforeApplySnap", "raftAfterApplySnap"]
 
 
 def write(cluster, count=PUTS):
@@ -91,7 +91,7 @@ def test_a_crash_at_each_step_of_an_install_leaves_a_member_that_starts(cluster)
     for step in STEPS:
         late.kill()
         write(cluster)
-        late.environment = {"KEDGE_FAILPOINTS": f"{step}=exit"}
+        late.environment = {"GOFAIL_FAILPOINTS": f"{step}=panic"}
         late.begin()
         late.process.wait(60)
         late.environment = {}
@@ -111,7 +111,7 @@ def test_a_folder_with_an_image_on_its_way_goes_through_etcds_format(cluster):
     skip_without_failpoints()
     late.kill()
     write(cluster)
-    late.environment = {"KEDGE_FAILPOINTS": "raftBeforeApplySnap=exit"}
+    late.environment = {"GOFAIL_FAILPOINTS": "raftBeforeApplySnap=panic"}
     late.begin()
     late.process.wait(60)
     late.environment = {}
@@ -190,7 +190,7 @@ def test_a_second_image_comes_while_the_first_is_installed(cluster):
     skip_without_failpoints()
     late.kill()
     write(cluster)
-    late.environment = {"KEDGE_FAILPOINTS": "applyAfterOpenSnapshot=sleep(3000)"}
+    late.environment = {"GOFAIL_FAILPOINTS": "applyAfterOpenSnapshot=sleep(3000)"}
     late.begin()
     wait_for("an image", lambda: '"msg":"applying snapshot"' in late.output(5))
     write(cluster)

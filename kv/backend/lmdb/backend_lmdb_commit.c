@@ -109,8 +109,10 @@ int lmdb_erase_failed_commit(int fd, const struct lmdb_check *check)
 
 int lmdb_txn_begin(struct lmdb *l, MDB_txn **txn, const char *what)
 {
+    FAILPOINT(beforeStartDBTxn);
     errno = 0;
     int rc = mdb_txn_begin(l->env, NULL, 0, txn);
+    FAILPOINT_IF(rc == 0, afterStartDBTxn);
     return rc == 0 ? 0 : lmdb_commit_failed(l, rc, what);
 }
 
@@ -198,13 +200,16 @@ static int put_all(struct writer *w, const struct backend_batch *batch)
     for (size_t i = 0; i < batch->count && rc == 0; i++) {
         const struct backend_op *op = &batch->ops[i];
         if (op->kind == BACKEND_PUT) {
+            FAILPOINT(beforeBucketPut);
             rc = put(w, op->table, op->key, op->value);
         } else {
             rc = delete_row(w, op->table, op->key);
         }
     }
     if (rc == 0) {
+        FAILPOINT(commitBeforePreCommitHook);
         rc = put_position(w, batch);
+        FAILPOINT_IF(rc == 0, commitAfterPreCommitHook);
     }
     append_stop(w);
     return rc;
