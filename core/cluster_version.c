@@ -3,43 +3,54 @@
  * (mvcc.md "Cluster version and downgrade").
  *
  * While any member does not respond, a cluster without a version gets 3.0 and any other keeps its version. The
- * version rises to the members' minimum. It falls only during a downgrade, to the downgrade's target. */
-#include "core/core_impl.h"
+ * version rises to the members' minimum, but not above core_version_limit. It falls only during a downgrade, to the
+ * downgrade's target. */
+#include "core/cluster_version.h"
 
 #include "base/check.h"
 #include "base/version.h"
+#include "core/core_impl.h"
 #include "kv/cluster/version.h"
 #include <stdio.h>
 
 #define CHECK_MS 4000
 
-/* All calls of a round, and what came of them so far. */
+/* --- asking every member for its version -------------------------------------------------------------------------- */
+
 struct core_version_round {
     struct core *core;
+    struct core_version_round *next; /* in cluster_version.rounds */
+    /* error: 0 or ERR_STOPPED. The round is freed afterwards. */
+    void (*done)(const struct core_version_round *round, int error);
+    void *owner;
     struct core_peer_call *calls;
     size_t count, open;
-    unsigned major, minor; /* the lowest yet */
-    bool unknown;          /* somebody did not answer */
+    unsigned major, minor; /* the lowest real version so far */
+    uint64_t oldest;       /* a member that runs it; 0 = none is older than this one */
+    uint64_t unreachable;  /* a member that did not report its version; 0 = none */
 };
 
-/* --- setting it --------------------------------------------------------------------------------------------------- */
-
-static void version_set(struct core_request *request, int error, ProtobufCMessage *response)
+static void detach_round(struct core_version_round *round)
 {
-    (void)error;
-    (void)response;
-    ((struct core_own *)request->owner)->in_flight = false;
+    struct core *core = round->core;
+    struct core_version_round **link = &core->version.rounds;
+    while (*link != round) {
+        link = &(*link)->next;
+    }
+    *link = round->next;
+    for (size_t i = 0; i < round->count; i++) {
+        if (round->calls[i].path != NULL) {
+            core->env->peer_call_cancel(core->env, &round->calls[i]);
+        }
+    }
+    free(round->calls);
 }
 
-static void set_version(struct core *core, unsigned major, unsigned minor)
+static void end_round(struct core_version_round *round, int error)
 {
-    char text[32];
-    snprintf(text, sizeof text, "%u.%u.0", major, minor);
-    Membershippb__ClusterVersionSetRequest request = MEMBERSHIPPB__CLUSTER_VERSION_SET_REQUEST__INIT;
-    request.ver = text;
-    Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
-    internal.cluster_version_set = &request;
-    own_propose(core, &core->version.own, &internal, PROPOSE_OWN, version_set);
+    detach_round(round);
+    round->done(round, error);
+    free(round);
 }
 
 static bool below(unsigned major, unsigned minor, unsigned than_major, unsigned than_minor)
@@ -47,70 +58,39 @@ static bool below(unsigned major, unsigned minor, unsigned than_major, unsigned 
     return major < than_major || (major == than_major && minor < than_minor);
 }
 
-/* To the target, one minor down, once no server would be above it by more than that. */
-static void go_down(struct core *core, const char *target, const struct core_version_round *round, unsigned minor)
-{
-    unsigned to_major, to_minor;
-    if (version_parse(bytes_str(target), &to_major, &to_minor) && to_major == VERSION_MAJOR && to_minor + 1 == minor &&
-        (round->minor == minor || round->minor == to_minor)) {
-        set_version(core, to_major, to_minor);
-    }
-}
-
-static void decide(struct core *core, const struct core_version_round *round)
-{
-    unsigned major, minor;
-    const char *now = kv_cluster_version(core->kv), *target;
-    if (core->version.own.in_flight || !core->leading) {
-        return;
-    }
-    if (now == NULL) {
-        set_version(core, VERSION_MAJOR, round->unknown ? 0 : round->minor);
-        return;
-    }
-    if (round->unknown || !version_parse(bytes_str(now), &major, &minor) || round->major != major) {
-        return;
-    }
-    if (kv_downgrade(core->kv, &target)) {
-        go_down(core, target, round, minor);
-    } else if (below(major, minor, round->major, round->minor)) {
-        set_version(core, round->major, round->minor);
-    }
-}
-
-/* --- asking ------------------------------------------------------------------------------------------------------- */
-
-static void end_round(struct core_version_round *round)
-{
-    round->core->version.round = NULL;
-    free(round->calls);
-    free(round);
-}
-
 static void answered(struct core_peer_call *call)
 {
     struct core_version_round *round = call->owner;
     unsigned major, minor;
-    call->path = NULL; /* over */
+    call->path = NULL; /* marks the call as finished */
     if (call->error != 0 || call->status != 200 ||
-        !kv_parse_version_response(call->response, "etcdserver", &major, &minor)) {
-        round->unknown = true;
+        !(kv_parse_version_response(call->response, CORE_VERSION_REAL_FIELD, &major, &minor) ||
+          kv_parse_version_response(call->response, "etcdserver", &major, &minor))) {
+        round->unreachable = call->to;
     } else if (below(major, minor, round->major, round->minor)) {
         round->major = major;
         round->minor = minor;
+        round->oldest = call->to;
     }
     if (--round->open == 0) {
-        decide(round->core, round);
-        end_round(round);
+        end_round(round, 0);
     }
 }
 
-static void ask_all(struct core *core)
+/* Returns NULL if there is no other member to ask. `done` has then been called already. */
+static struct core_version_round *ask_all(struct core *core, void (*done)(const struct core_version_round *, int),
+                                          void *owner)
 {
     size_t count;
     const struct kv_member *members = kv_members(core->kv, &count);
     struct core_version_round *round = mem_zalloc(sizeof *round);
-    *round = (struct core_version_round){.core = core, .major = VERSION_MAJOR, .minor = VERSION_MINOR};
+    *round = (struct core_version_round){.core = core,
+                                         .next = core->version.rounds,
+                                         .done = done,
+                                         .owner = owner,
+                                         .major = VERSION_MAJOR,
+                                         .minor = VERSION_MINOR};
+    core->version.rounds = round;
     round->calls = mem_zalloc((count + 1) * sizeof *round->calls);
     for (size_t i = 0; i < count && core->env->peer_call != NULL; i++) {
         if (members[i].id != core->config.member_id) {
@@ -124,13 +104,114 @@ static void ask_all(struct core *core)
     }
     round->open = round->count;
     if (round->count == 0) {
-        decide(core, round);
-        end_round(round);
-        return;
+        end_round(round, 0);
+        return NULL;
     }
-    core->version.round = round;
     for (size_t i = 0; i < round->count; i++) {
         core->env->peer_call(core->env, &round->calls[i]);
+    }
+    return round;
+}
+
+void version_stop(struct core *core)
+{
+    while (core->version.rounds != NULL) {
+        end_round(core->version.rounds, ERR_STOPPED);
+    }
+}
+
+/* --- the hold ----------------------------------------------------------------------------------------------------- */
+
+/* 0 if the text is NULL or has another major version. */
+static unsigned minor_of(const char *version)
+{
+    unsigned major, minor;
+    return version != NULL && version_parse(bytes_str(version), &major, &minor) && major == VERSION_MAJOR ? minor : 0;
+}
+
+/* A downgrade lifts the limit to the version that it started from. An etcd leader would otherwise take this member for
+ * downgraded and end the downgrade early. The limit stays there after a cancellation, so the version rises again. */
+unsigned core_version_limit(const struct core *core)
+{
+    const char *target;
+    unsigned minor = minor_of(kv_cluster_version(core->kv));
+    unsigned before = kv_downgrade(core->kv, &target) ? minor_of(target) + 1 : core->version.downgraded_from;
+    unsigned limit = minor > before ? minor : before;
+    return minor < CORE_VERSION_OLDEST_MINOR || limit > VERSION_MINOR ? VERSION_MINOR : limit;
+}
+
+bool core_version_held(const struct core *core)
+{
+    const char *target;
+    return !kv_downgrade(core->kv, &target) && core_version_limit(core) < VERSION_MINOR;
+}
+
+/* The same entry ends a downgrade that was cancelled and one that is complete. But no downgrade completes while this
+ * member is running, so one that it sees after it has caught up with the log can only be cancelled. */
+static void note_downgrade(struct core *core)
+{
+    const char *target;
+    if (core->publish.done && kv_downgrade(core->kv, &target)) {
+        core->version.downgraded_from = minor_of(target) + 1;
+    }
+}
+
+/* --- the leader's decision ---------------------------------------------------------------------------------------- */
+
+struct version_entry {
+    char text[32];
+    Membershippb__ClusterVersionSetRequest set;
+    Etcdserverpb__InternalRaftRequest internal;
+};
+
+static Etcdserverpb__InternalRaftRequest *make_entry(struct version_entry *entry, unsigned minor)
+{
+    *entry = (struct version_entry){.set = MEMBERSHIPPB__CLUSTER_VERSION_SET_REQUEST__INIT,
+                                    .internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT};
+    snprintf(entry->text, sizeof entry->text, "%u.%u.0", (unsigned)VERSION_MAJOR, minor);
+    entry->set.ver = entry->text;
+    entry->internal.cluster_version_set = &entry->set;
+    return &entry->internal;
+}
+
+static void version_set(struct core_request *request, int error, ProtobufCMessage *response)
+{
+    (void)error;
+    (void)response;
+    ((struct core_own *)request->owner)->in_flight = false;
+}
+
+static void set_version(struct core *core, unsigned minor)
+{
+    struct version_entry entry;
+    own_propose(core, &core->version.own, make_entry(&entry, minor), PROPOSE_OWN, version_set);
+}
+
+static void decide(const struct core_version_round *round, int error)
+{
+    struct core *core = round->core;
+    const char *now = kv_cluster_version(core->kv), *target;
+    core->version.asking = false;
+    if (error != 0 || core->version.own.in_flight || !core->leading) {
+        return;
+    }
+    bool known = round->unreachable == 0 && round->major == VERSION_MAJOR;
+    if (now == NULL) {
+        set_version(core, known ? round->minor : 0);
+        return;
+    }
+    if (!known) {
+        return;
+    }
+    unsigned minor = minor_of(now), limit = core_version_limit(core);
+    unsigned lowest = round->minor < limit ? round->minor : limit;
+    if (kv_downgrade(core->kv, &target)) {
+        unsigned to = minor_of(target);
+        if (to >= CORE_VERSION_OLDEST_MINOR && to + 1 == minor && lowest >= to) {
+            set_version(core, to);
+        }
+    } else if (minor < lowest) {
+        set_version(core, lowest);
     }
 }
 
@@ -139,32 +220,109 @@ void version_leading(struct core *core)
     core->version.due_ms = core->now_ms;
 }
 
-void version_slice(struct core *core)
-{
-    if (!core->leading || core->version.round != NULL || core->version.own.in_flight ||
-        core->now_ms < core->version.due_ms) {
-        return;
-    }
-    core->version.due_ms = core->now_ms + CHECK_MS;
-    ask_all(core);
-}
-
 uint64_t version_deadline(const struct core *core)
 {
-    return core->leading && core->version.round == NULL && !core->version.own.in_flight ? core->version.due_ms
-                                                                                        : UINT64_MAX;
+    return core->leading && !core->version.asking && !core->version.own.in_flight ? core->version.due_ms : UINT64_MAX;
 }
 
-void version_stop(struct core *core)
+void version_slice(struct core *core)
 {
-    struct core_version_round *round = core->version.round;
-    if (round == NULL) {
+    note_downgrade(core);
+    if (core->now_ms >= version_deadline(core)) {
+        core->version.due_ms = core->now_ms + CHECK_MS;
+        core->version.asking = true;
+        ask_all(core, decide, NULL);
+    }
+}
+
+/* --- finishing a migration ---------------------------------------------------------------------------------------- */
+
+static void conclude(struct core_finish *finish, enum core_finish_outcome outcome)
+{
+    finish->outcome = outcome;
+    finish->done(finish, 0);
+}
+
+/* True if the replicated state decides the outcome, whatever the members run. */
+static bool concluded_by_state(struct core_finish *finish)
+{
+    const char *target;
+    if (kv_downgrade(finish->core->kv, &target)) {
+        conclude(finish, CORE_FINISH_DOWNGRADING);
+        return true;
+    }
+    if (version_cluster_at_least(finish->core->kv, VERSION_MAJOR, VERSION_MINOR)) {
+        conclude(finish, CORE_FINISH_NOT_HELD);
+        return true;
+    }
+    return false;
+}
+
+static void finish_applied(struct core_request *request, int error, ProtobufCMessage *response)
+{
+    (void)response;
+    struct core_finish *finish = request->owner;
+    finish->outcome = CORE_FINISH_RAISED;
+    finish->done(finish, error);
+}
+
+static void finish_asked(const struct core_version_round *round, int error)
+{
+    struct core_finish *finish = round->owner;
+    struct version_entry entry;
+    finish->round = NULL;
+    if (error != 0) {
+        finish->done(finish, error);
         return;
     }
-    for (size_t i = 0; i < round->count; i++) {
-        if (round->calls[i].path != NULL) {
-            core->env->peer_call_cancel(core->env, &round->calls[i]);
+    if (concluded_by_state(finish)) {
+        return;
+    }
+    if (round->oldest != 0 || round->unreachable != 0) {
+        finish->member = round->oldest != 0 ? round->oldest : round->unreachable;
+        finish->major = round->major;
+        finish->minor = round->minor;
+        conclude(finish, round->oldest != 0 ? CORE_FINISH_OLD_MEMBER : CORE_FINISH_UNREACHABLE);
+        return;
+    }
+    finish->major = VERSION_MAJOR;
+    finish->minor = minor_of(kv_cluster_version(finish->core->kv));
+    finish->request = (struct core_request){.done = finish_applied, .owner = finish};
+    error = propose_internal(finish->core, &finish->request, make_entry(&entry, VERSION_MINOR), PROPOSE_OWN);
+    if (error != 0) {
+        finish->done(finish, error);
+    }
+}
+
+/* After the barrier this member knows every member that was added before the call. */
+static void finish_caught_up(struct core_request *barrier, int error, ProtobufCMessage *response)
+{
+    (void)response;
+    struct core_finish *finish = barrier->owner;
+    if (error != 0) {
+        finish->done(finish, error);
+    } else if (!concluded_by_state(finish)) {
+        struct core_version_round *round = ask_all(finish->core, finish_asked, finish);
+        if (round != NULL) { /* otherwise `done` may have freed `finish` */
+            finish->round = round;
         }
     }
-    end_round(round);
+}
+
+int core_finish_migration(struct core *core, struct core_finish *finish)
+{
+    finish->core = core;
+    finish->round = NULL;
+    finish->request = (struct core_request){.done = finish_caught_up, .owner = finish};
+    return core_barrier(core, &finish->request);
+}
+
+void core_finish_cancel(struct core_finish *finish)
+{
+    core_cancel(finish->core, &finish->request);
+    if (finish->round != NULL) {
+        detach_round(finish->round);
+        free(finish->round);
+        finish->round = NULL;
+    }
 }

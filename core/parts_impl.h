@@ -333,8 +333,10 @@ struct publish {
 /* cluster_version.c: the cluster's version, decided by the leader */
 struct cluster_version {
     struct core_own own;
-    struct core_version_round *round; /* the others are being asked */
+    struct core_version_round *rounds; /* all that are in progress */
+    bool asking;                       /* one of them is the leader's */
     uint64_t due_ms;
+    unsigned downgraded_from; /* the minor version before the last downgrade that this process saw; 0 = none */
 };
 
 #endif

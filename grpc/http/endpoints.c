@@ -2,6 +2,7 @@
 #include "grpc/http/endpoints.h"
 
 #include "base/version.h"
+#include "core/cluster_version.h"
 #include "grpc/gateway/clean_path.h"
 #include "grpc/gateway/gateway_socket.h"
 #include "grpc/http/debug_endpoint.h"
@@ -13,15 +14,19 @@
 
 /* --- /version ----------------------------------------------------------------------------------------------------- */
 
-static void version(struct pages *pages, struct http1_request *request)
+/* A leader raises the cluster version to the lowest `etcdserver` of all members, so peers are told the limit. */
+static void version(struct pages *pages, struct http1_request *request, unsigned limit)
 {
+    const char *server =
+        limit == VERSION_MINOR ? VERSION_ETCD : arena_printf(&request->arena, "%d.%u.0", VERSION_MAJOR, limit);
+    const char *real = limit == VERSION_MINOR ? "" : ",\"" CORE_VERSION_REAL_FIELD "\":\"" VERSION_ETCD "\"";
     const char *cluster = kv_cluster_version(core_kv(pages->core));
     const char *storage = kv_storage_version(core_kv(pages->core));
     http1_respond_text(request, 200, "application/json",
                        arena_printf(&request->arena,
-                                    "{\"etcdserver\":\"" VERSION_ETCD "\",\"etcdcluster\":\"%s\",\"storage\":\"%s\"}",
+                                    "{\"etcdserver\":\"%s\",\"etcdcluster\":\"%s\",\"storage\":\"%s\"%s}", server,
                                     cluster != NULL ? cluster : "not_decided",
-                                    storage != NULL && storage[0] != '\0' ? storage : "unknown"));
+                                    storage != NULL && storage[0] != '\0' ? storage : "unknown", real));
 }
 
 /* --- what holds for every path of the client port ----------------------------------------------------------------- */
@@ -120,7 +125,10 @@ static bool serve(struct pages *pages, const struct access_page *page, struct ht
         health_endpoint(pages->core, request);
         break;
     case PAGE_VERSION:
-        version(pages, request);
+        version(pages, request, VERSION_MINOR);
+        break;
+    case PAGE_PEER_VERSION:
+        version(pages, request, core_version_limit(pages->core));
         break;
     case PAGE_METRICS:
         metrics_endpoint(pages->metrics, request, sees_names(pages, page, request));

@@ -55,6 +55,7 @@ enum access_names {
 enum access_handler {
     PAGE_HEALTH,
     PAGE_VERSION,
+    PAGE_PEER_VERSION,
     PAGE_METRICS,
     PAGE_STATUS,
     PAGE_DEBUG_VARS,

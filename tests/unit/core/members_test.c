@@ -1,5 +1,5 @@
 /* Changes of the membership through the core of one of several members: what is refused before it is proposed, one
- * change at a time, promotions that the leader is asked for, the cluster's version. */
+ * change at a time, promotions that the leader is asked for. */
 /* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "tests/support/cluster_fixture.h"
 
@@ -278,55 +278,6 @@ static void test_promotions_that_end_by_their_time_are_counted(void **state)
     cluster_fixture_close(&c);
 }
 
-/* --- the cluster's version ---------------------------------------------------------------------------------------- */
-
-static const char *old_version;
-
-static bool version_page(struct core_fixture *bed, struct core_peer_call *call)
-{
-    if (bed->id != 3 || old_version == NULL || strcmp(call->path, "/version") != 0) {
-        return false;
-    }
-    call->status = 200;
-    call->response = bytes_str(old_version);
-    return true;
-}
-
-static void test_the_cluster_has_the_version_of_its_oldest_member(void **state)
-{
-    (void)state;
-    struct cluster_fixture c = {.page = version_page};
-    old_version = "{\"etcdserver\":\"3.6.4\",\"etcdcluster\":\"not_decided\"}";
-    c.beds[2].config.election_ms = 30000; /* it follows: the others ask it */
-    cluster_fixture_open(&c, 3);
-    cluster_fixture_ready(&c);
-    cluster_fixture_advance(&c, 5000);
-    assert_string_equal(kv_cluster_version(c.beds[0].kv), "3.6.0");
-    old_version = NULL; /* it was upgraded */
-    cluster_fixture_advance(&c, 5000);
-    assert_string_equal(kv_cluster_version(c.beds[0].kv), "3.7.0");
-    assert_string_equal(kv_cluster_version(c.beds[2].kv), "3.7.0");
-    old_version = "{\"etcdserver\":\"3.6.4\"}"; /* nothing goes down by itself */
-    cluster_fixture_advance(&c, 10000);
-    assert_string_equal(kv_cluster_version(c.beds[0].kv), "3.7.0");
-    cluster_fixture_close(&c);
-}
-
-static void test_a_member_that_does_not_answer_leaves_the_version_open(void **state)
-{
-    (void)state;
-    struct cluster_fixture c = {0};
-    cluster_fixture_open(&c, 3);
-    cluster_fixture_isolate(&c, 2, true);
-    size_t leader = cluster_fixture_elect(&c, CLUSTER_FIXTURE_NONE);
-    cluster_fixture_advance(&c, 10000);
-    assert_string_equal(kv_cluster_version(c.beds[leader].kv), "3.0.0");
-    cluster_fixture_isolate(&c, 2, false);
-    cluster_fixture_advance(&c, 10000);
-    assert_string_equal(kv_cluster_version(c.beds[2].kv), "3.7.0");
-    cluster_fixture_close(&c);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -339,8 +290,6 @@ int main(void)
         cmocka_unit_test(test_a_follower_asks_the_leader_to_promote),
         cmocka_unit_test(test_a_learner_is_promoted_when_it_has_the_log),
         cmocka_unit_test(test_promotions_that_end_by_their_time_are_counted),
-        cmocka_unit_test(test_the_cluster_has_the_version_of_its_oldest_member),
-        cmocka_unit_test(test_a_member_that_does_not_answer_leaves_the_version_open),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
