@@ -7,11 +7,33 @@
 #   build.sh              all of these
 #   build.sh older        etcd 3.5 and 3.6 as well (etcd35/ and etcd36/ hold
 #                         their pins), for the tests in migrate/
+#   build.sh etcd36       etcd 3.6 as well
+#   build.sh robustness   etcd's robustness suite and etcd 3.6 as well, for
+#                         robustness/run
 #   build.sh kubernetes   Kubernetes' control plane as well (ten minutes, the
 #                         folder kubernetes holds its pins), for
 #                         tests/e2e/control_plane_test.py
 #   build.sh versitygw    a store of objects as well, for tests/e2e/versitygw_test.py
+#
+# Several targets can be given at once.
 set -eu
+
+for target in "$@"; do
+	case $target in
+	older | etcd36 | robustness | kubernetes | versitygw) ;;
+	*)
+		echo "build.sh: unknown target $target (older, etcd36, robustness, kubernetes, versitygw)" >&2
+		exit 2
+		;;
+	esac
+done
+targets=" $* "
+wants() {
+	case $targets in
+	*" $1 "*) return 0 ;;
+	*) return 1 ;;
+	esac
+}
 
 cd "$(dirname "$0")"
 root=$(cd ../.. && pwd)
@@ -41,16 +63,22 @@ official() {
 official etcd . go.etcd.io/etcd/server/v3
 official etcdctl . go.etcd.io/etcd/etcdctl/v3
 official etcdutl . go.etcd.io/etcd/etcdutl/v3
-if [ "${1:-}" = older ]; then
+if wants older; then
 	official etcd35 etcd35 go.etcd.io/etcd/server/v3
+fi
+if wants older || wants etcd36 || wants robustness; then
 	official etcd36 etcd36 go.etcd.io/etcd/server/v3
 fi
-if [ "${1:-}" = kubernetes ]; then
+if wants robustness; then
+	(cd robustness && nice go test -vet=off -c -o "$bin/.robustness.$$" go.etcd.io/etcd/tests/v3/robustness)
+	mv "$bin/.robustness.$$" "$bin/robustness"
+fi
+if wants kubernetes; then
 	for name in kube-apiserver kube-controller-manager kube-scheduler kubectl; do
 		official $name kubernetes k8s.io/kubernetes/cmd/$name
 	done
 fi
-if [ "${1:-}" = versitygw ]; then
+if wants versitygw; then
 	official versitygw versitygw github.com/versity/versitygw/cmd/versitygw
 fi
 for runner in differential faults; do
