@@ -107,8 +107,10 @@ void raft_reads_confirm(struct raft *r)
 
 /* --- a follower --------------------------------------------------------------------------------------------------- */
 
-/* Asking again under the same context asks for the same name: whichever answer comes, it is younger than the first
- * request. */
+/* The low bits of a request's id count the attempts for one read. */
+#define ATTEMPT_BITS 8
+#define LAST_ATTEMPT ((1u << ATTEMPT_BITS) - 1)
+
 static struct read_request *find_asked(struct raft *r, uint64_t context)
 {
     for (size_t i = 0; i < r->asked.count; i++) {
@@ -120,23 +122,36 @@ static struct read_request *find_asked(struct raft *r, uint64_t context)
     return NULL;
 }
 
+/* No id is sent twice. A leader of etcd 3.5 or 3.6 would take a late heartbeat response for the first request as
+ * confirming the second, and with it every read that it has queued in between (etcd#20418). */
+static uint64_t next_id(struct raft *r, uint64_t context)
+{
+    struct read_request *before = find_asked(r, context);
+    if (before != NULL && (before->index & LAST_ATTEMPT) != LAST_ATTEMPT) {
+        return ++before->index;
+    }
+    uint64_t id = r->next_read_id++ << ATTEMPT_BITS;
+    if (before != NULL) {
+        before->index = id; /* a client's request times out long before this */
+    } else {
+        push(&r->asked, (struct read_request){.context = context, .index = id});
+    }
+    return id;
+}
+
 static void ask_leader(struct raft *r, struct read_request request)
 {
     if (request.data == NULL) {
-        const struct read_request *before = find_asked(r, request.context);
-        request.index = before != NULL ? before->index : r->next_read_id++;
-        if (before == NULL) {
-            push(&r->asked, request);
-        }
         request.data = shared_new(8);
-        put_be64(request.data->data, request.index);
+        put_be64(request.data->data, next_id(r, request.context));
     }
     const struct raft_entry entry = {.data = request.data};
     raft_forward(r, RAFT_MSG_READ_INDEX, request.from == RAFT_NONE ? r->id : request.from, &entry);
     shared_unref(request.data);
 }
 
-/* The leader's answer. One to a request of an earlier leadership, or of an earlier life, finds nothing here. */
+/* The response to any attempt answers the read, because every attempt was sent after the read began. A response to a
+ * request from an earlier term, or from before a restart, matches nothing. */
 void raft_step_read_index_response(struct raft *r, const struct raft_message *m)
 {
     struct bytes name = shared_bytes(m->entries[0].data);
@@ -146,7 +161,7 @@ void raft_step_read_index_response(struct raft *r, const struct raft_message *m)
     uint64_t id = get_be64(name.data);
     for (size_t i = 0; i < r->asked.count; i++) {
         struct read_request *asked = &r->asked.list[r->asked.head + i];
-        if (asked->index == id) {
+        if (id >> ATTEMPT_BITS == asked->index >> ATTEMPT_BITS && id <= asked->index) {
             raft_read_answer(r, asked->context, m->index, 0);
             memmove(asked, asked + 1, (r->asked.count - i - 1) * sizeof *asked);
             r->asked.count--;
