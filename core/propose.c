@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/pb/pb.h"
+#include "kv/mvcc/txn_mixed.h"
 #include "kv/raft_internal.pb-c.h"
 #include "kv/usage/quota.h"
 
@@ -209,6 +210,9 @@ static int admit(struct core *core, struct core_request *request, const Etcdserv
                  size_t bytes)
 {
     int error = space_admit(core, internal, bytes);
+    if (error == 0 && internal->txn != NULL) {
+        error = txn_mixed_admit(core->kv, request->who, internal->txn, &request->refusal);
+    }
     if (error != 0) {
         return error;
     }
