@@ -25,6 +25,7 @@ type Options struct {
 	Programs []string // one a member
 	Flags    []string // for each member
 	Network  *Network // nil: everything on loopback
+	Relay    *Relay   // nil: members reach each other directly
 	Keep     bool     // the folders stay
 }
 
@@ -33,6 +34,7 @@ type Cluster struct {
 	home    string
 	flags   []string
 	network *Network
+	relay   *Relay
 	keep    bool
 
 	mu      sync.Mutex
@@ -58,7 +60,7 @@ func begin(ctx context.Context, o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{home: home, flags: o.Flags, network: o.Network, keep: o.Keep}
+	c := &Cluster{home: home, flags: o.Flags, network: o.Network, relay: o.Relay, keep: o.Keep}
 	var nodes []*Node
 	for _, program := range o.Programs {
 		n, err := c.newNode(program)
@@ -120,6 +122,12 @@ func (c *Cluster) newNode(program string) (*Node, error) {
 		n.Client, n.Peer = fmt.Sprintf("127.0.0.1:%d", client), fmt.Sprintf("127.0.0.1:%d", peer)
 	}
 	var err error
+	n.listenPeer = n.Peer
+	if c.relay != nil {
+		if n.Peer, err = c.relay.front(n.listenPeer); err != nil {
+			return nil, err
+		}
+	}
 	n.conn, err = n.Dial()
 	return n, err
 }

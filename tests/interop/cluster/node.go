@@ -5,7 +5,9 @@ package cluster
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -26,14 +28,15 @@ type Node struct {
 	Name    string
 	Program string // and leading arguments, by spaces
 	Client  string // host:port of the client listener
-	Peer    string // host:port of the peer listener
+	Peer    string // host:port at which its peers reach it
 
-	cluster *Cluster
-	prefix  []string // of the command: into a network namespace
-	home    string
-	initial string // --initial-cluster
-	state   string // --initial-cluster-state
-	conn    *grpc.ClientConn
+	cluster    *Cluster
+	listenPeer string   // differs from Peer behind a relay
+	prefix     []string // of the command: into a network namespace
+	home       string
+	initial    string // --initial-cluster
+	state      string // --initial-cluster-state
+	conn       *grpc.ClientConn
 
 	mu      sync.Mutex
 	process *member.Process
@@ -68,7 +71,7 @@ func (n *Node) command() []string {
 	command := append(append([]string{}, n.prefix...), strings.Fields(n.Program)...)
 	command = append(command, "--name="+n.Name, "--data-dir="+n.Data(),
 		"--listen-client-urls="+client, "--advertise-client-urls="+client,
-		"--listen-peer-urls="+peer, "--initial-advertise-peer-urls="+peer,
+		"--listen-peer-urls=http://"+n.listenPeer, "--initial-advertise-peer-urls="+peer,
 		"--initial-cluster="+n.initial, "--initial-cluster-state="+n.state, "--initial-cluster-token=test")
 	return append(command, n.cluster.flags...)
 }
@@ -167,6 +170,25 @@ func (n *Node) Status(ctx context.Context) (*pb.StatusResponse, error) {
 		n.mu.Unlock()
 	}
 	return status, err
+}
+
+// ClusterVersion is the cluster version that the member has applied, or "" if it
+// does not answer.
+func (n *Node) ClusterVersion(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Peer+"/version", nil)
+	if err != nil {
+		return ""
+	}
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return ""
+	}
+	defer response.Body.Close()
+	var versions struct{ Etcdcluster string }
+	_ = json.NewDecoder(response.Body).Decode(&versions)
+	return versions.Etcdcluster
 }
 
 // ID is the member's id, once it has told it.

@@ -51,6 +51,7 @@ type options struct {
 	prefill       int
 
 	network *cluster.Network
+	relay   *cluster.Relay
 	shape   int
 }
 
@@ -231,7 +232,11 @@ func runPart(ctx context.Context, o *options, sc scenario, programs []string, ro
 		o.network = network
 		defer func() { network.Close(); o.network = nil }()
 	}
-	s, err := beginSession(ctx, o, programs, seed, o.network)
+	if sc.relay {
+		o.relay = &cluster.Relay{}
+		defer func() { o.relay.Close(); o.relay = nil }()
+	}
+	s, err := beginSession(ctx, o, sc, programs, seed, o.network)
 	if err != nil {
 		return err
 	}

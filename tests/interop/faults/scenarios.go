@@ -19,6 +19,8 @@ type scenario struct {
 	round   func(*session) error
 	steps   func(*session) error
 	network bool
+	relay   bool
+	old     bool // some members may be etcd 3.5, which has fewer flags
 }
 
 var scenarios = []scenario{
@@ -31,6 +33,8 @@ var scenarios = []scenario{
 	{name: "rolling", text: "each member replaced by one of -other, then back", steps: (*session).rolling},
 	{name: "image", text: "a member that was away too long comes up by an image, on which both ends are killed", steps: (*session).image},
 	{name: "partitions", text: "network namespaces, partitions of every shape", round: (*session).partition, network: true},
+	{name: "delayed-pause", text: "the first of three members leads, and is paused while the responses to it are delayed", round: (*session).delayedPause, relay: true, old: true},
+	{name: "fixed-revision-txn", text: "the last member, a kedge among etcd 3.5 or 3.6, gets a transaction that they would apply differently", steps: (*session).fixedRevisionTxn, old: true},
 	{name: "steady", text: "no fault at all", round: (*session).steady},
 }
 

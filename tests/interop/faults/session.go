@@ -29,13 +29,15 @@ type session struct {
 	background  sync.WaitGroup
 }
 
-func beginSession(ctx context.Context, o *options, programs []string, seed uint64, network *cluster.Network) (*session, error) {
+func beginSession(ctx context.Context, o *options, sc scenario, programs []string, seed uint64, network *cluster.Network) (*session, error) {
 	flags := []string{"--heartbeat-interval=" + fmt.Sprint(o.election.Milliseconds()/10), "--election-timeout=" + fmt.Sprint(o.election.Milliseconds()),
 		"--snapshot-count=" + fmt.Sprint(o.snapshotCount), "--log-level=info"}
 	// Whoever was away comes up to date by the log on every other cluster, mostly by an image on those between.
 	catchUp := []int{200, 5000}[seed%2]
-	flags = append(flags, "--snapshot-catchup-entries="+fmt.Sprint(catchUp), "--max-wals=1")
-	c, err := cluster.New(ctx, cluster.Options{Parent: o.folder, Programs: programs, Flags: flags, Network: network, Keep: o.keep})
+	if !sc.old {
+		flags = append(flags, "--snapshot-catchup-entries="+fmt.Sprint(catchUp), "--max-wals=1")
+	}
+	c, err := cluster.New(ctx, cluster.Options{Parent: o.folder, Programs: programs, Flags: flags, Network: network, Relay: o.relay, Keep: o.keep})
 	if err != nil {
 		return nil, err
 	}
