@@ -3,6 +3,8 @@
 #include "core/core_impl.h"
 
 #include "base/check.h"
+#include "base/version.h"
+#include "kv/cluster/version.h"
 
 #define DISK_FULL_RETRY_MS 1000
 #define FULL_HURRY 4 /* a full batch waits for this part of the time: the disk is others' as well */
@@ -15,6 +17,11 @@ void store_init(struct core *core, uint64_t checkpoint_index)
 {
     core->checkpoints.index = checkpoint_index;
     list_init(&core->commits.job.node);
+    /* The last run may have ended between a downgrade and its checkpoint (core/member/etcd_version.h). */
+    if (core->config.checkpoints_told && version_cluster_at_least(core->kv, VERSION_MAJOR, 5) &&
+        !version_cluster_at_least(core->kv, VERSION_MAJOR, VERSION_MINOR)) {
+        store_want_checkpoint(core);
+    }
 }
 
 void store_free(struct core *core)
@@ -92,6 +99,11 @@ static void checkpoint(struct core *core, struct raft_position stored)
     }
     const struct core_wal_repair *repair = wal_repair_due(core, stored);
     if (repair == NULL && !checkpoint_due(core, stored.index)) {
+        return;
+    }
+    /* The .snap file lists the current members, and etcd 3.6 panics if a later entry adds one of them again. */
+    if (repair == NULL && core->config.checkpoints_told && stored.index < core->apply.members_changed_at) {
+        store_want_checkpoint(core);
         return;
     }
     core->checkpoints.job.kind = CORE_CHECKPOINT;

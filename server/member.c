@@ -418,6 +418,7 @@ void member_start(struct member *member, struct config *config, struct loop *loo
 void member_stop(struct member *member)
 {
     engine_stop_threads(&member->engine);
+    etcd_readable_checkpoint(member);
     index_cache_file_write(member->snap_dir, core_kv(member->core));
     heal_restart_allow(NULL);
     core_free(member->core);

@@ -29,6 +29,7 @@ struct member {
     /* The existing members, if this member joins at this start (peer_add_remote); otherwise none. */
     const struct kv_member *remotes;
     size_t remote_count;
+    bool left_for_etcd; /* set at shutdown: `db` is in etcd's format and up to date */
     /* while it starts */
     struct wal *wal;
     struct backend *backend;

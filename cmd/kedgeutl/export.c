@@ -159,6 +159,20 @@ static int write_db(struct export *e)
     return status;
 }
 
+/* etcd ignores a checkpoint above the WAL's commit index, which can lag behind the database after a crash. */
+static int save_checkpoint(struct export *e, struct wal *wal, const struct wal_contents *log, char **reason)
+{
+    const char *snap_dir = arena_printf(&e->call->arena, "%s/member/snap", e->files.part);
+    struct raft_hard_state state = log->hard_state;
+    state.commit = state.commit > e->index ? state.commit : e->index;
+    int error = wal_save(wal, NULL, 0, &state);
+    if (error != 0) {
+        *reason = mem_strdup(wal_reason(wal));
+        return error;
+    }
+    return etcd_version_checkpoint(e->read, wal, log->snapshot.index, wal_fs_posix(), snap_dir, reason);
+}
+
 /* Opening the copy removes a torn write at its end, so that etcd has nothing to repair. */
 static int prepare_log(struct export *e)
 {
@@ -175,10 +189,7 @@ static int prepare_log(struct export *e)
     if (error != 0) {
         return fail(e, dir, reason != NULL ? reason : mem_strdup(error_text(error)));
     }
-    if (older) {
-        const char *snap_dir = arena_printf(&e->call->arena, "%s/member/snap", e->files.part);
-        error = etcd_version_checkpoint(e->read, wal, &contents, snap_dir, &reason);
-    }
+    error = older ? save_checkpoint(e, wal, &contents, &reason) : 0;
     wal_close(wal);
     wal_contents_free(&contents);
     return error == 0 ? CLI_OK : fail(e, e->files.part, reason);

@@ -148,21 +148,15 @@ static int read_membership(struct backend_read *store, struct membership *m, str
     return 0;
 }
 
-/* etcd ignores a checkpoint above the WAL's commit index, which can lag behind the database after a crash. */
-static int save_record(struct wal *wal, const struct wal_contents *log, struct raft_position at,
-                       const struct raft_conf_state *conf, char **reason)
+static void membership_free(struct membership *m)
 {
-    struct raft_hard_state state = log->hard_state;
-    state.commit = state.commit > at.index ? state.commit : at.index;
-    int error = wal_save(wal, NULL, 0, &state);
-    error = error != 0 ? error : wal_save_snapshot(wal, at, conf);
-    if (error != 0) {
-        *reason = mem_strdup(wal_reason(wal));
-    }
-    return error;
+    raft_conf_state_free(&m->conf);
+    free(m->removed.ids);
+    free(m->members);
+    arena_free(&m->arena);
 }
 
-int etcd_version_checkpoint(struct backend_read *store, struct wal *wal, const struct wal_contents *log,
+int etcd_version_checkpoint(struct backend_read *store, struct wal *wal, uint64_t newest, const struct wal_fs *fs,
                             const char *snap_dir, char **reason)
 {
     struct membership m = {0};
@@ -172,14 +166,14 @@ int etcd_version_checkpoint(struct backend_read *store, struct wal *wal, const s
     error = error != 0 ? error : read_membership(store, &m, &json);
     if (error != 0) {
         *reason = mem_printf("failed to read the membership from the database: %s", error_text(error));
-    } else if (at.index > 0 && at.index >= log->snapshot.index) {
-        error = snap_file_write(wal_fs_posix(), snap_dir, at, &m.conf, buffer_bytes(&json), reason);
-        error = error != 0 || at.index == log->snapshot.index ? error : save_record(wal, log, at, &m.conf, reason);
+    } else if (at.index > 0 && at.index >= newest) {
+        error = snap_file_write(fs, snap_dir, at, &m.conf, buffer_bytes(&json), reason);
+    }
+    if (error == 0 && at.index > newest) {
+        error = wal_save_snapshot(wal, at, &m.conf);
+        *reason = error == 0 ? NULL : mem_strdup(wal_reason(wal));
     }
     buffer_free(&json);
-    raft_conf_state_free(&m.conf);
-    free(m.removed.ids);
-    free(m.members);
-    arena_free(&m.arena);
+    membership_free(&m);
     return error;
 }

@@ -2,13 +2,18 @@
 #include "server/migrate/etcd_readable.h"
 
 #include "base/check.h"
+#include "base/version.h"
+#include "core/member/etcd_version.h"
+#include "kv/cluster/version.h"
 #include "server/migrate/convert.h"
 #include "server/startup/refuse.h"
 #include <errno.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #define LOOK_MS 1000
 #define RETRY_MS 30000
+#define NOT_CONVERTED "failed to prepare the data directory for the downgrade; run kedgeutl export before starting etcd"
 
 /* No rename: until there is an image, the store must keep a name that nobody takes for a leftover's. A store
  * that has the other name already stays: `db` may be an image whose head is damaged. */
@@ -30,7 +35,9 @@ static void tell(const struct readable *r, int error)
         log_info("updated the etcd-readable database", log_str("path", r->member->db_path),
                  log_uint("index", r->file.index), log_uint("bytes", r->file.bytes));
     } else if (error != ERR_STOPPED) {
-        log_warn("failed to update the etcd-readable database; the write-ahead log is retained and keeps growing",
+        log_warn(r->member->config->etcd_readable
+                     ? "failed to update the etcd-readable database; the write-ahead log is retained and keeps growing"
+                     : NOT_CONVERTED,
                  log_str("path", r->member->db_path),
                  log_str("error", error == ERR_IO ? strerror(r->file.failed) : error_text(error)));
     }
@@ -108,35 +115,99 @@ static void look(struct loop_timer *timer)
 
 void etcd_readable_init(struct readable *r, struct member *member)
 {
-    *r = (struct readable){.member = member->config->etcd_readable ? member : NULL, .timer.fire = look};
+    *r = (struct readable){.member = member, .timer.fire = look};
     etcd_readable_file_init(&r->file, &member->generation);
 }
 
 void etcd_readable_begin(struct readable *r)
 {
-    if (r->member != NULL) {
+    if (r->member->config->etcd_readable) {
         look(&r->timer);
     }
 }
 
+/* --- at shutdown -------------------------------------------------------------------------------------------------- */
+
+static int write_last(struct readable *r, struct backend *store, uint64_t index)
+{
+    struct backend_read *read;
+    int progress = backend_view_open(store, &read);
+    if (progress != 0) {
+        return progress;
+    }
+    r->file.ending = true;
+    etcd_readable_file_begin(&r->file, read, index);
+    while ((progress = etcd_readable_file_step(&r->file)) == SNAPSHOT_MORE) {
+    }
+    etcd_readable_file_end(&r->file);
+    backend_view_close(read);
+    return progress;
+}
+
+/* Only kedgeutl uses the database under this name, so a file system without hard links can do without it. */
+static void keep_store(const struct member *member)
+{
+    char *path = mem_printf("%s/" READABLE_STORE, member->snap_dir);
+    if (link(member->db_path, path) != 0) {
+        log_info("the database is replaced without keeping a copy in kedge's format",
+                 log_str("error", strerror(errno)));
+    }
+    free(path);
+}
+
 void etcd_readable_end(struct readable *r)
 {
-    if (r->member == NULL) {
+    struct member *member = r->member;
+    const struct kv *kv = core_kv(member->core);
+    const uint64_t index = kv_stats(kv).stored_index;
+    const bool always = member->config->etcd_readable;
+    const char *target;
+    loop_timer_stop(member->loop, &r->timer);
+    if (!always && !kv_downgrade(kv, &target)) {
         return;
     }
-    struct kv *kv = core_kv(r->member->core);
-    struct backend_read *read;
-    uint64_t index = kv_stats(kv).stored_index;
-    loop_timer_stop(r->member->loop, &r->timer);
-    if (index > r->file.index && backend_lmdb_is_checked(kv_backend(kv)) &&
-        backend_view_open(kv_backend(kv), &read) == 0) {
-        int progress;
-        r->file.ending = true;
-        etcd_readable_file_begin(&r->file, read, index);
-        while ((progress = etcd_readable_file_step(&r->file)) == SNAPSHOT_MORE) {
+    if (!backend_lmdb_is_checked(kv_backend(kv))) {
+        if (!always) {
+            log_warn(NOT_CONVERTED, log_str("error", "the database has not been verified since the member started"));
         }
-        tell(r, progress);
-        etcd_readable_file_end(&r->file);
+        return;
+    }
+    if (!always) {
+        keep_store(member);
+    }
+    if (index > r->file.index) {
+        tell(r, write_last(r, kv_backend(kv), index));
+    }
+    member->left_for_etcd = index == r->file.index;
+}
+
+void etcd_readable_checkpoint(struct member *member)
+{
+    const struct kv *kv = core_kv(member->core);
+    const char *target;
+    if (!member->left_for_etcd) {
+        return;
+    }
+    if (version_cluster_at_least(kv, VERSION_MAJOR, VERSION_MINOR)) {
+        if (kv_downgrade(kv, &target)) {
+            log_warn(
+                "the cluster version has not been lowered yet, so the older etcd cannot start on this data directory; "
+                "restart this member and wait until its storage version is the target version",
+                log_str("target-version", target));
+        }
+        return;
+    }
+    struct backend_read *read;
+    char *reason = NULL;
+    int error = backend_view_open(kv_backend(kv), &read);
+    if (error == 0) {
+        error = etcd_version_checkpoint(read, member->engine.log_jobs.wal, core_checkpoint_index(member->core),
+                                        wal_fs_posix(), member->snap_dir, &reason);
         backend_view_close(read);
     }
+    if (error != 0) {
+        log_warn("failed to save a checkpoint for etcd; run kedgeutl export before starting etcd",
+                 log_str("error", reason != NULL ? reason : error_text(error)));
+    }
+    free(reason);
 }

@@ -9,6 +9,9 @@
  * temporary files, so etcd removes it, as does kedge without the flag; a later kedge converts `db` again. A snapshot
  * received from the leader is kept until `db` has caught up with it, because etcd would recover from it.
  *
+ * etcd's downgrade procedure starts the older etcd on the same data directory. While a downgrade is enabled, a member
+ * without the flag therefore leaves the directory in this state when it stops.
+ *
  * Thread: the core. The worker writes the file. */
 #ifndef SERVER_MIGRATE_ETCD_READABLE_H
 #define SERVER_MIGRATE_ETCD_READABLE_H
@@ -17,7 +20,7 @@
 #include "server/migrate/etcd_readable_file.h"
 
 struct readable {
-    struct member *member; /* NULL: the flag is off */
+    struct member *member;
     struct loop_timer timer;
     struct core_view view;
     struct etcd_readable_file file;
@@ -33,5 +36,8 @@ void etcd_readable_init(struct readable *r, struct member *member);
 void etcd_readable_begin(struct readable *r);
 /* Call after core_stopped. Brings `db` fully up to date, as after a clean shutdown of etcd. */
 void etcd_readable_end(struct readable *r);
+/* Call after that, once the WAL's thread has stopped. Saves the checkpoint that an etcd older than 3.7 needs
+ * (core/member/etcd_version.h). */
+void etcd_readable_checkpoint(struct member *member);
 
 #endif

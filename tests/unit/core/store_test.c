@@ -332,6 +332,55 @@ static void test_a_lower_cluster_version_forces_a_checkpoint(void **state)
     core_fixture_close(&bed);
 }
 
+static struct raft_position stored(const struct core_fixture *bed)
+{
+    return (struct raft_position){.index = kv_stats(bed->kv).stored_index, .term = kv_stats(bed->kv).stored_term};
+}
+
+static void test_an_etcd_readable_member_saves_the_checkpoint_of_a_downgrade_after_a_crash(void **state)
+{
+    (void)state;
+    struct core_fixture bed = {.config = {.snapshot_count = 1000, .checkpoints_told = true}};
+    settle(&bed);
+    set_downgrade(&bed);
+    core_fixture_advance(&bed, 10000);
+    assert_string_equal(kv_cluster_version(bed.kv), "3.6.0");
+    assert_int_equal(bed.checkpoints, 0);
+    core_fixture_crash(&bed);
+    core_fixture_ready(&bed);
+    core_checkpoint_at(bed.core, stored(&bed));
+    core_fixture_run(&bed);
+    assert_int_equal(bed.checkpoints, 1);
+    core_fixture_close(&bed);
+}
+
+static void expect_success(struct core_request *request, int error, ProtobufCMessage *response)
+{
+    (void)request;
+    (void)response;
+    assert_int_equal(error, 0);
+}
+
+static void test_an_etcd_readable_checkpoint_is_never_older_than_its_membership(void **state)
+{
+    (void)state;
+    struct core_fixture bed = {.config = {.snapshot_count = 1, .checkpoints_told = true}};
+    struct core_request update = {.done = expect_success};
+    char url[] = "http://127.0.0.1:1", *urls[] = {url};
+    settle(&bed);
+    const struct raft_position before = stored(&bed);
+    assert_int_equal(core_member_update(bed.core, &update, bed.config.member_id, urls, 1), 0);
+    core_fixture_advance(&bed, 1000);
+    core_checkpoint_at(bed.core, before);
+    core_fixture_run(&bed);
+    assert_int_equal(bed.checkpoints, 0);
+    assert_true(core_checkpoint_wanted(bed.core) > before.index);
+    core_checkpoint_at(bed.core, stored(&bed));
+    core_fixture_run(&bed);
+    assert_int_equal(bed.checkpoints, 1);
+    core_fixture_close(&bed);
+}
+
 static void test_an_idle_member_takes_few_turns(void **state)
 {
     (void)state;
@@ -427,6 +476,8 @@ int main(void)
         cmocka_unit_test(test_a_store_without_free_space_is_not_copied),
         cmocka_unit_test(test_a_checkpoint_is_made_after_snapshot_count_entries_at_what_is_stored),
         cmocka_unit_test(test_a_lower_cluster_version_forces_a_checkpoint),
+        cmocka_unit_test(test_an_etcd_readable_member_saves_the_checkpoint_of_a_downgrade_after_a_crash),
+        cmocka_unit_test(test_an_etcd_readable_checkpoint_is_never_older_than_its_membership),
         cmocka_unit_test(test_an_idle_member_takes_few_turns),
         cmocka_unit_test(test_the_index_is_kept_after_enough_changes),
         cmocka_unit_test(test_an_index_that_cannot_be_kept_is_tried_again_much_later),
