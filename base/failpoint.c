@@ -154,6 +154,18 @@ const char *failpoint_status(struct arena *arena, const char *name, const char *
     return failpoint_exists(name) ? NOT_ENABLED : NO_SUCH_FAILPOINT;
 }
 
+bool failpoint_any_enabled(const char *prefix)
+{
+    bool found = false;
+    pthread_mutex_lock(&settings_lock);
+    list_each(node, &settings)
+    {
+        found |= bytes_has_prefix(bytes_str(container_of(node, struct setting, node)->name), bytes_str(prefix));
+    }
+    pthread_mutex_unlock(&settings_lock);
+    return found;
+}
+
 __attribute__((constructor)) static void enable_from_environment(void)
 {
     struct arena arena = {0};
@@ -215,15 +227,28 @@ static struct failpoint_term choose(const char *name, char **reason)
     return chosen;
 }
 
-bool failpoint_hit(const char *name, char **reason)
+/* Does everything but sleep. */
+static struct failpoint_term run(const char *name, char **reason)
 {
     const struct failpoint_term term = choose(name, reason);
     if (term.action == FAILPOINT_PANIC) {
         panic(name);
-    } else if (term.action == FAILPOINT_SLEEP) {
-        sleep_for(term.sleep_ns);
     } else if (term.action == FAILPOINT_PRINT) {
         fprintf(stderr, "failpoint print: %s\n", name);
     }
+    return term;
+}
+
+bool failpoint_hit(const char *name, char **reason)
+{
+    const struct failpoint_term term = run(name, reason);
+    if (term.action == FAILPOINT_SLEEP) {
+        sleep_for(term.sleep_ns);
+    }
     return term.action == FAILPOINT_RETURN;
+}
+
+uint64_t failpoint_hit_without_sleep(const char *name)
+{
+    return (uint64_t)run(name, NULL).sleep_ns / 1000000;
 }

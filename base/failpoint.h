@@ -19,17 +19,26 @@
     })
 #define FAILPOINT(name) ((void)failpoint_hit(FAILPOINT_NAME(name), NULL))
 #define FAILPOINT_IF(condition, name) ((condition) ? FAILPOINT(name) : (void)0)
-/* True if the term is `return`. Then *reason is the term's value, which the caller frees. */
+/* True if the term is `return`. Then *reason is the term's value, which the caller frees. `reason` may be NULL. */
 #define FAILPOINT_FAILS(name, reason) failpoint_hit(FAILPOINT_NAME(name), reason)
+/* For a place on the event loop that holds up only one stream in etcd. Returns the milliseconds that the caller is to
+ * wait instead of sleeping. */
+#define FAILPOINT_DELAY_MS(name) failpoint_hit_without_sleep(FAILPOINT_NAME(name))
+/* For a shortcut that must not bypass an enabled failpoint. */
+#define FAILPOINTS_ENABLED(prefix) failpoint_any_enabled(prefix)
 #else
 #define FAILPOINT(name) ((void)0)
 #define FAILPOINT_IF(condition, name) ((void)(false && (condition)))
 #define FAILPOINT_FAILS(name, reason) false
+#define FAILPOINT_DELAY_MS(name) 0
+#define FAILPOINTS_ENABLED(prefix) false
 #endif
 
 bool failpoint_hit(const char *name, char **reason);
+uint64_t failpoint_hit_without_sleep(const char *name);
+bool failpoint_any_enabled(const char *prefix);
 
-/* --- control: those that return a text return NULL on success, or gofail's error, which lives as long as the arena - */
+/* The next four return NULL on success, or an error text that lives as long as the arena. */
 
 const char *failpoint_enable(struct arena *arena, const char *name, const char *terms);
 /* "name=terms;name=terms". Enables none of them if one is invalid. */

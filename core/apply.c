@@ -48,7 +48,6 @@ static bool begin(struct core *core)
     };
     core->apply.begun_ns = core->clock_ns;
     core->apply.revision = kv_revision(core->kv);
-    FAILPOINT_IF(entry->type == RAFT_ENTRY_CONF_CHANGE, beforeApplyOneConfChange);
     FAILPOINT_IF(entry->type != RAFT_ENTRY_CONF_CHANGE, beforeApplyOneEntryNormal);
     kv_apply_begin(core->kv, &core->apply.entry);
     core->apply.running = true;

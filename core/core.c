@@ -3,6 +3,7 @@
 
 #include "base/budget.h"
 #include "base/check.h"
+#include "base/failpoint.h"
 
 /* How much room there is, and what follows from that for clients and for the alarm. */
 static void room_slice(struct core *core)
@@ -195,7 +196,8 @@ void core_free(struct core *core)
 
 void core_step(struct core *core, const struct raft_message *message)
 {
-    if (!heal_log_admits(core, message)) {
+    if (!heal_log_admits(core, message) ||
+        (message->type != RAFT_MSG_SNAPSHOT && FAILPOINT_FAILS(raftDropHeartbeat, NULL))) {
         if (message->type == RAFT_MSG_SNAPSHOT && core->env->drop_snapshot != NULL) {
             core->env->drop_snapshot(core->env, message->snapshot);
         }

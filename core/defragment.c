@@ -9,6 +9,7 @@
 #include "core/core_impl.h"
 
 #include "base/check.h"
+#include "base/failpoint.h"
 
 #define PATIENCE_MS 2000       /* for repacking, which writes may keep from coming to an end */
 #define DELETES_MS (60 * 1000) /* as long as a reader may stand in the way of deletes, and longer */
@@ -109,7 +110,7 @@ void defragment_slice(struct core *core)
     if (!core->defragment.next && !settled(core) && core->now_ms < core->defragment.at_ms) {
         return;
     }
-    if (worth_it(core)) {
+    if (worth_it(core) || FAILPOINTS_ENABLED("defrag")) {
         begin(core);
     } else {
         core->defragment.next = false;

@@ -138,13 +138,13 @@ static const char *listen_at(struct endpoint *endpoint, struct arena *arena, con
     return error == 0 ? NULL : arena_printf(arena, "%s", reason);
 }
 
-void failpoint_http_start(void)
+const char *failpoint_http_start(void)
 {
     static struct endpoint endpoint = {.listener = {.on_accept = on_accept, .owner = &endpoint},
                                        .options = {.handle = handle, .owner = &endpoint}};
     const char *address = getenv("GOFAIL_HTTP");
     if (address == NULL || *address == '\0') {
-        return;
+        return NULL;
     }
     struct arena arena = {0};
     const char *error = listen_at(&endpoint, &arena, address);
@@ -153,4 +153,5 @@ void failpoint_http_start(void)
     }
     arena_free(&arena);
     thread_start(NULL, "failpoints", run, &endpoint);
+    return endpoint.listener.address;
 }

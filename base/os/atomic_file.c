@@ -34,5 +34,6 @@ int atomic_file_commit(int fd, const char *temporary, const char *path, enum ato
     if ((fd >= 0 && fsync(fd) != 0) || move(temporary, path) != 0) {
         return -1;
     }
+    FAILPOINT_IF(strstr(path, ".snap.db") != NULL, snapDBRenameBeforeDirSync);
     return dir_sync_of(path) == 0 || errno == EINVAL ? 0 : -1; /* some file systems cannot sync a directory */
 }

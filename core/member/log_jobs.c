@@ -141,6 +141,15 @@ static int read_entries(struct log_jobs *log, struct core_job *job)
 static int save_checkpoint(struct log_jobs *log, struct core_job *job)
 {
     job->error = checkpoint_save(log, &job->checkpoint);
+#ifdef KEDGE_CHAOS
+    /* etcd's tests expect a snapshot for a follower that is more than --snapshot-catchup-entries behind a checkpoint.
+     * Their few entries fit in one WAL segment, from which the follower would otherwise catch up. */
+    struct core_checkpoint *checkpoint = &job->checkpoint;
+    if (log->retention.age_ms == 0 && checkpoint->at.index > log->catchup_entries &&
+        checkpoint->at.index - log->catchup_entries >= checkpoint->first_index) {
+        checkpoint->first_index = checkpoint->at.index - log->catchup_entries + 1;
+    }
+#endif
     return checkpoint_may_retry(&job->checkpoint, job->error) ? 0 : job->error;
 }
 

@@ -5,6 +5,7 @@
 #include "grpc/service/service_range.h"
 
 #include "base/check.h"
+#include "base/failpoint.h"
 #include "grpc/service/range_fetch.h"
 #include "grpc/service/revocation.h"
 
@@ -65,6 +66,7 @@ static void send_message(struct stream_call *stream, struct bytes head, struct b
 
 static void send_chunk(struct stream_call *stream)
 {
+    FAILPOINT(beforeRangeStreamChunk);
     uint8_t head[RANGE_EDGE_MAX], tail[RANGE_EDGE_MAX];
     size_t head_len = 0, tail_len = 0;
     if (stream->last) {

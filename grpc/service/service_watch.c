@@ -19,6 +19,8 @@ struct watch_call {
     struct list node; /* in services->watching while there is something to pull and room for it */
     struct watch_out out;
     bool ready, held;
+    enum { DELAY_NONE, DELAY_RUNNING, DELAY_OVER } delay; /* by a failpoint */
+    struct loop_timer delay_timer;
 
     struct list open;  /* in services->watches, or in services->to_reauthorize since users have changed */
     size_t judge_left; /* of its watchers */
@@ -28,7 +30,7 @@ struct watch_call {
 
 static void enlist(struct watch_call *watch)
 {
-    if (watch->ready && list_empty(&watch->node) && call_writable(watch->call)) {
+    if (watch->ready && watch->delay != DELAY_RUNNING && list_empty(&watch->node) && call_writable(watch->call)) {
         list_push_back(&watch->services->watching, &watch->node);
     }
 }
@@ -68,13 +70,31 @@ static void send_out(struct watch_call *watch)
     }
 }
 
+static void delay_over(struct loop_timer *timer)
+{
+    struct watch_call *watch = container_of(timer, struct watch_call, delay_timer);
+    watch->delay = DELAY_OVER;
+    enlist(watch);
+}
+
+/* A sleep would stop the whole member. As in etcd, only this stream falls behind while writes and compactions go on. */
+static bool delayed_by_failpoint(struct watch_call *watch)
+{
+    uint64_t ms = watch->delay == DELAY_OVER ? 0 : FAILPOINT_DELAY_MS(beforeSendWatchResponse);
+    watch->delay = ms > 0 ? DELAY_RUNNING : DELAY_NONE;
+    if (ms > 0) {
+        watch->delay_timer.fire = delay_over;
+        loop_timer_set(watch->services->loop, &watch->delay_timer, loop_now_ms(watch->services->loop) + ms);
+    }
+    return ms > 0;
+}
+
 static void pull(struct watch_call *watch)
 {
     const struct watch_hub *hub = core_watch(watch->services->core);
     uint64_t begun_ns = clock_monotonic_ns(), events = watch_stats(hub).events;
     watch->ready = watch_pull(watch->stream, &watch->out, PULL_BYTES);
     if (watch->out.total > 0) {
-        FAILPOINT(beforeSendWatchResponse);
         send_out(watch);
         call_count_sent(watch->call, watch->out.messages, watch->out.total - watch->out.messages * FRAME_HEAD);
         client_counts_sent(&watch->services->counts, watch_stats(hub).events - events, clock_monotonic_ns() - begun_ns);
@@ -167,7 +187,7 @@ bool service_watch_run(struct services *services)
     struct list *node;
     while ((node = list_pop_front(&now)) != NULL) {
         struct watch_call *watch = container_of(node, struct watch_call, node);
-        if (watch->judged) {
+        if (watch->judged && !delayed_by_failpoint(watch)) {
             pull(watch);
         }
         enlist(watch);
@@ -245,6 +265,7 @@ static void close_watch(struct watch_call *watch)
 {
     list_remove(&watch->node);
     list_remove(&watch->open);
+    loop_timer_stop(watch->services->loop, &watch->delay_timer);
     watch_stream_close(watch->stream);
     watch_out_free(&watch->out);
 }

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "base/os/atomic_file.h"
 #include "base/os/deferred_unlink.h"
 #include "base/os/write_all.h"
@@ -41,6 +42,9 @@ static int save(struct snapshot_receive *in)
     bool synced = fsync(in->file) == 0;
     histogram_observe(&in->peers->image_syncs, clock_monotonic_ns() - begun_ns);
     bool saved = synced && atomic_file_commit(-1, in->temporary, in->final, ATOMIC_FILE_REPLACE) == 0;
+    if (saved && FAILPOINT_FAILS(snapDBDirSyncError, NULL)) {
+        return EIO;
+    }
     return saved ? 0 : errno;
 }
 

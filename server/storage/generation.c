@@ -124,11 +124,11 @@ int generation_copy(const struct generation_config *config, struct backend *from
     char *path = copy_path(config);
     *reason = NULL;
     FAILPOINT(defragBeforeCopy);
-    int error = backend_lmdb_copy(from, path, give_up);
+    int error = FAILPOINT_FAILS(defragOpenFileError, reason) ? ERR_IO : backend_lmdb_copy(from, path, give_up);
     if (error == 0) {
         store.path = path;
         store.beside_others = true;
-        error = backend_open_lmdb(&store, out, reason);
+        error = FAILPOINT_FAILS(defragdbFail, reason) ? ERR_IO : backend_open_lmdb(&store, out, reason);
         if (error != 0) {
             remove_store(path);
         }

@@ -1,0 +1,155 @@
+#!/usr/bin/python3
+"""Every failpoint that etcd's robustness suite uses is reached by the trigger that the suite uses for it."""
+
+import contextlib
+import queue
+import threading
+import urllib.request
+
+import grpc
+from etcd3.etcdrpc import rpc_pb2 as pb
+
+import tally
+from cluster import Cluster, Stubs
+from ports import free_port
+from programs import skip_without_failpoints
+from tally import check, check_equal, wait_for
+
+BY_WRITES = ["raftBeforeSave", "raftAfterSave", "beforeWritebackBuf", "afterWritebackBuf", "beforeStartDBTxn", "afterStartDBTxn",
+             "commitBeforePreCommitHook", "commitAfterPreCommitHook", "beforeCommit", "afterCommit"]
+BY_COMPACTION = ["compactBeforeCommitScheduledCompact", "compactAfterCommitScheduledCompact", "compactBeforeSetFinishedCompact",
+                 "compactAfterSetFinishedCompact", "compactBeforeCommitBatch", "compactAfterCommitBatch"]
+BY_DEFRAGMENTATION = ["defragBeforeCopy", "defragBeforeRename"]
+BY_SNAPSHOT = ["applyBeforeOpenSnapshot", "raftBeforeSaveSnap", "raftAfterSaveSnap", "raftAfterWALRelease", "raftBeforeApplySnap",
+               "raftAfterApplySnap", "snapDBRenameBeforeDirSync", "snapDBDirSyncError"]
+
+
+def gofail(member, method, path, body=None):
+    request = urllib.request.Request(f"http://{member.environment['GOFAIL_HTTP']}/{path}", body and body.encode(), method=method)
+    with urllib.request.urlopen(request, timeout=30) as response:
+        return response.read().decode()
+
+
+def count(member, name):
+    return int(gofail(member, "GET", f"{name}/count"))
+
+
+@contextlib.contextmanager
+def started(size):
+    skip_without_failpoints()
+    cluster = Cluster(size, "--snapshot-count=50", "--snapshot-catchup-entries=100")
+    try:
+        for member in cluster.members:
+            member.environment = {"GOFAIL_HTTP": f"127.0.0.1:{free_port()}"}
+        yield cluster.start()
+    finally:
+        cluster.close()
+
+
+def put(stubs, times=1):
+    """Returns the last revision."""
+    return [stubs.kv.Put(pb.PutRequest(key=b"k", value=b"v"), timeout=30).header.revision for _ in range(times)][-1]
+
+
+def crash_and_restart(member, name, trigger):
+    with Stubs(member) as stubs:
+        acknowledged = put(stubs, 2)
+        gofail(member, "PUT", name, "panic")
+        with contextlib.suppress(grpc.RpcError):
+            trigger(stubs)
+    check_equal(f"exit status at {name}", member.process.wait(60), 2)
+    check(f"panic: failpoint panic: {name}" in member.output(), member.output())
+    with Stubs(member.start()) as stubs:
+        check(put(stubs) > acknowledged, f"a write was lost at {name}")
+
+
+def compact(stubs):
+    revision = stubs.kv.Range(pb.RangeRequest(key=b"k"), timeout=30).header.revision
+    stubs.kv.Compact(pb.CompactionRequest(revision=revision, physical=True), timeout=30)
+
+
+def defragment(stubs):
+    stubs.maintenance.Defragment(pb.DefragmentRequest(), timeout=30)
+
+
+def test_a_member_crashes_at_each_failpoint_and_restarts():
+    with started(1) as cluster:
+        for names, trigger in ((BY_WRITES, lambda s: put(s, 60)), (BY_COMPACTION, compact), (BY_DEFRAGMENTATION, defragment)):
+            for name in names:
+                crash_and_restart(cluster.members[0], name, trigger)
+
+
+def test_only_a_leader_passes_the_leaders_send():
+    with started(3) as cluster:
+        leader, follower = cluster.leader(), cluster.followers()[0]
+        for member in (leader, follower):
+            gofail(member, "PUT", "failpoints", "raftBeforeLeaderSend=off;raftBeforeFollowerSend=off")
+        wait_for("both send", lambda: count(leader, "raftBeforeLeaderSend") and count(follower, "raftBeforeFollowerSend"))
+        check_equal("the follower's count", count(follower, "raftBeforeLeaderSend"), 0)
+
+
+def test_a_follower_behind_the_catchup_entries_passes_the_snapshot_failpoints():
+    with started(3) as cluster:
+        leader, follower = cluster.leader(), cluster.followers()[0]
+        gofail(leader, "PUT", "failpoints", "raftBeforeSaveSnap=off;raftBeforeWALSaveSnaphot=off")
+        gofail(follower, "PUT", "failpoints", "raftDropHeartbeat=return;" + ";".join(f"{name}=off" for name in BY_SNAPSHOT))
+        with Stubs(leader) as stubs:
+            put(stubs, 101)
+            before = count(leader, "raftBeforeWALSaveSnaphot")
+            wait_for("two more checkpoints", lambda: put(stubs) and count(leader, "raftBeforeWALSaveSnaphot") >= before + 2)
+        gofail(follower, "DELETE", "raftDropHeartbeat")
+        wait_for("each of them is reached", lambda: all(count(follower, name) for name in BY_SNAPSHOT))
+        check_equal("a checkpoint counts as a received snapshot", count(leader, "raftBeforeSaveSnap"), 0)
+        cluster.same_hash(60)
+
+
+def test_a_sleep_before_watch_responses_does_not_stop_writes():
+    with started(1) as cluster, Stubs(cluster.members[0]) as stubs:
+        member, requests, responses = cluster.members[0], queue.Queue(), queue.Queue()
+        create = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k"))
+        gofail(member, "PUT", "beforeSendWatchResponse", '1*sleep("1h")->sleep("50ms")')
+        requests.put(create)
+        delayed = stubs.watch.Watch(iter(requests.get, None))
+        delayed.add_done_callback(lambda _: requests.put(None))
+        threading.Thread(target=first_response, args=(delayed, responses), daemon=True).start()
+        wait_for("the first stream is delayed", lambda: count(member, "beforeSendWatchResponse"))
+        other = stubs.watch.Watch(iter([create]), timeout=60)
+        check(next(other).created, "the second stream has no watcher")
+        revision = put(stubs)
+        check_equal("the event's revision", next(other).events[0].kv.mod_revision, revision)
+        check(responses.empty(), "the first stream was not delayed")
+        delayed.cancel()
+        put(stubs)
+
+
+def first_response(stream, responses):
+    with contextlib.suppress(grpc.RpcError):
+        responses.put(next(stream))
+
+
+def test_a_member_keeps_serving_after_a_defragmentation_fails():
+    with started(1) as cluster, Stubs(cluster.members[0]) as stubs:
+        member = cluster.members[0]
+        for name in ("defragOpenFileError", "defragdbFail"):
+            gofail(member, "PUT", name, f'1*return("injected at {name}")')
+            check(stubs.maintenance.Defragment.future(pb.DefragmentRequest(), timeout=30).exception(), f"{name} had no effect")
+            wait_for("the log has the value", lambda name=name: f"injected at {name}" in member.output())
+            put(stubs)
+            defragment(stubs)
+
+
+def test_invalid_variables_stop_the_start():
+    with started(1) as cluster:
+        member = cluster.members[0]
+        member.stop()
+        for variable, value, text in (("GOFAIL_FAILPOINTS", "noSuchName=panic", "does not exist: noSuchName"),
+                                      ("GOFAIL_FAILPOINTS", "beforeCommit=explode", "could not parse terms"),
+                                      ("GOFAIL_HTTP", "127.0.0.1", "expected HOST:PORT")):
+            member.environment = {variable: value}
+            member.begin()
+            check(member.process.wait(30) == 1 and text in member.output(3), member.output())
+
+
+for each in tally.scenarios(globals()):
+    tally.scenario(each)
+tally.end()
