@@ -405,7 +405,7 @@ static const char *check_old_config_flag(struct config *c, const struct flags_gi
                               path);
 }
 
-static const char *check(struct config *c, const struct flags_given *given)
+static const char *check(struct config *c, const struct flags_given *given, bool dry_run)
 {
     bool advertise_missing =
         !given->file && was_given(given, "listen-client-urls") && !was_given(given, "advertise-client-urls");
@@ -416,8 +416,10 @@ static const char *check(struct config *c, const struct flags_given *given)
     if (error != NULL) {
         return error;
     }
-    log_configure(c->log_level, c->log_format);
-    error = log_outputs_begin(c);
+    if (!dry_run) {
+        log_configure(c->log_level, c->log_format);
+        error = log_outputs_begin(c);
+    }
     error = error != NULL ? error : check_urls(c);
     error = error != NULL ? error : config_check_discovery(c);
     error = error != NULL ? error : check_times(c);
@@ -509,6 +511,14 @@ static const char *take_file(struct config *c, const char *path, struct flags_gi
     return error;
 }
 
+const char *config_dry_run(struct config *c, struct flags_given *given)
+{
+    const char *error = take_file(c, c->config_file, given);
+    /* The environment is unknown, and a variable may set the URLs that --listen-client-urls requires. */
+    given->set[flags_find("advertise-client-urls", strlen("advertise-client-urls")) - flag_table] = true;
+    return error != NULL ? error : check(c, given, true);
+}
+
 int config_load(struct config *c, int argc, char **argv, char **env)
 {
     *c = (struct config){0};
@@ -536,7 +546,7 @@ int config_load(struct config *c, int argc, char **argv, char **env)
         if (conflict) {
             return 1;
         }
-        error = error != NULL ? error : check(c, &given);
+        error = error != NULL ? error : check(c, &given, false);
         c->etcd_readable = is_read_by_etcd(c, file);
         warn_of_deprecated(&given);
     }

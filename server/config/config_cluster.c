@@ -112,7 +112,7 @@ const char *config_check_discovery(struct config *c)
         d->endpoints.count = 0; /* the flag's default */
     }
     bool by_dns = *d->srv != '\0', by_cluster = d->endpoints.count > 0;
-    if (strcmp(d->fallback, "proxy") == 0) {
+    if (by_cluster && strcmp(d->fallback, "proxy") == 0) { /* etcd 3.5's default, harmless without discovery */
         return "v2 proxy is deprecated, and --discovery-fallback can't be configured as \"proxy\"";
     }
     if ((by_dns || *d->srv_name != '\0' || by_cluster) && strcmp(c->initial_cluster, CONFIG_INITIAL_CLUSTER) == 0) {

@@ -292,7 +292,7 @@ static const char *take_old(struct reading *r, const char *path, const struct fl
 {
     const char *unit = flag->type == FLAG_DURATION && value->kind == YAML_NUMBER ? "ns" : "";
     const char *text = arena_printf(&r->config->arena, "%s%s", value->text, unit);
-    const char *error = flags_set_old(r->config, r->given, path, text);
+    const char *error = flags_set_old(r->config, r->given, path, text, false);
     return error == NULL ? NULL : arena_printf(&r->config->arena, "%s: %s", path, error);
 }
 

@@ -130,7 +130,7 @@ const struct flag_info flag_table[] = {
     WORKS("auto-compaction-retention", FLAG_STRING, "0", auto_compaction_retention, CLUSTERING,
           "history to keep when compacting automatically: a duration (such as 5m; a plain number means hours) or a "
           "number of revisions; 0 = disabled"),
-    {"v2-deprecation", FLAG_ENUMS, FLAG_MUTE, "", "write-only|write-only-skip-check|write-only-drop-data|gone",
+    {"v2-deprecation", FLAG_ENUMS, FLAG_MUTE, "", "not-yet|write-only|write-only-skip-check|write-only-drop-data|gone",
      FLAG_NO_FIELD, CLUSTERING, "no effect, as in etcd"},
     WORKS("discovery-srv", FLAG_STRING, "", discovery.srv, CLUSTERING,
           "domain whose DNS SRV records (_etcd-server-ssl._tcp, _etcd-server._tcp) list the initial members; "
@@ -163,7 +163,7 @@ const struct flag_info flag_table[] = {
           "user name for the discovery service, or user:password"),
     WORKS("discovery-password", FLAG_STRING, "", discovery.password, CLUSTERING, "password for --discovery-user"),
     {"discovery-fallback", FLAG_ENUM, FLAG_WORKS, "exit", "exit|proxy", AT(discovery.fallback), CLUSTERING,
-     "what to do if discovery fails; only exit is supported, because etcd has removed the v2 proxy"},
+     "what to do if discovery fails; proxy is refused if discovery is used, because etcd has removed the v2 proxy"},
 
     WORKS("cors", FLAG_ORIGINS, "*", cors, SECURITY,
           "comma-separated origins that are allowed to make cross-origin (CORS) requests"),

@@ -1,10 +1,8 @@
 /* Parses flags from the command line, as Go's flag package does. Also prints the usage and help texts. */
 #include "server/config/flags.h"
-#include "base/check.h"
 #include "base/cli/wrap.h"
 #include "base/text/gotext.h"
 #include <ctype.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -37,33 +35,33 @@ const char *flags_variable(struct arena *arena, const struct flag_info *flag)
 
 /* --- command line ------------------------------------------------------------------------------------------------- */
 
-__attribute__((format(printf, 1, 2))) static int refuse(const char *format, ...)
+static int refuse(struct config *c, const char *error)
 {
     struct buffer usage = {0};
-    va_list args;
-    char *message = NULL;
-    va_start(args, format);
-    CHECK(vasprintf(&message, format, args) >= 0);
-    va_end(args);
+    char *message = arena_printf(&c->arena, "%s", error);
     flags_hide_in_text(message);
     flags_print_usage(&usage);
     fprintf(stderr, "%s\n%.*s", message, (int)usage.len, (const char *)usage.data);
-    free(message);
     buffer_free(&usage);
     return 2;
 }
 
-static int set_given(struct config *c, const struct flag_info *flag, const char *value)
+/* Returns NULL if `error` is NULL. */
+static const char *invalid_value(struct config *c, const char *name, const char *value, const char *error)
+{
+    return error == NULL ? NULL
+                         : arena_printf(&c->arena, "invalid value %s for flag -%s: %s", gotext_quoted(&c->arena, value),
+                                        name, error);
+}
+
+static const char *set_given(struct config *c, const struct flag_info *flag, const char *value)
 {
     const char *error = flags_set(c, flag, value);
-    if (error == NULL) {
-        return 0;
+    if (error != NULL && flag->type == FLAG_BOOL) {
+        return arena_printf(&c->arena, "invalid boolean value %s for -%s: %s", gotext_quoted(&c->arena, value),
+                            flag->name, error);
     }
-    const char *quoted = gotext_quoted(&c->arena, value);
-    if (flag->type == FLAG_BOOL) {
-        return refuse("invalid boolean value %s for -%s: %s", quoted, flag->name, error);
-    }
-    return refuse("invalid value %s for flag -%s: %s", quoted, flag->name, error);
+    return invalid_value(c, flag->name, value, error);
 }
 
 /* The flag's value: behind "=", or in the next argument. A bool is true without one. NULL = there is none. */
@@ -75,37 +73,30 @@ static const char *value_at(int argc, char **argv, int *at, const char *equals, 
     return truth ? "true" : *at + 1 < argc ? argv[++*at] : NULL;
 }
 
-static int parse_old(struct config *c, const char *name, const char *value, struct flags_given *given)
-{
-    const char *error = flags_set_old(c, given, name, value);
-    return error == NULL ? 0
-                         : refuse("invalid value %s for flag -%s: %s", gotext_quoted(&c->arena, value), name, error);
-}
-
-/* One flag at argv[*at]; steps over its value if that stands in the next argument. */
-static int parse_one(struct config *c, int argc, char **argv, int *at, struct flags_given *given)
+/* One flag at argv[*at]; steps over its value if that stands in the next argument. Returns NULL or the error. */
+static const char *parse_one(struct config *c, int argc, char **argv, int *at, struct flags_given *given)
 {
     const char *name = argv[*at] + 1, *prefix = "";
     name += *name == '-';
     size_t len = strcspn(name, "=");
     if (len == 0 || *name == '-') {
-        return refuse("bad flag syntax: %s", argv[*at]);
+        return arena_printf(&c->arena, "bad flag syntax: %s", argv[*at]);
     }
     const struct flag_info *flag = flags_find(name, len);
     const struct flag_info *old = flag == NULL ? flags_find_old(name, len, &prefix) : NULL;
     if (flag == NULL && old == NULL) {
         given->help = (len == 4 && memcmp(name, "help", 4) == 0) || (len == 1 && *name == 'h');
-        return given->help ? 0 : refuse("flag provided but not defined: -%.*s", (int)len, name);
+        return given->help ? NULL : arena_printf(&c->arena, "flag provided but not defined: -%.*s", (int)len, name);
     }
     enum flag_type type = old != NULL ? old->type : flag->type;
     const char *value =
         value_at(argc, argv, at, name + len, type == FLAG_BOOL || type == FLAG_IGNORED || *prefix != '\0');
     const char *full_name = arena_printf(&c->arena, "%.*s", (int)len, name);
     if (value == NULL) {
-        return refuse("flag needs an argument: -%s", full_name);
+        return arena_printf(&c->arena, "flag needs an argument: -%s", full_name);
     }
     if (old != NULL) {
-        return parse_old(c, full_name, value, given);
+        return invalid_value(c, full_name, value, flags_set_old(c, given, full_name, value, true));
     }
     given->set[flag - flag_table] = true;
     given->values[flag - flag_table] = value;
@@ -121,9 +112,9 @@ int flags_parse(struct config *c, int argc, char **argv, struct flags_given *giv
         if (strcmp(arg, "--") == 0) {
             at++;
         } else if (arg[0] == '-' && arg[1] != '\0') {
-            int status = parse_one(c, argc, argv, &at, given);
-            if (status != 0) {
-                return status;
+            const char *wrong = parse_one(c, argc, argv, &at, given);
+            if (wrong != NULL) {
+                return refuse(c, wrong);
             }
             continue;
         }
@@ -134,6 +125,21 @@ int flags_parse(struct config *c, int argc, char **argv, struct flags_given *giv
         }
     }
     return 0;
+}
+
+struct string_list flags_parse_all(struct config *c, int argc, char **argv, struct flags_given *given)
+{
+    struct string_list errors = {.items = arena_alloc(&c->arena, ((size_t)argc + 1) * sizeof *errors.items)};
+    given->values = arena_zalloc(&c->arena, flag_count * sizeof *given->values);
+    for (int at = 1; at < argc; at++) {
+        /* etcd has started with these arguments, so one that is not a flag is the value of an unknown flag. */
+        bool is_flag = argv[at][0] == '-' && argv[at][1] != '\0' && strcmp(argv[at], "--") != 0;
+        const char *error = is_flag ? parse_one(c, argc, argv, &at, given) : NULL;
+        if (error != NULL) {
+            errors.items[errors.count++] = error;
+        }
+    }
+    return errors;
 }
 
 /* --- usage -------------------------------------------------------------------------------------------------------- */

@@ -76,15 +76,25 @@ struct flags_given {
     bool empty_encryption;           /* --backup-encrypt was set to "" somewhere */
 };
 
-/* Looks up an "experimental-NAME" flag of etcd 3.6. Returns the current flag, or NULL. *prefix is set to the text to
- * put before its value (such as "CompactHashCheck=" for --feature-gates). */
+/* Looks up a flag of etcd 3.5 or 3.6 that 3.7 renamed or removed. Returns the current flag, a description of the removed
+ * one (which is not in flag_table), or NULL. *prefix is set to the text to put before its value (such as
+ * "CompactHashCheck=" for --feature-gates). */
 const struct flag_info *flags_find_old(const char *name, size_t len, const char **prefix);
-/* Sets a flag by its old name and records a warning. Returns NULL or the error, like flags_set. */
-const char *flags_set_old(struct config *c, struct flags_given *given, const char *name, const char *value);
+/* Sets a flag by its old name and records a warning. Returns NULL or the error, like flags_set. `argument`: the
+ * setting comes from the command line. */
+const char *flags_set_old(struct config *c, struct flags_given *given, const char *name, const char *value,
+                          bool argument);
+void flags_print_removed(struct buffer *out); /* a Markdown table of the removed flags */
 
 /* Go's flag syntax: -name value, --name=value, a bool needs "=". 0; 2 after a message on stderr; 1 for an argument that
  * is no flag (message in *error). */
 int flags_parse(struct config *c, int argc, char **argv, struct flags_given *given, const char **error);
+
+/* Parses the command line of a running etcd. Prints nothing, and returns the error of every flag that is refused. */
+struct string_list flags_parse_all(struct config *c, int argc, char **argv, struct flags_given *given);
+/* After flags_parse_all: reads --config-file and validates the settings as a start does, but opens no log output.
+ * Returns NULL or the first error. */
+const char *config_dry_run(struct config *c, struct flags_given *given);
 
 /* Takes ETCD_BACKUP_* as defaults of the backup flags: the flag, its KEDGE_ variable and the configuration file all override
  * them. Call it after flags_parse and before the others. NULL, or the error. */

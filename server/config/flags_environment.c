@@ -21,16 +21,20 @@ static const char *lookup(char **env, const char *name)
 static bool take_old_variable(struct config *c, const char *variable, const char *value, struct flags_given *given,
                               const char **error)
 {
+    if (strncmp(variable, "ETCD_", sizeof "ETCD_" - 1) != 0) {
+        return false;
+    }
     char *name = arena_printf(&c->arena, "%s", variable + sizeof "ETCD_" - 1);
     const char *prefix;
     for (char *p = name; *p != '\0'; p++) {
         *p = *p == '_' ? '-' : (char)tolower((unsigned char)*p);
     }
     const struct flag_info *flag = flags_find_old(name, strlen(name), &prefix);
-    if (flag == NULL || *value == '\0' || given->set[flag - flag_table]) {
+    bool current = flag != NULL && flags_find(flag->name, strlen(flag->name)) == flag;
+    if (flag == NULL || *value == '\0' || (current && given->set[flag - flag_table])) {
         return false;
     }
-    const char *wrong = flags_set_old(c, given, name, value);
+    const char *wrong = flags_set_old(c, given, name, value, false);
     if (wrong != NULL) {
         *error =
             arena_printf(&c->arena, "invalid value %s for %s: %s", gotext_quoted(&c->arena, value), variable, wrong);

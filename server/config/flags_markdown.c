@@ -154,6 +154,12 @@ static void print_moot(struct buffer *out)
         }
     }
     buffer_printf(out, "\nThe `--experimental-` flag names of etcd 3.6 and earlier still work and log a warning.\n");
+    buffer_printf(out,
+                  "\n## Flags that etcd removed\n\n"
+                  "kedge accepts these flags of etcd 3.5 and 3.6 with a warning, and refuses other values on the "
+                  "command line.\nIn a variable or a configuration file, other values only cause a warning, except "
+                  "that a v2 proxy is refused.\n\n");
+    flags_print_removed(out);
 }
 
 void flags_print_markdown(struct buffer *out)

@@ -441,6 +441,33 @@ static void test_what_etcd_ignores_is_ignored(void **state)
     assert_says("--v2-deprecation is deprecated");
 }
 
+static void test_removed_flags_are_accepted_unless_they_need_v2(void **state)
+{
+    (void)state;
+    assert_int_equal(LOAD("--enable-v2=false", "--proxy", "off", "--proxy-dial-timeout", "1000",
+                          "--discovery=", "--experimental-enable-v2v3=", "--v2-deprecation=not-yet",
+                          "--discovery-proxy=", "--experimental-wait-cluster-ready-timeout=5s",
+                          "--experimental-snapshot-catch-up-entries=7"),
+                     CONFIG_SERVE);
+    assert_int_equal(config.snapshot_catchup_entries, 7);
+    assert_says("--proxy was removed from etcd and has no effect.");
+    assert_int_equal(LOAD("--enable-v2"), 2);
+    assert_says("for flag -enable-v2: kedge has no v2 API");
+    assert_int_equal(LOAD("--experimental-enable-v2v3=/p"), 2);
+    assert_int_equal(LOAD("--discovery=http://127.0.0.1:1/token"), 2);
+    assert_says("for flag -discovery: kedge has no v2 discovery");
+    assert_int_equal(LOAD("--proxy=readonly"), 2);
+    assert_int_equal(LOAD_ENV("ETCD_ENABLE_V2=true", "--name=a"), CONFIG_SERVE);
+    assert_says("--enable-v2 was removed from etcd and has no effect: kedge has no v2 API");
+    assert_int_equal(LOAD_ENV("ETCD_V2_DEPRECATION=not-yet", "--name=a"), CONFIG_SERVE);
+    assert_int_equal(LOAD_ENV("ETCD_PROXY=on", "--name=a"), 1);
+    assert_says("for ETCD_PROXY: kedge has no v2 proxy");
+
+    struct flags_given given = {.set = arena_zalloc(&config.arena, flag_count)};
+    assert_null(flags_from_text(&config, "f", bytes_str("proxy: off\nenable-v2: true\ndiscovery:\n"), &given));
+    assert_non_null(strstr(flags_from_text(&config, "f", bytes_str("proxy: on\n"), &given), "no v2 proxy"));
+}
+
 static void test_bad_settings_are_refused_with_status_1(void **state)
 {
     (void)state;
@@ -576,7 +603,8 @@ static void test_the_initial_cluster_comes_from_one_source(void **state)
     assert_says("both --discovery-token and --discovery-endpoints must be set");
     assert_int_equal(LOAD("--discovery-token=t", "--discovery-endpoints=127.0.0.1:1,"), 1);
     assert_says("--discovery-endpoints must not contain empty endpoints");
-    assert_int_equal(LOAD("--discovery-fallback=proxy"), 1);
+    assert_int_equal(LOAD("--discovery-fallback=proxy"), CONFIG_SERVE);
+    assert_int_equal(LOAD("--discovery-fallback=proxy", "--discovery-token=t", "--discovery-endpoints=127.0.0.1:1"), 1);
     assert_says("v2 proxy is deprecated");
 }
 
@@ -639,6 +667,7 @@ int main(void)
         cmocka_unit_test(test_mistakes_in_a_configuration_file_are_named),
         cmocka_unit_test(test_flags_about_certificates_must_fit_together),
         cmocka_unit_test(test_what_etcd_ignores_is_ignored),
+        cmocka_unit_test(test_removed_flags_are_accepted_unless_they_need_v2),
         cmocka_unit_test(test_bad_settings_are_refused_with_status_1),
         cmocka_unit_test(test_variables_set_what_flags_leave_open),
         cmocka_unit_test(test_no_log_has_a_password),
