@@ -14,6 +14,7 @@
 #define NEW_TIMEOUT_MS 1000
 #define MEMBERS_TIMEOUT_MS 10000
 #define RESOLVE_TIMEOUT_S 30
+#define OLDEST_MINOR 5
 
 /* --- one question to several members ------------------------------------------------------------------------------ */
 
@@ -91,6 +92,31 @@ static bool find_cluster(struct config *c, uint64_t timeout_ms, bool loud, struc
         }
     }
     return false;
+}
+
+/* kedge publishes itself with an entry that etcd 3.4 does not know. Members that apply it panic, also after a restart.
+ * Returns NULL, or the error if a response to /version shows such a server or cluster. */
+static const char *check_too_old(struct config *c, const struct question *questions, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        unsigned major, minor;
+        if (!questions[i].over || questions[i].failure != NULL) {
+            continue;
+        }
+        bool server = kv_parse_version_response(questions[i].answer, "etcdserver", &major, &minor) && major == 3 &&
+                      minor < OLDEST_MINOR;
+        /* Every cluster has version 3.0 until its leader has heard from all members. */
+        if (server || (kv_parse_version_response(questions[i].answer, "etcdcluster", &major, &minor) && major == 3 &&
+                       minor > 0 && minor < OLDEST_MINOR)) {
+            return arena_printf(&c->arena,
+                                "the member at %s %s %u.%u, and kedge can only share a cluster with etcd 3.5 or later. "
+                                "If you added this member, remove it with `etcdctl member remove`. Then upgrade all "
+                                "members to etcd 3.5, or restore a snapshot into a new cluster with `kedgeutl snapshot "
+                                "restore`",
+                                questions[i].url, server ? "runs etcd" : "reports the cluster version", major, minor);
+        }
+    }
+    return NULL;
 }
 
 /* --- what was found ----------------------------------------------------------------------------------------------- */
@@ -174,14 +200,25 @@ static const char *check_founder(struct config *c, const struct join_cluster *cl
                         cluster->cluster_id, advice_rejoin(&c->arena, c, 0));
 }
 
+static bool has_response(const struct question *question)
+{
+    return question->failure == NULL;
+}
+
 const char *join_check_new(struct config *c, uint64_t member_id)
 {
     struct join_cluster found = {0};
     if (!find_cluster(c, NEW_TIMEOUT_MS, false, &found)) {
         return NULL;
     }
-    const char *wiped = check_wiped(c, &found, member_id);
-    return wiped != NULL ? wiped : check_founder(c, &found, member_id);
+    const char *error = check_wiped(c, &found, member_id);
+    error = error != NULL ? error : check_founder(c, &found, member_id);
+    if (error != NULL) {
+        return error;
+    }
+    size_t count;
+    const char **urls = other_urls(c, &count);
+    return check_too_old(c, ask(c, urls, count, "/version", NEW_TIMEOUT_MS, has_response), count);
 }
 
 /* Go's %v of the cluster, which is part of etcd's message. */
@@ -311,8 +348,10 @@ static enum version judge(struct config *c, const struct kv_member *member, cons
 }
 
 /* At least one member must be of a version that this one can speak with, and none of another. */
-static bool compatible(struct config *c, const struct join_cluster *cluster)
+static const char *check_versions(struct config *c, const struct join_cluster *cluster)
 {
+    static const char incompatible[] = "incompatible with current running cluster: no reachable member has a "
+                                       "compatible version (see the warnings above)";
     size_t count = 0, room = 1;
     bool one = false;
     for (size_t i = 0; i < cluster->count; i++) {
@@ -326,6 +365,10 @@ static bool compatible(struct config *c, const struct join_cluster *cluster)
         }
     }
     const struct question *questions = ask(c, urls, count, "/version", 5000 + 2 * c->election_timeout_ms, NULL);
+    const char *too_old = check_too_old(c, questions, count);
+    if (too_old != NULL) {
+        return too_old;
+    }
     for (size_t i = 0; i < cluster->count; i++) {
         const struct kv_member *member = &cluster->members[i];
         if (member->id == cluster->member_id) {
@@ -335,11 +378,11 @@ static bool compatible(struct config *c, const struct join_cluster *cluster)
         questions += member->peer_url_count;
         if (version == VERSION_BAD) {
             log_warn("cluster version of remote member is not compatible", log_hex("remote-member-id", member->id));
-            return false;
+            return incompatible;
         }
         one |= version == VERSION_GOOD;
     }
-    return one;
+    return one ? NULL : incompatible;
 }
 
 static bool too_many_learners(const struct config *c, const struct join_cluster *cluster)
@@ -353,9 +396,9 @@ static bool too_many_learners(const struct config *c, const struct join_cluster 
 
 const char *join_check_compatible(struct config *c, const struct join_cluster *cluster)
 {
-    if (!compatible(c, cluster)) {
-        return "incompatible with current running cluster: no reachable member has a compatible version (see the "
-               "warnings above)";
+    const char *error = check_versions(c, cluster);
+    if (error != NULL) {
+        return error;
     }
     if (too_many_learners(c, cluster)) {
         return arena_printf(&c->arena,
