@@ -16,6 +16,7 @@
 #include "core/core_impl.h"
 
 #include "base/check.h"
+#include "kv/cluster/v2_keys.h"
 
 #define RETIRED_CHECK_MS 100
 
@@ -170,6 +171,7 @@ void install_begin(struct core *core, const struct raft_message *message)
 
 void install_step(struct core *core, const struct raft_message *message)
 {
+    v2_keys_warn_of_snapshot(message->snapshot_data);
     bool before = raft_status(core->raft).installing;
     raft_step(core->raft, message);
     bool wanted = !before && raft_status(core->raft).installing;

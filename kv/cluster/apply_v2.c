@@ -1,9 +1,12 @@
 /* Applies the v2 requests that set a member's attributes or the cluster version. */
 #include "kv/cluster/apply_v2.h"
 
+#include "base/log.h"
 #include "base/pb/pb.h"
 #include "kv/cluster/members_json.h"
+#include "kv/cluster/v2_keys.h"
 #include "kv/v2_request.pb-c.h"
+#include <stdatomic.h>
 
 #define MEMBERS "/0/members/"
 #define ATTRIBUTES "/attributes"
@@ -78,6 +81,17 @@ static const Etcdserverpb__InternalRaftRequest *set_attributes(uint64_t id, cons
     return request;
 }
 
+/* Logs the 1st, 2nd, 4th, 8th write and so on, so that a busy v2 client cannot flood the log. */
+static void warn_of_write(const char *key)
+{
+    static atomic_ulong writes;
+    unsigned long count = ++writes;
+    if ((count & (count - 1)) == 0) {
+        log_warn("dropped a write to a v2 key", log_str("key", key), log_uint("dropped-writes", count),
+                 log_str("advice", V2_KEYS_ADVICE));
+    }
+}
+
 bool apply_v2_read(struct bytes entry, struct arena *arena, const Etcdserverpb__InternalRaftRequest **out)
 {
     uint64_t id;
@@ -90,6 +104,10 @@ bool apply_v2_read(struct bytes entry, struct arena *arena, const Etcdserverpb__
         *out = set_version(v2->val, arena);
     } else if (strcmp(v2->method, "PUT") == 0 && member_of(v2->path, &id)) {
         *out = set_attributes(id, v2->val, arena);
+    }
+    const char *key = v2_keys_written(entry, arena);
+    if (key != NULL) {
+        warn_of_write(key);
     }
     return true;
 }

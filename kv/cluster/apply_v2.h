@@ -7,7 +7,7 @@
 #include "kv/raft_internal.pb-c.h"
 
 /* True: the entry is a request to the v2 store. *out is what a later etcd would have proposed in its place, in the
- * arena, or NULL: it concerns the v2 store alone, which is no more. */
+ * arena, or NULL: it concerns the v2 store alone, which is no more. A dropped write to a user key is logged. */
 bool apply_v2_read(struct bytes entry, struct arena *arena, const Etcdserverpb__InternalRaftRequest **out);
 
 #endif

@@ -10,8 +10,10 @@
 #include "base/os/atomic_file.h"
 #include "base/os/clock.h"
 #include "base/os/dir.h"
+#include "kv/cluster/version.h"
 #include "server/migrate/convert_source.h"
 #include "server/migrate/convert_store.h"
+#include "server/migrate/convert_v2.h"
 #include "server/storage/generation.h"
 #include "snapshot/install.h"
 #include <dirent.h>
@@ -181,6 +183,26 @@ static int make(struct convert *c)
     return error != 0 ? error : convert_store_finish(&settings, &c->at, c->reason);
 }
 
+/* A member of etcd 3.5 may still share its cluster with 3.4, whose members panic on kedge's entries. */
+static int check_cluster_version(struct convert *c)
+{
+    unsigned major, minor;
+    if (version_parse(bytes_str(c->source.cluster_version), &major, &minor) && major == 3 && minor > 0 && minor < 5) {
+        return refuse(
+            c, ERR_INVALID,
+            "its cluster version is %s, and kedge cannot share a cluster with etcd 3.4 or earlier. Start etcd "
+            "again, upgrade all members to 3.5, and wait until /version shows the cluster version 3.5",
+            c->source.cluster_version);
+    }
+    return 0;
+}
+
+static int save_v2_keys(struct convert *c)
+{
+    const char *error = convert_v2_save(c->config->snap_dir, c->config->wal_dir, c->log->last_index, &c->arena);
+    return error == NULL ? 0 : refuse(c, ERR_IO, "%s", error);
+}
+
 /* --- 6 to 8: names ------------------------------------------------------------------------------------------------ */
 
 static int sync_folder(struct convert *c)
@@ -233,6 +255,8 @@ static int run(struct convert *c)
     log_info("converting the etcd database", log_str("path", c->config->db_path), log_uint("bytes", c->before.st_size),
              log_str("cluster-version", c->source.cluster_version));
     error = make(c);
+    error = error != 0 ? error : check_cluster_version(c);
+    error = error != 0 ? error : save_v2_keys(c);
     error = error != 0 ? error : place(c);
     remove_built(c); /* of a failed one all, of a placed one the lock file */
     return error;

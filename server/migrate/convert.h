@@ -12,6 +12,7 @@
  *      up to here, `db` is still etcd's and the next start begins again.
  *   5. Reopen the new file and verify all pages and checksums. Compare its position, members and version with the WAL,
  *      and reject it on a mismatch. Durably commit --migrate-disable-auth, if set. Close the file.
+ *      If etcd has v2 keys, save them to member/v2-keys.INDEX.json and log a warning (convert_v2.h).
  *   6. link(db, db.etcd.POSITION) and sync the directory. A crash here has the same effect as in step 4.
  *   7. rename(db.tmp.etcd, db). After a crash here, `db` is either etcd's (as in step 4) or kedge's (done).
  *   8. Sync the directory. Only then does the member open `db` and write to it or to the WAL.
