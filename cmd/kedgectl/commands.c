@@ -521,6 +521,9 @@ static const struct cli_command commands[] = {
          verb_downgrade_validate),
     VERB("downgrade enable", "<version>", "Start a downgrade", downgrade_about, NULL, verb_downgrade_enable),
     VERB("downgrade cancel", "", "Cancel a downgrade", NULL, NULL, verb_downgrade_cancel),
+    GROUP("migrate", MAINTENANCE, "Migrate a cluster from etcd to kedge"),
+    VERB("migrate check", "", "Check that a running etcd cluster can migrate, and list the steps", migrate_check_about,
+         migrate_check_flags, verb_migrate_check),
 
     TOP("lock", CONCURRENCY, "<lockname> [command ...]", "Acquire a named lock", lock_about, lock_flags, verb_lock),
     TOP("elect", CONCURRENCY, "<election> [proposal]", "Campaign in a leader election, or observe it", elect_about,

@@ -22,6 +22,10 @@ cli_run verb_user_add, verb_user_delete, verb_user_get, verb_user_list, verb_use
 cli_run verb_role_add, verb_role_delete, verb_role_get, verb_role_list, verb_role_grant_permission,
     verb_role_revoke_permission;
 
+cli_run verb_migrate_check;
+extern const char migrate_check_about[];
+extern const struct cli_flag migrate_check_flags[];
+
 extern const struct cli_program kedgectl;
 
 #endif

@@ -1,17 +1,15 @@
 /* The check perf and check datascale commands, with etcdctl's workloads, thresholds and output. */
 #include "cmd/kedgectl/check/check.h"
-#include "base/net/http/http1_client.h"
 #include "base/net/loop.h"
 #include "base/text/gotext.h"
-#include "base/text/url.h"
 #include "cmd/common/ops.h"
+#include "cmd/common/page.h"
 #include "cmd/kedgectl/check/load.h"
 #include "cmd/kedgectl/verbs.h"
 #include <signal.h>
 #include <stdlib.h>
 
 #define FETCH_MS 30000
-#define PAGE_MOST ((size_t)16 << 20) /* of /metrics; what comes behind it isn't looked at */
 #define MB (1024.0 * 1024.0)
 
 /* What the four names of a load stand for. */
@@ -247,29 +245,6 @@ int verb_check_perf(struct cli_call *call)
 
 /* --- datascale: how much more memory the first endpoint's server has when the keys are there ---------------------- */
 
-struct fetch {
-    struct http1_client client;
-    struct arena *arena;
-    struct buffer page;
-    const char *failure;
-    bool done;
-};
-
-static void on_page(struct http1_client *client, struct bytes data)
-{
-    struct fetch *f = client->owner;
-    if (f->page.len < PAGE_MOST) {
-        buffer_append(&f->page, data.data, data.len);
-    }
-}
-
-static void on_fetched(struct http1_client *client, const char *failure)
-{
-    struct fetch *f = client->owner;
-    f->failure = failure == NULL ? NULL : arena_printf(f->arena, "%s", failure);
-    f->done = true;
-}
-
 /* The value of a row without labels, "NAME VALUE". NULL = there is none. */
 static const char *find_row(struct arena *arena, const struct buffer *page, const char *name)
 {
@@ -282,43 +257,14 @@ static const char *find_row(struct arena *arena, const struct buffer *page, cons
     return arena_printf(arena, "%.*s", (int)strcspn(row, "\r\n"), row);
 }
 
-static const char *fetch_page(struct session *s, const char *endpoint, struct buffer *page)
-{
-    struct arena *arena = &s->call->arena;
-    struct url_list urls;
-    bool bare = strstr(endpoint, "://") == NULL;
-    char *full = arena_printf(arena, "%s%s", bare ? "http://" : "", endpoint);
-    const char *wrong = url_list_of(arena, &full, 1, &urls);
-    if (wrong != NULL) {
-        return wrong;
-    }
-    struct fetch f = {.arena = arena, .client = {.loop = client_loop(s->client)}};
-    f.client.owner = &f;
-    f.client.on_data = on_page;
-    f.client.on_done = on_fetched;
-    struct http1_ask ask = {.host = urls.items[0].host,
-                            .port = urls.items[0].port,
-                            .method = "GET",
-                            .target = "/metrics",
-                            .dial_ms = FETCH_MS,
-                            .total_ms = FETCH_MS};
-    http1_client_start(&f.client, &ask);
-    while (!f.done) {
-        loop_step(client_loop(s->client), -1);
-    }
-    http1_client_close(&f.client);
-    *page = f.page;
-    return f.failure == NULL ? NULL : arena_printf(arena, "Get \"%s/metrics\": %s", full, f.failure);
-}
-
 /* 0 after a message. */
 static double memory_of(struct session *s, const char *endpoint)
 {
     static const char name[] = "process_resident_memory_bytes";
-    struct buffer page = {0};
-    const char *error = fetch_page(s, endpoint, &page);
-    const char *row = error != NULL ? NULL : find_row(&s->call->arena, &page, name);
-    buffer_free(&page);
+    struct page page;
+    const char *error = page_get(s, endpoint, "/metrics", FETCH_MS, &page);
+    const char *row = error != NULL ? NULL : find_row(&s->call->arena, &page.body, name);
+    buffer_free(&page.body);
     if (error != NULL) {
         printf("fetch error: %s\n", error);
     } else if (row == NULL) {
