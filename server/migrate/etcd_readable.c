@@ -185,16 +185,17 @@ void etcd_readable_checkpoint(struct member *member)
 {
     const struct kv *kv = core_kv(member->core);
     const char *target;
+    unsigned major, minor;
     if (!member->left_for_etcd) {
         return;
     }
+    if (kv_downgrade(kv, &target) && version_parse(bytes_str(target), &major, &minor) &&
+        version_cluster_at_least(kv, major, minor + 1)) {
+        log_warn("the cluster version has not been lowered yet, so the older etcd cannot start on this data directory; "
+                 "restart this member and wait until its storage version is the target version",
+                 log_str("target-version", target));
+    }
     if (version_cluster_at_least(kv, VERSION_MAJOR, VERSION_MINOR)) {
-        if (kv_downgrade(kv, &target)) {
-            log_warn(
-                "the cluster version has not been lowered yet, so the older etcd cannot start on this data directory; "
-                "restart this member and wait until its storage version is the target version",
-                log_str("target-version", target));
-        }
         return;
     }
     struct backend_read *read;
