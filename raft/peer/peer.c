@@ -85,6 +85,11 @@ void peer_inactive(struct peer *peer, const char *action, const char *why)
     }
 }
 
+bool peer_down(const struct peer *peer)
+{
+    return !peer->remote && peer->in[STREAM_MESSAGE].unanswered;
+}
+
 uint64_t peer_active_since_ms(const struct peer_transport *t, uint64_t id)
 {
     const struct peer *peer = peer_find(t, id);
@@ -149,6 +154,18 @@ void peer_unreachable(struct peer *peer)
         t->telling_queued = true;
         loop_later(t->config.loop, &t->telling, tell_unreachable);
     }
+}
+
+uint64_t peer_dropped(struct peer *peer)
+{
+    uint64_t now = loop_now_ms(peer->transport->config.loop), count = ++peer->unlogged_drops;
+    peer_unreachable(peer);
+    if (now < peer->next_drop_log_ms) {
+        return 0;
+    }
+    peer->next_drop_log_ms = now + PEER_DROP_LOG_MS;
+    peer->unlogged_drops = 0;
+    return count;
 }
 
 /* --- what they say ------------------------------------------------------------------------------------------------ */

@@ -30,6 +30,9 @@
 #define PEER_SNAPSHOTS_MAX 16
 #define PEER_REMOTES_MAX 64
 #define PEER_REDIAL_MS 100
+#define PEER_REDIAL_NEW_MS 400 /* the longest wait between dials of a member that has never responded */
+#define PEER_REPOST_MS 1000    /* between POSTs to a member that is down */
+#define PEER_DROP_LOG_MS 10000
 #define PEER_DEADLINE_MS 5000
 #define PEER_LINK_HEARTBEAT_MS 1666
 #define PEER_PROBE_MS 4000
@@ -99,13 +102,16 @@ struct stream_in {
     struct http1_client client;
     struct stream_reader reader;
     struct loop_timer redial;
-    uint64_t tried_ms;
+    uint64_t tried_ms, redial_ms;
+    bool heard_from; /* the member has responded, or has asked for a stream, at least once */
     bool closed, refused, established;
+    bool unanswered;  /* the last dial that ended got no HTTP response */
     char answer[256]; /* the text of a refusal */
     size_t answer_len;
 };
 
 void stream_in_start(struct stream_in *in, struct peer *peer, enum stream_kind kind);
+void stream_in_heard_from(struct stream_in *in); /* ends the backoff for a new member */
 void stream_in_close(struct stream_in *in);
 void stream_in_free(struct stream_in *in); /* when no message of it is looked at any more */
 
@@ -120,6 +126,7 @@ struct pipeline_slot {
 struct pipeline {
     struct peer_queue queue;
     struct pipeline_slot slots[PEER_PIPELINE_SLOTS];
+    uint64_t repost_ms; /* when to try again if the member is down; 0 = the last POST got a response */
 };
 
 void pipeline_init(struct pipeline *pipeline, struct peer *peer);
@@ -162,6 +169,7 @@ struct peer {
     struct peer_counts counts;
     bool unreachable;    /* to be told */
     uint64_t refused_ms; /* when the log last told of a refusal */
+    uint64_t unlogged_drops, next_drop_log_ms;
     struct loop_later freeing;
 };
 
@@ -187,6 +195,11 @@ struct peer_transport {
 /* peer.c */
 struct peer *peer_find(const struct peer_transport *t, uint64_t id); /* members and remotes; NULL = unknown */
 void peer_unreachable(struct peer *peer);                            /* told at the end of the turn */
+/* True from a failed dial of the message stream until one gets a response. That stream keeps dialing, so it alone
+ * finds out when the member is back. Never true for a remote. */
+bool peer_down(const struct peer *peer);
+/* Reports a message that a full queue dropped. Returns the number of drops to log now, or 0 if it is too soon. */
+uint64_t peer_dropped(struct peer *peer);
 void peer_snapshot_begins(struct peer_snapshots *images);
 void peer_snapshot_ends(struct peer_snapshots *images, bool good, uint64_t took_ms);
 void peer_active(struct peer *peer);

@@ -1,8 +1,16 @@
 /* Sends Raft messages with POST /raft: one message per request, up to four at a time, on persistent connections.
- * Used when no stream is available: before the streams are established, and for remotes. */
+ * Used when no stream is available: before the streams are established, and for remotes.
+ *
+ * Every POST to a member that is down costs a new connection, and a busy leader has thousands of messages per second.
+ * So such a member gets one POST per second, and its other messages are reported as lost without an attempt. */
 #include "raft/peer/peer_impl.h"
 
 static void start_next(struct pipeline_slot *slot);
+
+static bool paused(const struct peer *peer)
+{
+    return peer_down(peer) && loop_now_ms(peer->transport->config.loop) < peer->pipeline.repost_ms;
+}
 
 static void failed(struct pipeline_slot *slot, const char *why)
 {
@@ -17,6 +25,7 @@ static void on_done(struct http1_client *client, const char *failure)
     struct peer *peer = slot->peer;
     struct peer_transport *t = peer->transport;
     bool removed = failure == NULL && client->status == 403;
+    peer->pipeline.repost_ms = failure == NULL ? 0 : loop_now_ms(t->config.loop) + PEER_REPOST_MS;
     if (failure == NULL && client->status == 204) {
         peer_active(peer);
     } else {
@@ -24,6 +33,9 @@ static void on_done(struct http1_client *client, const char *failure)
     }
     if (failure == NULL && client->status == 412) {
         peer_refusal(peer, 412, "");
+    }
+    if (paused(peer)) {
+        peer->counts.sent_failures += peer_queue_clear(&peer->pipeline.queue, &t->pool);
     }
     start_next(slot);
     if (removed) {
@@ -81,17 +93,24 @@ void pipeline_send(struct pipeline *pipeline, const struct raft_message *m)
 {
     struct peer *peer = pipeline->slots[0].peer;
     struct peer_transport *t = peer->transport;
-    if (!peer_queue_push(&pipeline->queue, &t->pool, m, PEER_PIPELINE_QUEUE)) {
-        if (!peer->unreachable) {
-            log_warn("dropped Raft message since sending buffer is full (overloaded network)",
-                     log_str("message-type", raft_message_type_name(m->type)),
-                     log_hex("local-member-id", t->config.member_id), log_hex("from", m->from),
-                     log_hex("remote-peer-id", peer->id), log_bool("remote-peer-active", peer->active_since_ms != 0));
-        }
+    if (paused(peer)) {
         peer_unreachable(peer);
         return;
     }
-    for (size_t i = 0; i < PEER_PIPELINE_SLOTS; i++) {
+    if (!peer_queue_push(&pipeline->queue, &t->pool, m, PEER_PIPELINE_QUEUE)) {
+        uint64_t dropped = peer_dropped(peer);
+        if (dropped > 0) {
+            log_warn("dropped Raft message since sending buffer is full (overloaded network)",
+                     log_str("message-type", raft_message_type_name(m->type)),
+                     log_hex("local-member-id", t->config.member_id), log_hex("from", m->from),
+                     log_hex("remote-peer-id", peer->id), log_bool("remote-peer-active", peer->active_since_ms != 0),
+                     log_uint("dropped-messages", dropped));
+        }
+        return;
+    }
+    /* Until the peer has responded, more connections would only fail together. */
+    size_t slots = peer->active_since_ms != 0 ? PEER_PIPELINE_SLOTS : 1;
+    for (size_t i = 0; i < slots; i++) {
         if (!http1_client_busy(&pipeline->slots[i].client)) {
             start_next(&pipeline->slots[i]);
             return;

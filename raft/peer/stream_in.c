@@ -1,5 +1,5 @@
 /* The reading side of a peer stream: dials the peer, reads until the stream breaks, and redials at most every 100
- * ms. */
+ * ms. While the peer is down, only the message stream dials. */
 #include "base/error.h"
 #include "raft/peer/peer_impl.h"
 #include <inttypes.h>
@@ -15,13 +15,21 @@ static void dial(struct stream_in *in);
 static void redial_later(struct stream_in *in)
 {
     struct loop *loop = in->client.loop;
-    uint64_t at = in->tried_ms + PEER_REDIAL_MS;
+    uint64_t at = in->tried_ms + in->redial_ms;
     loop_timer_set(loop, &in->redial, at > loop_now_ms(loop) ? at : loop_now_ms(loop));
 }
 
 static void on_redial(struct loop_timer *timer)
 {
-    dial(container_of(timer, struct stream_in, redial));
+    struct stream_in *in = container_of(timer, struct stream_in, redial);
+    const struct peer_config *config = &in->peer->transport->config;
+    /* A removed member stays in the transport for a moment to get its last messages. It needs no new stream. */
+    if (config->events->was_removed(config->owner, in->peer->id) ||
+        (in->kind == STREAM_MSGAPP && peer_down(in->peer))) {
+        loop_timer_set(in->client.loop, timer, loop_now_ms(in->client.loop) + PEER_REDIAL_MS);
+    } else {
+        dial(in);
+    }
 }
 
 /* --- the answer --------------------------------------------------------------------------------------------------- */
@@ -51,6 +59,8 @@ static void on_head(struct http1_client *client)
 {
     struct stream_in *in = client->owner;
     in->answer_len = 0;
+    in->unanswered = false;
+    stream_in_heard_from(in);
     in->refused = client->status != 200;
     if (!in->refused && !peer_has_streams(http1_client_header(client, "x-server-version"))) {
         in->refused = true;
@@ -116,10 +126,14 @@ static void on_done(struct http1_client *client, const char *failure)
     } else if (in->refused) { /* its text may be cut off */
         refused(in);
     } else {
+        in->unanswered = true;
         peer_inactive(in->peer, "dial", failure != NULL ? failure : "EOF");
         peer_next_url(in->peer);
     }
     redial_later(in);
+    if (!in->heard_from && in->redial_ms < PEER_REDIAL_NEW_MS) { /* a member is added before it is started */
+        in->redial_ms *= 2;
+    }
     if (in->refused && client->status == 410) {
         in->peer->transport->config.events->removed(in->peer->transport->config.owner);
     }
@@ -153,6 +167,7 @@ void stream_in_start(struct stream_in *in, struct peer *peer, enum stream_kind k
 {
     *in = (struct stream_in){.peer = peer,
                              .kind = kind,
+                             .redial_ms = PEER_REDIAL_MS,
                              .client = {.loop = peer->transport->config.loop,
                                         .owner = in,
                                         .on_head = on_head,
@@ -160,6 +175,15 @@ void stream_in_start(struct stream_in *in, struct peer *peer, enum stream_kind k
                                         .on_done = on_done},
                              .redial.fire = on_redial};
     dial(in);
+}
+
+void stream_in_heard_from(struct stream_in *in)
+{
+    in->heard_from = true;
+    in->redial_ms = PEER_REDIAL_MS;
+    if (in->unanswered && !http1_client_busy(&in->client)) {
+        redial_later(in);
+    }
 }
 
 void stream_in_close(struct stream_in *in)

@@ -141,6 +141,7 @@ void stream_out_attach(struct stream_out *out, struct http1_request *request)
     request->state = out;
     request->on_abort = on_abort;
     request->on_room = on_room;
+    stream_in_heard_from(&out->peer->in[out->kind]);
     http1_stream_begin(request, 200, NULL);
     http1_urgent(request, PEER_DEADLINE_MS);
     set_timer(out);
@@ -158,13 +159,14 @@ bool stream_out_send(struct stream_out *out, const struct raft_message *m)
         http1_stream_want_write(out->request);
         return true;
     }
-    if (!out->peer->unreachable) { /* one line for many */
+    uint64_t dropped = peer_dropped(out->peer);
+    if (dropped > 0) {
         log_warn("dropped internal Raft message since sending buffer is full",
                  log_str("message-type", raft_message_type_name(m->type)),
                  log_hex("local-member-id", out->peer->transport->config.member_id), log_hex("from", m->from),
                  log_hex("remote-peer-id", out->peer->id),
-                 log_bool("remote-peer-active", out->peer->active_since_ms != 0));
+                 log_bool("remote-peer-active", out->peer->active_since_ms != 0),
+                 log_uint("dropped-messages", dropped));
     }
-    peer_unreachable(out->peer);
     return true;
 }

@@ -211,12 +211,12 @@ static void test_posts_that_fail_are_reported_once_a_turn(void **state)
     peer_add(A->transport, 9, "http://127.0.0.1:1");
     struct raft_message m = heartbeat(1, 9, 1);
     for (int i = 0; i < 200; i++) {
-        peer_send(A->transport, &m, 1); /* 64 wait, 4 are on their way */
+        peer_send(A->transport, &m, 1); /* 64 wait, one is on its way */
     }
     loop_step(&bed->loop, 0);
     loop_step(&bed->loop, 0);
     assert_in_range(A->unreachable, 1, 2);
-    assert_true(peer_fixture_until(bed, 2000, A->unreachable > 5));
+    assert_true(peer_fixture_until(bed, 2000, peer_counts(A->transport, 9)->sent_failures == 200));
     assert_int_equal(peer_active_since_ms(A->transport, 9), 0);
 }
 
