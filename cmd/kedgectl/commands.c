@@ -524,6 +524,8 @@ static const struct cli_command commands[] = {
     GROUP("migrate", MAINTENANCE, "Migrate a cluster from etcd to kedge"),
     VERB("migrate check", "", "Check that a running etcd cluster can migrate, and list the steps", migrate_check_about,
          migrate_check_flags, verb_migrate_check),
+    VERB("migrate finish", "", "Raise the cluster version and close the way back to etcd 3.5 or 3.6", migrate_finish_about,
+         NULL, verb_migrate_finish),
 
     TOP("lock", CONCURRENCY, "<lockname> [command ...]", "Acquire a named lock", lock_about, lock_flags, verb_lock),
     TOP("elect", CONCURRENCY, "<election> [proposal]", "Campaign in a leader election, or observe it", elect_about,

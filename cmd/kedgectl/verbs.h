@@ -16,6 +16,8 @@ cli_run verb_alarm_list, verb_alarm_disarm, verb_snapshot_save, verb_snapshot_st
     verb_version;
 cli_run verb_defrag, verb_downgrade_validate, verb_downgrade_enable, verb_downgrade_cancel, verb_lock, verb_elect;
 cli_run verb_scrub;
+cli_run verb_migrate_finish;
+extern const char migrate_finish_about[];
 cli_run verb_auth_enable, verb_auth_disable, verb_auth_status;
 cli_run verb_user_add, verb_user_delete, verb_user_get, verb_user_list, verb_user_passwd, verb_user_grant_role,
     verb_user_revoke_role;

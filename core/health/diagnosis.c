@@ -544,18 +544,24 @@ static bool versions(const struct look *look)
 static const char *healthy(const struct look *look)
 {
     int64_t last = 0, now_s = 0;
+    const char *held = "";
     for (size_t i = 0; i < look->count; i++) {
         const Kedgepb__Vitals *said = look->members[i].said;
         last = said != NULL && said->last_backup > last ? said->last_backup : last;
         now_s = said != NULL && said->wall_ms / 1000 > now_s ? said->wall_ms / 1000 : now_s;
+        if (said != NULL && *said->held_version != '\0') {
+            held = sentence(look, "; the cluster version is held at %s until you run \"kedgectl migrate finish\"",
+                            printable(look, bytes_str(said->held_version)));
+        }
     }
     size_t count;
     const char *who = those(look, was_repaired, &count);
     const char *repairs =
         count == 0 ? "" : sentence(look, "; %s %s repaired in the last 24 hours", who, count == 1 ? "was" : "were");
     return last == 0 || now_s - last < OLD_BACKUP_S
-               ? sentence(look, "Healthy%s.", repairs)
-               : sentence(look, "Healthy%s; the last backup is %" PRId64 " hours old.", repairs, (now_s - last) / 3600);
+               ? sentence(look, "Healthy%s%s.", held, repairs)
+               : sentence(look, "Healthy%s%s; the last backup is %" PRId64 " hours old.", held, repairs,
+                          (now_s - last) / 3600);
 }
 
 struct diagnosis diagnose(struct arena *arena, const struct diagnosis_member *members, size_t count)

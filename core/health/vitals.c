@@ -2,6 +2,7 @@
 #include "core/health/vitals.h"
 
 #include "base/version.h"
+#include "core/cluster_version.h"
 #include "core/health/diagnosis.h"
 #include "raft/raft.h"
 #include <inttypes.h>
@@ -274,6 +275,9 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     out->id = core_member_id(v->core);
     out->name = (char *)(uintptr_t)name_of(v, out->id);
     out->version = (char *)(uintptr_t)VERSION_ETCD;
+    if (core_version_held(v->core)) {
+        out->held_version = arena_printf(arena, "%d.%u", VERSION_MAJOR, core_version_limit(v->core));
+    }
     out->program = (char *)(uintptr_t)v->program;
     out->learner = raft.learner;
     out->leader = raft.leader;

@@ -82,6 +82,7 @@ static const struct access_rule rules[] = {
     {"/kedgepb.Insight/Activity", ACCESS_LOCAL, NULL},
     {"/kedgepb.Insight/Scrub", ACCESS_LOCAL, NULL},
     {"/kedgepb.Insight/Vitals", ACCESS_USER, NULL}, /* as Maintenance/Status; only root sees the prefix */
+    {"/kedgepb.Migration/Finish", ACCESS_ROOT, NULL},
 };
 
 const struct access_rule *access_find(const char *method)

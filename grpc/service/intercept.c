@@ -48,7 +48,8 @@ static bool is_learner(const struct services *services)
 static bool learner_serves(const struct call *call)
 {
     static const char *const paths[] = {"/etcdserverpb.Maintenance/Status", "/etcdserverpb.Maintenance/Snapshot",
-                                        "/etcdserverpb.KV/Range", "/kedgepb.Insight/Vitals", "/kedgepb.Insight/Scrub"};
+                                        "/etcdserverpb.KV/Range",           "/kedgepb.Insight/Vitals",
+                                        "/kedgepb.Insight/Scrub",           "/kedgepb.Migration/Finish"};
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
         if (strcmp(call->route->path, paths[i]) == 0) {
             return true;

@@ -67,6 +67,7 @@ void services_register(struct services *services, struct server *server)
     service_election(services, server);
     service_health(services, server);
     service_insight(services, server);
+    service_migration(services, server);
 }
 
 void services_stop(struct services *services)

@@ -136,6 +136,7 @@ void service_lock(struct services *services, struct server *server);
 void service_election(struct services *services, struct server *server);
 void service_health(struct services *services, struct server *server);
 void service_insight(struct services *services, struct server *server);
+void service_migration(struct services *services, struct server *server);
 
 void service_health_run(struct services *services); /* reports changes of the serving status */
 bool service_watch_run(struct services *services);  /* pulls for streams that have become ready */

@@ -260,8 +260,8 @@ static void count(void *arg, const struct call_route *route, const struct call_c
 void forward_register(struct forward *forward, struct server *server)
 {
     static void (*const each[])(struct services *, struct server *) = {
-        service_kv,   service_watch, service_lease,    service_cluster, service_maintenance,
-        service_auth, service_lock,  service_election, service_health,  service_insight};
+        service_kv,   service_watch,    service_lease,  service_cluster, service_maintenance, service_auth,
+        service_lock, service_election, service_health, service_insight, service_migration};
     struct services services = {0};
     struct server_options options = {0};
     struct server *members = server_new(forward->members->loop, &options);

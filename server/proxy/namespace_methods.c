@@ -50,6 +50,7 @@ static const struct {
     {MAINTENANCE "Snapshot", NAMESPACE_UNCHANGED},
     {MAINTENANCE "MoveLeader", NAMESPACE_UNCHANGED},
     {MAINTENANCE "Downgrade", NAMESPACE_UNCHANGED},
+    {"/kedgepb.Migration/Finish", NAMESPACE_UNCHANGED},
     {AUTH "AuthEnable", NAMESPACE_UNCHANGED},
     {AUTH "AuthDisable", NAMESPACE_UNCHANGED},
     {AUTH "AuthStatus", NAMESPACE_UNCHANGED},

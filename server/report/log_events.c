@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/text/human.h"
+#include "core/cluster_version.h"
 #include "kv/cluster/alarm_name.h"
 #include "server/report/log_auth.h"
 #include <stdio.h>
@@ -170,6 +171,18 @@ static void look_at_version(struct log_events *news)
     snprintf(news->cluster_version, sizeof news->cluster_version, "%s", version);
 }
 
+/* A member that is catching up passes through the cluster's earlier versions, so this waits until it is ready. */
+static void look_at_hold(struct log_events *news, const struct core *core)
+{
+    bool held = core_ready(core) && core_version_held(core);
+    if (held && !news->version_held) {
+        log_info("holding the cluster version, so that the previous etcd can return",
+                 log_str("cluster-version", kv_cluster_version(news->kv)),
+                 log_str("advice", "run \"kedgectl migrate finish\" when you no longer need the way back"));
+    }
+    news->version_held = held;
+}
+
 /* --- descriptors -------------------------------------------------------------------------------------------------- */
 
 /* etcd says it each ten minutes; here once, and anew when more than half had been free again. */
@@ -251,6 +264,7 @@ void log_events_write(struct log_events *news, uint64_t now_ms, uint64_t due_ms)
     log_auth_change(kv_auth(core_kv(core)));
     look_at_compaction(news);
     look_at_version(news);
+    look_at_hold(news, core);
     look_at_descriptors(news);
     look_at_reads(news, &stats, now_ms);
     news->due_ms = due_ms;

@@ -15,6 +15,7 @@ struct log_events {
     } * alarms;
     size_t alarm_count;
     char cluster_version[32];
+    bool version_held;             /* the hold was logged */
     int64_t compacted, compacting; /* last one logged or done before startup; last one requested */
     uint64_t compacting_since_ns;
     bool crowded; /* the warning about file descriptors was logged */

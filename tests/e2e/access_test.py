@@ -101,6 +101,7 @@ METHODS = {
     "Insight/Activity": (ROOT, {}, None),
     "Insight/Vitals": (USERS, {}, None),
     "Insight/Scrub": (ROOT, {}, None),
+    "Migration/Finish": (ROOT, {}, None),
 }
 REFUSALS = re.compile("user name is empty|invalid auth token|permission denied|CommonName of client")
 
@@ -459,7 +460,7 @@ def test_etcd_agrees_with_the_table(authority):
     with Server(authority, program=programs.ETCD) as etcd:
         etcd.plant()
         etcd.add_users()
-        call_methods(etcd, "etcd", [row for row in METHODS if not row.startswith(("Backup/", "Insight/"))])
+        call_methods(etcd, "etcd", [row for row in METHODS if not row.startswith(("Backup/", "Insight/", "Migration/"))])
 
 
 def main():

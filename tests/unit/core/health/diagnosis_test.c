@@ -104,6 +104,9 @@ static void test_what_is_wrong_has_a_sentence(void **state)
 
     c.said[2].version = "3.6.0";
     check(&c, false, "c runs version 3.6.0, but other members run 3.7.1.");
+
+    c.said[2].held_version = "3.6";
+    check(&c, true, "Healthy; the cluster version is held at 3.6 until you run \"kedgectl migrate finish\".");
 }
 
 /* Nobody has to look for what an election has held up. */
