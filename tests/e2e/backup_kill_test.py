@@ -51,8 +51,8 @@ def stepped(folder):
             member.environment = {}
             member.start()
             wait(f"the next one works after {step}", lambda: metric(member, "kedge_backup_successes_total") >= 2)
+            member.stop()  # or retention removes backups while they are checked
             check_all(target)
-        member.stop()
         expect("leftovers are gone", not [f for f in os.listdir(target) if f.endswith(".part")], os.listdir(target))
     finally:
         member.close()
