@@ -42,7 +42,7 @@ bool failpoint_any_enabled(const char *prefix);
 
 const char *failpoint_enable(struct arena *arena, const char *name, const char *terms);
 /* "name=terms;name=terms". Enables none of them if one is invalid. */
-const char *failpoint_enable_all(struct arena *arena, const char *settings);
+const char *failpoint_enable_all(struct arena *arena, const char *text);
 const char *failpoint_disable(const char *name);
 /* *count is how often a term has run since the failpoint was enabled. */
 const char *failpoint_status(struct arena *arena, const char *name, const char **terms, uint64_t *count);

@@ -80,9 +80,13 @@ static void delay_over(struct loop_timer *timer)
 /* A sleep would stop the whole member. As in etcd, only this stream falls behind while writes and compactions go on. */
 static bool delayed_by_failpoint(struct watch_call *watch)
 {
-    uint64_t ms = watch->delay == DELAY_OVER ? 0 : FAILPOINT_DELAY_MS(beforeSendWatchResponse);
-    watch->delay = ms > 0 ? DELAY_RUNNING : DELAY_NONE;
+    if (watch->delay == DELAY_OVER) {
+        watch->delay = DELAY_NONE;
+        return false;
+    }
+    uint64_t ms = FAILPOINT_DELAY_MS(beforeSendWatchResponse);
     if (ms > 0) {
+        watch->delay = DELAY_RUNNING;
         watch->delay_timer.fire = delay_over;
         loop_timer_set(watch->services->loop, &watch->delay_timer, loop_now_ms(watch->services->loop) + ms);
     }

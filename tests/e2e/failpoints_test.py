@@ -1,4 +1,5 @@
 #!/usr/bin/python3
+# Only in make prove: it needs a build with failpoints.
 """Every failpoint that etcd's robustness suite uses is reached by the trigger that the suite uses for it."""
 
 import contextlib
