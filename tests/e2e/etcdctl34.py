@@ -54,7 +54,7 @@ def scenario(cluster):
     expect("watch --rev=2", events[:9] == ["PUT", "a", "1", "PUT", "b/1", "x", "PUT", "b/2", "y"], events)
     step(["compaction", "4"], r"^compacted revision 4$")
     step(["get", "a", "--rev=3"], r"required revision has been compacted", status=1)
-    step(["endpoint", "status", "-w", "table"], r"3\.7\.1")
+    step(["endpoint", "status", "-w", "table"], r"3\.7\.5")
     step(["endpoint", "health"], r"is healthy")
     step(["endpoint", "hashkv"], r"^127\.0\.0\.1:\d+, \d+$")
     listed = step(["member", "list"], r"started, m1, http://")

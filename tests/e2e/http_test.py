@@ -68,7 +68,7 @@ def health_pages(port):
 
 
 def version_page(port):
-    expect(port, "GET", "/version", 200, b'{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}',
+    expect(port, "GET", "/version", 200, b'{"etcdserver":"3.7.5","etcdcluster":"3.7.0","storage":"3.7.0"}',
            content_type="application/json")
     for method in ("POST", "HEAD", "PUT"):
         expect(port, method, "/version", 405, NOT_ALLOWED, allow="GET")
@@ -204,7 +204,7 @@ def peer_port(port):
     check("a message to somebody else", got == b"error processing raft message\n", got)
     for path, text in (("nosuch/1234", b"invalid path\n"), ("message/xyz", b"invalid from\n"), ("message/", b"invalid from\n"),
                        ("message/1234/5", b"invalid path\n"), ("msgapp/1234", b"error sender not found\n")):
-        expect(port, "GET", "/raft/stream/" + path, 404, text, headers=peer, x_server_version="3.7.1", **tagged)
+        expect(port, "GET", "/raft/stream/" + path, 404, text, headers=peer, x_server_version="3.7.5", **tagged)
     for body, text in ((b"", b"(EOF)"), (b"\0", b"(unexpected EOF)"), (b"\xff" * 9, b"(rafthttp: error limit exceeded)")):
         expect(port, "POST", "/raft/snapshot", 400, b"failed to decode raft message " + text + b"\n", body_sent=body, headers=peer)
     expect(port, "POST", "/raft/snapshot", 400, b"wrong raft message type\n", body_sent=bytes(7) + b"\x02\x08\x00", headers=peer)

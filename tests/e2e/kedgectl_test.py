@@ -203,6 +203,7 @@ def masked(result):
     out = re.sub(rb" +", b" ", re.sub("(?:─)+".encode(), "─".encode(), out))
     out = re.sub(rb"remaining\(\d+s\)", b"remaining(<LEFT>)", out)
     out = re.sub(rb"(\"TTL\" : |\"ttl\":)\d+", rb"\1<LEFT>", out)
+    out = re.sub(rb'("RaftIndex" : \d+\n)"RaftTerm" : \d+\n', rb"\1", out)  # etcdctl 3.7.5 no longer repeats the header's term
     err = b"\n".join(line for line in result.errors.split(b"\n") if not line.startswith(b"{"))
     err = re.sub(rb"\nUsage:.*", b"", err, flags=re.S).strip().replace(b"kedgectl", b"etcdctl")
     return result.status, out, err

@@ -62,7 +62,7 @@ try:
         equal("lock", lock.is_acquired(), True)
 
     status = client.status()
-    equal("version", status.version, "3.7.1")
+    equal("version", status.version, "3.7.5")
     equal("members", [m.name for m in client.members], ["m1"])
     revision = client.get("k/1")[1].response_header.revision
     client.compact(revision)

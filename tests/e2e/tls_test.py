@@ -39,7 +39,7 @@ def test_clients_of_every_kind(cluster, authority):
     if programs.is_there(programs.ETCDCTL):
         official = run(programs.ETCDCTL, "--endpoints=" + ",".join(f"https://{m.endpoint}" for m in cluster.members),
                        *certificates.client_flags(authority), "endpoint", "health")
-        check(official.status == 0 and official.out.count(" is healthy") == 3, f"etcdctl 3.7.1: {official}")
+        check(official.status == 0 and official.out.count(" is healthy") == 3, f"etcdctl: {official}")
     with channel(cluster.members[2], authority.certificate, authority.pair("client")) as link:
         lease = stubs.LeaseStub(link)  # a follower passes it on to its leader
         granted = lease.LeaseGrant(pb.LeaseGrantRequest(TTL=60), timeout=20)

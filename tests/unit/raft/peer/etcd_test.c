@@ -1,4 +1,4 @@
-/* A real etcd 3.7.1 in a cluster of two, in which the test plays the other member with a bare transport: it grants
+/* A real etcd 3.7.5 in a cluster of two, in which the test plays the other member with a bare transport: it grants
  * votes, confirms appends, answers heartbeats. Skipped where the interop programs were not built. */
 #include "base/check.h"
 #include "base/log.h"

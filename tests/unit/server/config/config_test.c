@@ -532,7 +532,7 @@ static void test_version_and_help_end_the_program(void **state)
 {
     (void)state;
     assert_int_equal(LOAD("--version"), 0);
-    assert_true(strncmp(output, "etcd Version: 3.7.1\n", 20) == 0);
+    assert_true(strncmp(output, "etcd Version: 3.7.5\n", 20) == 0);
     assert_says("kedge Version: ");
     assert_int_equal(LOAD("--version", "--nosuch"), 2);
     assert_int_equal(LOAD("-h"), 0);
