@@ -75,6 +75,27 @@ def test_an_alarm_of_another_member_and_a_start_with_it():
         member.close()
 
 
+def test_an_interrupted_compaction_is_logged_after_the_restart():
+    member = Member()
+    try:
+        log = Log(member)
+        with Stubs(member.start()) as stubs, grpc.insecure_channel(member.endpoint, [("grpc.http2.bdp_probe", 0)]) as channel:
+            for i in range(16):
+                stubs.kv.Put(pb.PutRequest(key=b"k%d" % i, value=bytes(1000000)), timeout=60)
+            # A stream that is not read to its end holds the compaction back.
+            stream = channel.unary_stream("/etcdserverpb.KV/RangeStream")(pb.RangeRequest(key=b"k", range_end=b"l").SerializeToString())
+            next(stream)
+            revision = stubs.kv.Put(pb.PutRequest(key=b"k0"), timeout=60).header.revision
+            stubs.kv.Compact(pb.CompactionRequest(revision=revision), timeout=60)
+            stubs.kv.Put(pb.PutRequest(key=b"k0"), timeout=60)
+            member.kill()
+        check_equal("lines before the restart", log.lines("finished scheduled compaction"), [])
+        member.start()
+        check_equal("its revision", log.wait_for("finished scheduled compaction", 60)[0]["compact-revision"], revision)
+    finally:
+        member.close()
+
+
 def test_compactions_the_version_and_snapshots():
     member = Member()
     try:
