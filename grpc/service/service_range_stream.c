@@ -1,7 +1,10 @@
 /* KV.RangeStream: a range as a stream of chunks at one revision (mvcc.md "RangeStream"). The first chunk has 10
  * keys. That number doubles while a chunk is smaller than half of --max-request-bytes, and halves when a chunk
  * exceeds twice that limit. A chunk is also cut off at that size, so that large values after small ones need no
- * extra memory. Only the last chunk carries header, more and count. */
+ * extra memory. Only the last chunk carries header, more and count.
+ *
+ * A sort target without a sort order gives the result of Range. etcd sorts each chunk by itself, which gives the same
+ * result for a single chunk, but repeats or skips keys after it. */
 #include "grpc/service/service_range.h"
 
 #include "base/check.h"
@@ -20,8 +23,7 @@ struct stream_call {
     struct call *call;
     struct services *services;
     uint64_t checked; /* for revocation_end_call */
-    Etcdserverpb__RangeRequest request;
-    uint64_t rows; /* of the next chunk */
+    uint64_t rows;    /* of the next chunk */
     /* the chunk under way */
     bool cutting, building, last;
     uint64_t chunk_rows, chunk_bytes;
@@ -213,8 +215,6 @@ void service_range_stream(void *service, struct call *call, const ProtobufCMessa
     stream->services = service;
     stream->checked = revocation_revision(service);
     stream->rows = FIRST_CHUNK_ROWS;
-    stream->request = *request;
-    stream->request.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY; /* without an order it means nothing */
     stream->range.done = resolved;
     stream->range.owner = stream;
     stream->range.who = who_asks;
@@ -223,7 +223,7 @@ void service_range_stream(void *service, struct call *call, const ProtobufCMessa
     list_init(&stream->task.node);
     call->state = stream;
     call->handler = &handler;
-    error = core_range(stream->services->core, &stream->range, &stream->request);
+    error = core_range(stream->services->core, &stream->range, request);
     if (error != 0) {
         call_fail(call, error);
     }

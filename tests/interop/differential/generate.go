@@ -318,8 +318,11 @@ func (g *generator) rangeOperation() operation {
 func (g *generator) rangeStream() operation {
 	request := g.rangeRequest()
 	if g.chance(0.85) {
-		// Only the default order and no filters are served.
-		request.SortOrder, request.SortTarget = 0, 0
+		// Sort orders and filters are refused, but a sort target alone is not.
+		request.SortOrder = 0
+		if g.chance(0.7) {
+			request.SortTarget = 0
+		}
 		request.MinModRevision, request.MaxModRevision, request.MinCreateRevision, request.MaxCreateRevision = 0, 0, 0, 0
 	}
 	return operation{kind: "range-stream", request: request}

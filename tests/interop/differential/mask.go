@@ -64,7 +64,7 @@ var masks = []mask{
 	{message: "etcdserverpb.RangeResponse", field: "kvs", rule: tieOrder,
 		reason: "kedge sorts stably by key, etcd doesn't: the order among equals, and under a limit which of them are kept"},
 	{message: "(RangeStream)", field: "kvs, count, more", rule: sortedChunks,
-		reason: "with a sort target but no order etcd sorts each chunk by itself and goes on behind its last pair: some come twice, some never; kedge gives every pair once, in key order. By VALUE etcd also reads the pairs whose keys alone are asked for, and so tells their leases"},
+		reason: "with a sort target but no order etcd sorts each chunk by itself and goes on behind its last pair: some come twice, some never; kedge gives the result of Range"},
 	{message: "(error)", field: "grpc: error unmarshalling request", rule: prefixOnly, reason: "what follows is the text of Go's protobuf library"},
 	{message: "(event responses)", field: "grouping, header.revision", rule: regrouped,
 		reason: "a watcher that catches up gets revisions in batches; etcd promises the sequence of events and that no revision is cut"},
@@ -251,26 +251,19 @@ func maskTies(request *pb.RangeRequest, a, b *pb.RangeResponse) {
 	}
 }
 
-// maskStream takes the order out of a stream with a sort target but no order; if
-// there was more than etcd's first chunk of ten, or more behind a limit, it leaves
-// only the header.
+// maskStream leaves only the header of a stream with a sort target but no order,
+// unless etcd's first chunk of ten holds all of it. With a limit, etcd also
+// counts the remaining keys from the last one in sorted order.
 func maskStream(request *pb.RangeRequest, a, b *pb.RangeResponse) {
 	const firstChunk = 10
 	if request.SortTarget == pb.RangeRequest_KEY || request.SortOrder != pb.RangeRequest_NONE {
 		return
 	}
-	whole := max(len(a.Kvs), len(b.Kvs)) <= firstChunk && !a.More && !b.More
+	if max(len(a.Kvs), len(b.Kvs)) <= firstChunk && !a.More && !b.More {
+		return
+	}
 	for _, response := range []*pb.RangeResponse{a, b} {
-		if whole {
-			if request.KeysOnly && request.SortTarget == pb.RangeRequest_VALUE {
-				for _, kv := range response.Kvs {
-					kv.Lease = 0
-				}
-			}
-			sort.Slice(response.Kvs, func(i, j int) bool { return bytes.Compare(response.Kvs[i].Key, response.Kvs[j].Key) < 0 })
-		} else {
-			response.Kvs, response.Count, response.More = nil, 0, false
-		}
+		response.Kvs, response.Count, response.More = nil, 0, false
 	}
 }
 
