@@ -237,6 +237,9 @@ static int look(struct heal *heal, struct heal_cluster *out, char **reason)
     }
     view.awaited = view.awaited && !is_misconfigured(healing);
     *out = (struct heal_cluster){.cluster_id = view.cluster.cluster_id, .quorum = view.quorum};
+    if (heal->damage == HEAL_EMPTY && bootstrap_supersedes(healing->member->config, &view.cluster)) {
+        return 0; /* the member with these peer URLs is a member of the old cluster, not an earlier run of this one */
+    }
     if (view.self != NULL) {
         out->id = view.self->id;
         out->learner = view.awaited || (view.started && view.self->learner);

@@ -2,11 +2,15 @@
 #include "server/startup/bootstrap.h"
 
 #include "base/check.h"
+#include "base/log.h"
 #include "kv/cluster/members_json.h"
 #include "kv/kv.h"
 #include "raft/ids.h"
 #include "server/startup/discover.h"
 #include <stdlib.h>
+
+#define DEFAULT_TOKEN "etcd-cluster"
+#define MEMBERS_TIMEOUT_MS 1000
 
 const char **bootstrap_url_texts(struct arena *arena, const struct url_list *urls)
 {
@@ -16,6 +20,82 @@ const char **bootstrap_url_texts(struct arena *arena, const struct url_list *url
     }
     texts[urls->count] = NULL;
     return texts;
+}
+
+/* Only proof counts. A cluster whose ID follows from its members' IDs still has its first members, so all of those IDs
+ * come from its token. Members that were added later have IDs that say nothing about the token. */
+bool bootstrap_supersedes(struct config *c, const struct join_cluster *cluster)
+{
+    if (strcmp(c->initial_cluster_state, "new") != 0 || strcmp(c->initial_cluster_token, DEFAULT_TOKEN) == 0 ||
+        c->self_heal == SELF_HEAL_REPLACE) {
+        return false;
+    }
+    uint64_t *ids = arena_alloc(&c->arena, (cluster->count + 1) * sizeof *ids);
+    for (size_t i = 0; i < cluster->count; i++) {
+        const struct kv_member *member = &cluster->members[i];
+        ids[i] = member->id;
+        if (member->id ==
+            ids_member((const char *const *)member->peer_urls, member->peer_url_count, c->initial_cluster_token)) {
+            return false;
+        }
+    }
+    return ids_cluster(ids, cluster->count) == cluster->cluster_id;
+}
+
+/* Requests the member list from every peer URL of the other initial members. */
+static const struct question *ask_for_members(struct config *c, size_t *count)
+{
+    size_t room = 1;
+    for (size_t i = 0; i < c->initial_member_count; i++) {
+        room += c->initial_members[i].peer_urls.count;
+    }
+    struct question *questions = arena_alloc(&c->arena, room * sizeof *questions);
+    *count = 0;
+    for (size_t i = 0; i < c->initial_member_count; i++) {
+        const struct config_member *member = &c->initial_members[i];
+        for (size_t j = 0; j < member->peer_urls.count && member != config_self(c); j++) {
+            questions[(*count)++] = (struct question){.url = member->peer_urls.items[j].text, .path = "/members"};
+        }
+    }
+    ask_peers(c, &c->arena, questions, *count, MEMBERS_TIMEOUT_MS, NULL);
+    return questions;
+}
+
+/* The ID of an old cluster that still runs on the peers' addresses, or 0. Every peer that responds must belong either to
+ * such a cluster or to the new one, and the new one must not have seen this member before. */
+static uint64_t superseded_cluster(struct config *c, const struct bootstrap *begun)
+{
+    size_t count;
+    uint64_t old_id = 0;
+    const struct question *questions = ask_for_members(c, &count);
+    for (size_t i = 0; i < count; i++) {
+        struct join_cluster cluster = {0};
+        if (join_read_cluster(&questions[i], &c->arena, &cluster) != NULL) {
+            continue;
+        }
+        const struct kv_member *self = join_find_self(c, &cluster, begun->member_id);
+        if (bootstrap_supersedes(c, &cluster)) {
+            old_id = cluster.cluster_id;
+        } else if (cluster.cluster_id != begun->cluster_id || (self != NULL && self->client_url_count > 0)) {
+            return 0;
+        }
+    }
+    return old_id;
+}
+
+static const char *check_new(struct config *c, const struct bootstrap *begun)
+{
+    const char *error = join_check_new(c, begun->member_id);
+    const uint64_t old_id = error != NULL ? superseded_cluster(c, begun) : 0;
+    if (old_id == 0) {
+        return error;
+    }
+    log_warn("bootstrapping a new cluster, although a cluster with another token still runs on its peer URLs",
+             log_hex("cluster-id", begun->cluster_id), log_hex("other-cluster-id", old_id),
+             log_str("advice", "restart the other members with the new --initial-cluster-token and empty data "
+                               "directories; to join their cluster instead, run `kedgectl member replace` and start "
+                               "this member with --initial-cluster-state=existing"));
+    return NULL;
 }
 
 struct founder {
@@ -57,7 +137,7 @@ static const char *begin_new(struct config *c, struct bootstrap *out)
         error = discover_by_cluster(c, out->member_id);
         list = founders(c, out);
     }
-    error = error != NULL ? error : join_check_new(c, out->member_id);
+    error = error != NULL ? error : check_new(c, out);
     if (error != NULL) {
         return error;
     }

@@ -25,6 +25,10 @@ const char *bootstrap_begin(struct config *c, struct bootstrap *out);
 const char *bootstrap_join(struct config *c, const struct join_cluster *cluster, struct bootstrap *out);
 void bootstrap_free(struct bootstrap *b);
 
+/* Whether the configuration asks for a new cluster with a token other than the one that the running cluster was
+ * bootstrapped with. The default token never does, and neither does --self-heal=replace, which asks to rejoin. */
+bool bootstrap_supersedes(struct config *c, const struct join_cluster *cluster);
+
 /* The texts of URLs, as an array that ends with NULL. */
 const char **bootstrap_url_texts(struct arena *arena, const struct url_list *urls);
 
