@@ -12,6 +12,7 @@
 #include "server/heal/start.h"
 #include "server/notify.h"
 #include "server/report/log_maintenance.h"
+#include "server/report/log_settings.h"
 #include "server/serve_impl.h"
 #include "server/startup/local_address.h"
 #include <errno.h>
@@ -385,8 +386,7 @@ int serve(struct config *config)
     struct serving *serving = &the_one;
     settle_memory();
     serving->config = config;
-    log_info("starting an etcd server", log_str("etcd-version", VERSION_ETCD), log_str("kedge-version", VERSION_KEDGE),
-             log_str("name", config->name), log_str("data-dir", config->data_dir));
+    log_settings(config);
     notify_begin();
     if (loop_init(&serving->loop) != 0) {
         log_fatal("failed to create the event loop");
