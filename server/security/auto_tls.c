@@ -37,7 +37,8 @@ static void add_names(struct buffer *out, const struct url_list *urls, bool addr
         const struct url *url = &urls->items[i];
         bool named = strcmp(url->host, "localhost") == 0; /* the only name that one can listen at */
         if ((url->scheme == URL_HTTP || url->scheme == URL_HTTPS) && named != addresses) {
-            buffer_printf(out, "%s%s:%s", out->len == 0 ? "" : ",", named ? "DNS" : "IP", url->host);
+            const int len = (int)strcspn(url->host, "%"); /* a certificate cannot hold the zone of an IPv6 address */
+            buffer_printf(out, "%s%s:%.*s", out->len == 0 ? "" : ",", named ? "DNS" : "IP", len, url->host);
         }
     }
 }
