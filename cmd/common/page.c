@@ -47,10 +47,12 @@ const char *page_get(struct session *s, const char *endpoint, const char *path, 
     const struct url *url = &urls.items[0];
     const bool is_unix = url->scheme == URL_UNIX || url->scheme == URL_UNIXS;
     const bool is_tls = url->scheme == URL_HTTPS || url->scheme == URL_UNIXS;
+    struct tls_options options = s->tls.options;
+    options.http2 = false;
     const struct http1_ask ask = {.host = url->host,
                                   .port = is_unix ? -1 : url->port,
                                   .authority = is_unix ? "localhost" : NULL,
-                                  .tls = is_tls ? tls_new(&s->tls.options, &reason) : NULL,
+                                  .tls = is_tls ? tls_new(&options, &reason) : NULL,
                                   .method = "GET",
                                   .target = path,
                                   .dial_ms = timeout_ms,

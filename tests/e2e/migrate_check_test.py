@@ -10,12 +10,23 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import tally
 from member import Member
 from programs import kedgectl
-from tally import check
+from tally import check, wait_for
+
+
+def start(member, endpoint=None):
+    """A new cluster has no version, or the version 3.0, until its leader has set one."""
+    member.start()
+
+    def has_version():
+        ran = kedgectl("migrate", "check", "--insecure-skip-tls-verify", endpoints=endpoint or f"http://{member.endpoint}")
+        return "cluster version 3.7" in ran.out
+
+    wait_for("the cluster version is set", has_version)
 
 
 def test_check_reports_members_and_steps():
     with closing(Member()) as member:
-        member.start()
+        start(member)
         ran = kedgectl("migrate", "check", "-w", "json", f"--data-dir={member.data}", "--command-timeout=60s",
                        endpoints=member.endpoint)
         report = json.loads(ran.out)
@@ -27,6 +38,14 @@ def test_check_reports_members_and_steps():
         check(added.status == 0, added)
         ran = kedgectl("migrate", "check", "--command-timeout=60s", endpoints=member.endpoint)
         check(ran.status == 1 and "it was added but has not started" in ran.out, ran)
+
+
+def test_check_reads_the_http_endpoints_over_tls():
+    with closing(Member("--auto-tls", "--peer-auto-tls", scheme="https")) as member:
+        start(member, f"https://{member.endpoint}")
+        ran = kedgectl("migrate", "check", "-w", "json", "--insecure-skip-tls-verify", "--command-timeout=60s",
+                       endpoints=f"https://{member.endpoint}")
+        check(ran.status == 0 and json.loads(ran.out)["cluster_version"], ran)
 
 
 def refuses_to_join(version, text):
