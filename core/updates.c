@@ -8,9 +8,9 @@
 
 static void send(struct core *core, const struct raft_message *messages, size_t count)
 {
+    FAILPOINT_IF(raft_status(core->raft).role == RAFT_LEADER, raftBeforeLeaderSend);
+    FAILPOINT_IF(raft_status(core->raft).role != RAFT_LEADER, raftBeforeFollowerSend);
     if (count > 0 && core->env->send != NULL) {
-        FAILPOINT_IF(raft_status(core->raft).role == RAFT_LEADER, raftBeforeLeaderSend);
-        FAILPOINT_IF(raft_status(core->raft).role != RAFT_LEADER, raftBeforeFollowerSend);
         core->env->send(core->env, messages, count);
     }
 }

@@ -17,7 +17,7 @@ from programs import skip_without_failpoints
 from tally import check, check_equal, wait_for
 
 BY_WRITES = ["raftBeforeSave", "raftAfterSave", "beforeWritebackBuf", "afterWritebackBuf", "beforeStartDBTxn", "afterStartDBTxn",
-             "commitBeforePreCommitHook", "commitAfterPreCommitHook", "beforeCommit", "afterCommit"]
+             "commitBeforePreCommitHook", "commitAfterPreCommitHook", "beforeCommit", "afterCommit", "raftBeforeLeaderSend"]
 BY_COMPACTION = ["compactBeforeCommitScheduledCompact", "compactAfterCommitScheduledCompact", "compactBeforeSetFinishedCompact",
                  "compactAfterSetFinishedCompact", "compactBeforeCommitBatch", "compactAfterCommitBatch"]
 BY_DEFRAGMENTATION = ["defragBeforeCopy", "defragBeforeRename"]
