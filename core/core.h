@@ -119,7 +119,8 @@ struct core_request {
     uint64_t logged_ns; /* out: when the entry was durable in this member's log; 0 = not before that */
     uint64_t id;        /* out: by which its entry is known; of what core_propose has taken */
     /* out: if core_propose fails and this is not NULL, it is the text for the client, in place of the error's own. It
-     * names a prefix quota that is reached. Valid until the next proposal. */
+     * names a prefix quota that is reached, or a txn that old members would apply differently. Valid until the next
+     * proposal. */
     const char *refusal;
 
     /* private */
