@@ -135,7 +135,7 @@ unsigned core_version_limit(const struct core *core)
 {
     const char *target;
     unsigned minor = minor_of(kv_cluster_version(core->kv));
-    unsigned before = kv_downgrade(core->kv, &target) ? minor_of(target) + 1 : core->version.downgraded_from;
+    unsigned before = kv_downgrade(core->kv, &target) ? minor_of(target) + 1 : core->version.lifted_to;
     unsigned limit = minor > before ? minor : before;
     return minor < CORE_VERSION_OLDEST_MINOR || limit > VERSION_MINOR ? VERSION_MINOR : limit;
 }
@@ -146,13 +146,23 @@ bool core_version_held(const struct core *core)
     return !kv_downgrade(core->kv, &target) && core_version_limit(core) < VERSION_MINOR;
 }
 
+/* A restored snapshot file starts a new cluster, which has no etcd to return to. A cluster that is restored from its
+ * own backups has a parent lineage, and keeps its hold. */
+void version_init(struct core *core)
+{
+    const struct kv_lineage *lineage = kv_lineage(core->kv);
+    if (lineage->id == 0 && lineage->origin == KV_LINEAGE_RESTORE && lineage->parent == 0) {
+        core->version.lifted_to = VERSION_MINOR;
+    }
+}
+
 /* The same entry ends a downgrade that was cancelled and one that is complete. But no downgrade completes while this
  * member is running, so one that it sees after it has caught up with the log can only be cancelled. */
 static void note_downgrade(struct core *core)
 {
     const char *target;
     if (core->publish.done && kv_downgrade(core->kv, &target)) {
-        core->version.downgraded_from = minor_of(target) + 1;
+        core->version.lifted_to = minor_of(target) + 1;
     }
 }
 

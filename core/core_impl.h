@@ -339,6 +339,7 @@ void publish_slice(struct core *core);
 uint64_t publish_deadline(const struct core *core);
 
 /* cluster_version.c */
+void version_init(struct core *core);
 void version_leading(struct core *core); /* the own term's first entry was applied */
 void version_slice(struct core *core);
 uint64_t version_deadline(const struct core *core);

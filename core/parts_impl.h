@@ -336,7 +336,7 @@ struct cluster_version {
     struct core_version_round *rounds; /* all that are in progress */
     bool asking;                       /* one of them is the leader's */
     uint64_t due_ms;
-    unsigned downgraded_from; /* the minor version before the last downgrade that this process saw; 0 = none */
+    unsigned lifted_to; /* a restore or a downgrade has lifted the hold up to this minor version; 0 = neither has */
 };
 
 #endif

@@ -22,6 +22,7 @@ void publish_init(struct core *core, uint64_t checkpoint_index)
         raft_status(core->raft).last_index > 0) {
         lineage->fingerprint = KV_FINGERPRINT_EMPTY;
     }
+    version_init(core);
 }
 
 const struct kv_lineage *core_lineage(const struct core *core)

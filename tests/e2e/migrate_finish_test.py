@@ -7,13 +7,15 @@ tests/unit/core/cluster_version_test.c has the rules, and tests/interop/migrate 
 import http.server
 import json
 import re
+import tempfile
 import threading
 import urllib.request
 
 import tally
 from cluster import Cluster
 from log import Log
-from programs import kedgectl
+from member import Member
+from programs import kedgectl, kedgeutl
 
 HOLDING = "holding the cluster version, so that the previous etcd can return"
 
@@ -71,6 +73,21 @@ def test_the_hold_outlasts_the_last_etcd_and_is_logged_once(cluster, _):
         log = Log(member)
         log.at = 0
         tally.equal("log lines", [line["level"] for line in log.wait_for(HOLDING, 60)], ["info"])
+
+
+def test_a_restored_snapshot_is_not_held(cluster, _):
+    member = Member("--unsafe-no-fsync")
+    try:
+        with tempfile.TemporaryDirectory() as folder:
+            saved = kedgectl("snapshot", "save", f"{folder}/s.db", endpoints=cluster.members[0].endpoint)
+            tally.equal(f"snapshot save: {saved.errors}", saved.status, 0)
+            restored = kedgeutl("snapshot", "restore", f"{folder}/s.db", f"--data-dir={member.data}", f"--name={member.name}",
+                                f"--initial-cluster={member.name}={member.peer_url}", f"--initial-advertise-peer-urls={member.peer_url}")
+            tally.equal(f"snapshot restore: {restored.errors}", restored.status, 0)
+        member.start()
+        tally.wait_for("the cluster version is 3.7", lambda: versions(member.peer_url)["etcdcluster"] == "3.7.0")
+    finally:
+        member.close()
 
 
 def test_finish_raises_the_version_through_a_follower(cluster, _):
