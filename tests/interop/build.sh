@@ -60,16 +60,42 @@ official() {
 	fi
 }
 
+# The robustness suite skips a cluster unless every member responds on its
+# failpoint port. So its etcd 3.6 has gofail's HTTP server, with no failpoints.
+etcd36_with_gofail() (
+	source=$(mktemp -d)
+	trap 'rm -rf "$source"' EXIT
+	cp etcd36/go.mod "$source"
+	{ cat etcd36/go.sum && grep '^go.etcd.io/gofail ' robustness/go.sum; } >"$source/go.sum"
+	gofail=$(cd robustness && go list -m -f '{{.Path}}@{{.Version}}' go.etcd.io/gofail)
+	cd "$source"
+	go mod edit -require "$gofail"
+	cat >main.go <<-'END'
+		package main
+
+		import (
+			"os"
+
+			"go.etcd.io/etcd/server/v3/etcdmain"
+			_ "go.etcd.io/gofail/runtime"
+		)
+
+		func main() { etcdmain.Main(os.Args) }
+	END
+	build etcd36-gofail .
+)
+
 official etcd . go.etcd.io/etcd/server/v3
 official etcdctl . go.etcd.io/etcd/etcdctl/v3
 official etcdutl . go.etcd.io/etcd/etcdutl/v3
 if wants older; then
 	official etcd35 etcd35 go.etcd.io/etcd/server/v3
 fi
-if wants older || wants etcd36 || wants robustness; then
+if wants older || wants etcd36; then
 	official etcd36 etcd36 go.etcd.io/etcd/server/v3
 fi
 if wants robustness; then
+	etcd36_with_gofail
 	(cd robustness && nice go test -vet=off -c -o "$bin/.robustness.$$" go.etcd.io/etcd/tests/v3/robustness)
 	mv "$bin/.robustness.$$" "$bin/robustness"
 fi
