@@ -61,7 +61,7 @@ func (c *Cluster) find(ctx context.Context, n *Node) (*pb.Member, error) {
 		return nil, err
 	}
 	for _, m := range members {
-		if len(m.PeerURLs) > 0 && m.PeerURLs[0] == "http://"+n.Peer {
+		if len(m.PeerURLs) > 0 && m.PeerURLs[0] == n.PeerURL() {
 			return m, nil
 		}
 	}
@@ -79,7 +79,7 @@ func (c *Cluster) AddLearner(ctx context.Context, program string) (*Node, error)
 		if known, err := c.find(ctx, n); err != nil || known != nil {
 			return err
 		}
-		_, err := client.MemberAdd(call, &pb.MemberAddRequest{PeerURLs: []string{"http://" + n.Peer}, IsLearner: true})
+		_, err := client.MemberAdd(call, &pb.MemberAddRequest{PeerURLs: []string{n.PeerURL()}, IsLearner: true})
 		return err
 	})
 	if err != nil {

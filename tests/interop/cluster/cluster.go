@@ -27,6 +27,7 @@ type Options struct {
 	Network  *Network // nil: everything on loopback
 	Relay    *Relay   // nil: members reach each other directly
 	Keep     bool     // the folders stay
+	TLS      bool     // mutual TLS on both ports; only on loopback
 }
 
 // Cluster is a set of members. Its list changes as members come and go.
@@ -36,6 +37,8 @@ type Cluster struct {
 	network *Network
 	relay   *Relay
 	keep    bool
+
+	certificate *certificate // nil without TLS
 
 	mu      sync.Mutex
 	nodes   []*Node
@@ -61,6 +64,12 @@ func begin(ctx context.Context, o Options) (*Cluster, error) {
 		return nil, err
 	}
 	c := &Cluster{home: home, flags: o.Flags, network: o.Network, relay: o.Relay, keep: o.Keep}
+	if o.TLS {
+		if err := c.enableTLS(); err != nil {
+			c.Close()
+			return nil, err
+		}
+	}
 	var nodes []*Node
 	for _, program := range o.Programs {
 		n, err := c.newNode(program)
@@ -88,7 +97,7 @@ func begin(ctx context.Context, o Options) (*Cluster, error) {
 func initialCluster(nodes []*Node) string {
 	var pairs []string
 	for _, n := range nodes {
-		pairs = append(pairs, n.Name+"=http://"+n.Peer)
+		pairs = append(pairs, n.Name+"="+n.PeerURL())
 	}
 	return strings.Join(pairs, ",")
 }

@@ -17,7 +17,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 
 	"kedge/tests/interop/member"
 )
@@ -58,20 +57,23 @@ func (n *Node) Conn() *grpc.ClientConn { return n.conn }
 // Dial makes a connection of the caller's own.
 func (n *Node) Dial() (*grpc.ClientConn, error) {
 	backoff := grpc.ConnectParams{MinConnectTimeout: 500 * time.Millisecond}
+	if n.cluster.certificate != nil {
+		backoff.MinConnectTimeout = 20 * time.Second // includes the handshake, which is slow on a busy machine
+	}
 	backoff.Backoff.BaseDelay = 10 * time.Millisecond
 	backoff.Backoff.Multiplier = 1.3
 	backoff.Backoff.MaxDelay = 100 * time.Millisecond
-	return grpc.NewClient("passthrough:///"+n.Client, grpc.WithTransportCredentials(insecure.NewCredentials()),
+	return grpc.NewClient("passthrough:///"+n.Client, grpc.WithTransportCredentials(n.cluster.credentials()),
 		grpc.WithConnectParams(backoff), grpc.WithDisableServiceConfig(),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<30)))
 }
 
 func (n *Node) command() []string {
-	client, peer := "http://"+n.Client, "http://"+n.Peer
+	client, peer := n.ClientURL(), n.PeerURL()
 	command := append(append([]string{}, n.prefix...), strings.Fields(n.Program)...)
 	command = append(command, "--name="+n.Name, "--data-dir="+n.Data(),
 		"--listen-client-urls="+client, "--advertise-client-urls="+client,
-		"--listen-peer-urls=http://"+n.listenPeer, "--initial-advertise-peer-urls="+peer,
+		"--listen-peer-urls="+n.cluster.url(n.listenPeer), "--initial-advertise-peer-urls="+peer,
 		"--initial-cluster="+n.initial, "--initial-cluster-state="+n.state, "--initial-cluster-token=test")
 	return append(command, n.cluster.flags...)
 }
@@ -177,11 +179,12 @@ func (n *Node) Status(ctx context.Context) (*pb.StatusResponse, error) {
 func (n *Node) ClusterVersion(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Peer+"/version", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, n.PeerURL()+"/version", nil)
 	if err != nil {
 		return ""
 	}
-	response, err := http.DefaultClient.Do(request)
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: n.cluster.clientTLS(), DisableKeepAlives: true}}
+	response, err := client.Do(request)
 	if err != nil {
 		return ""
 	}
