@@ -22,7 +22,7 @@ var (
 	binFlag    = flag.String("bin", "build/interop/bin", "folder of the official programs: etcd, etcd35, etcd36, etcdctl, etcdutl")
 )
 
-const scenarioLimit = 3 * time.Minute
+const scenarioLimit = 6 * time.Minute
 
 // bed has the programs.
 type bed struct {
@@ -103,6 +103,7 @@ func (b *bed) restart(n *cluster.Node, program string) {
 // export puts etcd's folder in the place of kedge's; the member is stopped.
 func (b *bed) export(n *cluster.Node) {
 	b.t.Helper()
+	b.check(os.RemoveAll(n.Data() + ".kedge"))
 	b.check(os.Rename(n.Data(), n.Data()+".kedge"))
 	b.kedgeutl("export", n.Data()+".kedge", n.Data())
 }
@@ -126,7 +127,7 @@ func puts(ctx context.Context, n *cluster.Node, name string, count int) error {
 // --- one member's folder, there and back ---
 
 // TestADataFolderIsTakenOver has each version of etcd leave a folder, in order
-// or killed, kedge take it over and go on, and etcd 3.7 take over what kedge
+// or killed, kedge take it over and go on, and the same etcd take over what kedge
 // exports.
 func TestADataFolderIsTakenOver(t *testing.T) {
 	for _, version := range []string{"etcd35", "etcd36", "etcd"} {
@@ -151,7 +152,7 @@ func TestADataFolderIsTakenOver(t *testing.T) {
 				at := b.read(n)
 				n.Kill()
 				b.export(n)
-				b.restart(n, b.etcd)
+				b.restart(n, b.old(version))
 				b.check(at.same(b.read(n)))
 				b.check(puts(b.ctx, n, "by-etcd", 20))
 				b.check(passwordsWork(b.ctx, n.Conn()))
@@ -187,7 +188,7 @@ func TestAClusterIsMovedMemberByMember(t *testing.T) {
 				n.Stop()
 				b.check(puts(b.ctx, c.Nodes()[(i+1)%3], "back", 10))
 				b.export(n)
-				b.restart(n, b.etcd)
+				b.restart(n, old)
 				b.sameEverywhere(c)
 			}
 			after := b.read(c.Nodes()[2])

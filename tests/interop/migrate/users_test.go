@@ -19,9 +19,14 @@ import (
 // as is a context with a new token of the user, from a member that serves.
 func (b *bed) as(n *cluster.Node, name string) context.Context {
 	b.t.Helper()
-	answer, err := pb.NewAuthClient(n.Conn()).Authenticate(b.ctx, &pb.AuthenticateRequest{Name: name, Password: password})
+	ctx, err := login(b.ctx, n, name)
 	b.check(err)
-	return metadata.AppendToOutgoingContext(b.ctx, "token", answer.Token)
+	return ctx
+}
+
+func login(ctx context.Context, n *cluster.Node, name string) (context.Context, error) {
+	answer, err := pb.NewAuthClient(n.Conn()).Authenticate(ctx, &pb.AuthenticateRequest{Name: name, Password: password})
+	return metadata.AppendToOutgoingContext(ctx, "token", answer.GetToken()), err
 }
 
 // TestAClusterWithAuthenticationIsMovedMemberByMember has root change what reader
