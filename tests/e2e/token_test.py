@@ -59,7 +59,9 @@ def test_tokens_are_good_at_both(option):
                       (400, "etcdserver: user name is empty")]  # fmt: skip
             tally.equal(f"refusals of {member.program}", refused, wanted)
             # who changes users makes all tokens old
-            programs.run(programs.ETCDCTL, f"--endpoints={member.endpoint}", "--user=root:r", "role", "add", "new")
+            added = programs.run(programs.ETCDCTL, f"--endpoints={member.endpoint}", "--user=root:r", "--dial-timeout=30s",
+                                 "--command-timeout=30s", "role", "add", "new")  # fmt: skip
+            tally.equal(f"role add at {member.program}", added.status, 0)
             tally.equal(f"an old token at {member.program}", call(member, "kv/range", {"key": "aw=="}, tokens[0]),
                         (400, "etcdserver: revision of auth store is old"))  # fmt: skip
     finally:

@@ -3,6 +3,8 @@ package history
 import (
 	"context"
 	"fmt"
+	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -157,6 +159,7 @@ func (w *Watch) run(ctx context.Context, h *History, c *cluster.Cluster, at *clu
 		go w.askForProgress(ctx, stream)
 	}
 	var fragments []*mvccpb.Event
+	created := false
 	for {
 		if !w.Kind.Stay {
 			idle.Reset(4 * time.Second)
@@ -171,6 +174,7 @@ func (w *Watch) run(ctx context.Context, h *History, c *cluster.Cluster, at *clu
 		case response.Canceled: // no leader, shutting down: it may come back
 			return nil
 		case response.Created:
+			created = true
 			w.mu.Lock()
 			w.streams++
 			w.mu.Unlock()
@@ -182,6 +186,8 @@ func (w *Watch) run(ctx context.Context, h *History, c *cluster.Cluster, at *clu
 			if w.over() {
 				return nil
 			}
+		case !created && strings.HasPrefix(filepath.Base(at.Program), "etcd"):
+			// etcd holds a watch's events back until it has sent "created", but lets a progress response pass them.
 		default:
 			w.takeProgress(response.Header.Revision)
 		}
