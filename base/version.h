@@ -7,6 +7,8 @@
 /* The newest cluster version that this program can be a member of. */
 #define VERSION_MAJOR 3
 #define VERSION_MINOR 7
+/* The oldest minor version whose members can share a cluster with this program. */
+#define VERSION_OLDEST_MINOR 5
 #define VERSION_KEDGE "0.1.0-dev"
 
 #endif

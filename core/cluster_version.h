@@ -7,8 +7,6 @@
 
 #include "core/core.h"
 
-/* The oldest minor version whose members can share a cluster with this one. */
-#define CORE_VERSION_OLDEST_MINOR 5
 /* While the peer port's /version reports a lower `etcdserver`, this field has the real version. etcd ignores it. */
 #define CORE_VERSION_REAL_FIELD "supported"
 

@@ -3,7 +3,7 @@
  * exceeds twice that limit. A chunk is also cut off at that size, so that large values after small ones need no
  * extra memory. Only the last chunk carries header, more and count.
  *
- * A sort target without a sort order gives the result of Range. etcd sorts each chunk by itself, which gives the same
+ * A sort target without a sort order gives the result of Range. etcd sorts each chunk separately, which gives the same
  * result for a single chunk, but repeats or skips keys after it. */
 #include "grpc/service/service_range.h"
 
