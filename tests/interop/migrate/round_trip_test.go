@@ -79,7 +79,7 @@ func TestMembersJoinInBothDirections(t *testing.T) {
 				n, err := r.c.AddLearner(r.ctx, program)
 				r.check(err)
 				r.t.Cleanup(n.Kill)
-				r.check(r.c.Promote(r.ctx, n))
+				r.promote(n)
 				r.step("%s joined with %s", n, program)
 				if program == r.origin {
 					r.expectSnapshots(n, 1)
@@ -108,7 +108,7 @@ func TestKedgeLeaderSendsSnapshots(t *testing.T) {
 		extra, err := r.c.AddLearner(r.ctx, kedge)
 		r.check(err)
 		r.t.Cleanup(extra.Kill)
-		r.check(r.c.Promote(r.ctx, extra))
+		r.promote(extra)
 		r.lead(nodes[0])
 		for _, remove := range []bool{false, true} {
 			behind.Stop()
@@ -128,6 +128,24 @@ func TestKedgeLeaderSendsSnapshots(t *testing.T) {
 		r.step("%s restarted from the snapshot and leads", behind)
 		r.sameMembers()
 	})
+}
+
+// promote asks the leader. An etcd follower forwards a promotion with the caller's
+// token only, so it times out for a client that has just a certificate.
+func (r *trial) promote(n *cluster.Node) {
+	r.t.Helper()
+	r.eventually("promote "+n.Name, func() error {
+		learner, err := n.Status(r.ctx)
+		if err != nil || !learner.IsLearner {
+			return err
+		}
+		leader, _, err := r.c.Leader(r.ctx)
+		if err == nil {
+			_, err = pb.NewClusterClient(leader.Conn()).MemberPromote(r.ctx, &pb.MemberPromoteRequest{ID: n.ID()})
+		}
+		return err
+	})
+	r.check(r.c.Promote(r.ctx, n))
 }
 
 // kedgeWithShortLog keeps so few entries that a member needs a snapshot after turnOverLog.
