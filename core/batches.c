@@ -18,7 +18,7 @@ void store_init(struct core *core, uint64_t checkpoint_index)
     core->checkpoints.index = checkpoint_index;
     list_init(&core->commits.job.node);
     /* The last run may have ended between a downgrade and its checkpoint (core/member/etcd_version.h). */
-    if (core->config.checkpoints_told && version_cluster_at_least(core->kv, VERSION_MAJOR, 5) &&
+    if (core->config.checkpoints_told && version_cluster_at_least(core->kv, VERSION_MAJOR, VERSION_OLDEST_MINOR) &&
         !version_cluster_at_least(core->kv, VERSION_MAJOR, VERSION_MINOR)) {
         store_want_checkpoint(core);
     }

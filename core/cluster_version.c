@@ -137,7 +137,7 @@ unsigned core_version_limit(const struct core *core)
     unsigned minor = minor_of(kv_cluster_version(core->kv));
     unsigned before = kv_downgrade(core->kv, &target) ? minor_of(target) + 1 : core->version.lifted_to;
     unsigned limit = minor > before ? minor : before;
-    return minor < CORE_VERSION_OLDEST_MINOR || limit > VERSION_MINOR ? VERSION_MINOR : limit;
+    return minor < VERSION_OLDEST_MINOR || limit > VERSION_MINOR ? VERSION_MINOR : limit;
 }
 
 bool core_version_held(const struct core *core)
@@ -217,7 +217,7 @@ static void decide(const struct core_version_round *round, int error)
     unsigned lowest = round->minor < limit ? round->minor : limit;
     if (kv_downgrade(core->kv, &target)) {
         unsigned to = minor_of(target);
-        if (to >= CORE_VERSION_OLDEST_MINOR && to + 1 == minor && lowest >= to) {
+        if (to >= VERSION_OLDEST_MINOR && to + 1 == minor && lowest >= to) {
             set_version(core, to);
         }
     } else if (minor < lowest) {

@@ -11,8 +11,6 @@
 #include "raft/wal/snap_file.h"
 #include <stdlib.h>
 
-#define OLDEST_MINOR 5
-
 /* A missing record is empty. */
 static int get(struct backend_read *store, enum backend_table table, const char *key, struct bytes *value)
 {
@@ -73,7 +71,7 @@ static int search_store(struct backend_read *store, struct etcd_version *found)
     struct bytes value;
     int error = get(store, BACKEND_CLUSTER, "clusterVersion", &value);
     require(found, value);
-    if (found->minor < OLDEST_MINOR) {
+    if (found->minor < VERSION_OLDEST_MINOR) {
         found->minor = VERSION_MINOR; /* the cluster has not agreed on a version yet */
     }
     error = error != 0 ? error : get(store, BACKEND_META, "storageVersion", &value);

@@ -3,7 +3,7 @@
  * and members of the lower version may join. */
 #include "grpc/service/services.h"
 
-#include "core/cluster_version.h"
+#include "base/version.h"
 #include "kv/cluster/version.h"
 #include "kv/raft_internal.pb-c.h"
 #include <inttypes.h>
@@ -68,7 +68,7 @@ static int judge(const struct downgrade *d)
     if (version == NULL || !version_parse(bytes_str(version), &major, &minor)) {
         return ERR_CLUSTER_VERSION_UNAVAILABLE;
     }
-    if (d->major != (int64_t)major || d->minor != (int64_t)minor - 1 || d->minor < CORE_VERSION_OLDEST_MINOR) {
+    if (d->major != (int64_t)major || d->minor != (int64_t)minor - 1 || d->minor < VERSION_OLDEST_MINOR) {
         return ERR_INVALID_DOWNGRADE_TARGET_VERSION;
     }
     return kv_downgrade(kv, &target) ? ERR_DOWNGRADE_IN_PROCESS : 0;

@@ -10,6 +10,7 @@
 #include "base/os/atomic_file.h"
 #include "base/os/clock.h"
 #include "base/os/dir.h"
+#include "base/version.h"
 #include "kv/cluster/version.h"
 #include "server/migrate/convert_source.h"
 #include "server/migrate/convert_store.h"
@@ -187,7 +188,8 @@ static int make(struct convert *c)
 static int check_cluster_version(struct convert *c)
 {
     unsigned major, minor;
-    if (version_parse(bytes_str(c->source.cluster_version), &major, &minor) && major == 3 && minor > 0 && minor < 5) {
+    if (version_parse(bytes_str(c->source.cluster_version), &major, &minor) && major == 3 && minor > 0 &&
+        minor < VERSION_OLDEST_MINOR) {
         return refuse(
             c, ERR_INVALID,
             "its cluster version is %s, and kedge cannot share a cluster with etcd 3.4 or earlier. Start etcd "

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/version.h"
 #include "kv/cluster/version.h"
 #include "server/migrate/convert_members.h"
 #include <inttypes.h>
@@ -63,7 +64,7 @@ static int read_version(struct backend_read *read, struct convert_position *at, 
     } else {
         snprintf(at->version, sizeof at->version, "3.5.0");
     }
-    if (major != 3 || minor < 5 || minor > 7) {
+    if (major != 3 || minor < VERSION_OLDEST_MINOR || minor > 7) {
         return refuse(reason, ERR_INVALID, "its storage version is %s; this kedge reads 3.5, 3.6 and 3.7", at->version);
     }
     return 0;

@@ -14,7 +14,6 @@
 #define NEW_TIMEOUT_MS 1000
 #define MEMBERS_TIMEOUT_MS 10000
 #define RESOLVE_TIMEOUT_S 30
-#define OLDEST_MINOR 5
 
 /* --- one question to several members ------------------------------------------------------------------------------ */
 
@@ -104,10 +103,10 @@ static const char *check_too_old(struct config *c, const struct question *questi
             continue;
         }
         bool server = kv_parse_version_response(questions[i].answer, "etcdserver", &major, &minor) && major == 3 &&
-                      minor < OLDEST_MINOR;
+                      minor < VERSION_OLDEST_MINOR;
         /* Every cluster has version 3.0 until its leader has heard from all members. */
         if (server || (kv_parse_version_response(questions[i].answer, "etcdcluster", &major, &minor) && major == 3 &&
-                       minor > 0 && minor < OLDEST_MINOR)) {
+                       minor > 0 && minor < VERSION_OLDEST_MINOR)) {
             return arena_printf(&c->arena,
                                 "the member at %s %s %u.%u, and kedge can only share a cluster with etcd 3.5 or later. "
                                 "If you added this member, remove it with `etcdctl member remove`. Then upgrade all "

@@ -88,7 +88,7 @@ static void check_version(struct planner *p, const struct plan_member *m)
             m->version);
         return;
     }
-    if (minor < 5) {
+    if (minor < VERSION_OLDEST_MINOR) {
         ADD(p, PLAN_BLOCKER, "version", m,
             "kedge cannot share a cluster with etcd %s. Upgrade to etcd 3.5.33 or later first, or restore a snapshot "
             "into a new kedge cluster",
@@ -176,7 +176,7 @@ static void check_cluster(struct planner *p)
     }
     if (!parse_version(c->version, &minor, &patch)) {
         ADD(p, PLAN_UNCHECKED, "version", NULL, "the cluster version: no member reported one at /version");
-    } else if (minor < 5) {
+    } else if (minor < VERSION_OLDEST_MINOR) {
         ADD(p, PLAN_BLOCKER, "version", NULL,
             "the cluster version is %s. It must reach 3.5, which happens when all members run 3.5 or later",
             c->version);
