@@ -151,9 +151,9 @@ $(BIN)/bench/%: $(B)/tests/bench/%.o $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
 	@mkdir -p $(@D)
 	$(link) $(LDLIBS)
 
-# There are many unit test programs, and mold links them several times faster than ld. Programs that mold 1.10 links
-# with packed relocations do not start. Nor do those whose RELRO segment happens to begin in an unmapped page.
-FAST_LINKER := $(if $(CROSS),,$(if $(shell command -v mold),-fuse-ld=mold -z norelro))
+# There are many unit test programs, and gold links them three times as fast as ld. It has no packed relocations.
+# mold 1.10 is no alternative: with some section sizes it never finishes, or links a program that does not start.
+FAST_LINKER := $(if $(CROSS),,$(if $(shell command -v ld.gold),-fuse-ld=gold))
 $(B)/tests/unit/%: $(B)/tests/unit/%.o $(LIBSIM) $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
 	$(filter-out %pack-relative-relocs,$(link)) $(FAST_LINKER) -lcmocka $(LDLIBS)
 
