@@ -61,7 +61,7 @@ int wal_excerpt_read(struct bytes segment, struct wal_metadata *metadata,
                      int (*entry)(void *arg, const struct raft_entry *e), void *arg, char **reason)
 {
     static const struct wal_fs fs = {.size = memory_size, .read = memory_read};
-    struct memory memory = {.file = {&fs}, .bytes = segment};
+    struct memory memory = {.file = {.fs = &fs}, .bytes = segment};
     struct excerpt_reading r = {.metadata = metadata, .entry = entry, .arg = arg};
     struct wal_scan scan;
     struct wal_record record;
