@@ -10,11 +10,10 @@ import struct
 import urllib.error
 import urllib.request
 
-from etcd3.etcdrpc import rpc_pb2 as pb
-
 import programs
 import tally
 from cluster import Cluster, Stubs
+from etcd3.etcdrpc import rpc_pb2 as pb
 from log import Log
 from member import Member
 from programs import said

@@ -7,14 +7,14 @@ import queue
 import threading
 import urllib.request
 
-import grpc
-from etcd3.etcdrpc import rpc_pb2 as pb
-
 import tally
 from cluster import Cluster, Stubs
+from etcd3.etcdrpc import rpc_pb2 as pb
 from ports import free_port
 from programs import skip_without_failpoints
 from tally import check, check_equal, wait_for
+
+import grpc
 
 BY_WRITES = ["raftBeforeSave", "raftAfterSave", "beforeWritebackBuf", "afterWritebackBuf", "beforeStartDBTxn", "afterStartDBTxn",
              "commitBeforePreCommitHook", "commitAfterPreCommitHook", "beforeCommit", "afterCommit", "raftBeforeLeaderSend"]
