@@ -50,7 +50,7 @@ bool failpoint_exists(const char *name);
 /* The names in ascending order: the first one after `previous`, or NULL. Start with "". */
 const char *failpoint_next(const char *previous);
 
-/* A `panic` waits between these two calls, so that whoever enabled it gets a response first. */
+/* A `panic` waits between these two calls, so that the client that enabled it gets a response first. */
 void failpoint_hold_panics(void);
 void failpoint_release_panics(void);
 

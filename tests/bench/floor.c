@@ -7,7 +7,7 @@
  * all entries that have arrived. After the commit, the client gets a response, and a watch event from each member.
  * There is no HTTP/2, protobuf, checksum, index or backend, and there are no reads, heartbeats or compactions.
  *
- * CERTIFICATES is a folder with server.crt and server.key. The logs go to the folder DATA. The output is JSON. */
+ * CERTIFICATES is a directory with server.crt and server.key. The logs go to the directory DATA. The output is JSON. */
 #include "base/check.h"
 #include "base/os/clock.h"
 #include "base/random.h"
