@@ -29,6 +29,7 @@ struct setting {
 
 static pthread_mutex_t panic_lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_mutex_t settings_lock = PTHREAD_MUTEX_INITIALIZER;
+static pthread_mutex_t stall_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct list settings = {&settings, &settings};
 static struct random dice;
 /* Spares the lock while nothing is enabled. The lock would order the threads and so hide their races. */
@@ -246,6 +247,22 @@ bool failpoint_hit(const char *name, char **reason)
         sleep_for(term.sleep_ns);
     }
     return term.action == FAILPOINT_RETURN;
+}
+
+void failpoint_hit_and_stall(const char *name)
+{
+    const struct failpoint_term term = run(name, NULL);
+    if (term.action == FAILPOINT_SLEEP) {
+        pthread_mutex_lock(&stall_lock);
+        sleep_for(term.sleep_ns);
+        pthread_mutex_unlock(&stall_lock);
+    }
+}
+
+void failpoint_await_stall(void)
+{
+    pthread_mutex_lock(&stall_lock);
+    pthread_mutex_unlock(&stall_lock);
 }
 
 uint64_t failpoint_hit_without_sleep(const char *name)

@@ -24,6 +24,10 @@
 /* For a place on the event loop that holds up only one stream in etcd. Returns the milliseconds that the caller is to
  * wait instead of sleeping. */
 #define FAILPOINT_DELAY_MS(name) failpoint_hit_without_sleep(FAILPOINT_NAME(name))
+/* For a place that etcd has in its Raft loop and kedge has on another thread. While that thread sleeps here, the core
+ * thread waits at FAILPOINT_AWAIT_STALL. */
+#define FAILPOINT_STALL(name) failpoint_hit_and_stall(FAILPOINT_NAME(name))
+#define FAILPOINT_AWAIT_STALL() failpoint_await_stall()
 /* For a shortcut that must not bypass an enabled failpoint. */
 #define FAILPOINTS_ENABLED(prefix) failpoint_any_enabled(prefix)
 #else
@@ -31,11 +35,15 @@
 #define FAILPOINT_IF(condition, name) ((void)(false && (condition)))
 #define FAILPOINT_FAILS(name, reason) false
 #define FAILPOINT_DELAY_MS(name) 0
+#define FAILPOINT_STALL(name) ((void)0)
+#define FAILPOINT_AWAIT_STALL() ((void)0)
 #define FAILPOINTS_ENABLED(prefix) false
 #endif
 
 bool failpoint_hit(const char *name, char **reason);
 uint64_t failpoint_hit_without_sleep(const char *name);
+void failpoint_hit_and_stall(const char *name);
+void failpoint_await_stall(void);
 bool failpoint_any_enabled(const char *prefix);
 
 /* The next four return NULL on success, or an error text that lives as long as the arena. */

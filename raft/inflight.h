@@ -8,7 +8,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#ifdef KEDGE_CHAOS
+#define INFLIGHT_MESSAGES_MAX 32 /* docs/internals/failpoints.md says why */
+#else
 #define INFLIGHT_MESSAGES_MAX 512
+#endif
 #define INFLIGHT_BYTES_MAX ((size_t)64 << 20)
 
 /* Zero-initialised is empty and valid. */

@@ -70,7 +70,7 @@ static int save_group(struct log_jobs *log, struct list *jobs)
     size_t saved = 0;
     bool must_sync = false;
     int error = 0;
-    FAILPOINT(raftBeforeSave);
+    FAILPOINT_STALL(raftBeforeSave);
     for (struct list *node = jobs->next; node != jobs && job_of(node)->kind == CORE_SAVE; node = node->next) {
         error = save(log, &job_of(node)->save);
         if (error != 0) {
@@ -90,7 +90,7 @@ static int save_group(struct log_jobs *log, struct list *jobs)
     if (unsynced != 0) {
         return fatal(log, unsynced, "failed to sync the write-ahead log", wal_reason(log->wal));
     }
-    FAILPOINT(raftAfterSave);
+    FAILPOINT_STALL(raftAfterSave);
     report_saves(log, jobs, saved);
     return error;
 }
