@@ -6,19 +6,20 @@
 #include "base/os/thread.h"
 #include <pthread.h>
 
-/* Without a leader a member still tells what it knows: that is when people want to see who is there. */
-static const char *list_members(struct session *s, Etcdserverpb__MemberListResponse **members)
+const char *endpoints_list_members(struct session *s, bool linearizable, Etcdserverpb__MemberListResponse **out)
 {
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-    struct session_call what = {CLUSTER_MEMBER_LIST, true, s->timeout_ms};
-    const ProtobufCMessageDescriptor *type = &etcdserverpb__member_list_response__descriptor;
-    request.linearizable = true;
-    const char *error = session_unary(s, &what, &request.base, type, (ProtobufCMessage **)members);
-    if (error != NULL && client_connected(s->client) != NULL) {
-        request.linearizable = false;
-        error = session_unary(s, &what, &request.base, type, (ProtobufCMessage **)members);
-    }
-    return error;
+    const struct session_call what = {CLUSTER_MEMBER_LIST, true, s->timeout_ms};
+    request.linearizable = linearizable;
+    return session_unary(s, &what, &request.base, &etcdserverpb__member_list_response__descriptor,
+                         (ProtobufCMessage **)out);
+}
+
+/* Falls back to one member's own list, because the list matters most when there is no leader. */
+static const char *list_members(struct session *s, Etcdserverpb__MemberListResponse **members)
+{
+    const char *error = endpoints_list_members(s, true, members);
+    return error != NULL && client_connected(s->client) != NULL ? endpoints_list_members(s, false, members) : error;
 }
 
 size_t endpoints_of_member(const struct session *s, const Etcdserverpb__Member *member, const char **out)

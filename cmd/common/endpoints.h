@@ -5,6 +5,8 @@
 
 #include "cmd/common/session.h"
 
+/* Returns NULL or an error message. A list that is not linearizable needs no leader. */
+const char *endpoints_list_members(struct session *s, bool linearizable, Etcdserverpb__MemberListResponse **out);
 /* Stores a member's client URLs in `out`, except those that must not get the session's credentials (client_may_use),
  * and returns their number. If that leaves none, the first one is kept, so that calls to it fail with the reason. */
 size_t endpoints_of_member(const struct session *s, const Etcdserverpb__Member *member, const char **out);

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/os/atomic_file.h"
+#include "base/os/read_file.h"
 #include "base/os/write_all.h"
 #include "base/text/gojson.h"
 #include "raft/wal/snap_file.h"
@@ -13,24 +14,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define READ_BYTES 65536
-
-/* Returns 0 or an errno. */
-static int read_file(const char *path, struct buffer *out)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return errno;
-    }
-    ssize_t got;
-    while ((got = read(fd, buffer_reserve(out, READ_BYTES), READ_BYTES)) > 0) {
-        out->len += (size_t)got;
-    }
-    int error = got < 0 ? errno : 0;
-    close(fd);
-    return error;
-}
-
 static const char *add_snap_file(struct v2_keys *keys, const char *dir, struct raft_position at, struct arena *arena)
 {
     const char *path = arena_printf(arena, "%s/%016" PRIx64 "-%016" PRIx64 ".snap", dir, at.term, at.index);
@@ -38,7 +21,7 @@ static const char *add_snap_file(struct v2_keys *keys, const char *dir, struct r
     struct raft_conf_state conf;
     struct bytes json;
     const char *reason = NULL;
-    int error = read_file(path, &file);
+    int error = read_file(path, SIZE_MAX, &file, NULL);
     if (error != 0) {
         reason = strerror(error);
     } else if (snap_file_decode(buffer_bytes(&file), &at, &conf, &json, &reason) == 0) {

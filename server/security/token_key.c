@@ -2,6 +2,7 @@
 #include "server/security/token_key.h"
 
 #include "base/check.h"
+#include "base/os/read_file.h"
 #include <errno.h>
 #include <openssl/decoder.h>
 #include <openssl/ecdsa.h>
@@ -61,23 +62,14 @@ void token_key_free(struct token_key *key)
 
 /* --- files -------------------------------------------------------------------------------------------------------- */
 
-static const char *read_file(const char *path, struct buffer *out, struct arena *arena)
+static const char *read_key_file(const char *path, struct buffer *out, struct arena *arena)
 {
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return arena_printf(arena, "open %s: %s", path, strerror(errno));
-    }
-    size_t n = 1;
-    while (n > 0 && out->len <= SECRET_BYTES_MAX) {
-        n = fread(buffer_reserve(out, 4096), 1, 4096, file);
-        out->len += n;
-    }
-    bool failed = ferror(file) != 0;
-    fclose(file);
-    return failed                        ? arena_printf(arena, "read %s: %s", path, strerror(errno))
-           : out->len > SECRET_BYTES_MAX ? arena_printf(arena, "%s is too large to be a key", path)
-           : out->len == 0               ? arena_printf(arena, "%s is empty", path)
-                                         : NULL;
+    const char *call;
+    int error = read_file(path, SECRET_BYTES_MAX, out, &call);
+    return error == EFBIG  ? arena_printf(arena, "%s is too large to be a key", path)
+           : error != 0    ? arena_printf(arena, "%s %s: %s", call, path, strerror(error))
+           : out->len == 0 ? arena_printf(arena, "%s is empty", path)
+                           : NULL;
 }
 
 /* A key with a passphrase is none: nobody is there to be asked. */
@@ -120,7 +112,7 @@ static const char *read_pair(const struct method *method, const char *path, EVP_
                              EVP_PKEY **out, struct arena *arena)
 {
     struct buffer text = {0};
-    const char *reason = read_file(path, &text, arena);
+    const char *reason = read_key_file(path, &text, arena);
     if (reason == NULL) {
         *out = parse(buffer_bytes(&text));
         if (*out == NULL || !EVP_PKEY_is_a(*out, method->key_type)) {
@@ -187,7 +179,7 @@ struct token_key *token_key_open(const char *method, const char *public_file, co
         *reason = key->method->family == HS ? "HS methods need the secret in priv-key=FILE"
                                             : "a key is required: priv-key=FILE, or pub-key=FILE to only verify tokens";
     } else if (key->method->family == HS) {
-        *reason = read_file(private_file, &key->secret, arena);
+        *reason = read_key_file(private_file, &key->secret, arena);
         key->can_sign = true;
     } else {
         *reason = open_pair(key, public_file, private_file, arena);

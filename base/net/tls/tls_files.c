@@ -1,6 +1,7 @@
 /* Loads the certificate, the private key and the trusted CAs from PEM files into a TLS context. */
 #include "base/log.h"
 #include "base/net/tls/tls_impl.h"
+#include "base/os/read_file.h"
 #include "base/text/pem.h"
 #include <errno.h>
 #include <openssl/err.h>
@@ -9,7 +10,6 @@
 #include <unistd.h>
 
 #define MAX_FILE_BYTES ((size_t)64 << 20)
-#define READ_BYTES 16384
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 __attribute__((format(printf, 2, 3))) static bool refuse(char **reason, const char *format, ...)
@@ -24,27 +24,15 @@ __attribute__((format(printf, 2, 3))) static bool refuse(char **reason, const ch
     return false;
 }
 
-static bool read_file(const char *path, struct buffer *out, char **reason)
-{
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return refuse(reason, "open %s: %s", path, errno == ENOENT ? "no such file or directory" : strerror(errno));
-    }
-    while (!feof(file) && !ferror(file) && out->len <= MAX_FILE_BYTES) {
-        uint8_t *room = buffer_reserve(out, READ_BYTES);
-        out->len += fread(room, 1, READ_BYTES, file);
-    }
-    int error = ferror(file) ? errno : out->len > MAX_FILE_BYTES ? EFBIG : 0;
-    fclose(file);
-    return error == 0 || refuse(reason, "read %s: %s", path, strerror(error));
-}
-
 typedef bool pem_loader(SSL_CTX *context, struct pem_reader *pem, const struct tls_options *o, char **reason);
 
 static bool load(SSL_CTX *context, const char *path, pem_loader *loader, const struct tls_options *o, char **reason)
 {
     struct buffer text = {0};
-    bool loaded = read_file(path, &text, reason);
+    const char *call;
+    int error = read_file(path, MAX_FILE_BYTES, &text, &call);
+    bool loaded = error == 0 || refuse(reason, "%s %s: %s", call, path,
+                                       error == ENOENT ? "no such file or directory" : strerror(error));
     if (loaded) {
         size_t mark = bytes_has_prefix(buffer_bytes(&text), bytes_str(BYTE_ORDER_MARK)) ? strlen(BYTE_ORDER_MARK) : 0;
         struct pem_reader pem = {.data = text.data + mark, .len = text.len - mark};

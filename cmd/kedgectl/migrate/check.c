@@ -31,16 +31,12 @@ const struct cli_flag migrate_check_flags[] = {
 
 static const char *list_members(struct session *s, struct plan_cluster *cluster)
 {
-    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-    const struct session_call what = {CLUSTER_MEMBER_LIST, true, s->timeout_ms};
     struct arena *arena = &s->call->arena;
-    ProtobufCMessage *response;
-    const char *error =
-        session_unary(s, &what, &request.base, &etcdserverpb__member_list_response__descriptor, &response);
+    Etcdserverpb__MemberListResponse *list;
+    const char *error = endpoints_list_members(s, false, &list);
     if (error != NULL) {
         return error;
     }
-    const Etcdserverpb__MemberListResponse *list = (const Etcdserverpb__MemberListResponse *)response;
     cluster->count = list->n_members;
     cluster->members = arena_zalloc(arena, (list->n_members + 1) * sizeof *cluster->members);
     for (size_t i = 0; i < list->n_members; i++) {

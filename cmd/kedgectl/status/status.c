@@ -24,16 +24,12 @@ static char *url_of(struct session *s, const Etcdserverpb__Member *member)
 
 static const char *list_members(struct session *s, Kedgepb__Overview *overview)
 {
-    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-    const struct session_call what = {CLUSTER_MEMBER_LIST, true, s->timeout_ms};
     struct arena *arena = &s->call->arena;
-    ProtobufCMessage *response;
-    const char *error =
-        session_unary(s, &what, &request.base, &etcdserverpb__member_list_response__descriptor, &response);
+    Etcdserverpb__MemberListResponse *list;
+    const char *error = endpoints_list_members(s, false, &list);
     if (error != NULL) {
         return error;
     }
-    const Etcdserverpb__MemberListResponse *list = (const Etcdserverpb__MemberListResponse *)response;
     overview->members = arena_alloc(arena, (list->n_members + 1) * sizeof *overview->members);
     for (; overview->n_members < list->n_members; overview->n_members++) {
         const Etcdserverpb__Member *member = list->members[overview->n_members];
