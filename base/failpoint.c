@@ -138,9 +138,7 @@ const char *failpoint_disable(const char *name)
     if (!failpoint_exists(name)) {
         return NO_SUCH_FAILPOINT;
     }
-    bool was_enabled = replace(name, NULL);
-    failpoint_await_stall(); /* the caller may check the member's health next, which a stalled disk fails */
-    return was_enabled ? NULL : NOT_ENABLED;
+    return replace(name, NULL) ? NULL : NOT_ENABLED;
 }
 
 const char *failpoint_status(struct arena *arena, const char *name, const char **terms, uint64_t *count)

@@ -10,7 +10,12 @@ typedef Grpc__Health__V1__HealthCheckResponse__ServingStatus health_state;
 
 static bool serves(const struct services *services)
 {
-    return !services->long_leaderless && !core_degraded(services->core) && !core_disk_hangs(services->core);
+#ifdef KEDGE_CHAOS
+    const bool stalled = false; /* docs/internals/failpoints.md says why */
+#else
+    const bool stalled = core_disk_hangs(services->core);
+#endif
+    return !services->long_leaderless && !core_degraded(services->core) && !stalled;
 }
 
 static health_state state_of(const struct services *services, const char *name)
