@@ -259,6 +259,8 @@ const struct flag_info flag_table[] = {
           "create a new one-member cluster from this member's data; use only if the cluster has permanently lost "
           "quorum"),
 
+    {"cluster-name", FLAG_STRING, FLAG_OWN, "", NULL, AT(cluster_name), OWN,
+     "name of the cluster on the status page; only for display; empty = show the cluster ID"},
     {"backend-map-bytes", FLAG_UINT, FLAG_OWN, "0", NULL, AT(backend_map_bytes), OWN,
      "virtual address space to reserve for the database, which also caps its size; set it if virtual memory is "
      "limited; 0 = 1 TiB, or as much as is available"},
