@@ -1,4 +1,4 @@
-/* Renders the cluster status as text or HTML. */
+/* Renders the cluster status as text. */
 #include "grpc/http/overview.h"
 
 #include "base/text/escape.h"
@@ -19,7 +19,6 @@
 struct paper {
     struct buffer *out;
     struct arena arena;
-    bool html;
     /* the table that is being filled */
     const char *const *headings;
     size_t columns, rows;
@@ -57,7 +56,7 @@ static void put(struct paper *p, const char *text)
 /* For anything that can contain the name of a key, a client or a member. */
 static void put_text(struct paper *p, const char *text)
 {
-    (p->html ? escape_html : escape_text)(p->out, bytes_str(text), TEXT_BYTES);
+    escape_text(p->out, bytes_str(text), TEXT_BYTES);
 }
 
 static const char *printable(struct paper *p, const char *text)
@@ -84,9 +83,9 @@ static const char **row(struct paper *p)
 
 static void heading(struct paper *p, const char *title)
 {
-    put(p, p->html ? "<h2>" : "\n");
+    put(p, "\n");
     put_text(p, title);
-    put(p, p->html ? "</h2>\n" : "\n");
+    put(p, "\n");
 }
 
 static void print_text_table(struct paper *p)
@@ -110,23 +109,6 @@ static void print_text_table(struct paper *p)
     }
 }
 
-static void print_html_table(struct paper *p)
-{
-    put(p, "<table><tr>");
-    for (size_t c = 0; c < p->columns; c++) {
-        put(p, "<th>");
-        put_text(p, p->headings[c]);
-    }
-    for (size_t r = 0; r < p->rows; r++) {
-        put(p, "</tr>\n<tr>"); /* the line's end in a cell would be a text */
-        for (size_t c = 0; c < p->columns; c++) {
-            buffer_printf(p->out, "<td data-is=\"%s\">", p->headings[c]);
-            put_text(p, p->cells[r][c]);
-        }
-    }
-    put(p, "</table>\n");
-}
-
 static void end_table(struct paper *p, const char *title)
 {
     for (size_t r = 0; r < p->rows; r++) {
@@ -136,7 +118,7 @@ static void end_table(struct paper *p, const char *title)
     }
     if (p->rows > 0) {
         heading(p, title);
-        (p->html ? print_html_table : print_text_table)(p);
+        print_text_table(p);
     }
 }
 
@@ -227,7 +209,7 @@ static void print_note(struct paper *p, size_t *count, const char *member, const
     if ((*count)++ == 0) {
         heading(p, "Repairs and scrubs");
     }
-    put(p, p->html ? "<p>" : "  ");
+    put(p, "  ");
     put_text(p, arena_printf(&p->arena, "%s: %s", printable(p, member), text));
     put(p, "\n");
 }
@@ -354,7 +336,7 @@ static void print_events(struct paper *p, const Kedgepb__Overview *o)
     const Kedgepb__Event *event;
     const char *whose = "";
     begin_table(p, headings, 3);
-    for (size_t i = 0; i < (p->html ? 50 : TEXT_EVENTS) && (event = newest_event(o, at, &whose)) != NULL; i++) {
+    for (size_t i = 0; i < TEXT_EVENTS && (event = newest_event(o, at, &whose)) != NULL; i++) {
         const char **cells = row(p);
         cells[0] = human_time(&p->arena, event->time);
         cells[1] = whose;
@@ -363,59 +345,19 @@ static void print_events(struct paper *p, const Kedgepb__Overview *o)
     end_table(p, "Events");
 }
 
-/* --- ten minutes as lines ----------------------------------------------------------------------------------------- */
-
-static uint32_t second_value(const Kedgepb__Second *second, unsigned what)
-{
-    return what == 0 ? second->applied : what == 1 ? second->write_ms : second->sync_ms;
-}
-
-static void print_line(struct paper *p, const Kedgepb__Vitals *said, unsigned what, const char *name)
-{
-    enum { WIDTH = 600, HEIGHT = 60 };
-    uint32_t most = 1;
-    for (size_t i = 0; i < said->n_seconds; i++) {
-        uint32_t value = second_value(said->seconds[i], what);
-        most = value > most ? value : most;
-    }
-    buffer_printf(p->out,
-                  "<figure><figcaption>%s, peak %" PRIu32 "</figcaption>"
-                  "<svg viewBox=\"0 0 %d %d\" preserveAspectRatio=\"none\"><polyline points=\"",
-                  name, most, WIDTH, HEIGHT);
-    for (size_t i = 0; i < said->n_seconds; i++) {
-        uint64_t up = (uint64_t)second_value(said->seconds[i], what) * (HEIGHT - 4) / most;
-        buffer_printf(p->out, "%zu,%d ", WIDTH - said->n_seconds + i, HEIGHT - 2 - (int)up);
-    }
-    put(p, "\"/></svg></figure>\n");
-}
-
-static void print_lines(struct paper *p, const Kedgepb__Overview *o)
-{
-    for (size_t i = 0; i < o->n_members && p->html; i++) {
-        const Kedgepb__Vitals *said = o->members[i]->said;
-        if (o->members[i]->name == o->asked && said != NULL && said->n_seconds > 1) {
-            heading(p, "Last ten minutes on this member");
-            print_line(p, said, 0, "changes per second");
-            print_line(p, said, 1, "write latency in ms");
-            print_line(p, said, 2, "sync latency in ms");
-        }
-    }
-}
-
 /* --- all of it ---------------------------------------------------------------------------------------------------- */
 
 static void print_evidence(struct paper *p, const Kedgepb__Overview *o)
 {
     print_members(p, o);
     print_repairs(p, o);
-    print_lines(p, o);
     print_stages(p, o);
     print_groups(p, o);
     print_clients(p, o);
     print_watches(p, o);
     print_events(p, o);
     if (o->restricted) {
-        put(p, p->html ? "<p>" : "\n");
+        put(p, "\n");
         put(p, "Clients must authenticate, so keys and clients are hidden. To see them, run kedgectl top as root.\n");
     }
 }
@@ -431,51 +373,5 @@ void overview_text(const Kedgepb__Overview *o, struct buffer *out)
         put(&p, "\n");
     }
     print_evidence(&p, o);
-    arena_free(&p.arena);
-}
-
-/* The page refreshes itself every two seconds. If the member stops responding, the footer shows since when. */
-static const char head[] =
-    "<!doctype html><html lang=en><meta charset=utf-8><meta name=viewport content=\"width=device-width\">\n"
-    "<title>kedge</title><style>\n"
-    ":root{color-scheme:light dark}body{font:15px/1.4 system-ui,sans-serif;margin:0 auto;max-width:70em;padding:1em}\n"
-    "h1{font-size:1.5em;margin:0;padding:.7em;border-radius:.4em;color:#fff;background:#b3261e}\n"
-    "h1.well{background:#1d6b36}h2{font-size:1.05em;margin:1.6em 0 .4em}p.next{margin:.6em}\n"
-    "table{border-collapse:collapse;width:100%}td,th{text-align:left;padding:.25em .8em .25em 0;vertical-align:top;\n"
-    "border-bottom:1px solid #8884;overflow-wrap:anywhere}th{font-weight:500;opacity:.7;overflow-wrap:normal}\n"
-    "figure{margin:.4em 0}figcaption{font-size:.85em;opacity:.7}svg{width:100%;height:60px;background:#8881}\n"
-    "polyline{fill:none;stroke:#4a7dd6;stroke-width:1.5;vector-effect:non-scaling-stroke}footer{margin-top:2em;opacity:"
-    ".7}\n"
-    "@media(max-width:45em){th{display:none}tr{display:block;padding:.5em 0;border-bottom:1px solid #8886}\n"
-    "td{display:inline-block;border:0;padding:0 1em 0 0}td::before{content:attr(data-is)' "
-    "';font-size:.85em;opacity:.7}\n"
-    "td:empty{display:none}td:first-child{display:block;font-weight:600}td:first-child::before{content:none}}\n"
-    "</style><main>\n";
-
-static const char tail[] =
-    "</main><footer>Refreshes every two seconds. <a href=\"?format=text\">text</a> <a href=\"?format=json\">json</a>"
-    " <span id=lost></span></footer>\n"
-    "<script>let since;setInterval(async()=>{try{const r=await fetch('?format=html',{cache:'no-store'}),\n"
-    "d=new DOMParser().parseFromString(await r.text(),'text/html');document.querySelector('main').replaceWith(\n"
-    "d.querySelector('main'));since=lost.textContent=''}catch{since=since||new Date().toLocaleTimeString();\n"
-    "lost.textContent='This member has not responded since '+since+'.'}},2000)</script></html>\n";
-
-void overview_html(const Kedgepb__Overview *o, struct buffer *out)
-{
-    struct paper p = {.out = out, .html = true};
-    put(&p, head);
-    put(&p, o->healthy ? "<h1 class=well>" : "<h1>");
-    put_text(&p, o->sentence);
-    put(&p, "</h1>\n");
-    if (*o->next != '\0') {
-        put(&p, "<p class=next>Next: ");
-        put_text(&p, o->next);
-        put(&p, "\n");
-    }
-    buffer_printf(out, "<p class=next>As seen by ");
-    put_text(&p, o->asked);
-    put(&p, ".\n");
-    print_evidence(&p, o);
-    put(&p, tail);
     arena_free(&p.arena);
 }

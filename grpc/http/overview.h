@@ -1,5 +1,4 @@
-/* Renders the cluster status for people: as text for a terminal of at least 80 columns, or as a self-contained HTML
- * page that also fits a phone. Both show the same tables. */
+/* Renders the cluster status as text for a terminal of at least 80 columns. */
 #ifndef GRPC_HTTP_OVERVIEW_H
 #define GRPC_HTTP_OVERVIEW_H
 
@@ -15,6 +14,5 @@ void overview_diagnose(Kedgepb__Overview *overview, struct arena *arena);
 void overview_sort_members(Kedgepb__Overview *overview);
 
 void overview_text(const Kedgepb__Overview *overview, struct buffer *out);
-void overview_html(const Kedgepb__Overview *overview, struct buffer *out);
 
 #endif

@@ -6,6 +6,7 @@
 #include "base/pb/pb.h"
 #include "base/text/escape.h"
 #include "grpc/gateway/json.h"
+#include "grpc/http/console/console.h"
 #include "grpc/http/health_endpoint.h"
 #include "grpc/http/overview.h"
 #include "grpc/service/observe/activity.h"
@@ -125,7 +126,7 @@ static void respond(const struct status_page *page, struct http1_request *reques
         type = "text/html; charset=utf-8";
         http1_set(request, "Content-Security-Policy",
                   "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; connect-src 'self'");
-        overview_html(&overview, &out);
+        console_page(&overview, &out);
     } else {
         overview_text(&overview, &out);
     }
