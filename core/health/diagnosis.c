@@ -59,7 +59,9 @@ static const char *those(const struct look *look, holds *is, size_t *count)
 
 static bool say(const struct look *look, const char *sentence, const char *next)
 {
-    *look->out = (struct diagnosis){.sentence = sentence, .next = next};
+    Kedgepb__Finding *finding = look->out->findings[look->out->finding_count++];
+    finding->sentence = (char *)(uintptr_t)sentence;
+    finding->next = (char *)(uintptr_t)next;
     return true;
 }
 
@@ -570,8 +572,10 @@ struct diagnosis diagnose(struct arena *arena, const struct diagnosis_member *me
         no_leader, corrupt, no_space, corrupt_files, slow_writes, missing, torn,
         full,      slow,    late,     filling,       restless,    clocks,  versions,
     };
-    struct diagnosis out = {0};
+    Kedgepb__Finding *f = arena_alloc(arena, sizeof *f);
+    struct diagnosis out = {.findings = arena_alloc(arena, sizeof f)};
     struct look look = {.arena = arena, .members = members, .count = count, .out = &out};
+    kedgepb__finding__init(out.findings[0] = f);
     for (size_t i = 0; i < count; i++) {
         look.voters += !members[i].learner;
         look.answered += !members[i].learner && members[i].said != NULL;
@@ -580,6 +584,9 @@ struct diagnosis diagnose(struct arena *arena, const struct diagnosis_member *me
     look.leader = diagnosis_leader(members, count);
     for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
         if (rules[i](&look)) {
+            out.severity = f->severity = i < 4 ? KEDGEPB__SEVERITY__CRITICAL : KEDGEPB__SEVERITY__WARNING;
+            out.sentence = f->sentence;
+            out.next = f->next;
             return out;
         }
     }

@@ -1,5 +1,5 @@
-/* Computes the one-sentence health summary of a cluster from its members' health stats: the most severe problem and
- * the next step. It is a pure function, shared by the /status endpoint, kedgectl and the simulator.
+/* Diagnoses a cluster from its members' health stats, and decides the gates for rolling restarts. These are pure
+ * functions, shared by the /status endpoint, kedgectl and the simulator.
  *
  * Any thread. */
 #ifndef CORE_HEALTH_DIAGNOSIS_H
@@ -17,13 +17,32 @@ struct diagnosis_member {
 };
 
 struct diagnosis {
-    bool healthy;
-    const char *sentence;
-    const char *next; /* the suggested next step; "" = none */
+    bool healthy;                /* there is no finding, and no member is restarting */
+    Kedgepb__Severity severity;  /* of the first finding */
+    const char *sentence;        /* of the first finding, or a summary if there is none */
+    const char *next;            /* the suggested next step; "" = none */
+    Kedgepb__Finding **findings; /* the most severe first */
+    size_t finding_count;
+    char **notes; /* sentences that are worth knowing, but describe no problem */
+    size_t note_count;
+};
+
+struct gate {
+    bool open;
+    const char *reason; /* a sentence that says why it is open or closed */
 };
 
 /* The texts are allocated in the arena. */
 struct diagnosis diagnose(struct arena *arena, const struct diagnosis_member *members, size_t count);
+
+/* The severity of the most severe finding that names the member. */
+Kedgepb__Severity diagnosis_member_severity(const struct diagnosis *diagnosis, uint64_t id);
+
+/* Open if there is a leader, every member responds and has caught up, and no finding is critical. */
+struct gate gate_ready(struct arena *arena, const struct diagnosis_member *members, size_t count);
+
+/* Open if the voters other than `id` form a quorum that has caught up, can write and is connected. */
+struct gate gate_safe_to_stop(struct arena *arena, const struct diagnosis_member *members, size_t count, uint64_t id);
 
 /* The leader that most of the responding members follow; 0 = none. */
 uint64_t diagnosis_leader(const struct diagnosis_member *members, size_t count);

@@ -19,3 +19,15 @@ uint64_t diagnosis_leader(const struct diagnosis_member *members, size_t count)
     }
     return leader;
 }
+
+Kedgepb__Severity diagnosis_member_severity(const struct diagnosis *diagnosis, uint64_t id)
+{
+    for (size_t i = 0; i < diagnosis->finding_count; i++) {
+        for (size_t j = 0; j < diagnosis->findings[i]->n_members; j++) {
+            if (diagnosis->findings[i]->members[j] == id) {
+                return diagnosis->findings[i]->severity;
+            }
+        }
+    }
+    return KEDGEPB__SEVERITY__OK;
+}

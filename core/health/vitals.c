@@ -13,6 +13,7 @@
 #define BEFORE_S 30  /* what was before that is taken for normal */
 #define GROWTH_S 120 /* how fast the store grows is seen over this time, */
 #define GROWTH_LEAST_S 60
+#define RESTART_MS 300000 /* how long a member may take to return from a clean stop */
 
 /* --- seconds ------------------------------------------------------------------------------------------------------ */
 
@@ -64,6 +65,26 @@ static const char *name_of(const struct vitals *v, uint64_t id)
 {
     const struct kv_member *member = kv_member(core_kv(v->core), id);
     return member == NULL || *member->name == '\0' ? "an unnamed member" : member->name;
+}
+
+void vitals_peer_stopping(struct vitals *v, uint64_t id)
+{
+    struct vitals_stop *slot = &v->stops[0];
+    for (size_t i = 1; i < VITALS_STOPS && slot->id != id; i++) {
+        slot = v->stops[i].id == id || v->stops[i].at_ms < slot->at_ms ? &v->stops[i] : slot;
+    }
+    *slot = (struct vitals_stop){.id = id, .at_ms = core_now_ms(v->core)};
+    vitals_add_event(v, "%s announced a clean stop", name_of(v, id));
+}
+
+static bool is_restarting(const struct vitals *v, uint64_t id, uint64_t connected_ms)
+{
+    for (size_t i = 0; i < VITALS_STOPS; i++) {
+        if (v->stops[i].id == id) {
+            return connected_ms <= v->stops[i].at_ms && core_now_ms(v->core) - v->stops[i].at_ms < RESTART_MS;
+        }
+    }
+    return false;
 }
 
 static void notice_leader(struct vitals *v, const struct raft_status *raft)
@@ -206,6 +227,7 @@ static void tell_links(const struct vitals *v, struct arena *arena, Kedgepb__Vit
             link->to = members[i].id;
             link->reached = since_ms != 0;
             link->for_ms = since_ms == 0 ? 0 : core_now_ms(v->core) - since_ms;
+            link->restarting = is_restarting(v, link->to, since_ms);
         }
     }
 }
@@ -305,6 +327,9 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     tell_alarms(v, arena, out);
     tell_events(v, arena, out);
     tell_seconds(v, arena, out);
+    if (v->host != NULL) {
+        v->host->complete(v->host, out, arena);
+    }
     return out;
 }
 

@@ -16,7 +16,7 @@
         message_;                                                                                                      \
     })
 
-enum { VITALS_SECONDS = 600, VITALS_EVENTS = 50 };
+enum { VITALS_SECONDS = 600, VITALS_EVENTS = 50, VITALS_STOPS = 16 };
 
 /* Sums since the start, as they were at the end of a second. */
 struct vitals_second {
@@ -36,12 +36,19 @@ struct vitals_integrity {
     void (*start_scrub)(struct vitals_integrity *self);
 };
 
+/* Adds what only the host knows: certificates, backups, the causes of failed links and the cluster's name. */
+struct vitals_host {
+    /* Called last, so `vitals` already has its links. Texts lie in the arena, or are valid until the next turn. */
+    void (*complete)(struct vitals_host *self, Kedgepb__Vitals *vitals, struct arena *arena);
+};
+
 struct vitals {
     struct core *core; /* these three are the owner's to set */
     const struct core_env *env;
     const char *program;                /* "kedge 0.1.0" */
     const int64_t *last_backup_s;       /* since 1970, 0 = there is none yet; NULL = there are none to be */
     struct vitals_integrity *integrity; /* NULL = unknown */
+    struct vitals_host *host;           /* NULL = none */
 
     /* private */
     struct vitals_second seconds[VITALS_SECONDS]; /* a ring */
@@ -49,6 +56,9 @@ struct vitals {
     struct vitals_event events[VITALS_EVENTS];    /* a ring */
     uint64_t event_count;
     uint64_t leader_since_ms;
+    struct vitals_stop {
+        uint64_t id, at_ms;
+    } stops[VITALS_STOPS]; /* the peers that announced a clean stop */
     struct {
         uint8_t name[200];
         size_t len;
@@ -63,6 +73,8 @@ struct vitals {
 
 /* Once a second, after a turn of the core. */
 void vitals_second(struct vitals *vitals);
+/* A peer has announced a clean stop. Its link is `restarting` until the peer reconnects, for at most five minutes. */
+void vitals_peer_stopping(struct vitals *vitals, uint64_t id);
 /* Something that the core does not know of has happened. */
 void vitals_add_event(struct vitals *vitals, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

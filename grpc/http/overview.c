@@ -44,6 +44,14 @@ void overview_diagnose(Kedgepb__Overview *o, struct arena *arena)
     o->healthy = diagnosis.healthy;
     o->sentence = (char *)(uintptr_t)diagnosis.sentence;
     o->next = (char *)(uintptr_t)diagnosis.next;
+    o->severity = diagnosis.severity;
+    o->findings = diagnosis.findings;
+    o->n_findings = diagnosis.finding_count;
+    o->notes = diagnosis.notes;
+    o->n_notes = diagnosis.note_count;
+    for (size_t i = 0; i < o->n_members; i++) {
+        o->members[i]->severity = diagnosis_member_severity(&diagnosis, o->members[i]->id);
+    }
 }
 
 /* --- tables ------------------------------------------------------------------------------------------------------- */
