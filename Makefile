@@ -120,7 +120,19 @@ $(B)/%.a:
 
 link = $(CC) $(LDFLAGS) $(SANFLAGS) -o $@ $^
 
-$(BIN)/kedge $(BIN)/kedgectl $(BIN)/kedgeutl: $(BIN)/%: $(B)/cmd/%/main.o $(LIBCMD) $(LIBKEDGE)
+# build/commit is rewritten only when the commit changes, and only the three programs link its object (base/version.c).
+# This happens while make reads this file: under .SECONDARY, a rule that always runs would relink the programs every time.
+COMMIT := $(shell deploy/dist/source commit)
+$(if $(COMMIT),,$(error cannot determine the commit))
+write_commit = mkdir -p build && echo $(COMMIT) >build/commit
+$(if $(filter $(COMMIT),$(shell cat build/commit 2>/dev/null)),,$(shell $(write_commit)))
+build/commit:
+	@$(write_commit)
+$(B)/commit.o: base/version.c base/version.h build/commit
+	@mkdir -p $(@D)
+	$(compile) -DKEDGE_COMMIT='"$(COMMIT)"'
+
+$(BIN)/kedge $(BIN)/kedgectl $(BIN)/kedgeutl: $(BIN)/%: $(B)/cmd/%/main.o $(B)/commit.o $(LIBCMD) $(LIBKEDGE)
 	@mkdir -p $(@D)
 	$(link) $(LDLIBS)
 
@@ -129,7 +141,7 @@ $(BIN)/kedge $(BIN)/kedgectl $(BIN)/kedgeutl: $(BIN)/%: $(B)/cmd/%/main.o $(LIBC
 STATIC := $(addprefix $(BIN)/static/,$(NAMES))
 .PHONY: static
 static: $(STATIC) ## the same programs without any library, for empty images and foreign containers: build/static/
-$(STATIC): $(BIN)/static/%: $(B)/cmd/%/main.o $(LIBCMD) $(LIBKEDGE)
+$(STATIC): $(BIN)/static/%: $(B)/cmd/%/main.o $(B)/commit.o $(LIBCMD) $(LIBKEDGE)
 	@mkdir -p $(@D)
 	$(link) -s -static-pie -Wl,-u,static_init,--no-warnings $(LDLIBS:-luv=-luv_a)
 

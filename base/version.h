@@ -9,6 +9,12 @@
 #define VERSION_MINOR 7
 /* The oldest minor version whose members can share a cluster with this program. */
 #define VERSION_OLDEST_MINOR 5
-#define VERSION_KEDGE "0.1.0-dev"
+/* kedge's own version. The programs, the manual pages and the release files all take it from this line. */
+#define VERSION_KEDGE "0.1.0"
+
+/* The first 12 digits of the commit, with "-dirty" if the sources were modified, or "unknown". A static string. */
+const char *version_commit(void);
+/* "kedge VERSION (COMMIT)". A static string. */
+const char *version_program(void);
 
 #endif

@@ -13,6 +13,8 @@ WORKDIR /src
 COPY bootstrap ./
 RUN ./bootstrap packages && apt-get install -y --no-install-recommends ca-certificates
 COPY . .
+# The build context has no .git. To record the commit, add: --build-arg KEDGE_COMMIT="$(deploy/dist/source commit)"
+ARG KEDGE_COMMIT
 RUN make -s -j"$(nproc)" all && make -s install DESTDIR=/out PREFIX=/usr ETCD_NAMES=1
 
 FROM build AS static

@@ -258,7 +258,7 @@ static void watch_over(struct serving *serving)
                                            .env = &serving->member.engine.env,
                                            .services = &serving->services,
                                            .server = serving->server,
-                                           .vitals = {.program = "kedge " VERSION_KEDGE}};
+                                           .vitals = {.program = version_program()}};
     serving->services.vitals = &serving->status.vitals;
     serving->status.vitals.last_backup_s = &backup_agent_stats(serving->backup.agent)->last.time_s;
     if (serving->audit.audit.level != AUDIT_NONE) {

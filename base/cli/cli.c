@@ -514,6 +514,10 @@ int cli_main(const struct cli_program *program, int argc, char **argv, char **en
     int count = argc > 0 ? argc - 1 : 0;
     char **words = arena_zalloc(&call.arena, ((size_t)count + 1) * sizeof *words);
     memcpy(words, argv + (argc > 0), (size_t)count * sizeof *words);
+    static char version[] = "version";
+    if (count == 1 && strcmp(words[0], "--version") == 0 && cli_child(program, NULL, version) != NULL) {
+        words[0] = version;
+    }
     int status = dispatch(&call, count, words);
     if (fflush(stdout) != 0 && status == CLI_OK) {
         status = CLI_ERROR;

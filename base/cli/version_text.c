@@ -9,9 +9,11 @@ void version_print_server(void)
     struct utsname system;
     const char *machine = uname(&system) == 0 ? system.machine : "unknown";
     printf("etcd Version: %s\nkedge Version: %s\nOS/Arch: linux/%s\n", VERSION_ETCD, VERSION_KEDGE, machine);
+    printf("Git SHA: %s\n", version_commit());
 }
 
 void version_print_tool(const char *program)
 {
     printf("%s version: %s\nAPI version: %s\nkedge version: %s\n", program, VERSION_ETCD, VERSION_API, VERSION_KEDGE);
+    printf("Git SHA: %s\n", version_commit());
 }

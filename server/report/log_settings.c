@@ -91,8 +91,8 @@ static void write_line(struct arena *arena, const struct config *c)
     const int64_t retention = c->auto_compaction_period_ns + c->auto_compaction_revisions;
     log_info(
         "starting an etcd server", log_str("etcd-version", VERSION_ETCD), log_str("kedge-version", VERSION_KEDGE),
-        log_bool("member-initialized", initialized), log_str("name", c->name), log_str("data-dir", c->data_dir),
-        log_str("wal-dir", c->wal_dir), log_str("wal-dir-dedicated", c->wal_dir),
+        log_str("git-sha", version_commit()), log_bool("member-initialized", initialized), log_str("name", c->name),
+        log_str("data-dir", c->data_dir), log_str("wal-dir", c->wal_dir), log_str("wal-dir-dedicated", c->wal_dir),
         log_str("member-dir", arena_printf(arena, "%s/member", c->data_dir)),
         log_bool("force-new-cluster", c->force_new_cluster),
         log_duration("heartbeat-interval", c->heartbeat_interval_ms * NS_PER_MS),

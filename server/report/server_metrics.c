@@ -23,6 +23,10 @@ static void print_info(const struct server_metrics *metrics, struct buffer *out)
     metrics_row(out, "etcd_server_id", label, 1);
     metrics_head(out, "etcd_server_version", "gauge", "The etcd version that this server reports.");
     metrics_row(out, "etcd_server_version", "server_version=\"" VERSION_ETCD "\"", 1);
+    char build[128];
+    snprintf(build, sizeof build, "version=\"" VERSION_KEDGE "\",commit=\"%s\"", version_commit());
+    metrics_head(out, "kedge_build_info", "gauge", "1, with kedge's version and commit as labels.");
+    metrics_row(out, "kedge_build_info", build, 1);
     if (version != NULL) {
         const char *patch = strrchr(version, '.');
         snprintf(label, sizeof label, "cluster_version=\"%.*s\"", (int)(patch - version), version);
