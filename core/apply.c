@@ -139,7 +139,7 @@ static void answer(struct core *core)
         members_promoted(core, apply->error);
     }
     core->stats.writes.count++;
-    core->stats.writes.ms += core->now_ms - request->begun_ms;
+    core->stats.writes.ns += request->begun_ns == 0 ? 0 : core->clock_ns - request->begun_ns;
     request->arena = apply->arena;
     request->agreed_ns = core->apply.begun_ns;
     request->logged_ns = save_logged_ns(core, apply->index);

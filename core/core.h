@@ -421,10 +421,10 @@ bool core_take_event(struct core *core, struct core_event *note); /* false: ther
 
 #define CORE_READ_RETRY_MS 500 /* mvcc.md "Linearizable reads" */
 
-/* How long something takes, from turn to turn: what ended since the start, the milliseconds of all together, and since
+/* How long something takes, from turn to turn: what ended since the start, the nanoseconds of all together, and since
  * when one is under way that has not ended (0 = none is). */
 struct core_pace {
-    uint64_t count, ms, since_ms;
+    uint64_t count, ns, since_ms;
 };
 
 struct core_stats {

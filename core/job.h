@@ -27,7 +27,7 @@ enum core_job_kind {
 };
 
 struct core_save {
-    uint64_t begun_ms;
+    uint64_t begun_ms, begun_ns;
     struct raft_entry *entries; /* each with a reference to its data, dropped by the core after done */
     size_t count, capacity;
     struct raft_hard_state hard_state; /* all zero: none to write */

@@ -110,7 +110,7 @@ struct saves {
     size_t logged_count;
     /* For core_stats.syncs. Those that ended since the last turn, whose time is known with the next one: how many, and
      * the sum of their beginnings. */
-    uint64_t out, ended, ended_begun_ms;
+    uint64_t out, ended, ended_begun_ns;
 };
 
 /* updates.c: entries that come back from the log's segments. */

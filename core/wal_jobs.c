@@ -47,7 +47,7 @@ static void saved(struct core_job *job)
     CHECK(job->error == 0 || (job->error == ERR_STOPPED && core->stopping));
     note_logged(core, save);
     core->saves.ended++;
-    core->saves.ended_begun_ms += save->begun_ms;
+    core->saves.ended_begun_ns += save->begun_ns;
     core->stats.syncs.since_ms = --core->saves.out == 0 ? 0 : save->begun_ms; /* the next one began then or later */
     for (size_t i = 0; i < save->count; i++) {
         core->saves.bytes -= raft_entry_bytes(&save->entries[i]);
@@ -87,6 +87,7 @@ static void save_start(struct core *core, const struct raft_update *update, stru
     save->save = update->save;
     job->done = saved;
     save->begun_ms = core->now_ms;
+    save->begun_ns = core->clock_ns;
     core->stats.syncs.since_ms = core->saves.out++ == 0 ? core->now_ms : core->stats.syncs.since_ms;
     core->stats.saves_total++;
     core_job_start(core, job);
@@ -132,8 +133,8 @@ void save_forget_commit(struct core *core)
 void save_stamp(struct core *core)
 {
     core->stats.syncs.count += core->saves.ended;
-    core->stats.syncs.ms += core->saves.ended * core->now_ms - core->saves.ended_begun_ms;
-    core->saves.ended = core->saves.ended_begun_ms = 0;
+    core->stats.syncs.ns += core->saves.ended * core->clock_ns - core->saves.ended_begun_ns;
+    core->saves.ended = core->saves.ended_begun_ns = 0;
 }
 
 void save_free(struct core *core)

@@ -334,6 +334,7 @@ struct raft_status raft_status(const struct raft *r)
                                 .degraded = raft_degraded(r),
                                 .quorum_full = raft_quorum_full(r),
                                 .transferee = r->transferee,
+                                .transfers = r->transfers,
                                 .pending_reads = r->held_reads.count + r->confirming.count + r->asked.count,
                                 .log_bytes = r->log.bytes};
 }

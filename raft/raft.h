@@ -228,6 +228,7 @@ struct raft_status {
     bool degraded;          /* … and the others do without it */
     bool quorum_full;       /* disks are full, and the members that have room and are reached are no quorum */
     uint64_t transferee;    /* RAFT_NONE = no transfer under way */
+    uint64_t transfers;     /* elections that it saw begin with a leadership transfer */
     uint64_t pending_reads; /* not yet answered */
     size_t log_bytes;       /* data held in memory */
 };

@@ -107,6 +107,7 @@ struct raft {
     uint64_t heartbeat_due_ms;    /* a leader */
     uint64_t notice_due_ms;       /* a leader: tells what is committed, if no entries have told it */
     uint64_t check_due_ms;        /* a leader: counts whom it heard of */
+    uint64_t transfers;           /* for raft_status */
     uint64_t transfer_due_ms;     /* a leader: gives the transfer up */
     uint64_t disk_since_ms;       /* the WAL owes an answer and gave none since */
     bool lateness_forgiven;       /* once for each due time */

@@ -68,13 +68,18 @@ static bool valid(const struct raft *r, const struct raft_message *m)
     }
 }
 
+static bool is_transfer_vote(const struct raft_message *m)
+{
+    static const char transfer[] = "CampaignTransfer";
+    return is_vote_request(m) && m->context_len == sizeof transfer - 1 &&
+           memcmp(m->context, transfer, m->context_len) == 0;
+}
+
 /* Raft thesis 4.2.3: who hears from a leader doesn't help to depose it, or a member that was removed and doesn't know
  * could disturb for ever. A leader that hands over says so to its heir (3.10), and the heir to the others. */
 static bool disregarded(const struct raft *r, const struct raft_message *m)
 {
-    static const char transfer[] = "CampaignTransfer";
-    bool forced = m->context_len == sizeof transfer - 1 && memcmp(m->context, transfer, m->context_len) == 0;
-    return is_vote_request(m) && raft_in_lease(r) && !forced;
+    return is_vote_request(m) && raft_in_lease(r) && !is_transfer_vote(m);
 }
 
 /* Raft thesis 3.3: a later term makes anybody a follower. Pre-vote speaks of a term that nobody has begun. */
@@ -83,6 +88,7 @@ static void later_term(struct raft *r, const struct raft_message *m)
     if (m->type == RAFT_MSG_PRE_VOTE || (m->type == RAFT_MSG_PRE_VOTE_RESPONSE && !m->reject)) {
         return;
     }
+    r->transfers += is_transfer_vote(m);
     raft_become_follower(r, m->term, from_leader(m) ? m->from : RAFT_NONE);
 }
 

@@ -112,6 +112,7 @@ void raft_step_timeout_now(struct raft *r, const struct raft_message *m)
 {
     (void)m;
     if (r->role == RAFT_FOLLOWER && !raft_degraded(r)) {
+        r->transfers++;
         raft_campaign(r, CAMPAIGN_TRANSFER);
     }
 }

@@ -14,6 +14,7 @@
 #define GROWTH_S 120 /* how fast the store grows is seen over this time, */
 #define GROWTH_LEAST_S 60
 #define RESTART_MS 300000 /* how long a member may take to return from a clean stop */
+#define STOP_MS 10000     /* how long it may stay connected after it announced the stop */
 
 /* --- seconds ------------------------------------------------------------------------------------------------------ */
 
@@ -21,14 +22,16 @@ static struct vitals_second now(const struct vitals *v)
 {
     const struct core_stats stats = core_stats(v->core);
     const struct kv_stats kv = kv_stats(core_kv(v->core));
+    const struct raft_status raft = core_raft_status(v->core);
     return (struct vitals_second){
         .writes = stats.writes,
         .syncs = stats.syncs,
         .applied = stats.applied_total,
         .keys = kv.keys,
         .size = kv.size_bytes,
-        .leader = core_raft_status(v->core).leader,
+        .leader = raft.leader,
         .leader_changes = stats.leader_changes_total,
+        .leader_transfers = raft.transfers,
     };
 }
 
@@ -44,9 +47,10 @@ static const struct vitals_second *ago(const struct vitals *v, uint64_t seconds)
     return v->count == 0 ? NULL : &v->seconds[(v->count - 1 - back) % VITALS_SECONDS];
 }
 
+/* In milliseconds. */
 static double mean(const struct core_pace *from, const struct core_pace *to)
 {
-    return to->count == from->count ? 0 : (double)(to->ms - from->ms) / (double)(to->count - from->count);
+    return to->count == from->count ? 0 : (double)(to->ns - from->ns) / 1e6 / (double)(to->count - from->count);
 }
 
 /* --- events ------------------------------------------------------------------------------------------------------- */
@@ -77,14 +81,36 @@ void vitals_peer_stopping(struct vitals *v, uint64_t id)
     vitals_add_event(v, "%s announced a clean stop", name_of(v, id));
 }
 
-static bool is_restarting(const struct vitals *v, uint64_t id, uint64_t connected_ms)
+/* 0 = it is not connected. */
+static uint64_t connected_since_ms(const struct vitals *v, uint64_t id)
+{
+    return v->env->active_since_ms == NULL ? 0 : v->env->active_since_ms((struct core_env *)(uintptr_t)v->env, id);
+}
+
+static bool restart_is_over(const struct vitals *v, const struct vitals_stop *stop)
+{
+    uint64_t since_ms = connected_since_ms(v, stop->id);
+    return since_ms > stop->at_ms || core_now_ms(v->core) - stop->at_ms >= (since_ms == 0 ? RESTART_MS : STOP_MS);
+}
+
+static bool is_restarting(const struct vitals *v, uint64_t id)
 {
     for (size_t i = 0; i < VITALS_STOPS; i++) {
         if (v->stops[i].id == id) {
-            return connected_ms <= v->stops[i].at_ms && core_now_ms(v->core) - v->stops[i].at_ms < RESTART_MS;
+            return !restart_is_over(v, &v->stops[i]);
         }
     }
     return false;
+}
+
+/* Otherwise a crash soon after a restart would look planned too. */
+static void forget_finished_restarts(struct vitals *v)
+{
+    for (size_t i = 0; i < VITALS_STOPS; i++) {
+        if (v->stops[i].id != 0 && restart_is_over(v, &v->stops[i])) {
+            v->stops[i] = (struct vitals_stop){0};
+        }
+    }
 }
 
 static void notice_leader(struct vitals *v, const struct raft_status *raft)
@@ -184,6 +210,7 @@ void vitals_second(struct vitals *v)
     const struct raft_status raft = core_raft_status(v->core);
     const struct core_stats stats = core_stats(v->core);
     if (v->count == 0) {
+        v->started_ms = core_now_ms(v->core);
         vitals_add_event(v, "this member was started");
     }
     notice_leader(v, &raft);
@@ -192,6 +219,8 @@ void vitals_second(struct vitals *v)
     notice_work(v, &stats);
     v->seconds[v->count++ % VITALS_SECONDS] = now(v);
     notice_disk(v, &raft);
+    forget_finished_restarts(v);
+    growth_sample(&v->growth, kv_stats(core_kv(v->core)).size_in_use_bytes);
     if (v->count % RECENT_S == 0) {
         find_busiest(v);
     }
@@ -223,11 +252,11 @@ static void tell_links(const struct vitals *v, struct arena *arena, Kedgepb__Vit
     for (size_t i = 0; i < count && v->env->active_since_ms != NULL; i++) {
         if (members[i].id != out->id) {
             Kedgepb__Link *link = out->links[out->n_links++] = vitals_new(arena, Link, link);
-            uint64_t since_ms = v->env->active_since_ms((struct core_env *)(uintptr_t)v->env, members[i].id);
+            uint64_t since_ms = connected_since_ms(v, members[i].id);
             link->to = members[i].id;
             link->reached = since_ms != 0;
             link->for_ms = since_ms == 0 ? 0 : core_now_ms(v->core) - since_ms;
-            link->restarting = is_restarting(v, link->to, since_ms);
+            link->restarting = is_restarting(v, link->to);
         }
     }
 }
@@ -244,6 +273,25 @@ static void tell_alarms(const struct vitals *v, struct arena *arena, Kedgepb__Vi
     }
 }
 
+/* A database that only regains the size it had before a compaction is not growing. */
+static uint64_t earlier_peak_size(const struct vitals *v)
+{
+    uint64_t peak = ago(v, GROWTH_S)->size;
+    for (uint64_t back = GROWTH_S; back < kept(v); back++) {
+        peak = ago(v, back)->size > peak ? ago(v, back)->size : peak;
+    }
+    return peak;
+}
+
+static Kedgepb__Growth *tell_growth(const struct vitals *v, struct arena *arena, uint64_t quota)
+{
+    const struct growth_forecast forecast = growth_forecast(&v->growth, quota);
+    Kedgepb__Growth *growth = vitals_new(arena, Growth, growth);
+    growth->bytes_per_hour = forecast.bytes_per_hour;
+    growth->full_in_s = forecast.full_in_s;
+    return growth;
+}
+
 static Kedgepb__Flood *tell_flood(const struct vitals *v, struct arena *arena, const struct vitals_second *last,
                                   uint64_t quota)
 {
@@ -252,10 +300,11 @@ static Kedgepb__Flood *tell_flood(const struct vitals *v, struct arena *arena, c
     flood->writes_per_s = v->busiest.writes_per_s;
     uint64_t seconds = kept(v) < GROWTH_S ? kept(v) : GROWTH_S;
     if (v->count > RECENT_S) {
-        const struct vitals_second *recent = ago(v, RECENT_S), *before = ago(v, GROWTH_S);
+        const struct vitals_second *recent = ago(v, RECENT_S);
+        uint64_t before = earlier_peak_size(v);
         flood->new_keys_per_s = last->keys > recent->keys ? (double)(last->keys - recent->keys) / RECENT_S : 0;
-        if (seconds >= GROWTH_LEAST_S && last->size > before->size && quota > last->size) {
-            flood->full_in_s = 1 + (quota - last->size) * seconds / (last->size - before->size);
+        if (seconds >= GROWTH_LEAST_S && last->size > before && quota > last->size) {
+            flood->full_in_s = 1 + (quota - last->size) * seconds / (last->size - before);
         }
     }
     return flood;
@@ -273,6 +322,11 @@ static void tell_events(const struct vitals *v, struct arena *arena, Kedgepb__Vi
     }
 }
 
+static uint32_t microseconds(double ms)
+{
+    return ms * 1000 < UINT32_MAX ? (uint32_t)(ms * 1000) : UINT32_MAX;
+}
+
 static void tell_seconds(const struct vitals *v, struct arena *arena, Kedgepb__Vitals *out)
 {
     out->seconds = arena_alloc(arena, (kept(v) + 1) * sizeof *out->seconds);
@@ -282,6 +336,8 @@ static void tell_seconds(const struct vitals *v, struct arena *arena, Kedgepb__V
         second->writes = (uint32_t)(to->writes.count - from->writes.count);
         second->write_ms = (uint32_t)mean(&from->writes, &to->writes);
         second->sync_ms = (uint32_t)mean(&from->syncs, &to->syncs);
+        second->write_us = microseconds(mean(&from->writes, &to->writes));
+        second->sync_us = microseconds(mean(&from->syncs, &to->syncs));
         second->applied = (uint32_t)(to->applied - from->applied);
         second->leader = to->leader;
     }
@@ -303,9 +359,14 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     out->program = (char *)(uintptr_t)v->program;
     out->learner = raft.learner;
     out->leader = raft.leader;
-    out->leader_ms = core_now_ms(v->core) - v->leader_since_ms;
-    out->leader_changes =
-        (uint32_t)(last.leader_changes - (v->count == 0 ? 0 : ago(v, VITALS_SECONDS)->leader_changes));
+    const struct vitals_second none = {0}, *oldest = v->count == 0 ? &none : ago(v, VITALS_SECONDS);
+    /* Both times are at least 1, because 0 means unknown. The leader may have changed since the last sample. */
+    out->leader_ms =
+        1 + (v->count == 0 || raft.leader != v->told.leader ? 0 : core_now_ms(v->core) - v->leader_since_ms);
+    out->uptime_ms = 1 + (v->count == 0 ? 0 : core_now_ms(v->core) - v->started_ms);
+    out->leader_changes = (uint32_t)(last.leader_changes - oldest->leader_changes);
+    out->leader_transfers = (uint32_t)(last.leader_transfers - oldest->leader_transfers);
+    out->cluster_id = core_cluster_id(v->core);
     out->term = raft.term;
     out->applied = kv.applied_index;
     out->committed = raft.commit;
@@ -320,6 +381,7 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     out->revision = kv.revision;
     out->compact_revision = kv.compact_revision;
     out->flood = tell_flood(v, arena, &last, kv.quota_bytes);
+    out->growth = tell_growth(v, arena, kv.quota_bytes);
     out->wall_ms = core_wall_ms(v->core);
     out->last_backup = v->last_backup_s == NULL ? 0 : *v->last_backup_s;
     out->integrity = v->integrity == NULL ? NULL : v->integrity->report(v->integrity, arena);
@@ -333,6 +395,12 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     return out;
 }
 
+/* Object stores put account and bucket names into their errors. */
+static char *without_details(char *error)
+{
+    return *error == '\0' ? error : (char *)(uintptr_t) "see the member's log";
+}
+
 Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *said, struct arena *arena)
 {
     Kedgepb__Vitals *copy = arena_alloc(arena, sizeof *copy);
@@ -341,6 +409,14 @@ Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *said, struct arena 
         copy->flood = arena_alloc(arena, sizeof *copy->flood);
         *copy->flood = *said->flood;
         copy->flood->group = (ProtobufCBinaryData){0};
+    }
+    if (said->backups != NULL) {
+        Kedgepb__Backups *backups = copy->backups = arena_alloc(arena, sizeof *backups);
+        *backups = *said->backups;
+        backups->destination = (char *)(uintptr_t)protobuf_c_empty_string;
+        backups->error = without_details(backups->error);
+        backups->archive_error = without_details(backups->archive_error);
+        backups->destination_error = without_details(backups->destination_error);
     }
     return copy;
 }

@@ -6,6 +6,7 @@
 #define CORE_HEALTH_VITALS_H
 
 #include "core/core.h"
+#include "core/health/growth.h"
 #include "core/health/vitals.pb-c.h"
 
 /* A message of kedgepb's with all its fields as they are by default: vitals_new(arena, MemberOverview, member_overview). */
@@ -21,7 +22,7 @@ enum { VITALS_SECONDS = 600, VITALS_EVENTS = 50, VITALS_STOPS = 16 };
 /* Sums since the start, as they were at the end of a second. */
 struct vitals_second {
     struct core_pace writes, syncs;
-    uint64_t applied, keys, size, leader, leader_changes;
+    uint64_t applied, keys, size, leader, leader_changes, leader_transfers;
 };
 
 struct vitals_event {
@@ -55,7 +56,8 @@ struct vitals {
     uint64_t count;                               /* ever */
     struct vitals_event events[VITALS_EVENTS];    /* a ring */
     uint64_t event_count;
-    uint64_t leader_since_ms;
+    uint64_t started_ms, leader_since_ms;
+    struct growth growth;
     struct vitals_stop {
         uint64_t id, at_ms;
     } stops[VITALS_STOPS]; /* the peers that announced a clean stop */
@@ -80,7 +82,7 @@ void vitals_add_event(struct vitals *vitals, const char *format, ...) __attribut
 
 /* Texts and lists lie in the arena, or in the core until its next turn. */
 Kedgepb__Vitals *vitals_tell(const struct vitals *vitals, struct arena *arena);
-/* A shallow copy that names no key. */
+/* A shallow copy that names no key, and reveals nothing about the backup destination. */
 Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *said, struct arena *arena);
 
 #endif
