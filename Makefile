@@ -19,7 +19,7 @@ SECONDS  ?= 10
 # How far clang's analyzer follows the paths of a function. It gives up at 225,000 steps by itself: `make prove` goes there.
 TIDY_STEPS ?= 75000
 
-# CC=aarch64-linux-gnu-gcc builds for arm64, with Debian's crossbuild-essential-arm64 and the libraries of that architecture.
+# CC=aarch64-linux-gnu-gcc builds for arm64, with the packages that `./bootstrap dist` installs.
 CROSS := $(patsubst %-gcc,%-,$(filter %-gcc,$(notdir $(CC))))
 AR    := $(CROSS)ar
 
@@ -322,10 +322,16 @@ install: all man $(if $(CROSS),$(COMPLETED:%=build/%)) ## into DESTDIR/PREFIX/bi
 	install -d $(DESTDIR)$(PREFIX)/bin $(SHARE)/man/man1
 	$(foreach p,$(NAMES),install -s --strip-program=$(CROSS)strip -m 755 $(BIN)/$(p) $(DESTDIR)$(PREFIX)/bin/$(p) &&) true
 	install -m 644 $(MAN_PAGES) $(SHARE)/man/man1/
+	@$(install_docs)
 	@$(foreach p,$(COMPLETED),$(call install_completion,$(p),$(p)) &&) true
 	$(if $(ETCD_NAMES),$(foreach p,$(NAMES),ln -sf $(p) $(DESTDIR)$(PREFIX)/bin/$(p:kedge%=etcd%) &&) true)
 	$(if $(ETCD_NAMES),$(foreach p,$(NAMES),ln -sf $(p).1 $(SHARE)/man/man1/$(p:kedge%=etcd%).1 &&) true)
 	@$(if $(ETCD_NAMES),$(foreach p,$(COMPLETED),$(call install_completion,$(p),$(p:kedge%=etcd%)) &&) true)
+
+# The layout is the repository's, so that links between pages and the paths in messages stay valid.
+DOCS := README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE docs \
+    $(filter-out deploy/debian deploy/dist deploy/Dockerfile%,$(wildcard deploy/*))
+install_docs = find -L $(DOCS) -type f | while read -r f; do install -D -m 644 "$$f" "$(SHARE)/doc/kedge/$$f" || exit; done
 
 # $(1) = a program, $(2) = the name it is called by.
 SHARE = $(DESTDIR)$(PREFIX)/share
@@ -341,6 +347,11 @@ deb: ## a Debian package: build/kedge_VERSION_ARCHITECTURE.deb (needs dpkg-dev)
 	rm -rf build/deb
 	$(MAKE) --no-print-directory install DESTDIR=$(CURDIR)/build/deb/root PREFIX=/usr
 	deploy/debian/build build/deb
+
+ARCHES ?= amd64 arm64
+.PHONY: dist
+dist: ## a release in build/dist/: static archives, Debian packages, checksums; ARCHES=amd64 for one architecture
+	+@MAKE='$(MAKE)' CFLAGS='$(CFLAGS)' deploy/dist/build $(ARCHES)
 
 .PHONY: clean
 clean: ## remove build/

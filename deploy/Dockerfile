@@ -18,6 +18,7 @@ ARG KEDGE_COMMIT
 RUN make -s -j"$(nproc)" all && make -s install DESTDIR=/out PREFIX=/usr ETCD_NAMES=1
 
 FROM build AS static
+ARG KEDGE_COMMIT
 RUN make -s -j"$(nproc)" static \
     && for p in "" ctl utl; do install -D "build/static/kedge$p" "/etcd/usr/local/bin/etcd$p"; done \
     && install -D -m 644 -t /etcd/etc/ssl/certs /etc/ssl/certs/ca-certificates.crt \
