@@ -10,7 +10,10 @@ void kv_usage_begin(struct kv_usage *usage, struct bytes prefix, unsigned parts)
 {
     *usage = (struct kv_usage){.parts = parts};
     buffer_append(&usage->prefix, prefix.data, prefix.len);
-    buffer_append(&usage->at, prefix.data, prefix.len);
+    /* A restore that bumps the revision leaves a key with an empty name, which no client can read. The walk starts after
+     * it, because the end of its range would be "\0", which means "all keys". */
+    struct bytes first = prefix.len > 0 ? prefix : bytes_of("", 1);
+    buffer_append(&usage->at, first.data, first.len);
     buffer_prefix_end(&usage->end, prefix);
 }
 
