@@ -287,7 +287,8 @@ static void open_client_ports(struct serving *serving)
                                         .check = services_check,
                                         .observe = services_observe,
                                         .by_certificate = access_by_certificate,
-                                        .owner = &serving->services};
+                                        .owner = &serving->services,
+                                        .clients = &serving->services.counts.json_clients};
     serving->services = (struct services){.core = serving->member.core,
                                           .loop = &serving->loop,
                                           .max_txn_ops = (uint32_t)config->max_txn_ops,

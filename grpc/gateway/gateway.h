@@ -15,6 +15,7 @@ struct gateway {
     /* Do clients say by their certificates who they are? Here they can't, and need a token. NULL = no. */
     bool (*by_certificate)(void *owner);
     void *owner;
+    struct gateway_clients *clients; /* NULL = calls are not counted per client */
 };
 
 /* Longest body that may become a request of max_receive_bytes: base64 takes a third more, names and brackets the rest.

@@ -11,6 +11,7 @@
 #include "grpc/gateway/gateway_routes.h"
 #include "grpc/gateway/gateway_stream.h"
 #include "grpc/gateway/json.h"
+#include "grpc/gateway_clients.h"
 #include "grpc/long_request.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,7 +37,9 @@ struct gateway_call {
     struct frame_reader frames;       /* of what it sends */
     enum grpc_code code;              /* what it ended with */
     const char *text;
-    bool begun; /* the first of many messages is out */
+    struct gateway_client *client; /* NULL = not counted */
+    size_t sent_bytes;             /* in protobuf encoding, as for gRPC */
+    bool begun;                    /* the first of many messages is out */
     bool ended;
 };
 
@@ -66,6 +69,12 @@ static struct gateway_call *end(struct call *call)
     loop_timer_stop(gateway->request->loop, &gateway->deadline);
     gateway_requests_stop(&gateway->requests);
     return gateway;
+}
+
+static void count_sent(struct call *call, size_t messages, size_t bytes)
+{
+    container_of(call, struct gateway_call, call)->sent_bytes += bytes;
+    call_count_sent(call, messages, bytes);
 }
 
 /* Memory that a large response took. */
@@ -111,7 +120,10 @@ static void done(struct gateway_call *gateway)
     call_count_over(&gateway->call, gateway->code, loop->now_ns);
     if (options->observe != NULL) {
         options->observe(options->owner, &gateway->call, gateway->code,
-                         bytes_str(gateway->text == NULL ? "" : gateway->text), 0);
+                         bytes_str(gateway->text == NULL ? "" : gateway->text), gateway->sent_bytes);
+    }
+    if (gateway->client != NULL) {
+        gateway_client_end(gateway->client, gateway->sent_bytes, loop_now_ms(loop));
     }
     free_arena(gateway->gateway, loop, &gateway->call.message_arena);
     free_arena(gateway->gateway, loop, &gateway->call.arena);
@@ -134,7 +146,7 @@ static void respond(struct gateway_call *gateway, const ProtobufCMessage *messag
 
 static void reply(struct call *call, const ProtobufCMessage *message)
 {
-    call_count_sent(call, 1, pb_size(message));
+    count_sent(call, 1, pb_size(message));
     respond(end(call), message);
 }
 
@@ -145,7 +157,7 @@ static void stream_ended(void *owner)
 
 static void reply_stream(struct call *call, uint64_t length, struct call_source *source)
 {
-    call_count_sent(call, 1, (size_t)length);
+    count_sent(call, 1, (size_t)length);
     struct gateway_call *gateway = end(call);
     http1_set(gateway->request, "Grpc-Metadata-Content-Type", "application/grpc");
     gateway->stream =
@@ -177,7 +189,7 @@ static void reply_encoded(struct call *call, struct bytes encoded, bool copied)
         return;
     }
     const ProtobufCMessage *message = pb_unpack(call->route->response, encoded, &call->message_arena, NULL);
-    call_count_sent(call, 1, encoded.len);
+    count_sent(call, 1, encoded.len);
     CHECK(message != NULL, "failed to decode the response of %s", call->route->path);
     respond(end(call), message);
 }
@@ -226,7 +238,7 @@ static void write_message(struct call *call, const struct call_part *parts, size
 static void send_parts(struct call *call, const struct call_part *parts, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        call_count_sent(call, i == 0, parts[i].bytes.len);
+        count_sent(call, i == 0, parts[i].bytes.len);
     }
     write_message(call, parts, count);
 }
@@ -418,6 +430,10 @@ static struct gateway_call *new_call(struct gateway *gateway, struct http1_reque
     copy_metadata(owner, request);
     owner->call.stage_ns[CALL_RECEIVED] = request->loop->now_ns;
     call_count_started(&owner->call, server_counts(gateway->server, route));
+    if (gateway->clients != NULL) {
+        owner->client =
+            gateway_client_begin(gateway->clients, request->peer, request->common_name, loop_now_ms(request->loop));
+    }
     request->state = owner;
     request->on_abort = aborted;
     request->on_writable = writable;

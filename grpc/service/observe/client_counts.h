@@ -7,6 +7,7 @@
 
 #include "core/times.h"
 #include "grpc/call.h"
+#include "grpc/gateway_clients.h"
 
 /* Clients say by metadata which version they have. That is any text, and each has a row: what comes after so many
  * others counts as unknown. */
@@ -20,6 +21,7 @@ struct client_counts {
     uint64_t watches_failed, keepalives_failed; /* streams that ended for what the client had sent */
     struct histogram events, per_event,
         other_out; /* how long it took to send what a watch stream had; without events */
+    struct gateway_clients json_clients;
 };
 
 void client_counts_init(struct client_counts *counts);
