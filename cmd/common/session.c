@@ -177,7 +177,7 @@ static void on_waiting(void *owner, struct client *client, uint64_t since_ms)
     enum { PERSON_MS = 1000, LOG_MS = 5000 };
     struct session *s = owner;
     struct arena arena = {0};
-    if (s->told_ms != since_ms && now_ms() - since_ms >= (isatty(STDERR_FILENO) ? PERSON_MS : LOG_MS)) {
+    if (!s->quiet && s->told_ms != since_ms && now_ms() - since_ms >= (isatty(STDERR_FILENO) ? PERSON_MS : LOG_MS)) {
         s->told_ms = since_ms;
         fprintf(stderr, "No connection yet: %s\n", client_connect_errors(client, &arena));
         arena_free(&arena);
@@ -273,13 +273,23 @@ int session_open_each(struct session *s, struct cli_call *call)
     return open_settings(s, call, true);
 }
 
-int session_open(struct session *s, struct cli_call *call)
+int session_open_offline(struct session *s, struct cli_call *call)
 {
     int status = open_settings(s, call, false);
+    if (status == 0 && s->client == NULL) {
+        session_close(s);
+        return cli_fail(CLI_BAD_CONNECTION, "etcdclient: no available endpoints");
+    }
+    return status;
+}
+
+int session_open(struct session *s, struct cli_call *call)
+{
+    int status = session_open_offline(s, call);
     if (status != 0) {
         return status;
     }
-    const char *error = s->client == NULL ? "etcdclient: no available endpoints" : login_begin(s);
+    const char *error = login_begin(s);
     if (error != NULL) {
         session_close(s);
         return cli_fail(CLI_BAD_CONNECTION, "%s", error);
@@ -381,7 +391,7 @@ const char *session_failure(const struct session *s, struct client *client, stru
         return client_connect_errors(client, arena);
     }
     timed = timed || status->endpoint == NULL; /* the wait for a connection always has a limit */
-    if (status->code == GRPC_DEADLINE_EXCEEDED && timed) {
+    if (status->code == GRPC_DEADLINE_EXCEEDED && timed && !s->quiet) {
         explain(s, client, arena, status->endpoint);
     }
     return session_error(arena, status->code, status->text, timed);

@@ -26,10 +26,13 @@ struct session {
     struct session_tls tls;
     struct login login;
     uint64_t told_ms; /* start of the last wait for a connection that was reported */
+    bool quiet;       /* the causes of waits and timeouts are not printed, because the command reports them itself */
 };
 
 /* Reads the settings and creates the client. Returns 0, or prints an error and returns an exit status. */
 int session_open(struct session *s, struct cli_call *call);
+/* Like session_open, but does not connect. The caller logs in with login_begin. */
+int session_open_offline(struct session *s, struct cli_call *call);
 /* Like session_open, for commands that query endpoints one by one. With no endpoints, the session has no client. */
 int session_open_each(struct session *s, struct cli_call *call);
 void session_close(struct session *s);

@@ -235,11 +235,6 @@ static const struct cli_flag quota_set_flags[] = {
     END,
 };
 
-static const char status_about[] =
-    "Queries all members and prints the most serious problem, the command to run next, and the status of each\n"
-    "member. Works without a quorum. The exit status is 0 only if the cluster is healthy. The status page at\n"
-    "http://MEMBER:2379/status shows the same information, and more, in a browser.";
-
 static const char scrub_about[] =
     "Reads the database and the WAL from disk and verifies them. The member repairs what it finds, unless it runs\n"
     "with --self-heal=off. The exit status is 0 if nothing was found, 6 if a member is corrupt, and 1 if a member\n"
@@ -253,9 +248,10 @@ static const char top_about[] =
     "--by=clients lists the client connections of all members, busiest first. --by=watchers lists the watching\n"
     "clients and their backlog. --by=events lists recent cluster events.\n"
     "\n"
-    "On a terminal, the display refreshes continuously. Press 1 to 5 to switch views (view 1 is the output of\n"
-    "status), s to change the sort order, and q to quit. If the output is not a terminal, top takes two samples\n"
-    "within a second and prints the result.";
+    "On a terminal, the display refreshes continuously and shows the cluster's health. Press 1 to 5 to switch views\n"
+    "(view 1 has the findings and members), s to change the sort order, and q to quit. Set NO_COLOR to turn off\n"
+    "colors. If the output is not a terminal, or TERM is dumb, top takes two samples within a second and prints the\n"
+    "result.";
 
 static const char history_about[] =
     "Lists each change since the last compaction, with its revision, its time and its author: the user or\n"
@@ -478,7 +474,7 @@ static const struct cli_command commands[] = {
          member_replace_flags, verb_member_replace),
     VERB("member update", "<memberID>", "Update a member's peer URLs", NULL, member_update_flags, verb_member_update),
     VERB("member promote", "<memberID>", "Promote a learner to a voting member", NULL, NULL, verb_member_promote),
-    TOP("status", MAINTENANCE, "", "Summarize cluster health and suggest what to do next", status_about, NULL,
+    TOP("status", MAINTENANCE, "", "Summarize cluster health and suggest what to do next", status_about, status_flags,
         verb_status),
     TOP("top", MAINTENANCE, "[prefix]", "Show storage usage, write and read rates, clients and watchers", top_about,
         top_flags, verb_top),

@@ -3,14 +3,16 @@
 
 #include "base/text/escape.h"
 #include "base/text/human.h"
+#include "base/text/terminal.h"
 #include "core/health/diagnosis.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define COLUMNS 9
+#define COLUMNS 11
 #define ROWS 64
+#define NARROWEST 10 /* no column is shortened below this */
 #define TEXT_EVENTS 10
 #define TEXT_BYTES 4096
 #define REPAIR_SHOWN_S (7 * 86400)
@@ -19,15 +21,18 @@
 struct paper {
     struct buffer *out;
     struct arena arena;
+    bool color;
+    size_t width; /* of the window; 0 = unlimited */
     /* the table that is being filled */
     const char *const *headings;
     size_t columns, rows;
     const char *cells[ROWS][COLUMNS];
+    const char *states[ROWS]; /* a colored last cell; NULL = none */
 };
 
 /* --- the sentence ------------------------------------------------------------------------------------------------- */
 
-static struct diagnosis_member *members_of(struct arena *arena, const Kedgepb__Overview *o)
+struct diagnosis_member *overview_members(struct arena *arena, const Kedgepb__Overview *o)
 {
     struct diagnosis_member *members = arena_zalloc(arena, (o->n_members + 1) * sizeof *members);
     for (size_t i = 0; i < o->n_members; i++) {
@@ -40,7 +45,7 @@ static struct diagnosis_member *members_of(struct arena *arena, const Kedgepb__O
 
 void overview_diagnose(Kedgepb__Overview *o, struct arena *arena)
 {
-    const struct diagnosis diagnosis = diagnose(arena, members_of(arena, o), o->n_members);
+    const struct diagnosis diagnosis = diagnose(arena, overview_members(arena, o), o->n_members);
     o->healthy = diagnosis.healthy;
     o->sentence = (char *)(uintptr_t)diagnosis.sentence;
     o->next = (char *)(uintptr_t)diagnosis.next;
@@ -77,6 +82,7 @@ static void begin_table(struct paper *p, const char *const *headings, size_t col
     p->headings = headings;
     p->columns = columns;
     p->rows = 0;
+    memset(p->states, 0, sizeof p->states);
 }
 
 /* The cells of a new row, to be filled; the last one is given again when there is no room. */
@@ -91,24 +97,46 @@ static const char **row(struct paper *p)
 
 static void heading(struct paper *p, const char *title)
 {
-    put(p, "\n");
-    put_text(p, title);
-    put(p, "\n");
+    buffer_printf(p->out, "\n%s\n", terminal_paint(&p->arena, p->color, TERMINAL_BOLD, title));
 }
 
-static void print_text_table(struct paper *p)
+/* Line 0 has the headings. */
+static const char *cell_at(const struct paper *p, size_t line, size_t column)
 {
-    size_t widths[COLUMNS] = {0};
-    for (size_t r = 0; r <= p->rows; r++) {
-        for (size_t c = 0; c < p->columns; c++) {
-            size_t width = strlen(r == 0 ? p->headings[c] : p->cells[r - 1][c]);
+    return line == 0 ? p->headings[column] : p->cells[line - 1][column];
+}
+
+/* In a window, the widest columns shrink until the table fits. */
+static void measure_columns(const struct paper *p, size_t *widths)
+{
+    size_t total = 0;
+    for (size_t c = 0; c < p->columns; c++) {
+        for (size_t r = 0; r <= p->rows; r++) {
+            size_t width = terminal_width(cell_at(p, r, c));
             widths[c] = width > widths[c] ? width : widths[c];
         }
+        total += 2 + widths[c];
     }
+    for (; p->width > 0 && total > p->width; total--) {
+        size_t widest = 0;
+        for (size_t c = 1; c < p->columns; c++) {
+            widest = widths[c] >= widths[widest] ? c : widest;
+        }
+        widths[widest] -= widths[widest] > NARROWEST;
+    }
+}
+
+static void print_table(struct paper *p)
+{
+    size_t widths[COLUMNS] = {0};
+    measure_columns(p, widths);
     for (size_t r = 0; r <= p->rows; r++) {
         for (size_t c = 0; c < p->columns; c++) {
-            const char *cell = r == 0 ? p->headings[c] : p->cells[r - 1][c];
-            buffer_printf(p->out, "  %-*s", (int)widths[c], cell);
+            const char *cell = terminal_shorten(&p->arena, cell_at(p, r, c), widths[c]);
+            if (r > 0 && c + 1 == p->columns && p->states[r - 1] != NULL) {
+                cell = p->states[r - 1];
+            }
+            buffer_printf(p->out, "  %s%*s", cell, (int)(widths[c] - terminal_width(cell)), "");
         }
         while (p->out->data[p->out->len - 1] == ' ') {
             p->out->len--;
@@ -126,7 +154,7 @@ static void end_table(struct paper *p, const char *title)
     }
     if (p->rows > 0) {
         heading(p, title);
-        print_text_table(p);
+        print_table(p);
     }
 }
 
@@ -156,17 +184,22 @@ static const char *number(struct paper *p, double value)
     return human_number(&p->arena, value);
 }
 
+static double pace_ms(const Kedgepb__Pace *pace)
+{
+    return (double)pace->waiting_ms > pace->ms && pace->waiting_ms >= 1000 ? (double)pace->waiting_ms : pace->ms;
+}
+
 static const char *pace(struct paper *p, const Kedgepb__Pace *pace)
 {
     if (pace == NULL) {
         return "";
     }
-    double ms = (double)pace->waiting_ms > pace->ms && pace->waiting_ms >= 1000 ? (double)pace->waiting_ms : pace->ms;
+    double ms = pace_ms(pace);
     return pace->normal_ms > 0 ? arena_printf(&p->arena, "%s (%s)", number(p, ms), number(p, pace->normal_ms))
                                : number(p, ms);
 }
 
-static const char *role_of(const Kedgepb__MemberOverview *m, uint64_t leader)
+const char *overview_role(const Kedgepb__MemberOverview *m, uint64_t leader)
 {
     return m->said == NULL        ? "no answer"
            : m->id == leader      ? "leader"
@@ -182,25 +215,56 @@ static const char *room(struct paper *p, const Kedgepb__Vitals *said)
     return said->quota == 0 ? size : arena_printf(&p->arena, "%s of %s", size, human_bytes(&p->arena, said->quota));
 }
 
+const char *overview_program(struct arena *arena, const Kedgepb__MemberOverview *m)
+{
+    if (m->said == NULL) {
+        return "";
+    }
+    bool etcd = *m->said->program == '\0' && *m->said->version != '\0';
+    return etcd ? arena_printf(arena, "etcd %s", m->said->version) : m->said->program;
+}
+
+static const char *name_of(const Kedgepb__MemberOverview *m)
+{
+    return *m->name == '\0' ? "(never started)" : m->name;
+}
+
+static const char *lag_of(struct paper *p, const Kedgepb__Overview *o, const Kedgepb__Vitals *said)
+{
+    uint64_t newest = said->applied;
+    for (size_t i = 0; i < o->n_members; i++) {
+        const Kedgepb__Vitals *other = o->members[i]->said;
+        newest = other != NULL && other->applied > newest ? other->applied : newest;
+    }
+    return arena_printf(&p->arena, "%" PRIu64, newest - said->applied);
+}
+
+/* A row that has the member's name, role and, in the last column, its state. */
+static const char **member_row(struct paper *p, const Kedgepb__Overview *o, const Kedgepb__MemberOverview *m)
+{
+    const char **cells = row(p);
+    cells[0] = name_of(m);
+    cells[1] = overview_role(m, diagnosis_leader(overview_members(&p->arena, o), o->n_members));
+    if (m->said != NULL || m->severity != KEDGEPB__SEVERITY__OK) { /* a restarting member is not "ok" */
+        cells[p->columns - 1] = overview_severity(m->severity);
+        p->states[p->rows - 1] = overview_paint(&p->arena, p->color, m->severity, overview_severity(m->severity));
+    }
+    return cells;
+}
+
 static void print_members(struct paper *p, const Kedgepb__Overview *o)
 {
     static const char *const headings[] = {
-        "name",     "role",  "since election", "lag", "sync ms (normal)", "write ms (normal)",
-        "writes/s", "store", "version"};
-    uint64_t leader = diagnosis_leader(members_of(&p->arena, o), o->n_members), newest = 0;
+        "name",  "role",    "since election", "lag",  "sync ms (normal)", "write ms (normal)", "writes/s",
+        "store", "version", "program",        "state"};
+    begin_table(p, headings, 11);
     for (size_t i = 0; i < o->n_members; i++) {
         const Kedgepb__Vitals *said = o->members[i]->said;
-        newest = said != NULL && said->applied > newest ? said->applied : newest;
-    }
-    begin_table(p, headings, 9);
-    for (size_t i = 0; i < o->n_members; i++) {
-        const Kedgepb__Vitals *said = o->members[i]->said;
-        const char **cells = row(p);
-        cells[0] = *o->members[i]->name == '\0' ? "(never started)" : o->members[i]->name;
-        cells[1] = role_of(o->members[i], leader);
+        const char **cells = member_row(p, o, o->members[i]);
+        cells[9] = overview_program(&p->arena, o->members[i]);
         if (said != NULL && said->id != 0) {
             cells[2] = said->leader_ms == 0 ? "" : human_ms(&p->arena, said->leader_ms);
-            cells[3] = arena_printf(&p->arena, "%" PRIu64, newest - said->applied);
+            cells[3] = lag_of(p, o, said);
             cells[4] = pace(p, said->syncs);
             cells[5] = pace(p, said->writes);
             cells[6] = said->writes == NULL ? "" : number(p, said->writes->per_s);
@@ -209,6 +273,81 @@ static void print_members(struct paper *p, const Kedgepb__Overview *o)
         }
     }
     end_table(p, "Members");
+}
+
+static void print_members_briefly(struct paper *p, const Kedgepb__Overview *o)
+{
+    static const char *const headings[] = {"name", "role", "lag", "sync ms", "store", "program", "state"};
+    begin_table(p, headings, 7);
+    for (size_t i = 0; i < o->n_members; i++) {
+        const Kedgepb__Vitals *said = o->members[i]->said;
+        const char **cells = member_row(p, o, o->members[i]);
+        const char *program = overview_program(&p->arena, o->members[i]), *commit = strstr(program, " (");
+        cells[5] = commit == NULL ? program : arena_printf(&p->arena, "%.*s", (int)(commit - program), program);
+        if (said != NULL && said->id != 0) {
+            cells[2] = lag_of(p, o, said);
+            cells[3] = said->syncs == NULL ? "" : number(p, pace_ms(said->syncs));
+            cells[4] = human_bytes(&p->arena, said->size);
+        }
+    }
+    end_table(p, "Members");
+}
+
+static const char *time_or(struct paper *p, int64_t time_s, const char *otherwise)
+{
+    return time_s == 0 ? otherwise : human_time(&p->arena, time_s);
+}
+
+static const char *archive_of(struct paper *p, const Kedgepb__Backups *backups)
+{
+    return !backups->archive_enabled         ? "off"
+           : *backups->archive_error != '\0' ? "failing"
+           : backups->archive_lag_ms < 1000
+               ? "up to date"
+               : arena_printf(&p->arena, "%s behind", human_ms(&p->arena, backups->archive_lag_ms));
+}
+
+static void print_backups(struct paper *p, const Kedgepb__Overview *o)
+{
+    static const char *const headings[] = {"member", "last backup", "last verified", "WAL archive", "destination"};
+    begin_table(p, headings, 5);
+    for (size_t i = 0; i < o->n_members; i++) {
+        const Kedgepb__Backups *backups = o->members[i]->said == NULL ? NULL : o->members[i]->said->backups;
+        if (backups != NULL) {
+            const char **cells = row(p);
+            cells[0] = name_of(o->members[i]);
+            cells[1] = time_or(p, backups->last_success, "-");
+            cells[2] = time_or(p, backups->last_verified, "-");
+            cells[3] = archive_of(p, backups);
+            cells[4] = arena_printf(&p->arena, "%s%s", backups->destination, backups->encrypted ? " (encrypted)" : "");
+        }
+    }
+    end_table(p, "Backups");
+}
+
+static void print_certificates(struct paper *p, const Kedgepb__Overview *o)
+{
+    static const char *const headings[] = {"member", "expires", "use", "subject"};
+    begin_table(p, headings, 4);
+    for (size_t i = 0; i < o->n_members; i++) {
+        const Kedgepb__Vitals *said = o->members[i]->said;
+        const Kedgepb__Certificate *first = NULL;
+        for (size_t c = 0; said != NULL && c < said->n_certificates; c++) {
+            first =
+                first == NULL || said->certificates[c]->not_after < first->not_after ? said->certificates[c] : first;
+        }
+        if (first != NULL) {
+            const char **cells = row(p);
+            cells[0] = name_of(o->members[i]);
+            cells[1] = human_time(&p->arena, first->not_after);
+            cells[2] = arena_printf(&p->arena, "%s%s", first->use,
+                                    first->position == KEDGEPB__CERTIFICATE__POSITION__LEAF ? ""
+                                    : first->position == KEDGEPB__CERTIFICATE__POSITION__CA ? " CA"
+                                                                                            : " intermediate");
+            cells[3] = first->subject;
+        }
+    }
+    end_table(p, "Certificates that expire first");
 }
 
 /* Paths and causes are too long for a table, so each gets a line. */
@@ -347,7 +486,7 @@ static void print_events(struct paper *p, const Kedgepb__Overview *o)
     for (size_t i = 0; i < TEXT_EVENTS && (event = newest_event(o, at, &whose)) != NULL; i++) {
         const char **cells = row(p);
         cells[0] = human_time(&p->arena, event->time);
-        cells[1] = whose;
+        cells[1] = p->width == 0 ? whose : terminal_shorten(&p->arena, whose, NARROWEST);
         cells[2] = event->text;
     }
     end_table(p, "Events");
@@ -357,7 +496,8 @@ static void print_events(struct paper *p, const Kedgepb__Overview *o)
 
 static void print_evidence(struct paper *p, const Kedgepb__Overview *o)
 {
-    print_members(p, o);
+    print_backups(p, o);
+    print_certificates(p, o);
     print_repairs(p, o);
     print_stages(p, o);
     print_groups(p, o);
@@ -372,14 +512,24 @@ static void print_evidence(struct paper *p, const Kedgepb__Overview *o)
 
 void overview_text(const Kedgepb__Overview *o, struct buffer *out)
 {
-    struct paper p = {.out = out};
-    put_text(&p, o->sentence);
-    put(&p, "\n");
-    if (*o->next != '\0') {
-        put(&p, "Next: ");
-        put_text(&p, o->next);
-        put(&p, "\n");
-    }
+    overview_report(o, false, out);
+}
+
+void overview_report(const Kedgepb__Overview *o, bool color, struct buffer *out)
+{
+    struct paper p = {.out = out, .color = color};
+    overview_findings(o, color, out);
+    print_members(&p, o);
+    print_evidence(&p, o);
+    arena_free(&p.arena);
+}
+
+void overview_window(const Kedgepb__Overview *o, bool color, size_t lines, size_t columns, struct buffer *out)
+{
+    struct paper p = {.out = out, .color = color, .width = columns};
+    size_t table_lines = 3 + o->n_members;
+    overview_findings_within(o, color, lines > table_lines ? lines - table_lines : 1, columns, out);
+    print_members_briefly(&p, o);
     print_evidence(&p, o);
     arena_free(&p.arena);
 }

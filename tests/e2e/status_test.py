@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """kedgectl status: the sentence names what is wrong, the worst first; a healthy cluster is never called ill."""
 
+import json
 import signal
 import time
 
@@ -22,7 +23,9 @@ def says(cluster, text):
 def test(cluster):
     expect("a new cluster becomes healthy", says(cluster, "Healthy."))
     equal("and 20 looks find nothing", [s for s in (status(cluster) for _ in range(20)) if s.status != 0], [])
-    equal("as JSON", status(cluster, "-w", "json").out, '{"healthy":true,"sentence":"Healthy.","next":""}\n')
+    out = status(cluster, "-w", "json").out
+    expect("as JSON", out.startswith('{"healthy":true,"sentence":"Healthy.","next":"","severity":"ok","findings":[],'), out)
+    equal("with the members", sorted(m["role"] for m in json.loads(out)["members"]), ["follower", "follower", "leader"])
     leader = cluster.leader()
     row = next(line for line in status(cluster).out.splitlines() if "leader" in line)
     expect("the table names the leader", leader.name in row, row)
@@ -56,6 +59,10 @@ def test(cluster):
     seen = status(cluster)
     equal("that is no health, and nothing else is said", (seen.status, seen.errors), (1, ""))
     expect("nobody waits for a member that is down", time.monotonic() - begun < 2, time.monotonic() - begun)
+    expect("the finding has its severity and its entry", "Severity: warning. See " in seen.out and "troubleshooting" in seen.out, seen)
+    report = json.loads(status(cluster, "-w", "json").out)
+    down = [m["id"] for m in report["members"] if m["role"] == "no answer"]
+    expect("in JSON too", len(down) == 1 and any(f["severity"] == "warning" for f in report["findings"]), report)
     leader.kill()
     says(cluster, "No leader")
     expect("it says how many are needed", "a quorum needs 2 of 3 members" in status(cluster).out, status(cluster).out)

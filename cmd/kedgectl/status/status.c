@@ -1,174 +1,48 @@
-/* The status command: prints a one-line health summary of the cluster, the command to run next, and the details of
- * each member. It needs no quorum. It also works with etcd, which reports fewer details. */
+/* The status command: prints the cluster's health, and gives scripts the gates for a rolling restart. */
 #include "cmd/kedgectl/status/status.h"
 #include "base/os/clock.h"
 #include "base/text/escape.h"
-#include "base/text/gojson.h"
-#include "cmd/common/endpoints.h"
+#include "base/text/human.h"
+#include "base/text/terminal.h"
+#include "cmd/common/printable.h"
 #include "cmd/kedgectl/verbs.h"
-#include "core/health/vitals.h"
+#include "core/health/diagnosis.h"
 #include "grpc/http/overview.h"
 #include <inttypes.h>
 #include <stdio.h>
+#include <strings.h>
+#include <unistd.h>
 
-#define SLOW_MS 300
+#define POLL_MS 250
+#define SHORTEST_TIMEOUT_MS 1000 /* a shorter one would make working members look dead */
+#define NEW_PROGRESS_MS 1000     /* the least time between two progress lines */
+#define SAME_PROGRESS_MS 10000   /* the same, if the reason has not changed */
 
-/* --- what is known ------------------------------------------------------------------------------------------------ */
+const char status_about[] =
+    "Queries all members and prints a summary, each finding with its severity and next step, and the status of each\n"
+    "member. Works without a quorum. The exit status is 0 only if the cluster is healthy. The status page at\n"
+    "http://MEMBER:2379/status shows the same information, and more, in a browser.\n"
+    "\n"
+    "--wait exits with 0 once there is a leader, every member responds and has caught up, and no finding is critical.\n"
+    "Warnings do not block it. --safe-to-stop exits with 0 only if the other voting members form a quorum that has\n"
+    "caught up. With both flags, status waits until that member is safe to stop.";
 
-/* The URL at which a member is asked, or "" if it has none yet. */
-static char *url_of(struct session *s, const Etcdserverpb__Member *member)
-{
-    const char **urls = arena_alloc(&s->call->arena, (member->n_clienturls + 1) * sizeof *urls);
-    return arena_printf(&s->call->arena, "%s", endpoints_of_member(s, member, urls) == 0 ? "" : urls[0]);
-}
+const struct cli_flag status_flags[] = {
+    {"wait", 0, CLI_BOOL, "false", NULL, false, "wait until the cluster is ready, or the member is safe to stop"},
+    {"wait-timeout", 0, CLI_DURATION, "5m0s", NULL, false, "time after which --wait fails"},
+    {"safe-to-stop", 0, CLI_STRING, "", NULL, false,
+     "check that the member with this name or hexadecimal ID can be stopped"},
+    {0},
+};
 
-static const char *list_members(struct session *s, Kedgepb__Overview *overview)
-{
-    struct arena *arena = &s->call->arena;
-    Etcdserverpb__MemberListResponse *list;
-    const char *error = endpoints_list_members(s, false, &list);
-    if (error != NULL) {
-        return error;
-    }
-    overview->members = arena_alloc(arena, (list->n_members + 1) * sizeof *overview->members);
-    for (; overview->n_members < list->n_members; overview->n_members++) {
-        const Etcdserverpb__Member *member = list->members[overview->n_members];
-        Kedgepb__MemberOverview *m = overview->members[overview->n_members] =
-            vitals_new(arena, MemberOverview, member_overview);
-        m->id = member->id;
-        m->name = member->name;
-        m->learner = member->islearner;
-        m->url = url_of(s, member);
-    }
-    overview_sort_members(overview);
-    return NULL;
-}
-
-static void take_alarms(const struct session *s, struct client *client, struct arena *arena, Kedgepb__Vitals *into)
-{
-    Etcdserverpb__AlarmRequest request = ETCDSERVERPB__ALARM_REQUEST__INIT;
-    const struct session_call what = {MAINTENANCE_ALARM, true, s->timeout_ms};
-    ProtobufCMessage *response;
-    if (into->leader == 0 || session_unary_on(s, client, arena, &what, &request.base,
-                                              &etcdserverpb__alarm_response__descriptor, &response) != NULL) {
-        return;
-    }
-    const Etcdserverpb__AlarmResponse *alarms = (const Etcdserverpb__AlarmResponse *)response;
-    into->alarms = arena_alloc(arena, (alarms->n_alarms + 1) * sizeof *into->alarms);
-    for (; into->n_alarms < alarms->n_alarms; into->n_alarms++) {
-        Kedgepb__Alarm *alarm = into->alarms[into->n_alarms] = vitals_new(arena, Alarm, alarm);
-        alarm->member = alarms->alarms[into->n_alarms]->memberid;
-        alarm->type = (int32_t)alarms->alarms[into->n_alarms]->alarm;
-    }
-}
-
-/* An etcd, or an older kedge: what its status says is taken for what it would say of itself. */
-static void ask_other_server(const struct session *s, struct client *client, struct endpoint_result *answer)
-{
-    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-    const struct session_call what = {MAINTENANCE_STATUS, true, s->timeout_ms};
-    ProtobufCMessage *response;
-    if (answer->code != GRPC_UNIMPLEMENTED) {
-        return;
-    }
-    answer->error = session_unary_on(s, client, &answer->arena, &what, &request.base,
-                                     &etcdserverpb__status_response__descriptor, &response);
-    if (answer->error != NULL) {
-        return;
-    }
-    const Etcdserverpb__StatusResponse *status = (const Etcdserverpb__StatusResponse *)response;
-    Kedgepb__Vitals *said = vitals_new(&answer->arena, Vitals, vitals);
-    said->id = status->header->member_id;
-    said->version = status->version;
-    said->leader = status->leader;
-    said->term = status->raftterm;
-    said->applied = status->raftappliedindex;
-    said->size = (uint64_t)status->dbsize;
-    said->quota = status->dbsizequota > 0 ? (uint64_t)status->dbsizequota : 0;
-    take_alarms(s, client, &answer->arena, said);
-    answer->response = &said->base;
-}
-
-static void ask_members(struct session *s, struct arena *into, const Kedgepb__Overview *overview)
-{
-    Kedgepb__VitalsRequest request = KEDGEPB__VITALS_REQUEST__INIT;
-    struct arena *arena = &s->call->arena;
-    const char **urls = arena_zalloc(arena, (overview->n_members + 1) * sizeof *urls);
-    size_t *places = arena_zalloc(arena, (overview->n_members + 1) * sizeof *places);
-    size_t asked = 0;
-    for (size_t i = 0; i < overview->n_members; i++) {
-        if (*overview->members[i]->url != '\0') {
-            places[asked] = i;
-            urls[asked++] = overview->members[i]->url;
-        }
-    }
-    const struct endpoint_request question = {{"/kedgepb.Insight/Vitals", false, s->timeout_ms},
-                                              &request.base,
-                                              &kedgepb__vitals__descriptor,
-                                              ask_other_server,
-                                              .at_once = true};
-    int64_t begun_ns = clock_wall_ns();
-    struct endpoint_result *answers = endpoints_ask(s, urls, asked, &question);
-    for (size_t i = 0; i < asked; i++) {
-        Kedgepb__MemberOverview *m = overview->members[places[i]];
-        m->said = answers[i].error == NULL ? (Kedgepb__Vitals *)answers[i].response : NULL;
-        int64_t answered_ms =
-            (begun_ns + (int64_t)answers[i].took_ns) / 1000000; /* another one may have taken longer */
-        m->clock_ahead_ms = m->said == NULL ? 0 : m->said->wall_ms - answered_ms;
-        arena_join(into, &answers[i].arena);
-    }
-}
-
-/* --- the sentence ------------------------------------------------------------------------------------------------- */
-
-/* A read through the quorum, as endpoint health does it: what no member says of itself shows there. */
-static void try_a_read(struct session *s, Kedgepb__Overview *overview)
-{
-    Etcdserverpb__RangeRequest read = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    const struct session_call get = {KV_RANGE, true, s->timeout_ms};
-    ProtobufCMessage *response;
-    read.key = session_bytes("health");
-    uint64_t begun_ns = clock_monotonic_ns();
-    enum grpc_code code;
-    const char *error = session_unary_code(s, s->client, &s->call->arena, &get, &read.base,
-                                           &etcdserverpb__range_response__descriptor, &response, &code);
-    uint64_t took_ms = (clock_monotonic_ns() - begun_ns) / 1000000;
-    bool fails = error != NULL && code != GRPC_PERMISSION_DENIED;
-    if (fails || took_ms >= SLOW_MS) {
-        overview->healthy = false;
-        overview->sentence = fails ? arena_printf(&s->call->arena, "A linearizable read failed: %s.", error)
-                                   : arena_printf(&s->call->arena, "A linearizable read took %" PRIu64 " ms.", took_ms);
-        overview->next = (char *)(uintptr_t) "grep -E 'slow fdatasync|took too long|on time' in the members' logs";
-    }
-}
-
-const char *status_collect(struct session *s, struct arena *arena, Kedgepb__Overview *out)
-{
-    kedgepb__overview__init(out);
-    const char *error = list_members(s, out);
-    if (error == NULL) {
-        ask_members(s, arena, out);
-        overview_diagnose(out, &s->call->arena);
-        if (out->healthy) {
-            try_a_read(s, out);
-        }
-    }
-    return error;
-}
-
-static int print(struct printer *p, const Kedgepb__Overview *overview)
-{
-    if (p->format == PRINT_JSON) {
-        buffer_printf(&p->out, "{\"healthy\":%s,\"sentence\":", overview->healthy ? "true" : "false");
-        gojson_string(&p->out, bytes_str(overview->sentence));
-        buffer_printf(&p->out, ",\"next\":");
-        gojson_string(&p->out, bytes_str(overview->next));
-        buffer_printf(&p->out, "}\n");
-    } else {
-        overview_text(overview, &p->out);
-    }
-    return overview->healthy ? CLI_OK : CLI_ERROR;
-}
+/* The result of looking at the cluster once. */
+struct check {
+    struct status status;
+    bool collected;
+    struct gate gate; /* if nothing was collected, its reason is the error */
+    int failure;      /* the exit status if nothing was collected */
+    bool final;       /* waiting cannot help */
+};
 
 /* Otherwise such a member would only appear to be down. */
 static void report_plain_text(const struct session *s, const Kedgepb__Overview *overview)
@@ -184,20 +58,190 @@ static void report_plain_text(const struct session *s, const Kedgepb__Overview *
     }
 }
 
-int verb_status(struct cli_call *call)
+static bool is_named(const Kedgepb__MemberOverview *m, const char *wanted)
 {
-    struct session s;
-    Kedgepb__Overview overview;
+    char id[17];
+    snprintf(id, sizeof id, "%" PRIx64, m->id);
+    return strcmp(m->name, wanted) == 0 || strcasecmp(id, wanted + strspn(wanted, "0")) == 0;
+}
+
+static void check_safe_to_stop(struct arena *arena, const char *wanted, struct check *check)
+{
+    const Kedgepb__Overview *o = &check->status.overview;
+    const char *list = "";
+    uint64_t id = 0;
+    size_t matches = 0;
+    for (size_t i = 0; i < o->n_members; i++) {
+        const Kedgepb__MemberOverview *m = o->members[i];
+        list = arena_printf(arena, "%s%s%s (%" PRIx64 ")", list, i == 0 ? "" : ", ",
+                            *m->name == '\0' ? "unnamed" : m->name, m->id);
+        if (is_named(m, wanted)) {
+            id = m->id;
+            matches++;
+        }
+    }
+    if (matches == 1) {
+        check->gate = gate_safe_to_stop(arena, overview_members(arena, o), o->n_members, id);
+        return;
+    }
+    *check = (struct check){.failure = CLI_BAD_ARGS, .final = true};
+    check->gate.reason = arena_printf(arena, "--safe-to-stop: %s member has the name or ID \"%s\"; the members are %s",
+                                      matches == 0 ? "no" : "more than one", wanted, list);
+}
+
+/* The token stays in the call's arena, so this runs outside of an attempt's own. */
+static bool log_in(struct session *s, struct check *check)
+{
+    const char *error = s->login.token != NULL ? NULL : login_begin(s);
+    if (error != NULL) {
+        *check = (struct check){.gate.reason = status_explain(s, error),
+                                .failure = CLI_BAD_CONNECTION,
+                                .final = strstr(error, error_text(ERR_AUTH_FAILED)) != NULL};
+    }
+    return error == NULL;
+}
+
+static void look(struct session *s, struct check *check)
+{
+    struct arena *arena = &s->call->arena;
+    const Kedgepb__Overview *o = &check->status.overview;
+    *check = (struct check){.failure = CLI_ERROR};
+    check->gate.reason = status_collect(s, &check->status);
+    check->collected = check->gate.reason == NULL;
+    if (!check->collected) {
+        check->final = strstr(check->gate.reason, error_text(ERR_USER_EMPTY)) != NULL;
+        return;
+    }
+    if (cli_given(s->call, "safe-to-stop")) {
+        check_safe_to_stop(arena, cli_string(s->call, "safe-to-stop"), check);
+    } else if (cli_bool(s->call, "wait")) {
+        check->gate = gate_ready(arena, overview_members(arena, o), o->n_members);
+    } else {
+        check->gate = (struct gate){.open = o->healthy, .reason = o->sentence};
+    }
+    /* etcd members report a leader for a while after they have lost it, so a gate opens only if a read works. */
+    const char *failed = check->gate.open ? status_try_read(s, &check->status) : NULL;
+    if (failed != NULL) {
+        check->gate = (struct gate){.reason = failed};
+    }
+}
+
+static uint64_t now_ms(void)
+{
+    return clock_monotonic_ns() / 1000000;
+}
+
+struct progress_line {
+    char reason[1024];
+    uint64_t at_ms; /* 0 = none yet */
+};
+
+static void report_progress(struct progress_line *last, const char *reason)
+{
+    struct progress_line line = {.at_ms = now_ms()};
+    escape_text_into(line.reason, sizeof line.reason, bytes_str(reason));
+    uint64_t pause_ms = strcmp(line.reason, last->reason) == 0 ? SAME_PROGRESS_MS : NEW_PROGRESS_MS;
+    if (last->at_ms == 0 || line.at_ms - last->at_ms >= pause_ms) {
+        fprintf(stderr, "Waiting: %s\n", line.reason);
+        *last = line;
+    }
+}
+
+/* Each attempt has its own arena, so that a long wait does not grow. The last one joins the call's. */
+static void wait_for_gate(struct session *s, uint64_t limit_ms, struct check *check)
+{
+    struct arena *arena = &s->call->arena;
+    struct progress_line progress = {0};
+    uint64_t end_ms = now_ms() + limit_ms;
+    s->quiet = true;
+    for (bool over = false; !over;) {
+        uint64_t now = now_ms(), left_ms = end_ms > now + SHORTEST_TIMEOUT_MS ? end_ms - now : SHORTEST_TIMEOUT_MS;
+        s->timeout_ms = left_ms < s->timeout_ms ? left_ms : s->timeout_ms;
+        bool logged_in = log_in(s, check);
+        struct arena kept = *arena;
+        *arena = (struct arena){0};
+        if (logged_in) {
+            look(s, check);
+        }
+        over = check->gate.open || check->final || now_ms() >= end_ms;
+        if (over) {
+            arena_join(&kept, arena);
+        } else {
+            report_progress(&progress, check->gate.reason);
+            usleep(POLL_MS * 1000);
+        }
+        arena_free(arena);
+        *arena = kept;
+    }
+}
+
+static void print(struct session *s, const struct check *check, bool gated)
+{
+    struct arena *arena = &s->call->arena;
+    struct buffer *out = &s->printer.out;
+    const Kedgepb__Overview *o = &check->status.overview;
+    bool color = terminal_has_color(STDOUT_FILENO);
+    report_plain_text(s, o);
+    if (s->printer.format == PRINT_JSON) {
+        status_json(&check->status, gated ? &check->gate : NULL, out);
+    } else if (cli_given(s->call, "safe-to-stop")) {
+        const char *verdict =
+            arena_printf(arena, "%s is %s to stop.", printable(arena, cli_string(s->call, "safe-to-stop")),
+                         check->gate.open ? "safe" : "not safe");
+        buffer_printf(out, "%s %s\n",
+                      terminal_paint(arena, color, check->gate.open ? TERMINAL_GREEN : TERMINAL_RED, verdict),
+                      printable(arena, check->gate.reason));
+        if (o->n_findings > 0) {
+            buffer_printf(out, "\n");
+            overview_findings(o, color, out);
+        }
+    } else {
+        overview_report(o, color, out);
+    }
+    printer_flush(&s->printer);
+}
+
+static int check_arguments(const struct cli_call *call)
+{
     if (call->arg_count != 0) {
         return cli_fail(CLI_BAD_ARGS, "status takes no arguments; use endpoint status for individual servers");
     }
-    int status = session_open(&s, call);
+    if (cli_given(call, "wait-timeout") && (!cli_bool(call, "wait") || cli_number(call, "wait-timeout") <= 0)) {
+        return cli_fail(CLI_BAD_ARGS, "--wait-timeout must be greater than 0, and needs --wait");
+    }
+    if (cli_given(call, "safe-to-stop") && *cli_string(call, "safe-to-stop") == '\0') {
+        return cli_fail(CLI_BAD_ARGS, "--safe-to-stop needs the name or ID of a member");
+    }
+    return 0;
+}
+
+int verb_status(struct cli_call *call)
+{
+    struct session s;
+    struct check check = {0};
+    int status = check_arguments(call);
+    status = status != 0 ? status : session_open_offline(&s, call);
     if (status != 0) {
         return status;
     }
-    const char *error = status_collect(&s, &call->arena, &overview);
-    report_plain_text(&s, &overview);
-    const char *silent = client_connected(s.client) == NULL ? "no member is reachable at --endpoints: " : "";
-    status = error == NULL ? print(&s.printer, &overview) : cli_fail(CLI_ERROR, "%s%s", silent, error);
+    bool wait = cli_bool(call, "wait"), gated = wait || cli_given(call, "safe-to-stop");
+    uint64_t limit_ms = (uint64_t)cli_number(call, "wait-timeout") / 1000000;
+    if (wait) {
+        wait_for_gate(&s, limit_ms, &check);
+    } else if (log_in(&s, &check)) {
+        look(&s, &check);
+    }
+    if (check.collected) {
+        print(&s, &check, gated);
+    }
+    const char *reason = printable(&call->arena, check.gate.reason);
+    if (wait && !check.gate.open && !check.final) {
+        status = cli_fail(CLI_ERROR, "still waiting after %s (--wait-timeout): %s", human_ms(&call->arena, limit_ms),
+                          reason);
+    } else if (!check.collected) {
+        status = cli_fail(check.failure, "%s", reason);
+    } else {
+        status = (gated ? check.gate.open : check.status.overview.healthy) ? CLI_OK : CLI_ERROR;
+    }
     return session_end(&s, status);
 }

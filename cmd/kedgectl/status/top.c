@@ -3,16 +3,21 @@
 #include "cmd/kedgectl/status/top.h"
 #include "base/os/clock.h"
 #include "base/text/gotext.h"
+#include "base/text/terminal.h"
 #include "cmd/common/output/print.h"
 #include "cmd/common/signals.h"
+#include "cmd/kedgectl/status/status.h"
 #include "cmd/kedgectl/verbs.h"
+#include "grpc/http/overview.h"
 #include <poll.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
+#include <sys/signalfd.h>
 #include <termios.h>
 #include <unistd.h>
 
-#define SAMPLE_MS 1000 /* between two answers where there is no terminal */
+#define SAMPLE_MS 1000         /* between two answers where there is no terminal */
+#define HEALTH_TIMEOUT_MS 2000 /* a member that hangs delays each refresh by this much */
 
 /* The last two answers. */
 struct answers {
@@ -47,6 +52,11 @@ static void print(const struct top *top, const struct answers *answers, const st
     top->page->print(top, now, before->message == NULL ? now : before, screen);
 }
 
+void top_headings(const struct top_screen *screen, const char *line)
+{
+    buffer_printf(screen->out, "%s\n", terminal_paint(screen->arena, screen->color, TERMINAL_BOLD, line));
+}
+
 static void forget(struct answers *answers)
 {
     for (int i = 0; i < 2; i++) {
@@ -71,7 +81,7 @@ static int once(struct top *top, struct answers *answers)
     if (error != NULL) {
         return cli_fail(CLI_ERROR, "%s", error);
     }
-    print(top, answers, &(struct top_screen){&p->out, p->arena, SIZE_MAX, SIZE_MAX});
+    print(top, answers, &(struct top_screen){&p->out, p->arena, SIZE_MAX, SIZE_MAX, terminal_has_color(STDOUT_FILENO)});
     if (answers->both[answers->last].missing != NULL) {
         fprintf(stderr, "%s\n", answers->both[answers->last].missing);
     }
@@ -79,6 +89,13 @@ static int once(struct top *top, struct answers *answers)
 }
 
 /* --- on a terminal ------------------------------------------------------------------------------------------------ */
+
+struct window {
+    bool color;
+    int resized;          /* a signalfd for SIGWINCH */
+    struct buffer health; /* the line about the cluster's health */
+    uint64_t health_ns;   /* when it was collected */
+};
 
 static struct termios before; /* the terminal as it was */
 
@@ -107,20 +124,54 @@ static void take_terminal(void)
     fflush(stdout);
 }
 
-static void draw(const struct top *top, const struct answers *answers)
+static void check_health(struct top *top, struct window *window)
 {
-    struct buffer out = {0};
+    struct session *s = &top->s;
+    struct arena *arena = &s->call->arena, kept = *arena;
+    struct status status;
+    uint64_t timeout_ms = s->timeout_ms;
+    *arena = (struct arena){0};
+    s->timeout_ms = timeout_ms < HEALTH_TIMEOUT_MS ? timeout_ms : HEALTH_TIMEOUT_MS;
+    s->quiet = true;
+    window->health.len = 0;
+    if (status_collect(s, &status) == NULL) {
+        overview_headline(&status.overview, window->color, &window->health);
+    } else {
+        buffer_printf(&window->health, "The cluster's health is unknown: run kedgectl status\n");
+    }
+    window->health_ns = clock_monotonic_ns();
+    s->quiet = false;
+    s->timeout_ms = timeout_ms;
+    arena_free(arena);
+    *arena = kept;
+}
+
+/* The last line stays empty, because a line feed there would scroll the window. */
+static void draw(const struct top *top, const struct answers *answers, const struct window *window)
+{
+    struct buffer text = {0}, out = {0};
     struct arena arena = {0};
     struct winsize size = {0};
     const char *missing = answers->both[answers->last].missing;
-    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_row < 5 || size.ws_col < 20) {
+    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_row == 0 || size.ws_col == 0) {
         size = (struct winsize){.ws_row = 24, .ws_col = 80};
     }
-    buffer_printf(&out, "\033[H\033[J%.*s\n", size.ws_col,
-                  missing != NULL ? missing : "1 members  2 keys  3 clients  4 watchers  5 events  s: sort  q: quit");
-    print(top, answers, &(struct top_screen){&out, &arena, size.ws_row - 4U, size.ws_col});
+    buffer_printf(&text, "%s\n",
+                  terminal_paint(&arena, window->color, missing != NULL ? TERMINAL_YELLOW : TERMINAL_CYAN,
+                                 missing != NULL
+                                     ? missing
+                                     : "1 members  2 keys  3 clients  4 watchers  5 events  s: sort  q: quit"));
+    if (top->page != top_members) {
+        buffer_append(&text, window->health.data, window->health.len);
+    }
+    print(top, answers,
+          &(struct top_screen){&text, &arena, size.ws_row > 2 ? size.ws_row - 2U : 1, size.ws_col, window->color});
+    buffer_append(&text, "", 1);
+    buffer_printf(&out, "\033[H\033[J");
+    terminal_clip(&out, (const char *)text.data, size.ws_row - 1U, size.ws_col);
     fwrite(out.data, 1, out.len, stdout);
     fflush(stdout);
+    buffer_free(&text);
     buffer_free(&out);
     arena_free(&arena);
 }
@@ -145,30 +196,44 @@ static void turn_to(struct top *top, struct answers *answers, char key)
     }
 }
 
-/* False: the user has had enough. */
-static bool wait_for_key(struct top *top, struct answers *answers, int timeout_ms)
+/* Redraws if the window is resized meanwhile. Returns false if the user quits. */
+static bool wait_for_key(struct top *top, struct answers *answers, const struct window *window, int timeout_ms)
 {
-    struct pollfd in = {.fd = STDIN_FILENO, .events = POLLIN};
+    struct pollfd in[] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.fd = window->resized, .events = POLLIN}};
+    struct signalfd_siginfo resize;
+    while (poll(in, 2, timeout_ms) > 0 && in[0].revents == 0 && read(window->resized, &resize, sizeof resize) > 0) {
+        draw(top, answers, window);
+    }
     char key = 0;
-    if (poll(&in, 1, timeout_ms) > 0 && read(STDIN_FILENO, &key, 1) != 1) {
+    if (in[0].revents != 0 && read(STDIN_FILENO, &key, 1) != 1) {
         return false;
     }
     turn_to(top, answers, key);
     return key != 'q';
 }
 
-static int live(struct top *top, struct answers *answers, int interval_ms)
+static int live(struct top *top, struct answers *answers, int interval_ms, const sigset_t *resize)
 {
+    struct window window = {.color = terminal_has_color(STDOUT_FILENO), .resized = signalfd(-1, resize, SFD_CLOEXEC)};
     const char *error = NULL;
     take_terminal();
     do {
+        bool stale =
+            window.health_ns == 0 || clock_monotonic_ns() - window.health_ns >= (uint64_t)interval_ms * 1000000;
         error = look(top, answers);
-        if (error == NULL) {
-            draw(top, answers);
+        if (error == NULL && stale && top->page != top_members) {
+            check_health(top, &window);
         }
-    } while (error == NULL && wait_for_key(top, answers, interval_ms));
+        if (error == NULL) {
+            draw(top, answers, &window);
+        }
+    } while (error == NULL && wait_for_key(top, answers, &window, interval_ms));
     signals_release(on_ending);
     restore_terminal();
+    if (window.resized >= 0) {
+        close(window.resized);
+    }
+    buffer_free(&window.health);
     return error != NULL ? cli_fail(CLI_ERROR, "%s", error) : CLI_OK;
 }
 
@@ -205,14 +270,19 @@ int verb_top(struct cli_call *call)
 {
     struct top top = {0};
     struct answers answers = {0};
+    sigset_t resize;
+    sigemptyset(&resize);
+    sigaddset(&resize, SIGWINCH);
+    pthread_sigmask(SIG_BLOCK, &resize, NULL); /* before any thread starts, so that only the signalfd gets it */
     int status = settle(&top, call);
     status = status != 0 ? status : session_open(&top.s, call);
     if (status != 0) {
         return status;
     }
     bool terminal = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO) && top.s.printer.format == PRINT_SIMPLE;
-    bool goes_on = terminal && !cli_bool(call, "once");
-    status = goes_on ? live(&top, &answers, (int)(cli_number(call, "interval") / 1000000)) : once(&top, &answers);
+    bool goes_on = terminal && !terminal_is_dumb() && !cli_bool(call, "once");
+    status =
+        goes_on ? live(&top, &answers, (int)(cli_number(call, "interval") / 1000000), &resize) : once(&top, &answers);
     forget(&answers);
     return session_end(&top.s, status);
 }

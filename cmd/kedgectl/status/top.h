@@ -18,6 +18,7 @@ struct top_screen {
     struct buffer *out;
     struct arena *arena;
     size_t lines, columns;
+    bool color;
 };
 
 struct top {
@@ -44,6 +45,9 @@ struct top_page {
 /* The keys view has four entries, one for each Kedgepb__UsageRequest__Order. */
 extern const struct top_page top_groups[], top_members[];
 enum { TOP_GROUPS = 4, TOP_MEMBERS = 4 };
+
+/* Prints the headings of a table. */
+void top_headings(const struct top_screen *screen, const char *line);
 
 /* Returns the seconds between two samples, or 0 if they are the same. */
 static inline double top_seconds(const struct top_answer *now, const struct top_answer *before)

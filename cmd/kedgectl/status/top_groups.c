@@ -1,5 +1,6 @@
 /* The keys view of top: size, write rate and read rate for each group of keys. */
 #include "base/text/human.h"
+#include "base/text/terminal.h"
 #include "cmd/kedgectl/status/top.h"
 #include "cmd/kedgectl/status/usage.h"
 #include <inttypes.h>
@@ -71,31 +72,16 @@ static struct view view_of(struct arena *arena, const Kedgepb__UsageResponse *no
 
 /* --- print -------------------------------------------------------------------------------------------------------- */
 
-/* The start of the character that contains this byte. */
-static size_t character_start(const char *text, size_t at)
-{
-    while (at > 0 && ((uint8_t)text[at] & 0xc0) == 0x80) {
-        at--;
-    }
-    return at;
-}
-
 /* Of a name only what fits; one that is no text is quoted. */
 static void print_name(struct buffer *out, struct arena *arena, const Kedgepb__UsageGroup *group, size_t room)
 {
     const char *name = usage_name(arena, bytes_of(group->name.data, group->name.len));
     name = group->direct ? arena_printf(arena, "%s%s(directly)", name, *name == '\0' ? "" : " ") : name;
-    size_t len = strlen(name);
-    if (len <= room) {
-        buffer_printf(out, "%s\n", name);
-    } else {
-        buffer_printf(out, "%.*s…%s\n", (int)character_start(name, room / 3), name,
-                      name + character_start(name, len - (room - room / 3 - 1)));
-    }
+    buffer_printf(out, "%s\n", terminal_shorten(arena, name, room));
 }
 
 /* What a terminal has room for besides the names: on a narrow one the bytes of writes and reads are left out. */
-#define NARROW 40
+#define NARROW 41
 #define WIDE 62
 #define LEAST_NAME 48
 
@@ -114,8 +100,8 @@ static void print_view(const struct top_screen *screen, const struct view *view)
     struct arena *arena = screen->arena;
     bool wide = screen->columns >= WIDE + LEAST_NAME;
     size_t before = wide ? WIDE : NARROW, room = screen->columns > before + 10 ? screen->columns - before : 10;
-    buffer_printf(out, "%9s %9s %9s%s %9s%s  KEYS THAT BEGIN WITH\n", "KEYS", "SIZE", "WRITES/S",
-                  wide ? " WRITTEN/S" : "", "READS/S", wide ? "    READ/S" : "");
+    top_headings(screen, arena_printf(arena, "%9s %9s %9s%s %9s%s  KEYS THAT BEGIN WITH", "KEYS", "SIZE", "WRITES/S",
+                                      wide ? " WRITTEN/S" : "", "READS/S", wide ? "    READ/S" : ""));
     for (size_t i = 0; i < view->count && i < screen->lines; i++) {
         const struct row *row = &view->rows[i];
         buffer_printf(out, "%9" PRIu64 " %9s", row->group->keys, human_bytes(arena, row->group->bytes));

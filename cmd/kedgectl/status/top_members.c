@@ -1,5 +1,6 @@
 /* The views of top that query every member: members, clients, watchers and events. */
 #include "base/text/human.h"
+#include "base/text/terminal.h"
 #include "cmd/common/endpoints.h"
 #include "cmd/kedgectl/status/status.h"
 #include "cmd/kedgectl/status/top.h"
@@ -115,38 +116,44 @@ static const char *ask_activity(struct top *top, struct top_answer *answer)
 
 static const char *ask_members(struct top *top, struct top_answer *answer)
 {
-    Kedgepb__Overview *overview = arena_alloc(&answer->arena, sizeof *overview);
-    const char *error = status_collect(&top->s, &answer->arena, overview);
-    answer->message = error == NULL ? &overview->base : NULL;
+    struct status *status = arena_alloc(&answer->arena, sizeof *status);
+    const char *error = status_collect(&top->s, status);
+    if (error == NULL && status->overview.healthy) {
+        status_try_read(&top->s, status);
+    }
+    answer->message = error == NULL ? &status->overview.base : NULL;
     return error;
 }
 
 /* --- printing ----------------------------------------------------------------------------------------------------- */
 
-/* As much of the text as the screen has room for. */
-static void show(const struct top_screen *screen, struct buffer *text)
+/* Member names take few columns in a narrow window, so that the columns after them stay visible. */
+static const char *member_name(const struct top_screen *screen, const char *name)
 {
-    size_t line = 0, column = 0;
-    for (size_t i = 0; i < text->len && line < screen->lines; i++) {
-        uint8_t c = text->data[i];
-        column += (c & 0xc0) != 0x80; /* bytes that go on a letter take no room */
-        if (c == '\n' || column <= screen->columns) {
-            buffer_append(screen->out, &c, 1);
-        }
-        line += c == '\n';
-        column = c == '\n' ? 0 : column;
-    }
-    buffer_free(text);
+    enum { WIDEST = 14, WIDE_WINDOW = 120 };
+    const char *text = usage_text(screen->arena, name);
+    return screen->columns >= WIDE_WINDOW ? text : terminal_shorten(screen->arena, text, WIDEST);
+}
+
+static int widen(const struct top_screen *screen, int width, const char *name)
+{
+    int needed = (int)terminal_width(member_name(screen, name));
+    return needed > width ? needed : width;
+}
+
+static const char *member_cell(const struct top_screen *screen, const char *name, int width)
+{
+    const char *text = member_name(screen, name);
+    return arena_printf(screen->arena, "%s%*s", text, width - (int)terminal_width(text), "");
 }
 
 static void print_members(const struct top *top, const struct top_answer *now, const struct top_answer *before,
                           const struct top_screen *screen)
 {
-    struct buffer text = {0};
     (void)top;
     (void)before;
-    overview_text((const Kedgepb__Overview *)now->message, &text);
-    show(screen, &text);
+    overview_window((const Kedgepb__Overview *)now->message, screen->color, screen->lines, screen->columns,
+                    screen->out);
 }
 
 static const Kedgepb__Client *find(const Kedgepb__ActivityResponse *r, const Kedgepb__Client *wanted)
@@ -181,52 +188,59 @@ static void print_clients(const struct top *top, const struct top_answer *now, c
                           const struct top_screen *screen)
 {
     const Kedgepb__ActivityResponse *r = (const Kedgepb__ActivityResponse *)now->message;
-    struct buffer text = {0};
     (void)top;
     settle_rates(now, before);
-    buffer_printf(&text, "%9s %9s %9s  %-10s  %s\n", "CALLS/S", "ANSWERS/S", "STREAMS", "MEMBER", "CLIENT");
+    int width = 10;
+    for (size_t i = 0; i < r->n_clients; i++) {
+        width = widen(screen, width, r->clients[i]->member);
+    }
+    top_headings(screen, arena_printf(screen->arena, "%9s %9s %9s  %-*s  %s", "CALLS/S", "ANSWERS/S", "STREAMS", width,
+                                      "MEMBER", "CLIENT"));
     for (size_t i = 0; i < r->n_clients; i++) {
         const Kedgepb__Client *c = r->clients[i];
-        buffer_printf(&text, "%9s %9s %9" PRIu64 "  %-10s  %s%s%s\n", human_number(screen->arena, c->calls_per_s),
+        buffer_printf(screen->out, "%9s %9s %9" PRIu64 "  %s  %s%s%s\n", human_number(screen->arena, c->calls_per_s),
                       human_bytes(screen->arena, (uint64_t)c->bytes_per_s), c->streams,
-                      usage_text(screen->arena, c->member), c->address, *c->common_name == '\0' ? "" : "  ",
+                      member_cell(screen, c->member, width), c->address, *c->common_name == '\0' ? "" : "  ",
                       usage_name(screen->arena, bytes_str(c->common_name)));
     }
-    show(screen, &text);
 }
 
 static void print_watchers(const struct top *top, const struct top_answer *now, const struct top_answer *before,
                            const struct top_screen *screen)
 {
     const Kedgepb__ActivityResponse *r = (const Kedgepb__ActivityResponse *)now->message;
-    struct buffer text = {0};
     (void)top;
     (void)before;
-    buffer_printf(&text, "%8s %8s %8s  %-8s  %-21s  %s\n", "WATCHERS", "BEHIND", "WAITING", "MEMBER", "CLIENT",
-                  "ONE OF THEM");
+    int width = 8;
+    for (size_t i = 0; i < r->n_watches; i++) {
+        width = widen(screen, width, r->watches[i]->member);
+    }
+    top_headings(screen, arena_printf(screen->arena, "%8s %8s %8s  %-*s  %-21s  %s", "WATCHERS", "BEHIND", "WAITING",
+                                      width, "MEMBER", "CLIENT", "ONE OF THEM"));
     for (size_t i = 0; i < r->n_watches; i++) {
         const Kedgepb__WatchStream *w = r->watches[i];
-        buffer_printf(&text, "%8" PRIu64 " %8" PRIu64 " %8s  %-8s  %-21s  %s\n", w->watchers, w->behind,
-                      human_bytes(screen->arena, w->waiting_bytes), usage_text(screen->arena, w->member), w->address,
+        buffer_printf(screen->out, "%8" PRIu64 " %8" PRIu64 " %8s  %s  %-21s  %s\n", w->watchers, w->behind,
+                      human_bytes(screen->arena, w->waiting_bytes), member_cell(screen, w->member, width), w->address,
                       usage_name(screen->arena, bytes_of(w->key.data, w->key.len)));
     }
-    show(screen, &text);
 }
 
 static void print_events(const struct top *top, const struct top_answer *now, const struct top_answer *before,
                          const struct top_screen *screen)
 {
     const Kedgepb__ActivityResponse *r = (const Kedgepb__ActivityResponse *)now->message;
-    struct buffer text = {0};
     (void)top;
     (void)before;
-    buffer_printf(&text, "%-20s  %-10s  %s\n", "TIME", "SEEN BY", "WHAT HAPPENED");
+    int width = 10;
+    for (size_t i = 0; i < r->n_events; i++) {
+        width = widen(screen, width, r->events[i]->member);
+    }
+    top_headings(screen, arena_printf(screen->arena, "%-20s  %-*s  %s", "TIME", width, "SEEN BY", "WHAT HAPPENED"));
     for (size_t i = 0; i < r->n_events; i++) {
         const Kedgepb__Event *event = r->events[i];
-        buffer_printf(&text, "%-20s  %-10s  %s\n", human_time(screen->arena, event->time),
-                      usage_text(screen->arena, event->member), usage_text(screen->arena, event->text));
+        buffer_printf(screen->out, "%-20s  %s  %s\n", human_time(screen->arena, event->time),
+                      member_cell(screen, event->member, width), usage_text(screen->arena, event->text));
     }
-    show(screen, &text);
 }
 
 const struct top_page top_members[TOP_MEMBERS] = {

@@ -1,0 +1,103 @@
+#!/usr/bin/python3
+"""kedgectl status --wait and --safe-to-stop, on kedge and on etcd, and what status says about certificates."""
+
+import contextlib
+import json
+import tempfile
+
+import certificates
+import programs
+import tally
+from cluster import Cluster
+from member import Member
+from tally import check, check_equal
+
+QUICK = ("--heartbeat-interval=40", "--election-timeout=400")
+WAIT = ("--wait", "--wait-timeout=100s")
+
+
+def status(endpoints, *arguments):
+    return programs.kedgectl("status", *arguments, endpoints=endpoints, timeout=120)
+
+
+def rolling_restart(program, name):
+    if not programs.is_there(program):
+        raise tally.Skipped("etcd is not built")
+    with contextlib.closing(Cluster(3, *QUICK, program=program)) as cluster:
+        waiting = programs.begin(programs.KEDGECTL, f"--endpoints={cluster.endpoints}", "status", *WAIT, "-w", "json")
+        cluster.start()
+        result = programs.ended(waiting, 120)
+        check(result.status == 0, result)
+        report = json.loads(result.out)
+        check_equal("programs", [m["program"].split()[0] for m in report["members"]], [name] * 3)
+        ids = {m["name"]: m["id"] for m in report["members"]}
+
+        stopped, other = cluster.followers()
+        for wanted in (stopped.name, ids[stopped.name]):
+            result = status(cluster.endpoints, *WAIT, "--safe-to-stop", wanted)
+            check(result.status == 0 and result.out.startswith(f"{wanted} is safe to stop."), result)
+        result = status(cluster.endpoints, *WAIT, "--safe-to-stop=m9")
+        check(result.status != 0 and all(f"{n} ({i})" in result.errors for n, i in ids.items()), result)
+
+        stopped.kill()
+        result = status(other.endpoint, "--safe-to-stop", other.name)
+        check(result.status == 1 and result.out.startswith(f"{other.name} is not safe to stop."), result)
+        result = status(other.endpoint, "--wait", "--wait-timeout=1ms")
+        check(result.status == 1 and "still waiting after" in result.errors, result)
+        check(status(other.endpoint, *WAIT, "--safe-to-stop", stopped.name).status == 0, "a member that is down is safe to stop")
+
+        waiting = programs.begin(programs.KEDGECTL, f"--endpoints={other.endpoint}", "status", *WAIT)
+        check(waiting.stderr.readline().startswith("Waiting: "), "no progress")
+        stopped.begin()
+        result = programs.ended(waiting, 120)
+        check(result.status == 0, result)
+
+
+def test_gates_on_kedge():
+    rolling_restart(programs.KEDGE, "kedge")
+
+
+def test_gates_on_etcd():
+    rolling_restart(programs.ETCD, "etcd")
+
+
+def test_bad_flags():
+    for arguments, text in ((["--wait-timeout=1s"], "needs --wait"), (["--wait", "--wait-timeout=0s"], "greater than 0"),
+                            (["--safe-to-stop="], "needs the name or ID")):
+        with contextlib.closing(Member()) as absent:
+            result = status(absent.endpoint, *arguments)
+        check(result.status != 0 and text in result.errors, result)
+
+
+def test_an_ambiguous_name_is_refused():
+    with contextlib.closing(Cluster(2, *QUICK)) as cluster:
+        first, second = cluster.start().members
+        second.stop()
+        second.flags.append(f"--name={first.name}")
+        second.start()
+        tally.wait_for("the refusal", lambda: "more than one member has" in status(first.endpoint, "--safe-to-stop=m1").errors)
+
+
+def test_the_client_names_a_certificate_that_stops_it():
+    with tempfile.TemporaryDirectory() as folder:
+        authority, stranger = certificates.Authority(folder), certificates.Authority(folder, "stranger")
+        authority.sign("server")
+        authority.sign("client")
+        authority.sign("expired", days=-1)
+        with contextlib.closing(Member(*QUICK, *certificates.server_flags(authority), scheme="https")) as member:
+            member.start()
+            trusting = certificates.client_flags(authority)
+            result = status(member.endpoint, *trusting, *WAIT)
+            check(result.status == 0, result)
+            for flags, text in (([f"--cacert={stranger.certificate}", *trusting[1:]], "pass the cluster's CA with --cacert"),
+                                (certificates.client_flags(authority, "expired"), "check --cert and --key")):
+                def is_named(flags=flags, text=text):
+                    errors = status(member.endpoint, *flags, "--command-timeout=200ms").errors
+                    return "cannot connect because of a certificate" in errors and text in errors
+
+                tally.wait_for(text, is_named)
+
+
+for test in tally.scenarios(globals()):
+    tally.scenario(test)
+tally.end()
