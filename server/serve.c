@@ -133,6 +133,12 @@ static void stop_clients(void *owner)
 }
 
 /* Leadership goes first, while clients are still served: what they ask meanwhile is forwarded. */
+static void transfer_and_stop(void *owner)
+{
+    struct serving *serving = owner;
+    leadership_transfer_on_stop(&serving->leadership, stop_clients, serving);
+}
+
 static void stop(struct serving *serving)
 {
     if (!serving->stopping) {
@@ -143,7 +149,7 @@ static void stop(struct serving *serving)
             notify_stopping(); /* systemd would end a removed member that then rejoins */
         }
         backup_abort(&serving->backup);
-        leadership_transfer_on_stop(&serving->leadership, stop_clients, serving);
+        stop_notice_send(&serving->stop_notice, &serving->peers, transfer_and_stop, serving);
     }
 }
 
@@ -155,13 +161,19 @@ static void restart_now(void *owner)
     stop_clients(owner); /* a signal arrived during the transfer */
 }
 
+static void transfer_and_restart(void *owner)
+{
+    struct serving *serving = owner;
+    leadership_transfer_on_stop(&serving->leadership, restart_now, serving);
+}
+
 static void restart_due(struct loop_timer *timer)
 {
     struct serving *serving = container_of(timer, struct serving, restart);
     if (!serving->stopping) {
         serving->stopping = true;
         backup_abort(&serving->backup);
-        leadership_transfer_on_stop(&serving->leadership, restart_now, serving);
+        stop_notice_send(&serving->stop_notice, &serving->peers, transfer_and_restart, serving);
     }
 }
 
@@ -312,8 +324,9 @@ static void open_client_ports(struct serving *serving)
     watch_over(serving);
     peer_service_start(&serving->peer_service, &serving->member);
     scrub_start(&serving->scrub, &serving->member, &serving->services, &serving->metrics);
-    cert_expiry_start(&serving->expiry, &serving->loop, &serving->certificates, config);
+    cert_expiry_start(&serving->expiry, &serving->loop, &serving->certificates, serving->peers.tls, config);
     metrics_endpoint_add(&serving->metrics, &serving->expiry.metrics);
+    host_facts_start(&serving->facts, &serving->status.vitals, &serving->peers, &serving->backup, &serving->expiry);
     offer_metrics(serving);
     bool apart = config->listen_client_http_urls.count > 0;
     serve_listen_to_clients(serving, &config->listen_client_urls, apart ? SERVER_GRPC_ONLY : SERVER_BOTH);

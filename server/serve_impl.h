@@ -14,10 +14,12 @@
 #include "server/backup/backup.h"
 #include "server/cluster/leadership.h"
 #include "server/cluster/peers.h"
+#include "server/cluster/stop_notice.h"
 #include "server/heal/peer_service.h"
 #include "server/member.h"
 #include "server/migrate/etcd_readable.h"
 #include "server/report/audit_log.h"
+#include "server/report/host_facts.h"
 #include "server/report/log_events.h"
 #include "server/report/process_metrics.h"
 #include "server/report/server_metrics.h"
@@ -44,6 +46,7 @@ struct serving {
     struct gateway gateway;
     struct peers peers;
     struct leadership leadership;
+    struct stop_notice stop_notice;
     struct log_events news;
     struct backup backup;
     struct metrics_endpoint metrics;
@@ -52,6 +55,7 @@ struct serving {
     struct metrics_calls call_metrics;
     struct usage_metrics usage_metrics;
     struct status_page status;
+    struct host_facts facts;
     struct peer_service peer_service;
     struct scrub scrub;
     struct audit_log audit;

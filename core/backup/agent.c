@@ -87,8 +87,9 @@ static void surveyed(struct backup_job *job)
         agent->surveyed_lineage = survey->lineage.id;
         if (job->error != 0) {
             agent_failed(agent, "cannot read the backup destination", job->reason);
+            agent->stats.failing = false; /* no backup was attempted */
         } else {
-            learn_history(agent, agent_lineage_in(&survey->catalog, &survey->lineage));
+            learn_history(agent, backup_agent_lineage_in(&survey->catalog, &survey->lineage));
             report_other_lineages(agent);
         }
     } else if (job->error == 0) {
@@ -203,6 +204,11 @@ const struct backup_agent_stats *backup_agent_stats(const struct backup_agent *a
 int64_t backup_agent_running_since_s(const struct backup_agent *agent)
 {
     return agent->run != NULL ? run_since_s(agent->run) : 0;
+}
+
+int64_t backup_agent_last_slot_s(const struct backup_agent *agent)
+{
+    return agent->last_slot_s;
 }
 
 bool backup_agent_hangs(const struct backup_agent *agent)

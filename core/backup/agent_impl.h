@@ -70,8 +70,6 @@ static inline void agent_wake(const struct backup_agent *agent)
 /* common.c */
 void agent_failed(struct backup_agent *agent, const char *message, const char *error); /* logs and counts it */
 void agent_slot_taken(struct backup_agent *agent, int64_t slot_s);
-/* The member's lineage in a catalog or, until that has a backup, the one that an upgrade has continued. May be NULL. */
-const struct backup_lineage *agent_lineage_in(const struct backup_catalog *catalog, const struct kv_lineage *lineage);
 
 /* Each *_turn does what is due and returns when it wants its next turn. */
 

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "core/wal_repair.h"
 #include "snapshot/backup/backup_archive.h"
+#include <stdio.h>
 #include <stdlib.h>
 
 #define SECOND_MS 1000
@@ -40,6 +41,7 @@ struct archiver {
 
     uint64_t look_index; /* the stored index when the look began, for the job's thread */
     uint64_t archived_index;
+    uint64_t unwritten_index; /* the first entry of the last segment that could not be written */
     uint64_t lag_index, lag_since_ms; /* this member has had lag_index since then */
 };
 
@@ -190,10 +192,17 @@ static bool take_back(struct archiver *a)
         if (stats->archive_failures == 0 || stats->archived_s != 0) { /* once, until it works again */
             log_error("cannot archive the WAL", log_str("error", a->job.reason));
         }
+        snprintf(stats->archive_error, sizeof stats->archive_error, "%s", a->job.reason);
+        a->unwritten_index = a->job.run == write_job ? a->work.last.index + 1 : a->unwritten_index;
         stats->archive_failures++;
         stats->archived_s = 0;
         a->look_due_ms = 0;
         return false;
+    }
+    /* A listing also succeeds on a destination that is full or read-only. */
+    if (a->job.run == write_job || a->work.last.index >= a->unwritten_index) {
+        stats->archive_error[0] = '\0';
+        a->unwritten_index = 0;
     }
     stats->archived_s = a->work.time_s;
     stats->archived_revision = a->work.revision;

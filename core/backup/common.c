@@ -20,6 +20,7 @@ void agent_failed(struct backup_agent *agent, const char *message, const char *e
 {
     struct backup_agent_stats *stats = &agent->stats;
     stats->failures++;
+    stats->failing = true;
     stats->last_failure_s = agent_wall_s(agent);
     snprintf(stats->last_error, sizeof stats->last_error, "%s", error);
     log_error(message, log_str("target", agent->config.destination), log_str("error", error));
@@ -30,7 +31,7 @@ void agent_slot_taken(struct backup_agent *agent, int64_t slot_s)
     agent->last_slot_s = backup_coordinator_later_s(agent->last_slot_s, slot_s, agent_wall_s(agent));
 }
 
-const struct backup_lineage *agent_lineage_in(const struct backup_catalog *catalog, const struct kv_lineage *lineage)
+const struct backup_lineage *backup_agent_lineage_in(const struct backup_catalog *catalog, const struct kv_lineage *lineage)
 {
     const struct backup_lineage *own = backup_catalog_lineage(catalog, lineage->id);
     bool inherits = (own == NULL || own->backup_count == 0) && lineage->origin == KV_LINEAGE_UPGRADE;

@@ -291,6 +291,7 @@ static void note_success(struct backup_run *run)
 {
     struct backup_agent *agent = run->agent;
     agent->stats.last = run->writer.manifest;
+    agent->stats.failing = false;
     agent->wants_backup = false;
     agent_slot_taken(agent, run->slot_s);
     agent->checked_slot_s = run->slot_s != 0 ? agent->last_slot_s : agent->checked_slot_s;

@@ -11,7 +11,7 @@ static const struct backup_manifest *find_backup(const struct backup_verificatio
                                                  const struct backup_lineage **lineage)
 {
     if (v->name[0] == '\0') {
-        *lineage = agent_lineage_in(catalog, &v->lineage);
+        *lineage = backup_agent_lineage_in(catalog, &v->lineage);
         return *lineage != NULL && (*lineage)->backup_count > 0 ? (*lineage)->backups : NULL;
     }
     const struct backup_manifest *backup = backup_catalog_backup(catalog, v->name, lineage);

@@ -133,6 +133,7 @@ static const struct access_page pages[] = {
     {"/raft/snapshot", PORT_PEER, "POST", CALLERS_CLUSTER, NAMES_NONE, PAGE_RAFT},
     {"/raft/stream/", PORT_PEER, "GET", CALLERS_CLUSTER, NAMES_NONE, PAGE_RAFT},
     {"/kedge/vitals", PORT_PEER, "GET", CALLERS_MEMBERS, NAMES_IF_OPEN, PAGE_VITALS},
+    {"/kedge/stopping", PORT_PEER, "POST", CALLERS_MEMBERS, NAMES_NONE, PAGE_RAFT},
     {"/kedge/repair/", PORT_PEER, NULL, CALLERS_CLUSTER, NAMES_NONE, PAGE_REPAIR},
     {"/kedge/backup", PORT_PEER, "POST", CALLERS_MEMBERS, NAMES_NONE, PAGE_BACKUP},
     {"/kedge/backup/request", PORT_PEER, "POST", CALLERS_MEMBERS, NAMES_NONE, PAGE_BACKUP},

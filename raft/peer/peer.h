@@ -28,8 +28,10 @@
 struct peer_transport;
 struct peer_snapshot;
 
+#define PEER_STOPPING_PATH "/kedge/stopping"
+
 /* --- what the transport tells its owner ------------------------------------------------------------------------------
- * All get `owner`. None may be NULL. */
+ * All get `owner`. Only `stopping` may be NULL. */
 struct peer_events {
     /* A message for this member, from one that wasn't removed. The message and what it points to live until the
      * callback returns (raft takes references of its own). Never RAFT_MSG_SNAPSHOT: that is an image. */
@@ -40,6 +42,8 @@ struct peer_events {
     void (*snapshot_reported)(void *owner, uint64_t id, bool ok);
     /* Another member says that this one was removed from the cluster: it stops for good. May come several times. */
     void (*removed)(void *owner);
+    /* A member announces that it is about to stop cleanly (POST PEER_STOPPING_PATH). */
+    void (*stopping)(void *owner, uint64_t id);
     /* Was this id once a member, and removed? */
     bool (*was_removed)(void *owner, uint64_t id);
 
@@ -106,6 +110,22 @@ void peer_send(struct peer_transport *t, const struct raft_message *messages, si
 /* Since when this member reaches it without interruption: monotonic milliseconds of the loop (loop_now_ms), 0 = it does
  * not. From the first stream or POST that succeeded until a failure (peer.md). */
 uint64_t peer_active_since_ms(const struct peer_transport *t, uint64_t id);
+/* Why the last attempt to open a member's message stream failed. */
+struct peer_failure {
+    enum peer_cause {
+        PEER_CAUSE_OTHER,
+        PEER_CAUSE_NOT_LISTENING,
+        PEER_CAUSE_NO_RESPONSE,
+        PEER_CAUSE_NAME_LOOKUP,
+        PEER_CAUSE_CERTIFICATE,
+        PEER_CAUSE_PROTOCOL,
+        PEER_CAUSE_CLUSTER_ID,
+        PEER_CAUSE_VERSION,
+        PEER_CAUSE_REMOVED,
+    } cause;
+    char text[256]; /* printable; "" if the last attempt succeeded */
+};
+const struct peer_failure *peer_last_failure(const struct peer_transport *t, uint64_t id); /* NULL = unknown member */
 /* What went between this member and another since the start, of messages. Zeroed for one that is not known. */
 struct peer_counts {
     uint64_t sent_bytes, received_bytes;
@@ -187,7 +207,8 @@ bool peer_hexadecimal(struct bytes text, uint64_t *out);
 
 /* For http1_options.take: requests whose bodies may be large (POST /raft, /raft/snapshot). owner is the transport. */
 bool peer_take(void *owner, struct http1_request *request);
-/* /raft, /raft/snapshot, /raft/stream/KIND/ID; false if the path is none of these. owner is the transport. */
+/* /raft, /raft/snapshot, /raft/stream/KIND/ID and PEER_STOPPING_PATH; false if the path is none of these. owner is the
+ * transport. */
 bool peer_handle(void *owner, struct http1_request *request);
 
 #endif

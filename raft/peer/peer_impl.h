@@ -2,6 +2,7 @@
  *
  *     transport.c    the object, its members, which way a message goes
  *     peer.c         what is known of a member, and what it says
+ *     failure.c      why a member cannot be reached
  *     queue.c        messages that wait, bounded
  *     stream_out.c   a stream that another member has asked for: this one writes
  *     stream_in.c    a stream that this member has asked for: it dials, reads and dials again
@@ -167,6 +168,7 @@ struct peer {
     struct pipeline pipeline;
     uint64_t active_since_ms, round_trip_ns;
     struct peer_counts counts;
+    struct peer_failure failure;
     bool unreachable;    /* to be told */
     uint64_t refused_ms; /* when the log last told of a refusal */
     uint64_t unlogged_drops, next_drop_log_ms;
@@ -215,6 +217,10 @@ const char *peer_parse_urls(const struct peer_transport *t, struct arena *arena,
                             struct url_list *urls);
 const struct url *peer_url(const struct peer *peer);
 void peer_next_url(struct peer *peer);
+
+/* failure.c: a dial got no HTTP response, or one that refuses the stream. */
+void peer_failure_of_dial(struct peer_failure *out, enum net_failure kind, bool tls, const char *error);
+void peer_failure_of_refusal(struct peer_failure *out, int status, const char *body);
 
 /* admit.c */
 void peer_make_headers(struct peer_transport *t);

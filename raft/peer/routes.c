@@ -79,6 +79,21 @@ static void stream(struct peer_transport *t, struct http1_request *request)
     }
 }
 
+/* --- /kedge/stopping ---------------------------------------------------------------------------------------------- */
+
+static void stopping(struct peer_transport *t, struct http1_request *request)
+{
+    uint64_t id;
+    if (!peer_admit(t, request)) {
+        return;
+    }
+    if (peer_hexadecimal(http1_header(request, "x-server-from"), &id) && peer_known(t, id) &&
+        t->config.events->stopping != NULL) {
+        t->config.events->stopping(t->config.owner, id);
+    }
+    http1_respond_text(request, 200, NULL, "");
+}
+
 /* --- the table ---------------------------------------------------------------------------------------------------- */
 
 bool peer_take(void *owner, struct http1_request *request)
@@ -104,6 +119,8 @@ bool peer_handle(void *owner, struct http1_request *request)
         if (http1_is_only(request, "GET")) {
             stream(t, request);
         }
+    } else if (bytes_equal(request->path, bytes_str(PEER_STOPPING_PATH))) {
+        stopping(t, request);
     } else {
         return false;
     }

@@ -40,6 +40,7 @@ static void established(struct stream_in *in)
     in->reader = (struct stream_reader){
         .kind = in->kind, .local = in->peer->transport->config.member_id, .remote = in->peer->id};
     in->established = true;
+    in->peer->failure = (struct peer_failure){0};
     peer_active(in->peer);
     log_info(
         "established TCP streaming connection with remote peer", log_str("stream-reader-type", kind_name(in->kind)),
@@ -50,6 +51,9 @@ static void refused(struct stream_in *in)
 {
     in->answer[in->answer_len] = '\0';
     in->answer[strcspn(in->answer, "\r\n")] = '\0';
+    if (in->kind == STREAM_MESSAGE) {
+        peer_failure_of_refusal(&in->peer->failure, in->client.status, in->answer);
+    }
     peer_refusal(in->peer, in->client.status, in->answer);
     peer_inactive(in->peer, "dial", in->answer);
     peer_next_url(in->peer);
@@ -126,8 +130,12 @@ static void on_done(struct http1_client *client, const char *failure)
     } else if (in->refused) { /* its text may be cut off */
         refused(in);
     } else {
+        const char *why = failure != NULL ? failure : "EOF";
         in->unanswered = true;
-        peer_inactive(in->peer, "dial", failure != NULL ? failure : "EOF");
+        if (in->kind == STREAM_MESSAGE) {
+            peer_failure_of_dial(&in->peer->failure, client->failure_kind, client->tls != NULL, why);
+        }
+        peer_inactive(in->peer, "dial", why);
         peer_next_url(in->peer);
     }
     redial_later(in);

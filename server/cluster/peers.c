@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/version.h"
+#include "core/health/vitals.h"
 #include "grpc/service/services.h"
 #include "server/cluster/snapshot_receive.h"
 #include "server/cluster/snapshot_send.h"
@@ -216,6 +217,14 @@ static void removed_elsewhere(void *owner)
     tell_removal(owner);
 }
 
+static void stopping(void *owner, uint64_t id)
+{
+    const struct peers *peers = owner;
+    if (peers->vitals != NULL) {
+        vitals_peer_stopping(peers->vitals, id);
+    }
+}
+
 static bool was_removed(void *owner, uint64_t id)
 {
     const struct peers *peers = owner;
@@ -261,6 +270,7 @@ static const struct peer_events events = {
     .unreachable = unreachable,
     .snapshot_reported = snapshot_reported,
     .removed = removed_elsewhere,
+    .stopping = stopping,
     .was_removed = was_removed,
     .snapshot_begin = snapshot_receive_begin,
     .snapshot_data = snapshot_receive_data,
@@ -285,6 +295,7 @@ static const char *own_urls(struct member *member, struct arena *arena)
 void peers_start(struct peers *peers, struct member *member, void (*removed)(void *owner), void *owner)
 {
     *peers = (struct peers){.member = member, .removed = removed, .owner = owner};
+    peers->tls = certificates_to_members(member->config);
     list_init(&peers->images);
     peers->image_syncs.scale = &HISTOGRAM_DISK;
     peers->snapshot_receives.scale = &HISTOGRAM_SNAPSHOT;
@@ -297,7 +308,7 @@ void peers_start(struct peers *peers, struct member *member, void (*removed)(voi
         .min_version = MIN_CLUSTER_VERSION,
         .urls = own_urls(member, &arena),
         .election_ms = member->config->election_timeout_ms,
-        .tls = certificates_to_members(member->config),
+        .tls = peers->tls,
         .events = &events,
         .owner = peers,
     };

@@ -8,9 +8,13 @@
 #include "raft/peer/peer.h"
 #include "server/member.h"
 
+struct vitals;
+
 struct peers {
     struct member *member;
     struct peer_transport *transport;
+    struct tls *tls;       /* for connections to peers; NULL = none */
+    struct vitals *vitals; /* learns of announced stops; may be NULL */
     uint64_t *known; /* members that the transport was given, ascending */
     size_t known_count;
     uint64_t *leaving; /* removed members that still get messages */

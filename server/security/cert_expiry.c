@@ -1,78 +1,161 @@
-/* Monitors the expiry dates of this member's certificates. */
+/* Monitors the expiry dates of the certificates that this member uses. */
 #include "server/security/cert_expiry.h"
 
+#include "base/text/escape.h"
+#include "core/health/vitals.h"
 #include <time.h>
 
-#define LOOK_MS 60000
+#define REFRESH_MS 60000
 #define DAY_S 86400
 #define WARN_DAYS 30
-#define SIDES 2
 
-static void warn(struct expiry_side *side, int64_t now)
+static struct tls_certificate *certificates_of(const struct cert_use *use, struct arena *arena, size_t *count)
 {
-    int64_t left = side->ends - now;
-    bool told = side->told_ends == side->ends && now - side->told < DAY_S;
-    if (side->ends == 0 || left >= WARN_DAYS * DAY_S || told) {
+    *count = 0;
+    return use->tls == NULL ? NULL : tls_certificates(use->tls, arena, count);
+}
+
+/* The certificate that expires first among `first` and those of this use. NULL if there is none. */
+static const struct tls_certificate *earliest(const struct cert_use *use, const struct tls_certificate *first,
+                                              struct arena *arena)
+{
+    size_t count;
+    const struct tls_certificate *all = certificates_of(use, arena, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (!all[i].superseded && (first == NULL || all[i].not_after < first->not_after)) {
+            first = &all[i];
+        }
+    }
+    return first;
+}
+
+/* --- the log ------------------------------------------------------------------------------------------------------ */
+
+static void warn(struct cert_use *use, const struct tls_certificate *certificate, int64_t now)
+{
+    int64_t left = certificate->not_after - now;
+    if (left >= WARN_DAYS * DAY_S || (use->warned_expiry_s == certificate->not_after && now - use->warned_s < DAY_S)) {
         return;
     }
-    side->told = now;
-    side->told_ends = side->ends;
+    use->warned_s = now;
+    use->warned_expiry_s = certificate->not_after;
     log_warn(left > 0 ? "a certificate expires soon; replace the file (no restart is needed)"
                       : "a certificate has expired and will fail verification; replace the file (no restart is needed)",
-             log_str("cert", side->file), log_int("days-left", left / DAY_S),
-             log_time("expires", side->ends * 1000000));
+             log_str("cert", certificate->file), log_str("subject", certificate->subject),
+             log_int("days-left", left / DAY_S), log_time("expires", certificate->not_after * 1000000));
 }
 
-static void look(struct loop_work *work)
+static void refresh(struct loop_work *work)
 {
     struct cert_expiry *expiry = container_of(work, struct cert_expiry, work);
-    for (size_t i = 0; i < SIDES; i++) {
-        expiry->sides[i].found = expiry->sides[i].tls == NULL ? 0 : tls_ends(expiry->sides[i].tls);
-    }
-}
-
-static void looked(struct loop_work *work)
-{
-    struct cert_expiry *expiry = container_of(work, struct cert_expiry, work);
-    for (size_t i = 0; i < SIDES; i++) {
-        expiry->sides[i].ends = expiry->sides[i].found;
-        warn(&expiry->sides[i], time(NULL));
-    }
-    loop_timer_set(expiry->loop, &expiry->timer, loop_now_ms(expiry->loop) + LOOK_MS);
-}
-
-static void due(struct loop_timer *timer)
-{
-    struct cert_expiry *expiry = container_of(timer, struct cert_expiry, timer);
-    loop_work_start(expiry->loop, &expiry->work);
-}
-
-static void print(struct metrics_source *source, struct buffer *out)
-{
-    const struct cert_expiry *expiry = container_of(source, struct cert_expiry, metrics);
-    buffer_printf(out, "# HELP kedge_certificate_days_left Days until this member's own certificate expires.\n"
-                       "# TYPE kedge_certificate_days_left gauge\n");
-    for (size_t i = 0; i < SIDES; i++) {
-        const struct expiry_side *side = &expiry->sides[i];
-        if (side->ends != 0) {
-            buffer_printf(out, "kedge_certificate_days_left{for=\"%s\"} %.2f\n", side->name,
-                          (double)(side->ends - time(NULL)) / DAY_S);
+    for (size_t i = 0; i < CERT_USES; i++) {
+        if (expiry->uses[i].tls != NULL) {
+            tls_refresh(expiry->uses[i].tls);
         }
     }
 }
 
-void cert_expiry_start(struct cert_expiry *expiry, struct loop *loop, const struct certificates *certificates,
-                       const struct config *config)
+static void refreshed(struct loop_work *work)
 {
-    struct tls *clients = certificates->clients == NULL ? certificates->metrics : certificates->clients;
-    *expiry = (struct cert_expiry){
-        .loop = loop,
-        .timer.fire = due,
-        .work = {.run = look, .done = looked},
-        .metrics.print = print,
-        .sides = {{.name = "clients", .file = config->client_tls.cert_file, .tls = clients},
-                  {.name = "members", .file = config->peer_tls.cert_file, .tls = certificates->members}}};
-    if (clients != NULL || certificates->members != NULL) {
-        loop_work_start(loop, &expiry->work);
+    struct cert_expiry *expiry = container_of(work, struct cert_expiry, work);
+    struct arena arena = {0};
+    expiry->refreshing = false;
+    for (size_t i = 0; i < CERT_USES; i++) {
+        const struct tls_certificate *first = earliest(&expiry->uses[i], NULL, &arena);
+        if (first != NULL) {
+            warn(&expiry->uses[i], first, time(NULL));
+        }
     }
+    arena_free(&arena);
+    loop_timer_set(expiry->loop, &expiry->timer, loop_now_ms(expiry->loop) + REFRESH_MS);
+}
+
+static void start_refresh(struct cert_expiry *expiry)
+{
+    bool any = false;
+    for (size_t i = 0; i < CERT_USES; i++) {
+        any |= expiry->uses[i].tls != NULL;
+    }
+    if (any && !expiry->refreshing) {
+        expiry->refreshing = true;
+        loop_work_start(expiry->loop, &expiry->work);
+    }
+}
+
+static void due(struct loop_timer *timer)
+{
+    start_refresh(container_of(timer, struct cert_expiry, timer));
+}
+
+/* --- metrics and vitals ------------------------------------------------------------------------------------------- */
+
+static void print_days_left(struct buffer *out, const char *label, const struct tls_certificate *first)
+{
+    if (first != NULL) {
+        buffer_printf(out, "kedge_certificate_days_left{for=\"%s\"} %.2f\n", label,
+                      (double)(first->not_after - time(NULL)) / DAY_S);
+    }
+}
+
+static void print(struct metrics_source *source, struct buffer *out)
+{
+    const struct cert_use *uses = container_of(source, struct cert_expiry, metrics)->uses;
+    struct arena arena = {0};
+    buffer_printf(out, "# HELP kedge_certificate_days_left Days until this member's certificate, an intermediate or "
+                       "a trusted CA expires.\n"
+                       "# TYPE kedge_certificate_days_left gauge\n");
+    print_days_left(out, "clients", earliest(&uses[CERT_USE_CLIENT], NULL, &arena));
+    print_days_left(out, "members",
+                    earliest(&uses[CERT_USE_PEER_CLIENT], earliest(&uses[CERT_USE_PEER], NULL, &arena), &arena));
+    arena_free(&arena);
+}
+
+static Kedgepb__Certificate *message_of(const struct tls_certificate *certificate, size_t use, struct arena *arena)
+{
+    static const char *const names[CERT_USES] = {"client", "peer", "peer-client"};
+    static const Kedgepb__Certificate__Position positions[] = {
+        [TLS_LEAF] = KEDGEPB__CERTIFICATE__POSITION__LEAF,
+        [TLS_INTERMEDIATE] = KEDGEPB__CERTIFICATE__POSITION__INTERMEDIATE,
+        [TLS_CA] = KEDGEPB__CERTIFICATE__POSITION__CA,
+    };
+    Kedgepb__Certificate *message = vitals_new(arena, Certificate, certificate);
+    message->use = (char *)(uintptr_t)names[use];
+    message->position = positions[certificate->position];
+    message->subject = (char *)(uintptr_t)certificate->subject;
+    message->issuer = (char *)(uintptr_t)certificate->issuer;
+    message->file = arena_alloc(arena, ESCAPE_NAME);
+    escape_text_into(message->file, ESCAPE_NAME, bytes_str(certificate->file)); /* protobuf needs valid UTF-8 */
+    message->not_before = certificate->not_before;
+    message->not_after = certificate->not_after;
+    return message;
+}
+
+void cert_expiry_report(struct cert_expiry *expiry, Kedgepb__Vitals *vitals, struct arena *arena)
+{
+    const struct tls_certificate *lists[CERT_USES];
+    size_t counts[CERT_USES], total = 0;
+    for (size_t use = 0; use < CERT_USES; use++) {
+        lists[use] = certificates_of(&expiry->uses[use], arena, &counts[use]);
+        total += counts[use];
+    }
+    vitals->certificates = arena_alloc(arena, (total + 1) * sizeof *vitals->certificates);
+    for (size_t use = 0; use < CERT_USES; use++) {
+        for (size_t i = 0; i < counts[use]; i++) {
+            vitals->certificates[vitals->n_certificates++] = message_of(&lists[use][i], use, arena);
+        }
+    }
+    start_refresh(expiry);
+}
+
+void cert_expiry_start(struct cert_expiry *expiry, struct loop *loop, const struct certificates *certificates,
+                       struct tls *to_members, const struct config *config)
+{
+    /* Without --peer-client-cert-file, connections to peers use the same files as the peer port. */
+    bool distinct = *config->peer_tls.client_cert_file != '\0' || certificates->members == NULL;
+    *expiry = (struct cert_expiry){
+        .loop = loop, .timer.fire = due, .work = {.run = refresh, .done = refreshed}, .metrics.print = print};
+    expiry->uses[CERT_USE_CLIENT].tls = certificates->clients != NULL ? certificates->clients : certificates->metrics;
+    expiry->uses[CERT_USE_PEER].tls = certificates->members;
+    expiry->uses[CERT_USE_PEER_CLIENT].tls = distinct ? to_members : NULL;
+    start_refresh(expiry);
 }

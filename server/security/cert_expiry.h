@@ -1,32 +1,34 @@
-/* Reports when this member's certificates expire: on /metrics, and in the log once a day during the last month.
- * Another thread reads the files every minute, so that the value is current on an idle server too.
+/* Reports when the certificates that this member uses expire: in its vitals, on /metrics, and in the log once a day
+ * during the last month. Another thread checks the files every minute, so that an idle server notices a renewal too.
  *
  * Thread: the event loop. */
 #ifndef SERVER_SECURITY_CERT_EXPIRY_H
 #define SERVER_SECURITY_CERT_EXPIRY_H
 
+#include "core/health/vitals.pb-c.h"
 #include "grpc/metrics/metrics_endpoint.h"
 #include "server/security/certificates.h"
 
-struct expiry_side {
-    const char *name, *file; /* name: as its label on /metrics */
-    struct tls *tls;         /* NULL = it has no certificate */
-    int64_t found;           /* by the other thread */
-    int64_t ends;            /* the loop's copy of the expiry, in Unix seconds */
-    int64_t told;            /* when the last warning was logged, and for which expiry */
-    int64_t told_ends;
+enum { CERT_USE_CLIENT, CERT_USE_PEER, CERT_USE_PEER_CLIENT, CERT_USES };
+
+struct cert_use {
+    struct tls *tls;                  /* NULL = none */
+    int64_t warned_s, warned_expiry_s; /* when the last warning was logged, and for which expiry */
 };
 
 struct cert_expiry {
     struct loop *loop;
     struct loop_timer timer;
     struct loop_work work;
+    bool refreshing;
     struct metrics_source metrics;
-    struct expiry_side sides[2];
+    struct cert_use uses[CERT_USES];
 };
 
-/* Lives as long as the loop. */
+/* Lives as long as the loop. to_members is the context for connections to peers, or NULL. */
 void cert_expiry_start(struct cert_expiry *expiry, struct loop *loop, const struct certificates *certificates,
-                       const struct config *config);
+                       struct tls *to_members, const struct config *config);
+/* Lists the loaded certificates, and starts a check of the files for the next caller. */
+void cert_expiry_report(struct cert_expiry *expiry, Kedgepb__Vitals *vitals, struct arena *arena);
 
 #endif

@@ -76,6 +76,7 @@ static SSL_CTX *make_context(struct tls *tls, char **reason)
         SSL_CTX_free(context);
         return NULL;
     }
+    tls_inventory_update(tls, context);
     return context;
 }
 
@@ -159,15 +160,11 @@ static void copy_options(struct tls *tls, const struct tls_options *from)
     o->suites = copy_texts(&tls->arena, from->suites, from->suite_count);
 }
 
-int64_t tls_ends(struct tls *tls)
+void tls_refresh(struct tls *tls)
 {
-    struct tm tm = {0};
     pthread_mutex_lock(&tls->lock);
     renew(tls);
-    const X509 *own = SSL_CTX_get0_certificate(tls->context);
-    bool known = own != NULL && ASN1_TIME_to_tm(X509_get0_notAfter(own), &tm) == 1;
     pthread_mutex_unlock(&tls->lock);
-    return known ? timegm(&tm) : 0;
 }
 
 struct tls *tls_new(const struct tls_options *options, char **reason)
@@ -177,6 +174,7 @@ struct tls *tls_new(const struct tls_options *options, char **reason)
     tls->users = 1;
     tls_steps_init(tls);
     pthread_mutex_init(&tls->lock, NULL);
+    pthread_mutex_init(&tls->inventory_lock, NULL);
     changed(tls, tls->stamps);
     tls->looked_ms = clock_monotonic_ns() / 1000000;
     tls->context = make_context(tls, reason);
@@ -192,6 +190,8 @@ void tls_release(struct tls *tls)
     if (--tls->users == 0) {
         SSL_CTX_free(tls->context);
         pthread_mutex_destroy(&tls->lock);
+        pthread_mutex_destroy(&tls->inventory_lock);
+        arena_free(&tls->inventory.arena);
         arena_free(&tls->arena);
         free(tls);
     }

@@ -11,6 +11,7 @@
 #ifndef BASE_NET_TLS_TLS_H
 #define BASE_NET_TLS_TLS_H
 
+#include "base/arena.h"
 #include "base/net/connection.h"
 #include "base/net/failure.h"
 
@@ -50,9 +51,20 @@ bool tls_suite_known(const char *name);
 
 /* Reads all files. NULL with a text like Go's in *reason, which the caller frees. */
 struct tls *tls_new(const struct tls_options *options, char **reason);
-/* When its own certificate ends, in seconds since 1970; 0 = it has none. Reads files if they have changed: for any thread
- * but a loop's. */
-int64_t tls_ends(struct tls *tls);
+/* Reloads the files if they have changed. It blocks, so do not call it on an event loop. */
+void tls_refresh(struct tls *tls);
+
+struct tls_certificate {
+    enum tls_position { TLS_LEAF, TLS_INTERMEDIATE, TLS_CA } position;
+    const char *subject, *issuer, *file;
+    int64_t not_before, not_after; /* seconds since 1970 */
+    /* A CA that did not sign this context's chain, next to a CA that is valid for longer. Rotations leave these. */
+    bool superseded;
+};
+/* Copies the descriptions of the loaded certificates into the arena: the chain, then the CAs of ca_file. Never blocks
+ * on a file, so any thread may call it. */
+struct tls_certificate *tls_certificates(struct tls *tls, struct arena *arena, size_t *count);
+
 /* NULL is allowed. Connections that it still has go on. */
 void tls_free(struct tls *tls);
 

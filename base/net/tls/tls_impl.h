@@ -50,6 +50,13 @@ struct tls {
     struct tls_stamp stamps[TLS_FILES];
     struct tls_stamp unfit[TLS_FILES]; /* changed files that could not be used: the rest of them may be on its way */
     uint64_t looked_ms;
+
+    pthread_mutex_t inventory_lock; /* separate from `lock`, which is held while files are read */
+    struct tls_inventory {
+        struct arena arena;
+        struct tls_certificate *items;
+        size_t count;
+    } inventory;
 };
 
 /* What the judges of a handshake know, and say (SSL_get_app_data). */
@@ -89,6 +96,11 @@ void tls_verify_init(struct tls *tls, SSL_CTX *context);
 
 /* On failure, *reason is a text that the caller frees. */
 bool tls_files_load(SSL_CTX *context, const struct tls_options *options, char **reason);
+
+/* --- tls_inventory.c ---------------------------------------------------------------------------------------------- */
+
+/* Describes the certificates of a context that was just loaded, for tls_certificates. */
+void tls_inventory_update(struct tls *tls, SSL_CTX *context);
 
 /* --- tls_library.c ------------------------------------------------------------------------------------------------ */
 

@@ -1,0 +1,56 @@
+/* Completes a member's vitals with what only the server knows. */
+#include "server/report/host_facts.h"
+
+/* The transport has no entry for a member whose URLs it cannot use. */
+static bool lacks_tls_for(const struct peers *peers, uint64_t id)
+{
+    const struct kv_member *member = kv_member(core_kv(peers->member->core), id);
+    return peers->tls == NULL && member != NULL && member->peer_url_count > 0 &&
+           bytes_has_prefix(bytes_str(member->peer_urls[0]), bytes_str("https:"));
+}
+
+static void explain_link(const struct peers *peers, Kedgepb__Link *link, struct arena *arena)
+{
+    static const Kedgepb__Link__Cause causes[] = {
+        [PEER_CAUSE_OTHER] = KEDGEPB__LINK__CAUSE__UNKNOWN,
+        [PEER_CAUSE_NOT_LISTENING] = KEDGEPB__LINK__CAUSE__NOT_LISTENING,
+        [PEER_CAUSE_NO_RESPONSE] = KEDGEPB__LINK__CAUSE__NO_RESPONSE,
+        [PEER_CAUSE_NAME_LOOKUP] = KEDGEPB__LINK__CAUSE__NAME_LOOKUP,
+        [PEER_CAUSE_CERTIFICATE] = KEDGEPB__LINK__CAUSE__CERTIFICATE,
+        [PEER_CAUSE_PROTOCOL] = KEDGEPB__LINK__CAUSE__PROTOCOL,
+        [PEER_CAUSE_CLUSTER_ID] = KEDGEPB__LINK__CAUSE__CLUSTER_ID,
+        [PEER_CAUSE_VERSION] = KEDGEPB__LINK__CAUSE__VERSION,
+        [PEER_CAUSE_REMOVED] = KEDGEPB__LINK__CAUSE__REMOVED,
+    };
+    const struct peer_failure *failure = peer_last_failure(peers->transport, link->to);
+    if (failure != NULL) {
+        link->cause = causes[failure->cause];
+        link->error = arena_printf(arena, "%s", failure->text);
+    } else if (lacks_tls_for(peers, link->to)) {
+        link->cause = KEDGEPB__LINK__CAUSE__PROTOCOL;
+        link->error =
+            arena_printf(arena, "its peer URL is https, but %s has no peer certificate", peers->member->config->name);
+    }
+}
+
+static void complete(struct vitals_host *host, Kedgepb__Vitals *vitals, struct arena *arena)
+{
+    struct host_facts *facts = container_of(host, struct host_facts, host);
+    vitals->cluster_name = arena_printf(arena, "%s", facts->peers->member->config->cluster_name);
+    vitals->backups = backup_report(&facts->backups, arena);
+    cert_expiry_report(facts->expiry, vitals, arena);
+    for (size_t i = 0; i < vitals->n_links; i++) {
+        if (!vitals->links[i]->reached) {
+            explain_link(facts->peers, vitals->links[i], arena);
+        }
+    }
+}
+
+void host_facts_start(struct host_facts *facts, struct vitals *vitals, struct peers *peers, struct backup *backup,
+                      struct cert_expiry *expiry)
+{
+    *facts = (struct host_facts){.host.complete = complete, .peers = peers, .expiry = expiry};
+    backup_report_start(&facts->backups, backup);
+    vitals->host = &facts->host;
+    peers->vitals = vitals;
+}

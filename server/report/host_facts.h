@@ -1,0 +1,24 @@
+/* Completes a member's vitals with what only the server knows: its certificates, its backups, why its peers cannot be
+ * reached, and the cluster's name.
+ *
+ * Thread: the event loop. */
+#ifndef SERVER_REPORT_HOST_FACTS_H
+#define SERVER_REPORT_HOST_FACTS_H
+
+#include "core/health/vitals.h"
+#include "server/backup/backup_report.h"
+#include "server/cluster/peers.h"
+#include "server/security/cert_expiry.h"
+
+struct host_facts {
+    struct vitals_host host;
+    struct peers *peers;
+    struct cert_expiry *expiry;
+    struct backup_report_cache backups;
+};
+
+/* After peers_start, backup_start and cert_expiry_start. */
+void host_facts_start(struct host_facts *facts, struct vitals *vitals, struct peers *peers, struct backup *backup,
+                      struct cert_expiry *expiry);
+
+#endif
