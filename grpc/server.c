@@ -2,12 +2,14 @@
 #include "grpc/server.h"
 #include "base/check.h"
 #include "grpc/server_impl.h"
+#include "grpc/status_client.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+static const char preface[] = HTTP2_PREFACE;
 #define PREFACE_BYTES (sizeof preface - 1)
+#define HELD_BYTES 8192 /* reading pauses when a held connection has sent this much */
 
 struct port {
     struct listener listener;
@@ -101,15 +103,82 @@ static const struct connection_protocol sniff_protocol = {
     .on_close = sniff_closed,
 };
 
-static void on_accept(struct listener *listener, struct connection *connection)
+static void begin_sniff(struct port *port, struct connection *connection, struct bytes already_read)
 {
-    struct port *port = listener->owner;
     struct sniff *sniff = mem_zalloc(sizeof *sniff);
     sniff->port = port;
     sniff->connection = connection;
     sniff->timer.fire = sniff_late;
-    loop_timer_set(listener->loop, &sniff->timer, loop_now_ms(listener->loop) + port->server->http1.header_timeout_ms);
-    connection_switch(connection, &sniff_protocol, sniff, (struct bytes){0});
+    struct server *server = port->server;
+    loop_timer_set(server->loop, &sniff->timer, loop_now_ms(server->loop) + server->http1.header_timeout_ms);
+    connection_switch(connection, &sniff_protocol, sniff, already_read);
+}
+
+/* --- connections that wait for server_start ----------------------------------------------------------------------- */
+
+struct held {
+    struct port *port;
+    struct buffer received;
+};
+
+static void held_closed(struct connection *connection)
+{
+    struct held *held = connection->state;
+    buffer_free(&held->received);
+    free(held);
+}
+
+static void release(struct connection *connection)
+{
+    struct held *held = connection->state;
+    connection_read_resume(connection);
+    begin_sniff(held->port, connection, buffer_bytes(&held->received));
+    buffer_free(&held->received);
+    free(held);
+}
+
+static void held_read(struct connection *connection, struct bytes in)
+{
+    struct held *held = connection->state;
+    buffer_append(&held->received, in.data, in.len);
+    if (status_client_detect(buffer_bytes(&held->received))) {
+        release(connection);
+    } else if (held->received.len >= HELD_BYTES) {
+        connection_read_pause(connection);
+    }
+}
+
+static const struct connection_protocol held_protocol = {
+    .on_read = held_read,
+    .produce = sniff_produce,
+    .on_close = held_closed,
+};
+
+static void release_all(struct server *server)
+{
+    server->releasing = false;
+    list_each(node, &server->ports)
+    {
+        list_each(inner, &container_of(node, struct port, node)->listener.connections)
+        {
+            struct connection *connection = container_of(inner, struct connection, node);
+            if (connection->protocol == &held_protocol && !connection->closing) {
+                release(connection);
+            }
+        }
+    }
+}
+
+static void on_accept(struct listener *listener, struct connection *connection)
+{
+    struct port *port = listener->owner;
+    if (port->server->started) {
+        begin_sniff(port, connection, (struct bytes){0});
+        return;
+    }
+    struct held *held = mem_zalloc(sizeof *held);
+    held->port = port;
+    connection_switch(connection, &held_protocol, held, (struct bytes){0});
 }
 
 /* --- the server --------------------------------------------------------------------------------------------------- */
@@ -118,6 +187,9 @@ static bool run_hook(struct loop_hook *hook)
 {
     struct server *server = container_of(hook, struct server, hook);
     struct list resumed, *node;
+    if (server->releasing) { /* not in server_start, which the core calls in the middle of its turn */
+        release_all(server);
+    }
     list_init(&resumed);
     list_splice(&resumed, &server->resumed);
     while ((node = list_pop_front(&resumed)) != NULL) {
@@ -244,13 +316,19 @@ int server_listen(struct server *server, const char *host, int port_number, enum
     return port_number < 0 || colon == NULL ? 0 : atoi(colon + 1);
 }
 
-void server_start(struct server *server)
+void server_accept_status_clients(struct server *server)
 {
-    server->started = true;
     list_each(node, &server->ports)
     {
         listener_resume(&container_of(node, struct port, node)->listener);
     }
+}
+
+void server_start(struct server *server)
+{
+    server->started = server->releasing = true;
+    server_accept_status_clients(server);
+    loop_again(server->loop);
 }
 
 /* --- the way down ------------------------------------------------------------------------------------------------- */
@@ -274,7 +352,7 @@ static void close_connections(struct server *server, bool all)
         list_each(inner, &port->listener.connections)
         {
             struct connection *connection = container_of(inner, struct connection, node);
-            if (all || connection->protocol == &sniff_protocol) {
+            if (all || connection->protocol == &sniff_protocol || connection->protocol == &held_protocol) {
                 connection_close(connection);
             } else if (http1_idle(connection)) {
                 connection_close_when_drained(connection); /* an answer may still be on its way */

@@ -68,6 +68,9 @@ enum server_protocols { SERVER_BOTH, SERVER_GRPC_ONLY, SERVER_HTTP_ONLY };
 int server_listen(struct server *server, const char *host, int port, enum server_protocols protocols, struct tls *tls,
                   char *reason, size_t reason_size);
 void server_start(struct server *server);
+/* Before server_start: accepts connections, but serves only those of grpc/status_client.h. The others get no response
+ * until server_start. */
+void server_accept_status_clients(struct server *server);
 
 /* Graceful stop: no more connections, GOAWAY to each. Streams of messages (watches, keepalives), which would not end by
  * themselves, are cancelled with ERR_STOPPED at once, after what they have queued; other calls may run on until

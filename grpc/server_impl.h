@@ -69,6 +69,7 @@ struct server {
     uint64_t unlike_calls;                 /* the last number that was given as call.alike */
     uint64_t last_look_ms, look_before_ms; /* at clients */
     bool started, stopping;
+    bool releasing; /* connections that waited for server_start are served in the next turn */
     struct loop_timer grace;
     void (*on_stopped)(void *owner);
     void *on_stopped_owner;

@@ -26,6 +26,8 @@
 #define STOP_GRACE_MS 5000
 #define REMOVED_STOP_MS 1000 /* mvcc.md "Membership" */
 #define REMOVED_HANDS_OVER_MS 200
+#define NOT_READY_ELECTIONS 3
+#define NOT_READY_MAX_MS 3000
 
 /* --- the core's turn on the loop ---------------------------------------------------------------------------------- */
 
@@ -303,6 +305,7 @@ static void open_client_ports(struct serving *serving)
                                         .clients = &serving->services.counts.json_clients};
     serving->services = (struct services){.core = serving->member.core,
                                           .loop = &serving->loop,
+                                          .starting = true,
                                           .max_txn_ops = (uint32_t)config->max_txn_ops,
                                           .max_request_bytes = config->max_request_bytes,
                                           .election_ms = (uint32_t)config->election_timeout_ms,
@@ -352,6 +355,8 @@ static void ready(void *arg)
     log_info("published local member to cluster through raft", log_hex("local-member-id", serving->member.id),
              log_hex("cluster-id", serving->member.cluster_id));
     log_info("ready to serve client requests");
+    loop_timer_stop(&serving->loop, &serving->not_ready);
+    serving->services.starting = false;
     server_start(serving->server);
     etcd_readable_begin(&serving->readable);
     serving->served = true;
@@ -359,6 +364,25 @@ static void ready(void *arg)
     bool apart = config->listen_client_http_urls.count > 0;
     tell_served(&config->listen_client_urls, apart ? "grpc" : "grpc+http");
     tell_served(&config->listen_client_http_urls, "http");
+}
+
+static void still_not_ready(struct loop_timer *timer)
+{
+    struct serving *serving = container_of(timer, struct serving, not_ready);
+    if (!serving->stopping) {
+        server_accept_status_clients(serving->server);
+    }
+}
+
+/* A member without a quorum never gets ready, and that is when its status matters most. During a normal start, a status
+ * request waits like any other, so that it does not report the first election as an outage. */
+static void await_ready(struct serving *serving)
+{
+    uint64_t wait_ms = NOT_READY_ELECTIONS * serving->config->election_timeout_ms;
+    serving->not_ready.fire = still_not_ready;
+    loop_timer_set(&serving->loop, &serving->not_ready,
+                   loop_now_ms(&serving->loop) + (wait_ms < NOT_READY_MAX_MS ? wait_ms : NOT_READY_MAX_MS));
+    core_on_ready(serving->member.core, ready, serving);
 }
 
 /* Blocks of 64 KiB and more (a batch's rows are in such) come from the system and go back to it one by one. The heap of
@@ -422,7 +446,7 @@ int serve(struct config *config)
     watch_signals(serving);
     open_client_ports(serving);
     serve_open_http_ports(serving);
-    core_on_ready(serving->member.core, ready, serving);
+    await_ready(serving);
     loop_wake(&serving->loop);
     loop_run(&serving->loop);
 

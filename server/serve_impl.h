@@ -62,7 +62,7 @@ struct serving {
     struct http_port *ports; /* metrics and peer listeners */
     size_t port_count;
     struct loop_hook core_hook;
-    struct loop_timer core_timer, removal, restart;
+    struct loop_timer core_timer, removal, restart, not_ready;
     uv_signal_t signals[4];
     int stop_signal;
     uint64_t removed_ms; /* from the cluster; 0 = it is a member */

@@ -148,6 +148,7 @@ struct client_options session_options(const struct session *s, const char *const
     struct client_options options = {
         .endpoints = endpoints,
         .user_agent = "kedgectl",
+        .for_status = s->call->command != NULL && strcmp(s->call->command->path, "status") == 0,
         .tls = &s->tls.options,
         .tls_always = s->tls.always,
         .dial_timeout_ms = dial_ms,

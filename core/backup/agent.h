@@ -63,7 +63,7 @@ struct backup_agent_stats {
     bool failing; /* a backup or its retention failed, and this member has not taken one since */
 
     uint64_t segments, archive_failures, gaps;
-    int64_t archived_s, archived_revision; /* how far the archive reaches; time 0 = it cannot be written */
+    int64_t archived_s, archived_revision;   /* how far the archive reaches; time 0 = it cannot be written */
     char archive_error[BACKUP_REASON_BYTES]; /* "" once archiving works again */
 };
 
@@ -134,7 +134,8 @@ int64_t backup_agent_running_since_s(const struct backup_agent *agent); /* 0 = t
 bool backup_agent_hangs(const struct backup_agent *agent);              /* the destination does not respond */
 int64_t backup_agent_last_slot_s(const struct backup_agent *agent);     /* that any member took; 0 = unknown */
 /* The member's lineage in a catalog or, until that has a backup, the one that an upgrade has continued. May be NULL. */
-const struct backup_lineage *backup_agent_lineage_in(const struct backup_catalog *catalog, const struct kv_lineage *lineage);
+const struct backup_lineage *backup_agent_lineage_in(const struct backup_catalog *catalog,
+                                                     const struct kv_lineage *lineage);
 /* For how long this member has had entries that it does not know to be in the archive. */
 uint64_t backup_agent_archive_lag_ms(const struct backup_agent *agent);
 

@@ -41,7 +41,7 @@ struct archiver {
 
     uint64_t look_index; /* the stored index when the look began, for the job's thread */
     uint64_t archived_index;
-    uint64_t unwritten_index; /* the first entry of the last segment that could not be written */
+    uint64_t unwritten_index;         /* the first entry of the last segment that could not be written */
     uint64_t lag_index, lag_since_ms; /* this member has had lag_index since then */
 };
 

@@ -31,7 +31,8 @@ void agent_slot_taken(struct backup_agent *agent, int64_t slot_s)
     agent->last_slot_s = backup_coordinator_later_s(agent->last_slot_s, slot_s, agent_wall_s(agent));
 }
 
-const struct backup_lineage *backup_agent_lineage_in(const struct backup_catalog *catalog, const struct kv_lineage *lineage)
+const struct backup_lineage *backup_agent_lineage_in(const struct backup_catalog *catalog,
+                                                     const struct kv_lineage *lineage)
 {
     const struct backup_lineage *own = backup_catalog_lineage(catalog, lineage->id);
     bool inherits = (own == NULL || own->backup_count == 0) && lineage->origin == KV_LINEAGE_UPGRADE;

@@ -68,8 +68,9 @@ struct client_options {
     const struct tls_options *tls;
     struct tls *shared_tls; /* in its place, for several clients of a loop; outlives them */
     bool tls_always;
-    bool anonymous; /* uses no connection on which its own certificate has a common name, even after a reload */
-    bool fail_fast; /* a call fails with 14 when no endpoint can be reached, rather than wait */
+    bool anonymous;  /* uses no connection on which its own certificate has a common name, even after a reload */
+    bool fail_fast;  /* a call fails with 14 when no endpoint can be reached, rather than wait */
+    bool for_status; /* a member that is not ready, or a learner, serves its status calls (grpc/status_client.h) */
     /* Called after each failed connection attempt, with the monotonic time since which calls wait. May be NULL. */
     void (*on_waiting)(void *owner, struct client *client, uint64_t since_ms);
     void *owner;

@@ -6,6 +6,7 @@
 #include "base/net/tls/tls_identity.h"
 #include "base/os/clock.h"
 #include "grpc/client/client_impl.h"
+#include "grpc/status_client.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -289,9 +290,10 @@ static void greet(struct client_link *link)
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, window},
+        {STATUS_CLIENT_SETTING, 1},
     };
     nghttp2_session_client_new2(&link->session, link->client->callbacks, link, link->client->session_options);
-    nghttp2_submit_settings(link->session, NGHTTP2_FLAG_NONE, settings, 2);
+    nghttp2_submit_settings(link->session, NGHTTP2_FLAG_NONE, settings, link->client->options.for_status ? 3 : 2);
     if (window > 65535) {
         uint64_t whole = (uint64_t)window * 4;
         nghttp2_session_set_local_window_size(link->session, NGHTTP2_FLAG_NONE, 0,

@@ -3,6 +3,7 @@
 #include "base/os/clock.h"
 #include "grpc/client/client_impl.h"
 #include "grpc/gzip.h"
+#include "grpc/status_client.h"
 #include "grpc/text.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -319,6 +320,9 @@ void client_wire_start(struct client_link *link, struct client_call *call)
         uint64_t now = clock_monotonic_ns() / 1000000;
         size_t len = text_put_timeout(timeout, call->deadline_ms > now ? call->deadline_ms - now : 1);
         head[n++] = nv(bytes_str("grpc-timeout"), bytes_of(timeout, len), NGHTTP2_NV_FLAG_NO_INDEX);
+    }
+    if (link->client->options.for_status) {
+        head[n++] = nv(bytes_str(STATUS_CLIENT_METADATA), bytes_str("true"), 0);
     }
     const char *token = client_token_of(call);
     if (token != NULL) {

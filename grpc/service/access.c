@@ -118,10 +118,11 @@ struct auth_who access_known(const struct services *services, const struct call 
 
 /* --- who sees the names of keys and clients ----------------------------------------------------------------------- */
 
+/* A member that is still starting may not have applied the entry that enabled authentication. */
 bool access_sees_names(struct services *services, struct call *call)
 {
     struct auth_who who;
-    return access_who(services, call, &who) == 0 && auth_root(users(services), &who) == 0;
+    return !services->starting && access_who(services, call, &who) == 0 && auth_root(users(services), &who) == 0;
 }
 
 /* As in a gRPC call, a token takes precedence over the certificate, even if it is invalid. */
@@ -146,7 +147,7 @@ static bool page_caller_is_root(struct services *services, const struct access_p
 bool access_page_sees_names(struct services *services, const struct access_page *page,
                             const struct http1_request *request, bool has_api)
 {
-    if (page->names == NAMES_NONE) {
+    if (page->names == NAMES_NONE || (services->starting && page->ports == PORT_CLIENT)) {
         return false;
     }
     if (users(services)->enabled) {

@@ -3,6 +3,7 @@
 #include "grpc/service/services.h"
 
 #include "base/pb/pb.h"
+#include "grpc/status_client.h"
 
 #define NO_LEADER_PERIODS 3 /* election timeouts: limits.tsv "no-leader periods before streams are cut" */
 
@@ -63,13 +64,24 @@ bool services_refuse_learner(struct services *services, const Etcdserverpb__Rang
     return !range->serializable && is_learner(services);
 }
 
+/* What `kedgectl status` needs. Other clients get etcd's refusal when they ask a learner for the members. */
+static bool is_status_call(const struct call *call)
+{
+    return strcmp(call->route->path, "/kedgepb.Insight/Vitals") == 0 ||
+           (strcmp(call->route->path, "/etcdserverpb.Cluster/MemberList") == 0 &&
+            call_metadata(call, STATUS_CLIENT_METADATA).data != NULL);
+}
+
 int services_intercept(void *owner, struct call *call)
 {
     struct services *services = owner;
-    if (kv_cluster_version(core_kv(services->core)) == NULL) {
+    if (services->starting && !is_status_call(call)) {
+        return ERR_NO_LEADER;
+    }
+    if (kv_cluster_version(core_kv(services->core)) == NULL && !is_status_call(call)) {
         return ERR_NOT_CAPABLE;
     }
-    if (is_learner(services) && !learner_serves(call)) {
+    if (is_learner(services) && !learner_serves(call) && !is_status_call(call)) {
         return ERR_NOT_SUPPORTED_FOR_LEARNER;
     }
     struct bytes version = call_metadata(call, "client-api-version");

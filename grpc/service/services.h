@@ -44,6 +44,7 @@ struct services {
     struct loop_hook hook;
     struct loop_timer no_leader;      /* runs while there is no leader */
     bool leaderless, long_leaderless; /* there is no leader; and has been none for long */
+    bool starting;                    /* the member is not ready: only status calls are served */
     bool serving;                     /* the status that the health service last reported */
     struct list health;               /* health watchers (service_health.c) */
     struct list tasks;                /* of service_task.node */

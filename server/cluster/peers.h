@@ -15,7 +15,7 @@ struct peers {
     struct peer_transport *transport;
     struct tls *tls;       /* for connections to peers; NULL = none */
     struct vitals *vitals; /* learns of announced stops; may be NULL */
-    uint64_t *known; /* members that the transport was given, ascending */
+    uint64_t *known;       /* members that the transport was given, ascending */
     size_t known_count;
     uint64_t *leaving; /* removed members that still get messages */
     size_t leaving_count;

@@ -12,7 +12,7 @@
 enum { CERT_USE_CLIENT, CERT_USE_PEER, CERT_USE_PEER_CLIENT, CERT_USES };
 
 struct cert_use {
-    struct tls *tls;                  /* NULL = none */
+    struct tls *tls;                   /* NULL = none */
     int64_t warned_s, warned_expiry_s; /* when the last warning was logged, and for which expiry */
 };
 
