@@ -4,32 +4,22 @@
 #include "base/check.h"
 #include "base/os/atomic_file.h"
 #include "base/os/dir.h"
+#include "server/security/x509_issue.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
-#include <openssl/x509v3.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
-#define SERIAL_BITS 128
 #define MOST_YEARS 290 /* as far as etcd can count */
 #define TEXT_OF_(x) #x
 #define TEXT_OF(x) TEXT_OF_(x)
 
 /* --- the certificate ---------------------------------------------------------------------------------------------- */
-
-static void extend(X509 *certificate, int kind, const char *value)
-{
-    X509V3_CTX context;
-    X509V3_set_ctx(&context, certificate, certificate, NULL, NULL, 0);
-    X509_EXTENSION *extension = X509V3_EXT_conf_nid(NULL, &context, kind, value);
-    CHECK(extension != NULL && X509_add_ext(certificate, extension, -1) == 1, "%s", value);
-    X509_EXTENSION_free(extension);
-}
 
 static void add_names(struct buffer *out, const struct url_list *urls, bool addresses)
 {
@@ -43,46 +33,24 @@ static void add_names(struct buffer *out, const struct url_list *urls, bool addr
     }
 }
 
-/* Names before addresses, as etcd has them. */
-static void name_hosts(X509 *certificate, const struct url_list *urls, const struct url_list *more)
+static X509 *make(EVP_PKEY *key, const struct url_list *urls, const struct url_list *more, int days)
 {
     struct buffer names = {0};
-    add_names(&names, urls, false);
+    add_names(&names, urls, false); /* names before addresses, as in etcd */
     add_names(&names, more, false);
     add_names(&names, urls, true);
     add_names(&names, more, true);
-    if (names.len > 0) {
-        buffer_append(&names, "", 1);
-        extend(certificate, NID_subject_alt_name, (const char *)names.data);
-    }
+    buffer_append(&names, "", 1);
+    const struct x509_profile profile = {.key_usage = "critical,digitalSignature,keyEncipherment,cRLSign",
+                                         .extended_key_usage = "serverAuth",
+                                         .basic_constraints = "critical,CA:TRUE",
+                                         .alt_names = names.len > 1 ? (const char *)names.data : NULL,
+                                         .days = days,
+                                         .digest = EVP_sha512()};
+    X509_NAME *subject = x509_subject("etcd", NULL);
+    X509 *certificate = x509_issue(subject, key, &profile, NULL, NULL);
+    X509_NAME_free(subject);
     buffer_free(&names);
-}
-
-static void number(X509 *certificate)
-{
-    BIGNUM *serial = BN_new();
-    CHECK(serial != NULL && BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ANY, BN_RAND_BOTTOM_ANY) == 1);
-    CHECK(BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(certificate)) != NULL);
-    BN_free(serial);
-}
-
-static X509 *make(EVP_PKEY *key, const struct url_list *urls, const struct url_list *more, int days)
-{
-    X509 *certificate = X509_new();
-    CHECK(certificate != NULL && X509_set_version(certificate, X509_VERSION_3) == 1);
-    X509_NAME *subject = X509_get_subject_name(certificate);
-    number(certificate);
-    X509_gmtime_adj(X509_getm_notBefore(certificate), 0);
-    X509_time_adj_ex(X509_getm_notAfter(certificate), days, 0, NULL);
-    X509_NAME_add_entry_by_txt(subject, "O", MBSTRING_ASC, (const unsigned char *)"etcd", -1, -1, 0);
-    X509_set_issuer_name(certificate, subject);
-    X509_set_pubkey(certificate, key);
-    extend(certificate, NID_key_usage, "critical,digitalSignature,keyEncipherment,cRLSign");
-    extend(certificate, NID_ext_key_usage, "serverAuth");
-    extend(certificate, NID_basic_constraints, "critical,CA:TRUE");
-    extend(certificate, NID_subject_key_identifier, "hash");
-    name_hosts(certificate, urls, more);
-    CHECK(X509_sign(certificate, key, EVP_sha512()) > 0);
     return certificate;
 }
 
