@@ -39,6 +39,8 @@ struct age_keys {
     uint8_t file_key[AGE_FILE_KEY_BYTES];
 };
 
+/* A new key pair, as age-keygen prints it. Both strings are in the arena. */
+void age_key_generate(struct arena *arena, const char **identity, const char **recipient);
 /* "age1…,age1…". NULL, or what is wrong (in the arena). */
 const char *age_recipients_parse(struct arena *arena, const char *text, struct age_recipients *out);
 /* An identity file: one a line, empty lines and those with # in front are passed over. No text of it is in the

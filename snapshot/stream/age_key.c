@@ -1,4 +1,4 @@
-/* Parses age keys in their text form: Bech32 (BIP 173) without its limit of 90 characters. */
+/* Parses and formats age keys in their text form: Bech32 (BIP 173) without its limit of 90 characters. */
 #include "snapshot/stream/age_impl.h"
 
 #include <ctype.h>
@@ -31,11 +31,45 @@ static uint32_t begin_sum(const char *kind)
     return sum;
 }
 
+static const char *alphabet_of(const char *kind)
+{
+    return isupper((unsigned char)*kind) ? "QPZRY9X8GF2TVDW0S3JN54KHCE6MUA7L" : "qpzry9x8gf2tvdw0s3jn54khce6mua7l";
+}
+
+static const char *format_key(struct arena *arena, const char *kind, const uint8_t key[AGE_KEY_BYTES])
+{
+    const char *alphabet = alphabet_of(kind);
+    char digits[KEY_DIGITS + CHECKSUM + 1] = "";
+    uint32_t sum = begin_sum(kind);
+    for (size_t i = 0; i < KEY_DIGITS; i++) {
+        size_t at = i * 5 / 8;
+        unsigned pair = (unsigned)key[at] << 8 | (at + 1 < AGE_KEY_BYTES ? key[at + 1] : 0);
+        uint8_t digit = pair >> (11 - i * 5 % 8) & 31;
+        sum = add_digit(sum, digit);
+        digits[i] = alphabet[digit];
+    }
+    for (size_t i = 0; i < CHECKSUM; i++) {
+        sum = add_digit(sum, 0);
+    }
+    for (size_t i = 0; i < CHECKSUM; i++) {
+        digits[KEY_DIGITS + i] = alphabet[(sum ^ 1) >> 5 * (CHECKSUM - 1 - i) & 31];
+    }
+    return arena_printf(arena, "%s1%s", kind, digits);
+}
+
+void age_key_generate(struct arena *arena, const char **identity, const char **recipient)
+{
+    uint8_t secret[AGE_KEY_BYTES], public_key[AGE_KEY_BYTES];
+    age_random(secret, sizeof secret);
+    age_public_of(secret, public_key);
+    *identity = format_key(arena, "AGE-SECRET-KEY-", secret);
+    *recipient = format_key(arena, "age", public_key);
+}
+
 /* KIND1DATA, all of it in the case of `kind`. */
 static bool take_key(struct bytes text, const char *kind, uint8_t out[AGE_KEY_BYTES])
 {
-    static const char lower[] = "qpzry9x8gf2tvdw0s3jn54khce6mua7l", upper[] = "QPZRY9X8GF2TVDW0S3JN54KHCE6MUA7L";
-    const char *alphabet = isupper((unsigned char)*kind) ? upper : lower;
+    const char *alphabet = alphabet_of(kind);
     size_t len = strlen(kind);
     if (text.len != len + 1 + KEY_DIGITS + CHECKSUM || memcmp(text.data, kind, len) != 0 || text.data[len] != '1') {
         return false;
@@ -44,7 +78,7 @@ static bool take_key(struct bytes text, const char *kind, uint8_t out[AGE_KEY_BY
     unsigned held = 0;
     size_t done = 0;
     for (size_t i = 0; i < KEY_DIGITS + CHECKSUM; i++) {
-        const char *place = memchr(alphabet, text.data[len + 1 + i], sizeof lower - 1);
+        const char *place = memchr(alphabet, text.data[len + 1 + i], strlen(alphabet));
         if (place == NULL) {
             return false;
         }

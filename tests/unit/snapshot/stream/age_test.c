@@ -224,10 +224,32 @@ static void test_whatever_is_changed_is_found(void **state)
     buffer_free(&sealed);
 }
 
+static void test_a_generated_identity_opens_what_its_recipient_sealed(void **state)
+{
+    (void)state;
+    struct arena arena = {0};
+    for (int i = 0; i < 8; i++) {
+        const char *identity, *recipient;
+        struct age_keys keys;
+        struct buffer sealed = {0};
+        age_key_generate(&arena, &identity, &recipient);
+        const struct age_recipients recipients = recipients_of(recipient);
+        assert_null(age_identities_parse(&arena, bytes_str(identity), &keys));
+        struct age_sealer *sealer = age_sealer_new(&recipients, &sealed);
+        age_sealer_add(sealer, bytes_str("text"), &sealed);
+        age_sealer_end(sealer, &sealed);
+        age_sealer_free(sealer);
+        assert_true(opens(buffer_bytes(&sealed), &keys, bytes_str("text")));
+        buffer_free(&sealed);
+    }
+    arena_free(&arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_keys_are_taken_as_age_keygen_writes_them),
+        cmocka_unit_test(test_a_generated_identity_opens_what_its_recipient_sealed),
         cmocka_unit_test(test_what_was_sealed_opens_at_every_length),
         cmocka_unit_test(test_each_recipient_opens_it),
         cmocka_unit_test(test_pieces_are_read_anywhere),
