@@ -60,6 +60,8 @@ static const struct cli_command commands[] = {
      export_flags, false, false, false, commands_export},
     {"hashkv", UTILITY, "<filename>", "Print the hash of a database's key-value history", NULL, commands_hashkv_flags,
      false, false, false, commands_hashkv},
+    {"init", UTILITY, "<directory> [<name>=<address>...]", "Write the certificates and configuration of a cluster",
+     commands_init_about, commands_init_flags, false, false, false, commands_init},
     {"migrate", UTILITY, "", "Change the storage version of a data directory", NULL, commands_migrate_flags, false,
      false, false, commands_migrate},
     {"open", UTILITY, "<filename or directory>", "Serve a backup locally, at its latest or an earlier revision",

@@ -32,6 +32,10 @@ int commands_backup_prune(struct cli_call *call);
 extern const struct cli_flag commands_backup_list_flags[], commands_backup_verify_flags[],
     commands_backup_prune_flags[];
 extern const char commands_backup_list_about[], commands_backup_verify_about[], commands_backup_prune_about[];
+/* init DIR NAME=ADDRESS...: writes the certificates and configuration files of a cluster. */
+int commands_init(struct cli_call *call);
+extern const struct cli_flag commands_init_flags[];
+extern const char commands_init_about[];
 /* hashkv FILE: the hash of its history. */
 int commands_hashkv(struct cli_call *call);
 extern const struct cli_flag commands_hashkv_flags[];

@@ -1,0 +1,34 @@
+/* The CA of a cluster that `kedgeutl init` sets up, and the certificates that it issues. */
+#ifndef CMD_KEDGEUTL_INIT_CA_H
+#define CMD_KEDGEUTL_INIT_CA_H
+
+#include "cmd/kedgeutl/init_members.h"
+#include "cmd/kedgeutl/init_tree.h"
+#include <openssl/x509.h>
+
+#define INIT_MEMBER_CN "kedge-member"
+enum { INIT_CA_DAYS = 3650, INIT_MAX_DAYS = 1825 };
+
+struct init_ca {
+    X509 *certificate;
+    EVP_PKEY *key;
+    int days;               /* the validity of the certificates that it issues */
+    const char *old_expiry; /* if init_ca_load extended the CA: the date on which ca/ca.crt expires */
+};
+
+/* Creates the CA and adds ca/ca.crt and ca/ca.key to the tree. */
+void init_ca_create(struct init_ca *ca, struct init_tree *tree, const char *cluster_name);
+/* Reads the CA from `root`/ca. If it would expire before the certificates that it issues, it gets a new certificate
+ * with the same key and subject. Either certificate then verifies what the CA has signed. Returns NULL or an error. */
+const char *init_ca_load(struct init_ca *ca, struct arena *arena, const char *root);
+void init_ca_free(struct init_ca *ca);
+
+/* Adds ca.crt, member.crt and member.key to a directory of the tree. The member's hosts must be valid. */
+void init_ca_issue_member(const struct init_ca *ca, struct init_tree *tree, const char *directory,
+                          const struct init_member *member);
+/* Adds ca.crt, client.crt and client.key, for the user root. */
+void init_ca_issue_admin(const struct init_ca *ca, struct init_tree *tree, const char *directory);
+/* The date on which a certificate that is issued now expires, as YYYY-MM-DD in UTC. */
+const char *init_ca_issued_expiry(const struct init_ca *ca, struct arena *arena);
+
+#endif
