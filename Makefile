@@ -108,6 +108,13 @@ $(B)/%.o: %.c | $(GEN_H)
 	$(compile) -DKEDGE_CANARIES
 endif
 
+# The files that the web console embeds.
+CONSOLE := grpc/http/console
+$(SOUND)/$(CONSOLE)/assets.o: $(CONSOLE)/console.css $(CONSOLE)/console.js $(GEN)/troubleshooting.html
+$(GEN)/troubleshooting.html: $(CONSOLE)/guide.awk docs/guides/troubleshooting.md
+	@mkdir -p $(@D)
+	LC_ALL=C awk -f $^ >$@
+
 $(LIBKEDGE): $(LIB_O)
 $(LIBCMD): $(call obj,$(CMD_C))
 $(LIBSIM): $(call obj,$(SIM_C))

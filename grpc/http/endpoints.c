@@ -134,7 +134,8 @@ static bool serve(struct pages *pages, const struct access_page *page, struct ht
         metrics_endpoint(pages->metrics, request, sees_names(pages, page, request));
         break;
     case PAGE_STATUS:
-        status_page(pages->status, request, sees_names(pages, page, request));
+        status_page(pages->status, request, sees_names(pages, page, request),
+                    page->names == NAMES_BY_TOKEN_OR_CERTIFICATE && pages->gateway.handle != NULL);
         break;
     case PAGE_DEBUG_VARS:
         debug_endpoint(pages->core, request);

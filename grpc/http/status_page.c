@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #define PEER_PATH "/kedge/vitals"
+#define GUIDE_PATH "/status/troubleshooting"
 #define PEER_MS 1000
 #define FRESH_MS 1000
 #define SECONDS_A_LOOK 10
@@ -31,7 +32,7 @@ struct status_peer {
 struct viewer {
     struct list node;
     struct http1_request *request;
-    bool sees_names;
+    bool sees_names, can_log_in;
 };
 
 /* --- what this member knows of its clients ------------------------------------------------------------------------ */
@@ -112,28 +113,38 @@ static Kedgepb__Overview without_names(const Kedgepb__Overview *all, struct aren
     return copy;
 }
 
-static void respond(const struct status_page *page, struct http1_request *request, bool sees_names)
+/* Frees the body. */
+static void send_body(struct http1_request *request, const char *type, struct buffer *body)
 {
-    Kedgepb__Overview overview = sees_names ? *page->overview : without_names(page->overview, &request->arena);
+    http1_set(request, "Cache-Control", "no-store");
+    http1_set(request, "X-Content-Type-Options", "nosniff");
+    http1_respond(request, 200, type, buffer_bytes(body));
+    buffer_free(body);
+}
+
+static void send_html(struct http1_request *request, struct buffer *body)
+{
+    http1_set(request, "Content-Security-Policy", console_policy(&request->arena));
+    send_body(request, "text/html; charset=utf-8", body);
+}
+
+static void respond(const struct status_page *page, const struct viewer *viewer)
+{
+    struct http1_request *request = viewer->request;
+    Kedgepb__Overview overview = viewer->sees_names ? *page->overview : without_names(page->overview, &request->arena);
     overview_diagnose(&overview, &request->arena);
     struct buffer out = {0};
     struct bytes format = http1_query(request, "format", 0);
-    const char *type = "text/plain; charset=utf-8";
     if (bytes_equal(format, bytes_str("json"))) {
-        type = "application/json";
         print_json(&overview, &out);
+        send_body(request, "application/json", &out);
     } else if (wants_html(request, format)) {
-        type = "text/html; charset=utf-8";
-        http1_set(request, "Content-Security-Policy",
-                  "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; connect-src 'self'");
-        console_page(&overview, &out);
+        console_page(&overview, viewer->can_log_in, &out);
+        send_html(request, &out);
     } else {
         overview_text(&overview, &out);
+        send_body(request, "text/plain; charset=utf-8", &out);
     }
-    http1_set(request, "Cache-Control", "no-store");
-    http1_set(request, "X-Content-Type-Options", "nosniff");
-    http1_respond(request, 200, type, buffer_bytes(&out));
-    buffer_free(&out);
 }
 
 /* All that was asked for is there. */
@@ -143,8 +154,7 @@ static void conclude(struct status_page *page)
     page->gathered_ms = loop_now_ms(page->services->loop);
     struct list *node;
     while ((node = list_pop_front(&page->viewers)) != NULL) {
-        const struct viewer *viewer = container_of(node, struct viewer, node);
-        respond(page, viewer->request, viewer->sees_names);
+        respond(page, container_of(node, struct viewer, node));
     }
 }
 
@@ -280,14 +290,20 @@ static void aborted(struct http1_request *request)
     list_remove(&((struct viewer *)request->state)->node);
 }
 
-void status_page(struct status_page *page, struct http1_request *request, bool sees_names)
+void status_page(struct status_page *page, struct http1_request *request, bool sees_names, bool can_log_in)
 {
-    if (is_fresh(page) && (page->has_names || !sees_names)) {
-        respond(page, request, sees_names);
+    if (bytes_equal(request->path, bytes_str(GUIDE_PATH))) {
+        struct buffer out = {0};
+        console_guide(&out);
+        send_html(request, &out);
         return;
     }
     struct viewer *viewer = arena_zalloc(&request->arena, sizeof *viewer);
-    *viewer = (struct viewer){.request = request, .sees_names = sees_names};
+    *viewer = (struct viewer){.request = request, .sees_names = sees_names, .can_log_in = can_log_in};
+    if (is_fresh(page) && (page->has_names || !sees_names)) {
+        respond(page, viewer);
+        return;
+    }
     request->state = viewer;
     request->on_abort = aborted;
     list_push_back(&page->viewers, &viewer->node);

@@ -108,7 +108,7 @@ REFUSALS = re.compile("user name is empty|invalid auth token|permission denied|C
 PROBES = ["/health", "/livez", "/livez/serializable_read", "/readyz", "/readyz/data_corruption", "/readyz/serializable_read",
           "/readyz/linearizable_read", "/readyz/non_learner"]
 # (port, path): (method, the rest of the path, status). A status is a number, or a dict by caller with "" for the others.
-PAGES = {(port, path): ("GET", "", 200) for port in ("client", "metrics") for path in [*PROBES, "/metrics", "/status"]} | {
+PAGES = {(port, path): ("GET", "", 200) for port in ("client", "metrics") for path in [*PROBES, "/metrics", "/status", "/status/troubleshooting"]} | {
     ("client", "/version"): ("GET", "", 200),
     ("client", "/debug/vars"): ("GET", "", 200),
     ("client", "/v3"): ("GET", "", 307),

@@ -1,11 +1,20 @@
-/* Renders the cluster status as a self-contained HTML page. */
+/* The web console: /status as one self-contained HTML page, and the troubleshooting guide that it links to.
+ *
+ * The member renders everything. The page's script only fetches the page again, and handles the login. */
 #ifndef GRPC_HTTP_CONSOLE_CONSOLE_H
 #define GRPC_HTTP_CONSOLE_CONSOLE_H
 
 #include "grpc/insight.pb-c.h"
+#include <stdbool.h>
 
+struct arena;
 struct buffer;
 
-void console_page(const Kedgepb__Overview *overview, struct buffer *out);
+/* The overview has been diagnosed. can_log_in: this port serves the Authenticate route and accepts tokens. */
+void console_page(const Kedgepb__Overview *overview, bool can_log_in, struct buffer *out);
+void console_guide(struct buffer *out);
+
+/* The Content-Security-Policy of both pages. It allows only their own style sheet and script. */
+const char *console_policy(struct arena *arena);
 
 #endif

@@ -1,11 +1,11 @@
-"""The page /status says what is wrong, when little of the cluster works too. Where Chromium is installed, build/status-*.png
-show it as a browser and a telephone do."""
+"""The page /status says what is wrong, even when little of the cluster works."""
 
+import base64
+import hashlib
 import json
 import os
-import shutil
+import re
 import sys
-import tempfile
 import threading
 import time
 import urllib.request
@@ -18,10 +18,6 @@ from cluster import Cluster
 from disk import Disk
 from ports import free_port
 from tally import check, check_equal
-
-CHROMIUM = shutil.which("chromium")
-QUIET = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
-         "--disable-component-update", "--disable-sync"]
 
 
 def page(member, form="text", at=None):
@@ -37,17 +33,6 @@ def says(member, text, wait=30):
     tally.wait_for(f"it says {text!r}, not {sentence(member)!r}", lambda: text in sentence(member), wait)
 
 
-def picture(member, name, size="1100,1000", *how):
-    if CHROMIUM is None:
-        return
-    with tempfile.TemporaryDirectory() as folder:
-        root = ["--no-sandbox"] if os.getuid() == 0 else []
-        path = os.path.abspath(f"build/status-{name}.png")
-        done = programs.run(CHROMIUM, *QUIET, *root, *how, f"--user-data-dir={folder}", f"--window-size={size}",
-                            f"--screenshot={path}", f"http://{member.endpoint}/status")
-        check(done.status == 0 and os.path.getsize(path) > 10000, done)
-
-
 def put(member, key, value="x"):
     return programs.kedgectl("put", key, stdin=value, endpoints=member.endpoint, timeout=60)
 
@@ -57,13 +42,22 @@ def test_a_healthy_cluster(cluster):
     for i in range(5):
         put(first, f"/registry/pods/<b>{i}")
     says(first, "Healthy.")
-    check_equal("what a browser gets", [page(first, "html").count(t) for t in ("<h1 class=well>Healthy.</h1>", "<b>")], [1, 0])
+    check_equal("what a browser gets", [page(first, "html").count(t) for t in ("<h1>Healthy.</h1>", "<b>")], [1, 0])
     data = json.loads(page(first, "json"))
     check_equal("data", (data["healthy"], len(data["members"])), (True, 3))
     check_equal("the metrics port has it too", page(first, at=first.metrics).splitlines()[0], "Healthy.")
-    picture(first, "healthy")
-    picture(first, "phone", "500,1400")
-    picture(first, "dark", "1100,1000", "--blink-settings=preferredColorScheme=0")
+
+
+def test_the_policy_allows_only_what_the_pages_contain(cluster):
+    first = cluster.members[0]
+    for base in (f"http://{first.endpoint}", first.metrics):
+        for path, part in (("/status?format=html", 'id="members"'), ("/status/troubleshooting", 'id="no-leader"')):
+            with urllib.request.urlopen(base + path, timeout=60) as answer:
+                policy, text = answer.headers["Content-Security-Policy"], answer.read().decode()
+            check(part in text and policy.startswith("default-src 'none'") and "unsafe" not in policy, f"{path}: {policy}")
+            for tag, content in re.findall(r"<(style|script)>(.*?)</\1>", text, re.DOTALL):
+                digest = base64.b64encode(hashlib.sha256(content.encode()).digest()).decode()
+                check(f"{tag}-src 'sha256-{digest}'" in policy, f"the policy blocks the {tag} of {path}")
 
 
 def test_lines_are_well_formed(cluster):
@@ -92,7 +86,6 @@ def test_slow_disks(cluster):
                 begun = time.monotonic()
                 page(first)
                 check(time.monotonic() - begun < 0.5, "the page waits for the disk")
-                picture(first, "disk-slow")
     finally:
         over.set()
         writer.join()
@@ -103,7 +96,6 @@ def test_a_store_near_its_quota(cluster):
     for i in range(27):
         put(first, f"/registry/events/{i}", "x" * 1000000)
     says(first, "close to its quota")
-    picture(first, "quota-near")
 
 
 def test_without_a_leader(cluster):
@@ -112,12 +104,9 @@ def test_without_a_leader(cluster):
         member.kill()
     says(first, "m2 and m3 are not answering, and a quorum needs 2 of 3 members.")
     check_equal("as data", json.loads(page(first, "json"))["healthy"], False)
-    picture(first, "no-leader")
 
 
 def main():
-    if CHROMIUM is None:
-        tally.skip("pictures: no chromium")
     cluster = Cluster(3, "--quota-backend-bytes=32000000")
     for member in cluster.members:
         member.environment = {"LD_PRELOAD": sys.argv[1], "STALL_FILE": os.path.join(member.folder, "stall")}
