@@ -84,11 +84,11 @@ const char *terminal_wrap(struct arena *arena, const char *line, size_t columns)
 void terminal_clip(struct buffer *out, const char *text, size_t lines, size_t columns)
 {
     size_t line = 0, column = 0;
-    while (*text != '\0') {
+    while (*text != '\0' && line < lines) {
         const char *start = text;
         size_t width = step(&text);
         column = *start == '\n' ? 0 : column + width;
-        if (width == 0 || (line < lines && column <= columns)) {
+        if (width == 0 || column <= columns) {
             buffer_append(out, start, (size_t)(text - start));
         }
         line += *start == '\n';

@@ -26,7 +26,7 @@ size_t terminal_width(const char *text);
 const char *terminal_shorten(struct arena *arena, const char *name, size_t columns);
 /* Breaks a line at spaces, so that it fits `columns` unless a single word is wider. */
 const char *terminal_wrap(struct arena *arena, const char *line, size_t columns);
-/* Appends the first `lines` lines of the text, each cut to `columns`. Every color that begins also ends. */
+/* Appends the first `lines` lines of the text, each cut to `columns`. A color must end on the line where it begins. */
 void terminal_clip(struct buffer *out, const char *text, size_t lines, size_t columns);
 
 #endif

@@ -78,6 +78,30 @@ def test_an_ambiguous_name_is_refused():
         tally.wait_for("the refusal", lambda: "more than one member has" in status(first.endpoint, "--safe-to-stop=m1").errors)
 
 
+def test_a_learner_as_the_only_endpoint():
+    with contextlib.closing(Cluster(1, *QUICK)) as cluster:
+        learner = cluster.start().joining()
+        cluster.change("add", learner.name, "--learner", f"--peer-urls={learner.peer_url}")
+        cluster.members.append(learner)
+        learner.begin()
+        result = status(learner.endpoint, *WAIT, "-w", "json")
+        check(result.status == 0, result)
+        check_equal("roles", [m["role"] for m in json.loads(result.out)["members"]], ["leader", "learner"])
+        check(status(learner.endpoint, *WAIT, "--safe-to-stop=m2").status == 0, "the learner is not safe to stop")
+        check_equal("stopping the only voter", status(learner.endpoint, "--safe-to-stop=m1").status, 1)
+
+
+def test_a_url_that_leads_to_another_member_hides_no_outage():
+    with contextlib.closing(Cluster(3, *QUICK)) as cluster:
+        first, second, third = cluster.members
+        third.flags.append(f"--advertise-client-urls=http://{first.endpoint}")
+        cluster.start()
+        check(status(cluster.endpoints, *WAIT).status == 0, "the member is not found at --endpoints")
+        third.kill()
+        result = status(first.endpoint, "--safe-to-stop", second.name)
+        check(result.status == 1 and "is not safe to stop" in result.out, result)
+
+
 def test_the_client_names_a_certificate_that_stops_it():
     with tempfile.TemporaryDirectory() as folder:
         authority, stranger = certificates.Authority(folder), certificates.Authority(folder, "stranger")
@@ -88,7 +112,7 @@ def test_the_client_names_a_certificate_that_stops_it():
             member.start()
             trusting = certificates.client_flags(authority)
             result = status(member.endpoint, *trusting, *WAIT)
-            check(result.status == 0, result)
+            check(result.status == 0 and "Certificates that expire first" in result.out, result)
             for flags, text in (([f"--cacert={stranger.certificate}", *trusting[1:]], "pass the cluster's CA with --cacert"),
                                 (certificates.client_flags(authority, "expired"), "check --cert and --key")):
                 def is_named(flags=flags, text=text):
