@@ -1,4 +1,4 @@
-/* Rules that chaos/sim/diagnose.c cannot break a cluster for: what members say is made up here. */
+/* The sentences of the diagnosis. findings_test.c covers the kinds of findings. */
 #include "core/health/diagnosis.h"
 
 #include "kv/rpc.pb-c.h"
@@ -103,7 +103,7 @@ static void test_what_is_wrong_has_a_sentence(void **state)
     check(&c, false, "The leader changed 7 times in ten minutes.");
 
     c.said[2].version = "3.6.0";
-    check(&c, false, "c runs version 3.6.0, but other members run 3.7.1.");
+    check(&c, false, "An upgrade is in progress: c runs 3.6.0, but a runs 3.7.1.");
 
     c.said[2].held_version = "3.6";
     check(&c, true, "Healthy; the cluster version is held at 3.6 until you run \"kedgectl migrate finish\".");

@@ -1,0 +1,236 @@
+/* Rules for corruption, repairs, full disks and the storage quota. */
+#include "core/health/rules.h"
+
+#include "kv/rpc.pb-c.h"
+#include <inttypes.h>
+#include <string.h>
+
+#define NEAR_QUOTA_PERCENT 80
+#define AT_QUOTA_PERCENT 90  /* the next request may be refused */
+#define FLOOD_KEYS_PER_S 100 /* fewer new keys are no flood */
+#define FLOOD_FULL_S 3600
+#define HISTORY_FULL_S 600 /* shorter, because the next compaction frees overwritten values */
+#define GROWTH_FULL_S (3 * DAY_S)
+
+#define SEE_NO_SPACE "kedgectl top shows what uses the space; see \"No space\" in docs/guides/troubleshooting.md"
+
+/* The members for which the alarm is active; NULL if it is not. An alarm outlives the removal of its member. */
+static const char *alarmed_members(const struct cluster_view *view, int32_t type, struct member_set *members)
+{
+    const char *removed = NULL;
+    *members = view_select(view, NULL);
+    view_each(reporter, view)
+    {
+        for (size_t i = 0; i < reporter->vitals->n_alarms; i++) {
+            const Kedgepb__Alarm *alarm = reporter->vitals->alarms[i];
+            struct member_view *member = view_member(view, alarm->member);
+            if (alarm->type == type && member != NULL) {
+                member_set_add(members, member);
+            } else if (alarm->type == type) {
+                removed = view_printf(view, "member %" PRIx64, alarm->member);
+            }
+        }
+    }
+    return members->count > 0 ? view_names(view, *members) : removed;
+}
+
+/* --- corruption and repairs --------------------------------------------------------------------------------------- */
+
+/* The member's last repair, if it reached this state in the last 24 hours. */
+static const Kedgepb__Repair *recent_repair(const struct member_view *member, const char *state)
+{
+    const Kedgepb__Repair *repair = member->vitals->integrity == NULL ? NULL : member->vitals->integrity->repair;
+    return repair != NULL && repair->time > member->vitals->wall_ms / 1000 - DAY_S && strcmp(repair->state, state) == 0
+               ? repair
+               : NULL;
+}
+
+static bool has_unrepaired_corruption(const struct cluster_view *view, const struct member_view *member)
+{
+    return member_is_corrupt(view, member) && recent_repair(member, "begun") == NULL;
+}
+
+static bool was_repaired(const struct cluster_view *view, const struct member_view *member)
+{
+    (void)view;
+    return recent_repair(member, "finished") != NULL;
+}
+
+static void check_repair_and_scrub(struct report *report, struct member_view *member)
+{
+    const struct cluster_view *view = report->view;
+    const Kedgepb__Integrity *integrity = member->vitals->integrity;
+    if (integrity == NULL || has_unrepaired_corruption(view, member)) {
+        return;
+    }
+    const Kedgepb__Repair *repair = integrity->repair;
+    /* A clean scrub after the record shows that the damage is gone. */
+    bool open = repair != NULL && integrity->last_scrub <= repair->time;
+    if (recent_repair(member, "begun") != NULL || (open && recent_repair(member, "needed") != NULL)) {
+        member->explained = true;
+        report_finding(report, FINDING_REPAIR_IN_PROGRESS, view_only(view, member),
+                       view_printf(view, "%s is repairing itself: %s.", member->name, view_escape(view, repair->cause)),
+                       "do not stop another member until the repair has finished");
+    } else if (open && recent_repair(member, "declined") != NULL) {
+        report_finding(
+            report, FINDING_REPAIR_DECLINED, view_only(view, member),
+            view_printf(view, "%s declined to repair itself: %s.", member->name, view_escape(view, repair->cause)),
+            "run kedgectl scrub on the member, and replace the member if it is corrupt");
+    }
+    if (integrity->scrub != NULL && integrity->scrub->state == KEDGEPB__SCRUB__STATE__FAILED) {
+        report_finding(report, FINDING_SCRUB_FAILED, view_only(view, member),
+                       view_printf(view, "The last scrub of %s could not finish: %s.", member->name,
+                                   view_escape(view, integrity->scrub->reason)),
+                       "fix the cause, then run kedgectl scrub on the member");
+    }
+}
+
+void check_integrity(struct report *report)
+{
+    const struct cluster_view *view = report->view;
+    struct member_set members;
+    const char *names = alarmed_members(view, ETCDSERVERPB__ALARM_TYPE__CORRUPT, &members);
+    if (names != NULL) {
+        report_finding(
+            report, FINDING_CORRUPT_ALARM, members,
+            view_printf(view, "Writes are rejected: %s's data differs from the other members' (CORRUPT alarm).", names),
+            "kedgectl endpoint hashkv --cluster");
+    }
+    members = view_select(view, has_unrepaired_corruption);
+    if (members.count > 0) {
+        const Kedgepb__Repair *declined = recent_repair(members.members[0], "declined");
+        report_finding(report, FINDING_CORRUPT_FILES, members,
+                       view_printf(view, "Corruption was found on %s and is not repaired.", view_names(view, members)),
+                       view_printf(view, "%ssee \"When a scrub finds corruption\" in docs/guides/scrubbing.md",
+                                   declined == NULL ? ""
+                                                    : view_printf(view, "the repair was declined (%s); ",
+                                                                  view_escape(view, declined->cause))));
+    }
+    view_each(member, view)
+    {
+        check_repair_and_scrub(report, member);
+    }
+    members = view_select(view, was_repaired);
+    if (members.count > 0) {
+        const char *clause = view_printf(view, "%s %s repaired in the last 24 hours", view_names(view, members),
+                                         members.count == 1 ? "was" : "were");
+        report_remark(report, clause, view_printf(view, "%s.", clause));
+    }
+}
+
+/* --- space -------------------------------------------------------------------------------------------------------- */
+
+static bool has_full_disk(const struct cluster_view *view, const struct member_view *member)
+{
+    (void)view;
+    return member->vitals->disk_full;
+}
+
+static bool uses_quota(const struct member_view *member, uint64_t percent)
+{
+    return member->vitals->quota > 0 && member->vitals->size >= member->vitals->quota / 100 * percent;
+}
+
+static bool is_at_quota(const struct cluster_view *view, const struct member_view *member)
+{
+    (void)view;
+    return uses_quota(member, AT_QUOTA_PERCENT);
+}
+
+static bool is_near_quota(const struct cluster_view *view, const struct member_view *member)
+{
+    (void)view;
+    return uses_quota(member, NEAR_QUOTA_PERCENT);
+}
+
+static bool is_flooded(const struct cluster_view *view, const struct member_view *member)
+{
+    const Kedgepb__Flood *flood = member->vitals->flood;
+    (void)view;
+    if (flood == NULL || flood->full_in_s == 0 || flood->writes_per_s <= 0) {
+        return false;
+    }
+    return flood->new_keys_per_s >= FLOOD_KEYS_PER_S
+               ? flood->full_in_s < FLOOD_FULL_S
+               : flood->full_in_s < HISTORY_FULL_S && !is_near_quota(view, member);
+}
+
+static bool is_growing(const struct cluster_view *view, const struct member_view *member)
+{
+    const Kedgepb__Growth *growth = member->vitals->growth;
+    (void)view;
+    return growth != NULL && growth->full_in_s > 0 && growth->full_in_s < (uint64_t)GROWTH_FULL_S;
+}
+
+static void report_flood(struct report *report, struct member_set members)
+{
+    const struct cluster_view *view = report->view;
+    const Kedgepb__Flood *flood = members.members[0]->vitals->flood;
+    bool new_keys = flood->new_keys_per_s >= FLOOD_KEYS_PER_S;
+    report_finding(
+        report, FINDING_QUOTA_FLOOD, members,
+        view_printf(view, "%s fills the store at %.0f %s per second: the quota will be reached in %" PRIu64 " minutes.",
+                    view_prefix(view, view_busiest(view), "One key prefix"),
+                    new_keys ? flood->new_keys_per_s : flood->writes_per_s, new_keys ? "new keys" : "writes",
+                    flood->full_in_s / 60 + 1),
+        new_keys ? "kedgectl top shows details; kedgectl quota set blocks new keys under that prefix"
+                 : "kedgectl top shows which clients are writing; compact the history more often");
+}
+
+/* All members store the same data, so only the most urgent of these findings is reported. */
+static void check_quota(struct report *report)
+{
+    const struct cluster_view *view = report->view;
+    const struct member_set flooded = view_select(view, is_flooded), near = view_select(view, is_near_quota),
+                            growing = view_select(view, is_growing);
+    if (flooded.count > 0) {
+        report_flood(report, flooded);
+    } else if (near.count > 0) {
+        const struct member_view *member = near.members[0];
+        report_finding(report, FINDING_QUOTA_NEAR, near,
+                       view_printf(view, "The database of %s is close to its quota: %.0f%% used.", member->name,
+                                   100 * (double)member->vitals->size / (double)member->vitals->quota),
+                       SEE_NO_SPACE);
+    } else if (growing.count > 0) {
+        const Kedgepb__Growth *growth = growing.members[0]->vitals->growth;
+        report_finding(report, FINDING_QUOTA_GROWTH, growing,
+                       view_printf(view,
+                                   "The database of %s grows by %.1f MB per hour: the quota will be reached in %s.",
+                                   growing.members[0]->name, (double)growth->bytes_per_hour / 1e6,
+                                   view_duration(view, (int64_t)growth->full_in_s)),
+                       "kedgectl top shows what uses the space; check that the history is compacted");
+    }
+}
+
+void check_space(struct report *report)
+{
+    const struct cluster_view *view = report->view;
+    const struct member_set full = view_select(view, has_full_disk), at_quota = view_select(view, is_at_quota);
+    struct member_set alarmed;
+    const char *names = alarmed_members(view, ETCDSERVERPB__ALARM_TYPE__NOSPACE, &alarmed);
+    mark_explained(full);
+    if (names == NULL) {
+        if (full.count > 0) {
+            report_finding(report, FINDING_DISK_FULL, full,
+                           view_printf(view, "The disk is full on %s%s.", view_names(view, full),
+                                       view->leader == 0 || full.count == view->count
+                                           ? ""
+                                           : "; the other members continue to accept writes"),
+                           "free up disk space; the member then catches up automatically");
+        }
+        check_quota(report);
+    } else if (full.count > 0) {
+        report_finding(report, FINDING_NOSPACE_ALARM, full,
+                       view_printf(view, "Writes are rejected: the disk is full on %s.", view_names(view, full)),
+                       "free up disk space; writes then resume automatically");
+    } else if (at_quota.count > 0) {
+        report_finding(report, FINDING_NOSPACE_ALARM, at_quota,
+                       view_printf(view, "Writes are rejected: the database of %s has reached its quota.",
+                                   at_quota.members[0]->name),
+                       SEE_NO_SPACE);
+    } else {
+        report_finding(report, FINDING_NOSPACE_ALARM, alarmed,
+                       view_printf(view, "Writes are rejected: the NOSPACE alarm is active for %s.", names),
+                       "run kedgectl alarm disarm once there is free space again");
+    }
+}

@@ -1,0 +1,607 @@
+/* Every kind of finding, the states that must raise none, and the gates, on made-up health stats. */
+#include "core/health/diagnosis.h"
+#include "core/health/finding_kinds.h"
+#include "kv/rpc.pb-c.h"
+
+#include <ctype.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+enum { A, B, C, D, E, MEMBERS_MAX, CERTIFICATES = 4, FIRST_ID = 10 };
+enum { LEAF, INTERMEDIATE, ROOT, SPARE };
+
+#define NOW INT64_C(1798127012)
+#define DAY INT64_C(86400)
+#define CAUSE(name) KEDGEPB__LINK__CAUSE__##name
+
+struct member {
+    Kedgepb__Vitals vitals;
+    Kedgepb__Link link[MEMBERS_MAX], *links[MEMBERS_MAX];
+    Kedgepb__Certificate certificate[CERTIFICATES], *certificates[CERTIFICATES];
+    Kedgepb__Alarm alarm, *alarms[1];
+    Kedgepb__StoredBackup backup, *stored[1];
+    Kedgepb__Backups backups;
+    Kedgepb__Pace writes, syncs;
+    Kedgepb__Flood flood;
+    Kedgepb__Growth growth;
+    Kedgepb__Integrity integrity;
+    Kedgepb__Repair repair;
+    Kedgepb__Scrub scrub;
+};
+
+static struct arena arena;
+static struct member m[MEMBERS_MAX];
+static struct diagnosis_member members[MEMBERS_MAX];
+static size_t count;
+
+static void set_up_certificates(struct member *member)
+{
+    static char *const subjects[] = {"CN=member", "CN=issuing", "CN=root", "CN=spare"};
+    for (size_t i = 0; i < CERTIFICATES; i++) {
+        Kedgepb__Certificate *certificate = member->certificates[i] = &member->certificate[i];
+        kedgepb__certificate__init(certificate);
+        certificate->use = "peer";
+        certificate->position = i < ROOT ? i : ROOT;
+        certificate->file = i < ROOT ? "peer.crt" : "ca.crt";
+        certificate->subject = subjects[i];
+        certificate->issuer = subjects[i < ROOT ? i + 1 : i];
+        certificate->not_before = NOW - 400 * DAY;
+        certificate->not_after = NOW + 31 * DAY;
+    }
+    member->vitals.certificates = member->certificates;
+    member->vitals.n_certificates = CERTIFICATES;
+}
+
+static void set_up_member(size_t index)
+{
+    struct member *member = &m[index];
+    Kedgepb__Vitals *v = &member->vitals;
+    *member = (struct member){.vitals = KEDGEPB__VITALS__INIT,
+                              .alarm = KEDGEPB__ALARM__INIT,
+                              .backup = KEDGEPB__STORED_BACKUP__INIT,
+                              .backups = KEDGEPB__BACKUPS__INIT,
+                              .integrity = KEDGEPB__INTEGRITY__INIT,
+                              .repair = KEDGEPB__REPAIR__INIT,
+                              .scrub = KEDGEPB__SCRUB__INIT,
+                              .alarms = {&member->alarm},
+                              .stored = {&member->backup}};
+    v->id = FIRST_ID + index;
+    v->program = "kedge 0.1.0";
+    v->leader = FIRST_ID + B;
+    v->leader_ms = v->uptime_ms = 1000000;
+    v->applied = 70000;
+    v->quota = 2000000000;
+    v->wall_ms = NOW * 1000;
+    v->writes = &member->writes;
+    v->syncs = &member->syncs;
+    v->flood = &member->flood;
+    v->growth = &member->growth;
+    v->alarms = member->alarms;
+    v->links = member->links;
+    v->integrity = &member->integrity;
+    v->integrity->repair = &member->repair;
+    v->integrity->scrub = &member->scrub;
+    v->backups = &member->backups;
+    v->backups->last_success = NOW - 600;
+    v->backups->archive_enabled = true;
+    v->backups->stored = member->stored;
+    v->backups->n_stored = 1;
+    member->backup.name = "first";
+    for (size_t to = 0; to < count; to++) {
+        kedgepb__link__init(&member->link[to]);
+        member->link[to].to = FIRST_ID + to;
+        member->link[to].reached = true;
+        if (to != index) {
+            v->links[v->n_links++] = &member->link[to];
+        }
+    }
+    set_up_certificates(member);
+}
+
+/* A healthy cluster, in which b leads. */
+static void reset(size_t size)
+{
+    static const char *const names[] = {"a", "b", "c", "d", "e"};
+    arena_free(&arena);
+    count = size;
+    for (size_t i = 0; i < count; i++) {
+        set_up_member(i);
+        members[i] = (struct diagnosis_member){.id = FIRST_ID + i, .name = names[i], .said = &m[i].vitals};
+    }
+}
+
+static void cut(size_t x, size_t y, Kedgepb__Link__Cause cause)
+{
+    m[x].link[y].reached = m[y].link[x].reached = false;
+    m[x].link[y].cause = m[y].link[x].cause = cause;
+}
+
+static void isolate(size_t index, Kedgepb__Link__Cause cause)
+{
+    for (size_t i = 0; i < count; i++) {
+        cut(index, i, cause);
+    }
+    m[index].vitals.leader = 0;
+}
+
+static void lose(size_t index, Kedgepb__Link__Cause cause)
+{
+    isolate(index, cause);
+    members[index].said = NULL;
+}
+
+static void lose_leader(uint64_t ms)
+{
+    for (size_t i = 0; i < count; i++) {
+        m[i].vitals.leader = 0;
+        m[i].vitals.leader_ms = ms;
+    }
+}
+
+static void raise_alarm(uint64_t id, int32_t type)
+{
+    m[A].alarm.member = id;
+    m[A].alarm.type = type;
+    m[A].vitals.n_alarms = 1;
+}
+
+static void repair(size_t index, char *state)
+{
+    m[index].repair.state = state;
+    m[index].repair.cause = "bad checksum";
+    m[index].repair.time = NOW - 5;
+}
+
+/* Compares the findings, as "kind/severity/members ...", and a part of the first sentence. Then resets the cluster. */
+static void expect(const char *findings, const char *text)
+{
+    const struct diagnosis d = diagnose(&arena, members, count);
+    const char *got = "";
+    for (size_t i = 0; i < d.finding_count; i++) {
+        const Kedgepb__Finding *f = d.findings[i];
+        got = arena_printf(&arena, "%s%s%s/%s/", got, i == 0 ? "" : " ", f->kind,
+                           f->severity == KEDGEPB__SEVERITY__CRITICAL ? "critical" : "warning");
+        for (size_t j = 0; j < f->n_members; j++) {
+            got = arena_printf(&arena, "%s%c", got, (int)('a' + f->members[j] - FIRST_ID));
+        }
+        assert_true(*f->next != '\0');
+    }
+    assert_string_equal(got, findings);
+    if (strstr(d.sentence, text) == NULL) {
+        fail_msg("\"%s\" lacks \"%s\"", d.sentence, text);
+    }
+    assert_int_equal(d.healthy, strncmp(text, "Healthy", 7) == 0);
+    assert_int_equal(d.severity == KEDGEPB__SEVERITY__OK, *findings == '\0');
+    reset(3);
+}
+
+static bool advises_start(void)
+{
+    const struct diagnosis d = diagnose(&arena, members, count);
+    bool found = false;
+    for (size_t i = 0; i < d.finding_count; i++) {
+        found |= strstr(d.findings[i]->next, "start it") != NULL || strstr(d.findings[i]->next, "start the") != NULL;
+    }
+    return found;
+}
+
+/* --- every kind --------------------------------------------------------------------------------------------------- */
+
+/* Each of these causes the finding and returns "severity/members sentence", or NULL if the kind is not its own. */
+static const char *cause_connectivity(enum finding_kind kind)
+{
+    switch (kind) {
+    case FINDING_NO_LEADER:
+        lose(B, CAUSE(NOT_LISTENING));
+        lose(C, CAUSE(NOT_LISTENING));
+        return "critical/bc b and c are not answering, and a quorum needs 2 of 3 members.";
+    case FINDING_NOT_JOINED:
+        count = 0;
+        return "critical/ waiting to join";
+    case FINDING_PEER_CERTIFICATE:
+        lose(C, CAUSE(CERTIFICATE));
+        m[A].link[C].error = "unknown CA";
+        return "warning/c c cannot connect to a and b because a peer certificate is refused (unknown CA).";
+    case FINDING_PEER_PROTOCOL:
+        isolate(C, CAUSE(PROTOCOL));
+        return "warning/c only one side uses TLS";
+    case FINDING_PEER_CLUSTER_ID:
+        isolate(C, CAUSE(CLUSTER_ID));
+        m[C].vitals.id = 99;
+        m[C].vitals.applied = 900000;
+        return "warning/c their cluster IDs differ";
+    case FINDING_PEER_VERSION:
+        lose(C, CAUSE(VERSION));
+        return "warning/c their versions are incompatible";
+    case FINDING_PEER_REMOVED:
+        isolate(A, CAUSE(REMOVED));
+        return "warning/a removed from the cluster";
+    case FINDING_MEMBER_DOWN:
+        lose(C, CAUSE(NOT_LISTENING));
+        return "warning/c The cluster is available, but c is not answering.";
+    case FINDING_MEMBER_NOT_STARTED:
+        lose(C, CAUSE(NOT_LISTENING));
+        members[C].name = "";
+        return "warning/c is not started yet";
+    case FINDING_MEMBER_UNREACHABLE:
+        members[C].said = NULL;
+        return "warning/c c is not reachable from here";
+    case FINDING_CLIENT_REFUSED:
+        members[C].said = NULL;
+        members[C].refused = "certificate has expired";
+        return "warning/c c is running, but this client cannot connect: certificate has expired.";
+    case FINDING_NETWORK_PARTITION:
+        isolate(C, CAUSE(NO_RESPONSE));
+        m[C].vitals.applied = 1;
+        return "warning/c c cannot reach a and b.";
+    case FINDING_MEMBER_WITHOUT_LEADER:
+        m[C].vitals.leader = 0;
+        return "warning/c c has no leader";
+    default:
+        return NULL;
+    }
+}
+
+static const char *cause_storage(enum finding_kind kind)
+{
+    switch (kind) {
+    case FINDING_CORRUPT_ALARM:
+        raise_alarm(FIRST_ID + C, ETCDSERVERPB__ALARM_TYPE__CORRUPT);
+        return "critical/c CORRUPT alarm";
+    case FINDING_NOSPACE_ALARM:
+        raise_alarm(FIRST_ID + C, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
+        m[C].vitals.size = 1990000000;
+        return "critical/c has reached its quota";
+    case FINDING_CORRUPT_FILES:
+        m[C].integrity.corruption = "db";
+        repair(C, "declined");
+        return "critical/c Corruption was found on c";
+    case FINDING_DISK_FULL:
+        m[C].vitals.disk_full = true;
+        m[C].vitals.applied = 1;
+        return "warning/c The disk is full on c";
+    case FINDING_REPAIR_DECLINED:
+        repair(C, "declined");
+        return "warning/c c declined to repair itself: bad checksum.";
+    case FINDING_REPAIR_IN_PROGRESS:
+        m[C].integrity.corruption = "db";
+        repair(C, "begun");
+        return "warning/c c is repairing itself: bad checksum.";
+    case FINDING_SCRUB_FAILED:
+        m[C].scrub.state = KEDGEPB__SCRUB__STATE__FAILED;
+        return "warning/c The last scrub of c could not finish";
+    case FINDING_QUOTA_FLOOD:
+        m[A].flood.writes_per_s = 50;
+        m[A].flood.full_in_s = 250;
+        return "warning/a at 50 writes per second: the quota will be reached in 5 minutes.";
+    case FINDING_QUOTA_NEAR:
+        m[A].vitals.size = m[B].vitals.size = 1700000000;
+        m[A].growth.full_in_s = DAY;
+        return "warning/ab 85% used";
+    case FINDING_QUOTA_GROWTH:
+        m[A].growth.bytes_per_hour = 30000000;
+        m[A].growth.full_in_s = 2 * DAY;
+        return "warning/a grows by 30.0 MB per hour: the quota will be reached in 2 days.";
+    default:
+        return NULL;
+    }
+}
+
+static const char *cause_backups(enum finding_kind kind)
+{
+    switch (kind) {
+    case FINDING_BACKUP_DESTINATION:
+        m[B].backups.destination_error = m[B].backups.error = m[B].backups.archive_error = "no such bucket";
+        m[B].backups.last_failure = m[B].backups.overdue_since = NOW;
+        return "warning/b The backup destination is unavailable on b: no such bucket.";
+    case FINDING_BACKUP_FAILING:
+        m[C].backups.error = "no space";
+        m[C].backups.last_failure = m[C].backups.overdue_since = NOW;
+        return "warning/c The last backup failed on c: no space.";
+    case FINDING_BACKUP_OVERDUE:
+        m[B].backups.overdue_since = NOW - 300;
+        return "warning/ overdue by 5 minutes";
+    case FINDING_BACKUP_DAMAGED:
+        m[A].backup.damage = m[B].backup.damage = "bad checksum";
+        return "warning/ The backup first is damaged: bad checksum.";
+    case FINDING_ARCHIVE_FAILING:
+        m[B].backups.archive_error = "no space";
+        return "warning/b The WAL archive is failing on b: no space.";
+    case FINDING_ARCHIVE_LAGGING:
+        m[A].backups.archive_lag_ms = m[B].backups.archive_lag_ms = m[C].backups.archive_lag_ms = 600000;
+        return "warning/ The WAL archive is 10 minutes behind";
+    default:
+        return NULL;
+    }
+}
+
+static const char *cause_others(enum finding_kind kind)
+{
+    switch (kind) {
+    case FINDING_CERTIFICATE_EXPIRED:
+        m[C].certificate[LEAF].not_after = NOW - 3 * DAY;
+        isolate(C, CAUSE(CERTIFICATE));
+        return "critical/c The peer certificate of c expired 3 days ago.";
+    case FINDING_CERTIFICATE_NOT_YET_VALID:
+        m[C].certificate[LEAF].not_before = NOW + 7200;
+        return "critical/c is not valid for another 2 hours";
+    case FINDING_CERTIFICATE_EXPIRING:
+        m[A].certificate[LEAF].not_after = NOW + 29 * DAY;
+        m[C].certificate[INTERMEDIATE].not_after = NOW + 9 * DAY;
+        return "warning/ac intermediate peer CA certificate of c (CN=issuing) expires in 9 days; 2 certificates";
+    case FINDING_SLOW_WRITES:
+        m[A].syncs.ms = m[B].syncs.ms = m[B].writes.ms = 400;
+        return "warning/ab Writes take 400 ms: the disk of a takes 400 ms to sync; the disk of b";
+    case FINDING_SLOW_DISK:
+        m[C].syncs.ms = 400;
+        m[C].vitals.applied = 1;
+        return "warning/c Writes are still fast";
+    case FINDING_MEMBER_BEHIND:
+        m[C].vitals.applied = 1;
+        return "warning/c thousands of entries behind";
+    case FINDING_LEADER_UNSTABLE:
+        m[A].vitals.leader_changes = 6;
+        m[A].vitals.leader_transfers = 2;
+        return "warning/ The leader changed 4 times";
+    case FINDING_CLOCK_SKEW:
+        members[A].clock_ahead_ms = -9000;
+        return "warning/a The clock of a is 9 s behind";
+    case FINDING_MIGRATION:
+        kedgepb__vitals__init(&m[C].vitals);
+        return "warning/c c runs etcd, and a and b run kedge";
+    case FINDING_UPGRADE:
+        m[A].vitals.program = "kedge 0.2.0";
+        return "warning/a a runs kedge 0.2.0, but b runs kedge 0.1.0";
+    default:
+        return NULL;
+    }
+}
+
+static void test_every_kind_is_produced_alone(void **state)
+{
+    static const char *(*const causes[])(enum finding_kind) = {cause_connectivity, cause_storage, cause_backups,
+                                                               cause_others};
+    (void)state;
+    for (enum finding_kind kind = 0; kind < FINDING_KIND_COUNT; kind++) {
+        const char *want = NULL;
+        for (size_t i = 0; i < sizeof causes / sizeof causes[0] && want == NULL; i++) {
+            want = causes[i](kind);
+        }
+        if (want == NULL) {
+            fail_msg("no case produces %s", finding_kinds[kind].name);
+            return;
+        }
+        int length = (int)strcspn(want, " ");
+        expect(arena_printf(&arena, "%s/%.*s", finding_kinds[kind].name, length, want), want + length + 1);
+    }
+}
+
+/* --- the guide ---------------------------------------------------------------------------------------------------- */
+
+static const char *read_text(const char *path)
+{
+    enum { LIMIT = 1 << 18 };
+    char *text = arena_zalloc(&arena, LIMIT);
+    FILE *file = fopen(path, "re");
+    assert_non_null(file);
+    assert_in_range(fread(text, 1, LIMIT, file), 1, LIMIT - 1);
+    fclose(file);
+    return text;
+}
+
+static bool has_anchor(const char *guide, const char *anchor)
+{
+    for (const char *at = strstr(guide, "\n## "); at != NULL; at = strstr(at, "\n## ")) {
+        char slug[200] = "";
+        size_t length = 0;
+        for (at += strlen("\n## "); *at != '\n' && *at != '\0' && length < sizeof slug - 1; at++) {
+            if (isalnum((unsigned char)*at) || *at == ' ' || *at == '-') {
+                slug[length++] = (char)(*at == ' ' ? '-' : tolower((unsigned char)*at));
+            }
+        }
+        if (strcmp(slug, anchor) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void test_the_guide_has_every_kind_and_alert(void **state)
+{
+    (void)state;
+    const char *guide = read_text("docs/guides/troubleshooting.md");
+    for (enum finding_kind kind = 0; kind < FINDING_KIND_COUNT; kind++) {
+        const struct finding_kind_info *info = &finding_kinds[kind];
+        const char *severity = info->severity == KEDGEPB__SEVERITY__CRITICAL ? "critical" : "warning";
+        const char *row = strstr(guide, arena_printf(&arena, "\n| `%s` | %s", info->name, severity));
+        const char *link = row == NULL ? NULL : strstr(row, arena_printf(&arena, "(#%s)", info->anchor));
+        if (link == NULL || link > strchr(row + 1, '\n') || !has_anchor(guide, info->anchor)) {
+            fail_msg("the guide lacks the row or the entry of %s", info->name);
+        }
+    }
+    const char *alerts = read_text("deploy/observability/alerts.yaml");
+    for (const char *at = strstr(alerts, "- alert: "); at != NULL; at = strstr(at, "- alert: ")) {
+        at += strlen("- alert: ");
+        const char *name = arena_printf(&arena, "`%.*s`", (int)strcspn(at, "\n"), at);
+        if (strstr(guide, name) == NULL) {
+            fail_msg("the guide lacks the alert %s", name);
+        }
+    }
+}
+
+/* --- combinations ------------------------------------------------------------------------------------------------- */
+
+static void test_all_findings_are_reported_most_severe_first(void **state)
+{
+    (void)state;
+    lose(C, CAUSE(NOT_LISTENING));
+    members[B].clock_ahead_ms = 5000;
+    m[B].backups.overdue_since = NOW - DAY;
+    m[A].backups.last_success = m[B].backups.last_success = NOW - 3 * DAY;
+    m[B].certificate[ROOT].not_after = NOW - 1;
+    const struct diagnosis d = diagnose(&arena, members, count);
+    assert_int_equal(diagnosis_member_severity(&d, FIRST_ID + A), KEDGEPB__SEVERITY__OK);
+    assert_int_equal(diagnosis_member_severity(&d, FIRST_ID + B), KEDGEPB__SEVERITY__CRITICAL);
+    assert_int_equal(diagnosis_member_severity(&d, FIRST_ID + C), KEDGEPB__SEVERITY__WARNING);
+    expect("certificate-expired/critical/b backup-overdue/critical/ member-down/warning/c clock-skew/warning/b",
+           "The trusted peer CA certificate of b (CN=root) expired");
+    raise_alarm(0xabc, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
+    expect("nospace-alarm/critical/", "active for member abc");
+}
+
+static void test_nobody_is_told_to_start_a_running_member(void **state)
+{
+    (void)state;
+    for (Kedgepb__Link__Cause cause = CAUSE(NOT_LISTENING); cause <= CAUSE(REMOVED); cause++) {
+        lose(C, cause);
+        assert_int_equal(advises_start(), cause == CAUSE(NOT_LISTENING));
+        lose(B, cause);
+        lose_leader(9000);
+        assert_int_equal(advises_start(), cause == CAUSE(NOT_LISTENING));
+        reset(3);
+    }
+    reset(2);
+    lose(B, CAUSE(CERTIFICATE));
+    lose_leader(9000);
+    expect("no-leader/critical/ab", "No leader for 9 s: a cannot connect to b because a peer certificate is refused.");
+
+    members[C].learner = true;
+    members[C].said = members[B].said = NULL;
+    assert_false(advises_start());
+    expect("member-unreachable/warning/bc", "The cluster is available");
+
+    for (size_t i = 0; i < count; i++) {
+        members[i].said = NULL;
+        members[i].refused = "unknown CA";
+    }
+    expect("client-refused/critical/abc", "a, b and c are running");
+}
+
+static void test_planned_states_are_no_findings(void **state)
+{
+    (void)state;
+    lose(C, CAUSE(NAME_LOOKUP));
+    m[A].link[C].restarting = true;
+    expect("", "c is restarting.");
+    isolate(C, CAUSE(UNKNOWN));
+    m[C].vitals.uptime_ms = m[C].vitals.leader_ms = 2000;
+    expect("", "c is starting.");
+    m[C].vitals.uptime_ms = 60000;
+    m[C].vitals.applied = 1;
+    expect("", "c is catching up");
+    lose_leader(1);
+    expect("", "an election is in progress");
+    m[A].vitals.leader_changes = m[A].vitals.leader_transfers = 9;
+    expect("", "Healthy.");
+
+    lose(C, CAUSE(CERTIFICATE));
+    m[A].link[C].restarting = true;
+    expect("peer-certificate-refused/warning/c", "c cannot connect");
+    lose(B, CAUSE(NOT_LISTENING));
+    lose(C, CAUSE(NOT_LISTENING));
+    m[A].link[B].restarting = m[A].link[C].restarting = true;
+    expect("no-leader/critical/bc", "a quorum needs 2 of 3");
+}
+
+static void test_past_problems_are_no_findings(void **state)
+{
+    (void)state;
+    m[A].certificate[SPARE].not_after = NOW - DAY;
+    m[B].certificate[SPARE].not_before = NOW + DAY;
+    m[C].certificate[SPARE].subject = "CN=root";
+    m[C].certificate[ROOT].not_after = NOW - DAY;
+    expect("", "Healthy.");
+    m[A].backups.error = m[A].backups.archive_error = "no space";
+    m[A].backups.last_failure = m[A].backups.overdue_since = NOW - 500;
+    m[A].backups.archive_lag_ms = 900000;
+    m[C].backups.last_success = NOW - 400;
+    expect("", "Healthy.");
+    repair(C, "declined");
+    m[C].integrity.last_scrub = NOW;
+    expect("", "Healthy.");
+}
+
+/* --- gates -------------------------------------------------------------------------------------------------------- */
+
+static void expect_gates(bool ready, size_t target, bool safe, const char *reason)
+{
+    const struct gate gate = gate_safe_to_stop(&arena, members, count, FIRST_ID + target);
+    assert_int_equal(gate_ready(&arena, members, count).open, ready);
+    assert_int_equal(gate.open, safe);
+    if (strstr(gate.reason, reason) == NULL) {
+        fail_msg("\"%s\" lacks \"%s\"", gate.reason, reason);
+    }
+    reset(3);
+}
+
+static void test_gates(void **state)
+{
+    (void)state;
+    m[A].certificate[LEAF].not_after = NOW + DAY;
+    expect_gates(true, B, true, "a and c would remain");
+    m[A].certificate[LEAF].not_after = NOW - DAY;
+    expect_gates(false, A, true, "b and c would remain");
+    expect_gates(true, E, false, "no member");
+    lose(C, CAUSE(NOT_LISTENING));
+    expect_gates(false, A, false, "1 would remain: c is not answering");
+    lose(C, CAUSE(NOT_LISTENING));
+    expect_gates(false, C, true, "a and b would remain");
+    m[C].vitals.applied -= 2000;
+    expect_gates(false, A, false, "c is 2000 entries behind");
+    m[B].link[C].restarting = true;
+    expect_gates(false, A, false, "c is restarting");
+    m[C].vitals.disk_full = true;
+    expect_gates(true, A, false, "c has a full disk");
+    m[C].syncs.waiting_ms = 4000;
+    expect_gates(true, A, false, "c has a stalled disk");
+    m[C].integrity.corruption = "db";
+    expect_gates(false, A, false, "c has corrupt data");
+    members[C].learner = true;
+    expect_gates(true, A, false, "2 of 2 members, and 1 would remain");
+    members[C].said = &m[A].vitals; /* both advertise the same client URL */
+    expect_gates(false, A, false, "c is not answering");
+    cut(A, C, CAUSE(NO_RESPONSE));
+    expect_gates(true, B, false, "a and c are not all connected");
+    lose_leader(1);
+    expect_gates(false, A, false, "no leader");
+    reset(1);
+    m[A].vitals.leader = FIRST_ID + A;
+    expect_gates(true, A, false, "0 would remain");
+    reset(5);
+    cut(A, C, CAUSE(NO_RESPONSE));
+    cut(A, D, CAUSE(NO_RESPONSE));
+    expect_gates(true, B, true, "3 of 5");
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    reset(3);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    arena_free(&arena);
+    return 0;
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(test_every_kind_is_produced_alone, set_up),
+        cmocka_unit_test(test_the_guide_has_every_kind_and_alert),
+        cmocka_unit_test_setup(test_all_findings_are_reported_most_severe_first, set_up),
+        cmocka_unit_test_setup(test_nobody_is_told_to_start_a_running_member, set_up),
+        cmocka_unit_test_setup(test_planned_states_are_no_findings, set_up),
+        cmocka_unit_test_setup(test_past_problems_are_no_findings, set_up),
+        cmocka_unit_test_setup(test_gates, set_up),
+    };
+    return cmocka_run_group_tests(tests, NULL, tear_down);
+}
