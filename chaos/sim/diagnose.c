@@ -1,343 +1,178 @@
-#include "chaos/sim/diagnose.h"
-
-#include "chaos/sim/sim_impl.h"
-#include "core/health/diagnosis.h"
-#include "core/health/vitals.h"
+/* Injects one lasting fault into a healthy cluster. The diagnosis must report it as its only finding. */
+#include "chaos/sim/observer.h"
+#include "core/health/finding_kinds.h"
 #include <stdio.h>
-#include <stdlib.h>
 
-#define BEGIN_S 11 /* until what the first election held up is forgotten */
-#define WELL_S 5
+#define HEALTHY_S 5
 #define NAMED_S 45
 
-/* A cluster that is looked at. */
-struct patient {
+struct scenario {
     struct sim *sim;
-    struct vitals vitals[SIM_MEMBERS_MAX];
-    unsigned lives[SIM_MEMBERS_MAX]; /* of which these are */
     struct sim_member *leader, *one, *other;
     char expected[100]; /* a part of the sentence */
 };
 
-static const char *name_of(const struct sim_member *m)
+#define expect(s, ...) snprintf((s)->expected, sizeof(s)->expected, __VA_ARGS__)
+
+static void one_dies(struct scenario *s)
 {
-    static const char *const names[SIM_MEMBERS_MAX] = {"m0", "m1", "m2", "m3", "m4", "m5", "m6"};
-    return names[m->slot];
+    observer_kill(s->one);
+    expect(s, "The cluster is available, but %s", observer_name(s->one));
 }
 
-/* --- looking ------------------------------------------------------------------------------------------------------ */
-
-static void note_second(struct patient *p)
+static void leader_dies(struct scenario *s)
 {
-    for (unsigned i = 0; i < p->sim->member_count; i++) {
-        struct sim_member *m = &p->sim->members[i];
-        if (m->state == SIM_UP && p->lives[i] != m->life) {
-            p->lives[i] = m->life;
-            p->vitals[i] = (struct vitals){.core = m->core, .env = &m->env, .program = "sim"};
-        }
-        if (sim_member_awake(m)) {
-            vitals_second(&p->vitals[i]);
-        }
-    }
+    observer_kill(s->leader);
+    expect(s, "The cluster is available, but %s", observer_name(s->leader));
 }
 
-static struct diagnosis judge(struct patient *p, struct arena *arena)
+static void two_die(struct scenario *s)
 {
-    struct diagnosis_member members[SIM_MEMBERS_MAX] = {{0}};
-    for (unsigned i = 0; i < p->sim->member_count; i++) {
-        const struct sim_member *m = &p->sim->members[i];
-        members[i] = (struct diagnosis_member){.id = m->id, .name = name_of(m)};
-        if (sim_member_awake(m)) {
-            members[i].said = vitals_tell(&p->vitals[i], arena);
-            members[i].clock_ahead_ms = m->wall_ms;
-        }
-    }
-    return diagnose(arena, members, p->sim->member_count);
+    observer_kill(s->one);
+    observer_kill(s->other);
+    expect(s, "are not answering, and a quorum needs 2 of 3 members");
 }
 
-/* Lets a second pass; then `is` looks at the sentence. */
-static bool second_passes(struct patient *p, bool (*is)(const struct patient *p, const struct diagnosis *diagnosis),
-                          char *sentence, size_t size)
+static void one_stands_still(struct scenario *s)
 {
-    struct arena arena = {0};
-    sim_pass(p->sim, p->sim->now_ms + 1000, NULL);
-    note_second(p);
-    const struct diagnosis diagnosis = judge(p, &arena);
-    bool good = is(p, &diagnosis);
-    snprintf(sentence, size, "%s", diagnosis.sentence);
-    arena_free(&arena);
-    return good;
+    s->one->paused_ms = SIM_NEVER - 1;
+    expect(s, "The cluster is available, but %s", observer_name(s->one));
 }
 
-static bool is_well(const struct patient *p, const struct diagnosis *diagnosis)
+static void a_slow_disk(struct scenario *s)
 {
-    (void)p;
-    return diagnosis->healthy;
+    s->one->slow_ms = 400;
+    expect(s, "Writes are still fast, but the disk of %s takes", observer_name(s->one));
 }
 
-static bool is_named(const struct patient *p, const struct diagnosis *diagnosis)
+static void two_slow_disks(struct scenario *s)
 {
-    return !diagnosis->healthy && strstr(diagnosis->sentence, p->expected) != NULL;
+    s->one->slow_ms = s->leader->slow_ms = 400;
+    expect(s, "ms: the disk of m");
 }
 
-/* --- troubles ----------------------------------------------------------------------------------------------------- */
-
-#define expect(p, ...) snprintf((p)->expected, sizeof(p)->expected, __VA_ARGS__)
-
-static void keep_down(struct patient *p, struct sim_member *m)
+static void a_disk_hangs(struct scenario *s)
 {
-    m->crash_ms = p->sim->now_ms;
-    m->stays_down = true;
+    s->one->stalled_ms = SIM_NEVER - 1;
+    expect(s, "the disk of %s takes", observer_name(s->one));
 }
 
-static void one_dies(struct patient *p)
+static void one_is_cut_off(struct scenario *s)
 {
-    keep_down(p, p->one);
-    expect(p, "The cluster is available, but %s", name_of(p->one));
+    observer_cut(s->one, s->leader);
+    observer_cut(s->one, s->other);
+    observer_cut(s->leader, s->one);
+    observer_cut(s->other, s->one);
+    expect(s, "%s cannot reach", observer_name(s->one));
 }
 
-static void leader_dies(struct patient *p)
+static void one_hears_nothing(struct scenario *s)
 {
-    keep_down(p, p->leader);
-    expect(p, "The cluster is available, but %s", name_of(p->leader));
+    observer_cut(s->leader, s->one);
+    observer_cut(s->other, s->one);
+    expect(s, "%s cannot reach", observer_name(s->one));
 }
 
-static void two_die(struct patient *p)
+static void a_link_is_cut(struct scenario *s)
 {
-    keep_down(p, p->one);
-    keep_down(p, p->other);
-    expect(p, "are not answering, and a quorum needs 2 of 3 members");
+    observer_cut(s->one, s->other);
+    observer_cut(s->other, s->one);
+    expect(s, "cannot reach m");
 }
 
-static void one_stands_still(struct patient *p)
+static void all_links_are_cut(struct scenario *s)
 {
-    p->one->paused_ms = SIM_NEVER - 1;
-    expect(p, "The cluster is available, but %s", name_of(p->one));
+    one_is_cut_off(s);
+    observer_cut(s->leader, s->other);
+    observer_cut(s->other, s->leader);
+    expect(s, "No leader");
 }
 
-static void a_slow_disk(struct patient *p)
+static void a_full_disk(struct scenario *s)
 {
-    p->one->slow_ms = 400;
-    expect(p, "Writes are still fast, but the disk of %s takes", name_of(p->one));
+    sim_nemesis_fill(s->one, true);
+    expect(s, "The disk is full on %s", observer_name(s->one));
 }
 
-static void two_slow_disks(struct patient *p)
+static void full_disks(struct scenario *s)
 {
-    p->one->slow_ms = p->leader->slow_ms = 400;
-    expect(p, "ms: the disk of m");
+    sim_nemesis_fill(s->one, true);
+    sim_nemesis_fill(s->leader, true);
+    expect(s, "Writes are rejected: the disk is full on m");
 }
 
-static void a_disk_hangs(struct patient *p)
+static void a_wrong_clock(struct scenario *s)
 {
-    p->one->stalled_ms = SIM_NEVER - 1;
-    expect(p, "the disk of %s takes", name_of(p->one));
+    s->one->wall_ms = 3600000;
+    expect(s, "The clock of %s is 3600 s ahead of", observer_name(s->one));
 }
 
-static void cut(struct patient *p, const struct sim_member *from, const struct sim_member *to)
+static void a_slow_network(struct scenario *s)
 {
-    sim_net_cut(p->sim, from->slot, to->slot, true);
-    sim_net_links(p->sim);
-}
-
-static void one_is_cut_off(struct patient *p)
-{
-    cut(p, p->one, p->leader);
-    cut(p, p->one, p->other);
-    cut(p, p->leader, p->one);
-    cut(p, p->other, p->one);
-    expect(p, "%s cannot reach", name_of(p->one));
-}
-
-static void one_hears_nothing(struct patient *p)
-{
-    cut(p, p->leader, p->one);
-    cut(p, p->other, p->one);
-    expect(p, "%s cannot reach", name_of(p->one));
-}
-
-static void a_link_is_cut(struct patient *p)
-{
-    cut(p, p->one, p->other);
-    cut(p, p->other, p->one);
-    expect(p, "cannot reach m");
-}
-
-static void all_links_are_cut(struct patient *p)
-{
-    one_is_cut_off(p);
-    cut(p, p->leader, p->other);
-    cut(p, p->other, p->leader);
-    expect(p, "No leader");
-}
-
-static void a_full_disk(struct patient *p)
-{
-    sim_nemesis_fill(p->one, true);
-    expect(p, "The disk is full on %s", name_of(p->one));
-}
-
-static void full_disks(struct patient *p)
-{
-    sim_nemesis_fill(p->one, true);
-    sim_nemesis_fill(p->leader, true);
-    expect(p, "Writes are rejected: the disk is full on m");
-}
-
-static void a_wrong_clock(struct patient *p)
-{
-    p->one->wall_ms = 3600000;
-    expect(p, "The clock of %s is 3600 s ahead of", name_of(p->one));
-}
-
-static void a_slow_network(struct patient *p)
-{
-    p->sim->net.latency_ms = 600;
-    expect(p, "check the network");
+    s->sim->net.latency_ms = 600;
+    expect(s, "check the network");
 }
 
 static const struct {
     const char *name;
-    void (*cause)(struct patient *p);
+    enum finding_kind kind;
+    void (*cause)(struct scenario *s);
 } troubles[] = {
-    {"a member ends", one_dies},
-    {"the leader ends", leader_dies},
-    {"two of three end", two_die},
-    {"a member stands still", one_stands_still},
-    {"a slow disk", a_slow_disk},
-    {"two slow disks", two_slow_disks},
-    {"a disk that hangs", a_disk_hangs},
-    {"a member is cut off", one_is_cut_off},
-    {"a member hears nothing", one_hears_nothing},
-    {"two members don't reach each other", a_link_is_cut},
-    {"nobody reaches anybody", all_links_are_cut},
-    {"a full disk", a_full_disk},
-    {"two full disks", full_disks},
-    {"a wrong clock", a_wrong_clock},
-    {"a slow network", a_slow_network},
+    {"a member ends", FINDING_MEMBER_DOWN, one_dies},
+    {"the leader ends", FINDING_MEMBER_DOWN, leader_dies},
+    {"two of three end", FINDING_NO_LEADER, two_die},
+    {"a member stands still", FINDING_MEMBER_UNREACHABLE, one_stands_still},
+    {"a slow disk", FINDING_SLOW_DISK, a_slow_disk},
+    {"two slow disks", FINDING_SLOW_WRITES, two_slow_disks},
+    {"a disk that hangs", FINDING_SLOW_DISK, a_disk_hangs},
+    {"a member is cut off", FINDING_NETWORK_PARTITION, one_is_cut_off},
+    {"a member hears nothing", FINDING_NETWORK_PARTITION, one_hears_nothing},
+    {"two members don't reach each other", FINDING_NETWORK_PARTITION, a_link_is_cut},
+    {"nobody reaches anybody", FINDING_NO_LEADER, all_links_are_cut},
+    {"a full disk", FINDING_DISK_FULL, a_full_disk},
+    {"two full disks", FINDING_NOSPACE_ALARM, full_disks},
+    {"a wrong clock", FINDING_CLOCK_SKEW, a_wrong_clock},
+    {"a slow network", FINDING_SLOW_WRITES, a_slow_network},
 };
 const size_t sim_trouble_count = sizeof troubles / sizeof troubles[0];
 
-/* --- a run -------------------------------------------------------------------------------------------------------- */
-
-static void fail(struct sim_diagnosis *out, const struct patient *p, const char *what, const char *sentence)
+static struct scenario scenario_of(struct sim *sim)
 {
-    out->failed = true;
-    snprintf(out->message, sizeof out->message, "%s, seed %llu, at %llu ms: %s: \"%s\"%s", out->trouble,
-             (unsigned long long)p->sim->config.seed, (unsigned long long)p->sim->now_ms, what, sentence,
-             p->sim->result->failed ? p->sim->result->message : "");
-}
-
-/* --- a day -------------------------------------------------------------------------------------------------------- */
-
-#define HOUR_S 3600
-#define AWAY_S 3  /* for as long as a new version is put in its place */
-#define ELECT_S 4 /* and then there is a leader again */
-
-static bool has_stopped(struct sim *s)
-{
-    for (unsigned i = 0; i < s->member_count; i++) {
-        if (s->members[i].state == SIM_UP && core_stopped(s->members[i].core)) {
-            return true;
+    struct scenario s = {.sim = sim, .leader = sim_leader(sim)};
+    for (unsigned i = 0; i < sim->member_count; i++) {
+        if (&sim->members[i] != s.leader) {
+            *(s.one == NULL ? &s.one : &s.other) = &sim->members[i];
         }
     }
-    return false;
+    return s;
 }
 
-static void restart(struct patient *p, struct sim_member *m)
+static bool names_only(const struct diagnosis *diagnosis, enum finding_kind kind, const char *text)
 {
-    core_stop(m->core);
-    m->dirty = true;
-    sim_pass(p->sim, p->sim->now_ms + 1000, has_stopped);
-    sim_life_stop(m);
-    m->start_ms = p->sim->now_ms + AWAY_S * 1000;
-    p->one = m;
-}
-
-/* Or what everybody sees who has restarted it: that it is away, or that they elect another leader. */
-static bool is_well_but_for_the_restart(const struct patient *p, const struct diagnosis *diagnosis)
-{
-    char away[100];
-    snprintf(away, sizeof away, "The cluster is available, but %s is not answering.", name_of(p->one));
-    return diagnosis->healthy || strcmp(diagnosis->sentence, away) == 0 ||
-           strstr(diagnosis->sentence, "an election is in progress") != NULL;
-}
-
-/* The second after which the one that was restarted last counts as well again. */
-static unsigned restart_sometimes(struct patient *p, unsigned second)
-{
-    unsigned hour = second / HOUR_S, in_hour = second % HOUR_S;
-    bool one = in_hour == HOUR_S / 2, all = hour % 24 == 3 && (in_hour == 600 || in_hour == 630 || in_hour == 660);
-    if (one || all) {
-        restart(p, &p->sim->members[(one ? hour : in_hour / 30) % p->sim->member_count]);
-    }
-    return one || all ? second + AWAY_S + ELECT_S : 0;
-}
-
-static void stay_well(struct patient *p, unsigned seconds, struct sim_diagnosis *out)
-{
-    static const uint8_t thin[24] = {1,  2,  4,  8,  15, 30, 40, 50, 60, 80, 90, 100,
-                                     99, 90, 80, 60, 50, 40, 30, 20, 15, 8,  4,  2};
-    char sentence[300];
-    unsigned restarting = 0;
-    for (unsigned i = 0; i < BEGIN_S; i++) {
-        second_passes(p, is_well, sentence, sizeof sentence);
-    }
-    for (unsigned i = 0; i < seconds && !out->failed; i++) {
-        unsigned until = restart_sometimes(p, i);
-        restarting = until > 0 ? until : restarting;
-        p->sim->thin = thin[i / HOUR_S % 24];
-        bool good = second_passes(p, i < restarting ? is_well_but_for_the_restart : is_well, sentence, sizeof sentence);
-        if (!good || p->sim->result->failed) {
-            fail(out, p, "nothing is wrong", sentence);
-        }
-    }
-    p->one = NULL;
-    snprintf(out->sentence, sizeof out->sentence, "%s", sentence);
-}
-
-/* --- one after the other ------------------------------------------------------------------------------------------ */
-
-static void choose(struct patient *p)
-{
-    p->leader = sim_leader(p->sim);
-    for (unsigned i = 0; i < p->sim->member_count; i++) {
-        struct sim_member *m = &p->sim->members[i];
-        if (m != p->leader) {
-            *(p->one == NULL ? &p->one : &p->other) = m;
-        }
-    }
-}
-
-static void run(uint64_t seed, unsigned seconds, void (*cause)(struct patient *p), struct sim_diagnosis *out)
-{
-    const struct sim_config config = {.seed = seed, .members = 3, .fair = true, .unarchived = true};
-    struct sim_result result = {0};
-    struct patient *p = mem_zalloc(sizeof *p);
-    p->sim = sim_new(&config, &result);
-    stay_well(p, seconds, out);
-    if (cause != NULL && !out->failed) {
-        choose(p);
-        cause(p);
-        bool named = false;
-        for (unsigned i = 0; i < NAMED_S && !named; i++) {
-            named = second_passes(p, is_named, out->sentence, sizeof out->sentence);
-        }
-        if (!named || result.failed) {
-            fail(out, p, p->expected, out->sentence);
-        }
-    }
-    sim_free(p->sim);
-    free(p);
+    return diagnosis->finding_count == 1 && strcmp(diagnosis->findings[0]->kind, finding_kinds[kind].name) == 0 &&
+           strstr(diagnosis->sentence, text) != NULL;
 }
 
 void sim_diagnose(uint64_t seed, size_t trouble, struct sim_diagnosis *out)
 {
     *out = (struct sim_diagnosis){.trouble = troubles[trouble].name};
-    run(seed, WELL_S, troubles[trouble].cause, out);
-}
-
-void sim_diagnose_health(uint64_t seed, unsigned seconds, struct sim_diagnosis *out)
-{
-    *out = (struct sim_diagnosis){.trouble = "nothing"};
-    run(seed, seconds, NULL, out);
+    struct observer *o = observer_new(seed, 3, out);
+    for (unsigned i = 0; i < HEALTHY_S; i++) {
+        observer_second(o);
+        if (!o->diagnosis.healthy) {
+            observer_fail(o, "nothing is wrong");
+        }
+    }
+    if (!out->failed) {
+        struct scenario s = scenario_of(o->sim);
+        troubles[trouble].cause(&s);
+        for (unsigned i = 0; !out->failed && !names_only(&o->diagnosis, troubles[trouble].kind, s.expected); i++) {
+            observer_second(o);
+            if (i == NAMED_S) {
+                observer_fail(o, s.expected);
+            }
+        }
+    }
+    snprintf(out->sentence, sizeof out->sentence, "%s", o->diagnosis.sentence);
+    observer_free(o);
 }

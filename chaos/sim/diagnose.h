@@ -1,5 +1,4 @@
-/* Does the sentence (core/health/diagnosis.h) name what is wrong? The simulator knows, for it has broken it: three members at
- * work are well for a while, then one thing happens to them and stays so. */
+/* Tests the diagnosis and the gates (core/health/diagnosis.h) on simulated clusters, whose true state is known. */
 #ifndef CHAOS_SIM_DIAGNOSE_H
 #define CHAOS_SIM_DIAGNOSE_H
 
@@ -9,17 +8,24 @@
 
 struct sim_diagnosis {
     const char *trouble;
-    bool failed;        /* the run itself, a healthy cluster that was called ill, or a trouble that was not named */
-    char message[1000]; /* why */
-    char sentence[300]; /* the first one that names it */
+    bool failed;
+    char message[1000]; /* why it failed */
+    char sentence[300]; /* the diagnosis, or a summary of the run */
+    unsigned stops;     /* of members that were called safe to stop */
+    unsigned refusals;  /* stops that the gate refused */
+    unsigned outages;   /* refused stops that were carried out anyway, and lost the quorum */
 };
 
+/* Injects one fault, which the diagnosis must report as its only finding. */
 extern const size_t sim_trouble_count;
 void sim_diagnose(uint64_t seed, size_t trouble, struct sim_diagnosis *out);
 
-/* Nothing is wrong with them, for so long: they must be healthy in each second. As in a real day there is less to do from
- * hour to hour until it is night, and each hour an operator restarts a member, once a day one after the other. Only while
- * it is away, and its place taken, may that be said, and nothing else. */
+/* Runs a cluster without faults. The load follows the time of day, and each hour begins with a rolling restart and
+ * several leadership transfers. No second may have a finding. */
 void sim_diagnose_health(uint64_t seed, unsigned seconds, struct sim_diagnosis *out);
+
+/* Each trial injects random faults into a cluster of three or five, asks whether a member is safe to stop, and kills
+ * it. If it was called safe, the other members must commit new entries. */
+void sim_diagnose_stops(uint64_t seed, unsigned trials, struct sim_diagnosis *out);
 
 #endif

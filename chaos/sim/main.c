@@ -45,7 +45,7 @@ static int usage(void)
             "  --fair         nothing goes wrong: for measuring\n"
             "  --once         each seed once; otherwise twice, the traces must be the same\n"
             "  --hunt N       stop at the first seed of N that fails, and say how many it took; fail if none does\n"
-            "  --diagnose S   is each trouble named by the sentence that people read, and is health, for S seconds?\n"
+            "  --diagnose S   test the health diagnosis: each fault, one gated stop per seed, and S healthy seconds\n"
             "  --canary NAME  plant a fault that must be found\n"
             "  --canaries     name them\n"
             "  --verbose      tell what happens\n");
@@ -351,9 +351,11 @@ static int diagnose(const struct options *o)
 {
     struct sim_diagnosis d;
     int failed = 0;
-    for (size_t i = 0; i <= sim_trouble_count; i++) {
+    for (size_t i = 0; i <= sim_trouble_count + 1; i++) {
         if (i < sim_trouble_count) {
             sim_diagnose(o->config.seed, i, &d);
+        } else if (i == sim_trouble_count) {
+            sim_diagnose_stops(o->config.seed, (unsigned)o->seeds, &d);
         } else {
             sim_diagnose_health(o->config.seed, o->diagnose, &d);
         }

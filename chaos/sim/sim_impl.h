@@ -10,7 +10,7 @@
  *   peer_call.c    requests to another member's peer port
  *   nemesis.c      faults
  *   damage*.c, repair*.c   damage mode: see damage.h
- *   diagnose.c     is what goes wrong named by the sentence that people read?
+ *   diagnose*.c, observer.c   tests of the health diagnosis and the gates
  *   reshape.c      members added, promoted, removed; leadership handed over
  *   archive.c      the archived log, brought into a target by whoever comes
  *   client*.c      clients that write, read, hold leases, compact

@@ -29,6 +29,20 @@ static void test_a_healthy_cluster_is_never_called_ill(void **state)
         print_error("%s\n", d.message);
     }
     assert_false(d.failed);
+    assert_int_equal(d.stops, 3);
+}
+
+static void test_a_safe_stop_keeps_the_quorum(void **state)
+{
+    (void)state;
+    struct sim_diagnosis d;
+    sim_diagnose_stops(1, 6, &d);
+    if (d.failed) {
+        print_error("%s\n", d.message);
+    }
+    assert_false(d.failed);
+    assert_true(d.stops > 0);
+    assert_true(d.outages > 0); /* the trials can detect a lost quorum */
 }
 
 int main(void)
@@ -36,6 +50,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_trouble_is_named),
         cmocka_unit_test(test_a_healthy_cluster_is_never_called_ill),
+        cmocka_unit_test(test_a_safe_stop_keeps_the_quorum),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
