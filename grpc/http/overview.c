@@ -37,8 +37,12 @@ struct diagnosis_member *overview_members(struct arena *arena, const Kedgepb__Ov
     struct diagnosis_member *members = arena_zalloc(arena, (o->n_members + 1) * sizeof *members);
     for (size_t i = 0; i < o->n_members; i++) {
         const Kedgepb__MemberOverview *m = o->members[i];
-        members[i] = (struct diagnosis_member){
-            .id = m->id, .name = m->name, .learner = m->learner, .said = m->said, .clock_ahead_ms = m->clock_ahead_ms};
+        members[i] = (struct diagnosis_member){.id = m->id,
+                                               .name = m->name,
+                                               .learner = m->learner,
+                                               .said = m->said,
+                                               .clock_ahead_ms = m->clock_ahead_ms,
+                                               .refused = m->error};
     }
     return members;
 }
