@@ -4,6 +4,7 @@
  *   {"level":"info","ts":"2026-01-02T15:04:05.000000Z","caller":"raft/raft.c:10","msg":"…","field":…}
  *   2026-01-02T15:04:05.000000Z<TAB>info<TAB>raft/raft.c:10<TAB>…<TAB>{"field": …} */
 #include "base/log.h"
+#include "base/log_divert.h"
 #include "base/os/clock.h"
 #include "base/os/write_all.h"
 #include "base/text/escape.h"
@@ -25,6 +26,7 @@ static int64_t (*_Atomic clock_us)(void);
 static atomic_int output_fd = STDERR_FILENO;
 static atomic_bool never_waits;
 static void (*_Atomic at_end)(void);
+static log_receiver *_Atomic diverted_to;
 static atomic_uint_least64_t lost_lines;
 
 #define LAST_LINE_MS 1000
@@ -39,6 +41,11 @@ void log_configure(enum log_level level, enum log_format format)
 void log_output(int fd)
 {
     atomic_store(&output_fd, fd);
+}
+
+void log_divert(log_receiver *receiver)
+{
+    atomic_store(&diverted_to, receiver);
 }
 
 void log_clock(int64_t (*now_us)(void))
@@ -303,6 +310,11 @@ static void tell_lost(void)
 void log_write(enum log_level level, const char *file, int line, const char *message, const struct log_field *fields,
                size_t count)
 {
+    log_receiver *receiver = atomic_load(&diverted_to);
+    if (receiver != NULL) {
+        receiver(level, message, fields, count);
+        return;
+    }
     struct buffer b = {0};
     int fd = atomic_load(&output_fd);
     if (atomic_load(&line_format) == LOG_JSON) {

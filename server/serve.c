@@ -15,13 +15,13 @@
 #include "server/report/log_settings.h"
 #include "server/serve_impl.h"
 #include "server/startup/local_address.h"
+#include "server/startup/lock_memory.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 
 #define STOP_GRACE_MS 5000
 #define REMOVED_STOP_MS 1000 /* mvcc.md "Membership" */
@@ -403,17 +403,6 @@ static void choose_source(struct serving *serving)
     if (host != NULL) {
         log_info("using the advertised address as the source of peer connections", log_str("local-address", host));
         serving->loop.dial_from = &from;
-    }
-}
-
-/* What was read stays; what was not does not come in for it. The store's map alone is larger than any limit, so without
- * the right to lock memory this ends the member, as in etcd. */
-static void lock_memory(const struct config *config)
-{
-    if (config->memory_mlock && mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0) {
-        log_fatal("mlock error", log_str("error", strerror(errno)),
-                  log_str("advice", "--memory-mlock needs CAP_IPC_LOCK or an unlimited memlock limit "
-                                    "(LimitMEMLOCK=infinity in a systemd unit)"));
     }
 }
 

@@ -2,6 +2,7 @@
  * proxy. */
 #include "base/cli/env_sanitize.h"
 #include "base/log.h"
+#include "server/check/check.h"
 #include "server/config/config.h"
 #include "server/config/flags.h"
 #include "server/failpoint_http.h"
@@ -46,8 +47,11 @@ int main(int argc, char **argv)
     heal_restart_remember(argc, argv);
     log_never_wait();
     end_by_signals();
-    env_sanitize_environment(environ);
     env_sanitize_arguments(argc, argv);
+    if (!proxy_is_command(argc, argv) && config_asks_for_check(argc, argv)) {
+        return check_config(argc, argv, environ);
+    }
+    env_sanitize_environment(environ);
     if (proxy_is_command(argc, argv)) {
         return cli_main(&proxy_commands, argc, argv, environ);
     }

@@ -143,7 +143,7 @@ struct config {
     /* raw texts that config.c turns into the fields above */
     const char *log_level_text, *log_format_text, *logger;
     const char *config_file;
-    bool print_version;
+    bool print_version, check_config;
 };
 
 /* Reads argv and the environment (ETCD_<FLAG>, or KEDGE_<FLAG> for kedge's own flags), validates everything and sets
@@ -153,8 +153,13 @@ struct config {
 int config_load(struct config *c, int argc, char **argv, char **env);
 void config_free(struct config *c);
 
-/* config_tls.c: validates the TLS flags and warns about those that have no effect. Returns NULL or the error. */
-const char *config_check_tls(struct config *c);
+/* Whether the command line has --check-config. No variable or configuration file can ask for a check. */
+bool config_asks_for_check(int argc, char **argv);
+/* Like config_load, but logs every error, continues after it, and opens no log output. The settings may therefore be
+ * invalid. Returns false if they cannot be read at all. */
+bool config_load_for_check(struct config *c, int argc, char **argv, char **env);
+/* Validates the syntax of --backup-dir and --backup-credentials. Returns NULL or the error. */
+const char *config_check_backup_destination(struct config *c);
 
 /* --- the initial cluster: of meaning only for a member without data ----------------------------------------------- */
 

@@ -355,6 +355,11 @@ static const char *take_map(struct reading *r, const char *above, const struct y
             if ((flags_find_old(item->key, strlen(item->key), &prefix) != NULL) == old && !is_superseded(map, i)) {
                 r->line = item->line;
                 error = take_item(r, above, item);
+                if (error != NULL && r->given->keep_going) {
+                    error =
+                        flags_report(r->given, arena_printf(&r->config->arena, "line %zu of the configuration file: %s",
+                                                            item->line, error));
+                }
             }
         }
     }

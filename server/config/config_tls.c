@@ -2,6 +2,7 @@
  * start"). */
 #include "base/net/tls/tls.h"
 #include "base/text/gotext.h"
+#include "server/config/flags.h"
 #include "server/security/auto_tls.h"
 #include <arpa/inet.h>
 
@@ -171,31 +172,38 @@ static const char *check_both_enforced(struct config *c)
                : check_enforced(c, &c->peer_tls, uses_tls(&c->listen_peer_urls), exposed_url(&c->listen_peer_urls));
 }
 
-const char *config_check_tls(struct config *c)
+static const char *check_versions(struct config *c)
 {
-    const char *error = check_side(c, &c->client_tls);
-    error = error != NULL ? error : check_side(c, &c->peer_tls);
-    error = error != NULL ? error : check_version(c, c->tls_min_version);
+    const char *error = check_version(c, c->tls_min_version);
     error = error != NULL ? error : check_version(c, c->tls_max_version);
     if (error == NULL && strcmp(c->tls_min_version, "TLS1.3") == 0 && strcmp(c->tls_max_version, "TLS1.2") == 0) {
         error = "min version (TLS1.3) is greater than max version (TLS1.2)";
     }
-    error = error != NULL ? error : check_suites(c);
-    error = error != NULL ? error
-                          : check_urls(c, &c->listen_client_urls, &c->client_tls,
-                                       "TLS key/cert (--cert-file, --key-file) must be provided for client url %s with "
-                                       "HTTPS scheme");
-    error = error != NULL ? error
-                          : check_urls(c, &c->listen_client_http_urls, &c->client_tls,
-                                       "TLS key/cert (--cert-file, --key-file) must be provided for client http url %s "
-                                       "with HTTPS scheme");
-    error = error != NULL ? error
-                          : check_urls(c, &c->listen_metrics_urls, &c->client_tls,
-                                       "client TLS key/cert (--cert-file, --key-file) must be provided for metrics "
-                                       "secure url %s");
-    error = error != NULL ? error
-                          : check_urls(c, &c->listen_peer_urls, &c->peer_tls,
-                                       "cannot listen on TLS for %s: KeyFile and CertFile are not presented "
-                                       "(--peer-cert-file, --peer-key-file)");
+    return error;
+}
+
+const char *config_check_tls(struct config *c, const struct flags_given *given)
+{
+    const struct {
+        const struct url_list *urls;
+        const struct config_tls *tls;
+        const char *missing;
+    } listeners[] = {
+        {&c->listen_client_urls, &c->client_tls,
+         "TLS key/cert (--cert-file, --key-file) must be provided for client url %s with HTTPS scheme"},
+        {&c->listen_client_http_urls, &c->client_tls,
+         "TLS key/cert (--cert-file, --key-file) must be provided for client http url %s with HTTPS scheme"},
+        {&c->listen_metrics_urls, &c->client_tls,
+         "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url %s"},
+        {&c->listen_peer_urls, &c->peer_tls,
+         "cannot listen on TLS for %s: KeyFile and CertFile are not presented (--peer-cert-file, --peer-key-file)"},
+    };
+    const char *error = flags_report(given, check_side(c, &c->client_tls));
+    error = error != NULL ? error : flags_report(given, check_side(c, &c->peer_tls));
+    error = error != NULL ? error : flags_report(given, check_versions(c));
+    error = error != NULL ? error : flags_report(given, check_suites(c));
+    for (size_t i = 0; error == NULL && i < sizeof listeners / sizeof listeners[0]; i++) {
+        error = flags_report(given, check_urls(c, listeners[i].urls, listeners[i].tls, listeners[i].missing));
+    }
     return error != NULL ? error : check_both_enforced(c);
 }

@@ -59,9 +59,9 @@ static const struct key {
     {"discovery-config.client.auth.password", "discovery-password"},
 };
 
-/* Flags that etcd accepts only on the command line. */
-static const char *const no_keys[] = {"config-file", "version", "discovery-fallback", "raft-read-timeout",
-                                      "raft-write-timeout"};
+/* Flags that are accepted only on the command line. */
+static const char *const no_keys[] = {"config-file",        "version",     "discovery-fallback", "raft-read-timeout",
+                                      "raft-write-timeout", "check-config"};
 
 #define CLIENT_ALLOWED_CN "client-transport-security.allowed-cn"
 const struct flag_info file_keys_client_allowed_cn = {

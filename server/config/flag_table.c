@@ -259,6 +259,9 @@ const struct flag_info flag_table[] = {
           "create a new one-member cluster from this member's data; use only if the cluster has permanently lost "
           "quorum"),
 
+    {"check-config", FLAG_BOOL, FLAG_OWN, "false", NULL, AT(check_config), OWN,
+     "check the settings, files, certificates and backup destination, change nothing, and exit with 0 or 1; works only "
+     "on the command line"},
     {"cluster-name", FLAG_STRING, FLAG_OWN, "", NULL, AT(cluster_name), OWN,
      "name of the cluster on the status page; only for display; empty = show the cluster ID"},
     {"backend-map-bytes", FLAG_UINT, FLAG_OWN, "0", NULL, AT(backend_map_bytes), OWN,

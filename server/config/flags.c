@@ -33,6 +33,20 @@ const char *flags_variable(struct arena *arena, const struct flag_info *flag)
     return name;
 }
 
+bool flags_was_given(const struct flags_given *given, const char *name)
+{
+    return given->set[find_place(name, strlen(name))];
+}
+
+const char *flags_report(const struct flags_given *given, const char *error)
+{
+    if (error == NULL || !given->keep_going) {
+        return error;
+    }
+    log_error(error);
+    return NULL;
+}
+
 /* --- command line ------------------------------------------------------------------------------------------------- */
 
 static int refuse(struct config *c, const char *error)
@@ -112,7 +126,7 @@ int flags_parse(struct config *c, int argc, char **argv, struct flags_given *giv
         if (strcmp(arg, "--") == 0) {
             at++;
         } else if (arg[0] == '-' && arg[1] != '\0') {
-            const char *wrong = parse_one(c, argc, argv, &at, given);
+            const char *wrong = flags_report(given, parse_one(c, argc, argv, &at, given));
             if (wrong != NULL) {
                 return refuse(c, wrong);
             }
@@ -121,7 +135,9 @@ int flags_parse(struct config *c, int argc, char **argv, struct flags_given *giv
         if (at < argc) {
             *error = arena_printf(&c->arena, "%s is not a valid flag%s", gotext_quoted(&c->arena, argv[at]),
                                   strcmp(argv[at - 1], "=") == 0 ? " (do not put spaces around the = of a flag)" : "");
-            return 1;
+            if ((*error = flags_report(given, *error)) != NULL) {
+                return 1;
+            }
         }
     }
     return 0;
@@ -149,6 +165,8 @@ void flags_print_usage(struct buffer *out)
     buffer_printf(out, "Usage:\n\n"
                        "  kedge [flags]\n"
                        "    Start a member.\n\n"
+                       "  kedge --check-config [flags]\n"
+                       "    Check the configuration without starting or changing anything.\n\n"
                        "  kedge --version\n"
                        "    Show the version.\n\n"
                        "  kedge gateway start [flags]\n"

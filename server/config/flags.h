@@ -74,7 +74,15 @@ struct flags_given {
     struct string_list old;          /* warnings about former names */
     const char *maybe_encryption;    /* the first setting that must not be ignored if backups are in plain text */
     bool empty_encryption;           /* --backup-encrypt was set to "" somewhere */
+    bool keep_going;                 /* --check-config: an error is logged, and does not end the reading */
 };
+
+bool flags_was_given(const struct flags_given *given, const char *name);
+/* Returns the error, which may be NULL. With given->keep_going, logs it and returns NULL instead. */
+const char *flags_report(const struct flags_given *given, const char *error);
+/* Validates the settings that have been read. Unless dry_run is set, it also sets up logging. Returns NULL or the first
+ * error. */
+const char *config_validate(struct config *c, const struct flags_given *given, bool dry_run);
 
 /* Looks up a flag of etcd 3.5 or 3.6 that 3.7 renamed or removed. Returns the current flag, a description of the removed
  * one (which is not in flag_table), or NULL. *prefix is set to the text to put before its value (such as
@@ -111,6 +119,9 @@ const char *flags_from_file(struct config *c, const char *path, struct flags_giv
 const char *flags_from_text(struct config *c, const char *path, struct bytes text, struct flags_given *given);
 /* --config-file, or its variable; "" = neither. */
 const char *flags_file(const struct config *c, char **env);
+
+/* config_tls.c: validates the TLS flags and warns about those that have no effect. Returns NULL or the error. */
+const char *config_check_tls(struct config *c, const struct flags_given *given);
 
 /* flags_encryption.c: each notes a setting that may have been meant to encrypt backups. entry is "NAME=value". */
 void flags_note_unused_variable(struct config *c, struct flags_given *given, const char *entry);

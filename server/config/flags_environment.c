@@ -36,8 +36,8 @@ static bool take_old_variable(struct config *c, const char *variable, const char
     }
     const char *wrong = flags_set_old(c, given, name, value, false);
     if (wrong != NULL) {
-        *error =
-            arena_printf(&c->arena, "invalid value %s for %s: %s", gotext_quoted(&c->arena, value), variable, wrong);
+        *error = flags_report(given, arena_printf(&c->arena, "invalid value %s for %s: %s",
+                                                  gotext_quoted(&c->arena, value), variable, wrong));
     }
     return true;
 }
@@ -56,13 +56,19 @@ static const char *take_variable(struct config *c, const struct flag_info *flag,
     return NULL;
 }
 
+/* A variable must not turn the start of a member into a check. */
+static bool has_variable(const struct flag_info *flag)
+{
+    return flag->field != offsetof(struct config, check_config);
+}
+
 /* The place of the flag that a variable "NAME=value" belongs to. */
 static size_t place_of_variable(struct arena *arena, const char *entry)
 {
     size_t len = strcspn(entry, "=");
     for (size_t i = 0; i < flag_count; i++) {
         const char *variable = flags_variable(arena, &flag_table[i]);
-        if (strlen(variable) == len && memcmp(variable, entry, len) == 0) {
+        if (has_variable(&flag_table[i]) && strlen(variable) == len && memcmp(variable, entry, len) == 0) {
             return i;
         }
     }
@@ -101,7 +107,7 @@ const char *flags_from_backup_aliases(struct config *c, char **env, struct flags
             log_warn("ignored an environment variable that another setting overrides",
                      log_str("variable-name", variable));
         } else {
-            error = take_variable(c, flag, variable, value);
+            error = flags_report(given, take_variable(c, flag, variable, value));
         }
     }
     return error;
@@ -164,10 +170,10 @@ const char *flags_from_environment(struct config *c, char **env, struct flags_gi
         log_warn("cannot set special environment variable", log_str("key", "ETCD_VERSION"), log_str("value", version));
     }
     warn_of_others(c, env, given, conflict, &error);
-    for (size_t i = 0; i < flag_count && !*conflict; i++) {
+    for (size_t i = 0; i < flag_count && (!*conflict || given->keep_going); i++) {
         const struct flag_info *flag = &flag_table[i];
         const char *variable = flags_variable(&c->arena, flag);
-        bool skip = given->set[i] || flag->field == offsetof(struct config, print_version) ||
+        bool skip = given->set[i] || !has_variable(flag) || flag->field == offsetof(struct config, print_version) ||
                     (given->file && flag->state != FLAG_OWN);
         const char *value = skip ? NULL : lookup(env, variable);
         if (value == NULL || *value == '\0') {
@@ -177,7 +183,7 @@ const char *flags_from_environment(struct config *c, char **env, struct flags_gi
         if (wrong == NULL) {
             given->set[i] = true;
         } else {
-            error = wrong;
+            error = flags_report(given, wrong);
         }
     }
     return error;

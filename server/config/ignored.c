@@ -242,15 +242,8 @@ static bool is_harmless(const struct config *c, const struct ignored_setting *se
     return harmless;
 }
 
-const char *ignored_check(struct config *c, const struct flags_given *given)
+static const char *refusal(struct config *c, const struct flags_given *given, const struct ignored_setting *setting)
 {
-    const struct ignored_setting *setting = given->ignored;
-    while (setting != NULL && is_harmless(c, setting)) {
-        setting = setting->next;
-    }
-    if (setting == NULL) {
-        return NULL;
-    }
     const struct flag_info *flag = setting->flag;
     const char *right = given->file
                             ? arena_printf(&c->arena, "the key %s in the configuration file", file_keys_path(flag))
@@ -260,4 +253,14 @@ const char *ignored_check(struct config *c, const struct flags_given *given)
     return arena_printf(&c->arena,
                         "%s has no effect, and ignoring it would weaken security: remove it, or use %s instead",
                         setting->what, right);
+}
+
+const char *ignored_check(struct config *c, const struct flags_given *given)
+{
+    const char *error = NULL;
+    for (const struct ignored_setting *setting = given->ignored; setting != NULL && error == NULL;
+         setting = setting->next) {
+        error = is_harmless(c, setting) ? NULL : flags_report(given, refusal(c, given, setting));
+    }
+    return error;
 }

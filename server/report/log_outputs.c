@@ -88,6 +88,11 @@ static const char *check(struct config *c, struct log_rotation *rotation)
     return log_rotation_parse(&c->arena, c->log_rotation_json, rotation);
 }
 
+static const char *cannot_open(struct config *c, const char *path, int error)
+{
+    return arena_printf(&c->arena, "open sink \"%s\": open %s: %s", path, path, address_error(error));
+}
+
 static const char *open_files(struct config *c, struct outputs *outputs, const struct log_rotation *rotation)
 {
     outputs->count = c->log_outputs.count;
@@ -97,10 +102,22 @@ static const char *open_files(struct config *c, struct outputs *outputs, const s
         outputs->files[i] = (struct log_file){.path = path, .rotation = *rotation, .fd = standard(path)};
         int error = outputs->files[i].fd >= 0 ? 0 : log_file_open(&outputs->files[i]);
         if (error != 0) {
-            return arena_printf(&c->arena, "open sink \"%s\": open %s: %s", path, path, address_error(error));
+            return cannot_open(c, path, error);
         }
     }
     return NULL;
+}
+
+const char *log_outputs_check(struct config *c, int (*open_error)(const char *path))
+{
+    struct log_rotation rotation = {0};
+    const char *wrong = check(c, &rotation);
+    for (size_t i = 0; wrong == NULL && i < c->log_outputs.count; i++) {
+        const char *path = c->log_outputs.items[i];
+        const int error = standard(path) >= 0 ? 0 : open_error(path);
+        wrong = error == 0 ? NULL : cannot_open(c, path, error);
+    }
+    return wrong;
 }
 
 const char *log_outputs_begin(struct config *c)

@@ -185,9 +185,8 @@ static const char *find_others(struct config *c)
     return config_parse_members(c);
 }
 
-const char *bootstrap_begin(struct config *c, struct bootstrap *out)
+const char *bootstrap_check(struct config *c)
 {
-    *out = (struct bootstrap){0};
     const char *error = find_others(c);
     if (error != NULL) {
         return error;
@@ -198,6 +197,13 @@ const char *bootstrap_begin(struct config *c, struct bootstrap *out)
                             "%s: add `,%s=%s` to --initial-cluster, or give this member the --name that it has there",
                             error, c->name, url_list_text(&c->arena, &c->initial_advertise_peer_urls));
     }
+    return error;
+}
+
+const char *bootstrap_begin(struct config *c, struct bootstrap *out)
+{
+    *out = (struct bootstrap){0};
+    const char *error = bootstrap_check(c);
     if (error != NULL) {
         return error;
     }

@@ -17,6 +17,8 @@ struct bootstrap {
     size_t remote_count;
 };
 
+/* The part of bootstrap_begin that contacts no member and no discovery service. It may query DNS. */
+const char *bootstrap_check(struct config *c);
 /* Returns NULL or the error. May block on requests to peers. Everything is in the config's arena except the entries'
  * data, which bootstrap_free releases. */
 const char *bootstrap_begin(struct config *c, struct bootstrap *out);

@@ -83,13 +83,10 @@ static void make_above(const char *path)
     }
 }
 
-static void make_dir(const char *path)
+static void check_existing_dir(const char *path)
 {
     struct stat info;
-    if (mkdir(path, 0700) == 0) {
-        return;
-    }
-    if (errno != EEXIST || stat(path, &info) != 0) {
+    if (stat(path, &info) != 0) {
         refuse_start("cannot create directory", path, strerror(errno), NULL);
     }
     if (!S_ISDIR(info.st_mode)) {
@@ -101,6 +98,17 @@ static void make_dir(const char *path)
                                   "possible unprivileged access"),
                  log_str("path", path));
     }
+}
+
+static void make_dir(const char *path)
+{
+    if (mkdir(path, 0700) == 0) {
+        return;
+    }
+    if (errno != EEXIST) {
+        refuse_start("cannot create directory", path, strerror(errno), NULL);
+    }
+    check_existing_dir(path);
 }
 
 /* "DATA/member" or "DATA/member/snap" in the place of DATA: an empty member would begin in there. */
@@ -128,7 +136,7 @@ static bool wal_is_apart(const struct member *member)
                                                 stat(member->wal_dir, &wal) == 0 && data.st_dev != wal.st_dev);
 }
 
-void data_dir_prepare(struct member *member)
+void data_dir_set_paths(struct member *member)
 {
     const struct config *config = member->config;
     struct arena *arena = &member->arena;
@@ -138,6 +146,26 @@ void data_dir_prepare(struct member *member)
     member->db_path = arena_printf(arena, "%s/db", member->snap_dir);
     member->store_path =
         config->etcd_readable ? arena_printf(arena, "%s/" READABLE_STORE, member->snap_dir) : member->db_path;
+}
+
+void data_dir_inspect(struct member *member)
+{
+    check_permissions(member);
+    check_level(member);
+    const char *const dirs[] = {member->config->data_dir, member->member_dir, member->snap_dir};
+    for (size_t i = 0; i < sizeof dirs / sizeof dirs[0]; i++) {
+        struct stat info;
+        if (lstat(dirs[i], &info) == 0 || errno != ENOENT) {
+            check_existing_dir(dirs[i]);
+        }
+    }
+}
+
+void data_dir_prepare(struct member *member)
+{
+    const struct config *config = member->config;
+    struct arena *arena = &member->arena;
+    data_dir_set_paths(member);
     check_permissions(member);
     check_level(member);
     make_above(config->data_dir);

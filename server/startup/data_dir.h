@@ -5,6 +5,9 @@
 
 #include "server/member.h"
 
+void data_dir_set_paths(struct member *member);
+/* After data_dir_set_paths: the checks of data_dir_prepare, without creating anything. */
+void data_dir_inspect(struct member *member);
 /* Sets the member's paths and creates its directories. The WAL directory is created later, with the WAL. */
 void data_dir_prepare(struct member *member);
 /* Removes the temporary files of interrupted work (wal.md "Data dir"). The database must be locked. */

@@ -12,5 +12,7 @@ const char *discover_by_dns(struct config *c);
 /* --discovery-endpoints: registers this member and waits, without a timeout, until the expected number of members
  * have registered. */
 const char *discover_by_cluster(struct config *c, uint64_t member_id);
+/* Loads --discovery-cert, --discovery-key and --discovery-cacert. Returns NULL or the error. */
+const char *discover_check_files(struct config *c);
 
 #endif

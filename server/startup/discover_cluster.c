@@ -243,23 +243,40 @@ static const char *log_in(struct registry *r)
                : arena_printf(&r->c->arena, "--discovery-user: %s", status.text);
 }
 
-/* The flags mean what those of kedgectl do. NULL, or what is wrong with a file. */
+/* The flags mean what those of kedgectl do. */
+static struct tls_options tls_options_of(const struct config_discovery *d)
+{
+    return (struct tls_options){.cert_file = d->cert,
+                                .key_file = d->key,
+                                .ca_file = d->cacert,
+                                .crl_file = "",
+                                .verify = !d->skip_verify,
+                                .http2 = true};
+}
+
+static bool has_files(const struct config_discovery *d)
+{
+    return *d->cert != '\0' || *d->cacert != '\0';
+}
+
+const char *discover_check_files(struct config *c)
+{
+    const struct tls_options secure = tls_options_of(&c->discovery);
+    char *reason = NULL;
+    tls_free(has_files(&c->discovery) ? tls_new(&secure, &reason) : NULL);
+    const char *text = reason == NULL ? NULL : arena_printf(&c->arena, "%s", reason);
+    free(reason);
+    return text;
+}
+
+/* NULL, or what is wrong with a file. */
 static const char *connect_to(struct registry *r)
 {
     const struct config_discovery *d = &r->c->discovery;
-    const struct tls_options secure = {.cert_file = d->cert,
-                                       .key_file = d->key,
-                                       .ca_file = d->cacert,
-                                       .crl_file = "",
-                                       .verify = !d->skip_verify,
-                                       .http2 = true};
-    char *reason = NULL;
-    bool files = *d->cert != '\0' || *d->cacert != '\0';
-    tls_free(files ? tls_new(&secure, &reason) : NULL);
-    if (reason != NULL) {
-        const char *text = arena_printf(&r->c->arena, "%s", reason);
-        free(reason);
-        return text;
+    const struct tls_options secure = tls_options_of(d);
+    const char *unusable = discover_check_files(r->c);
+    if (unusable != NULL) {
+        return unusable;
     }
     r->endpoints = arena_zalloc(&r->c->arena, (d->endpoints.count + 1) * sizeof *r->endpoints);
     memcpy(r->endpoints, d->endpoints.items, d->endpoints.count * sizeof *r->endpoints);
@@ -269,7 +286,7 @@ static const char *connect_to(struct registry *r)
         .keepalive_time_ms = client_ping_ms((uint64_t)(d->keepalive_time_ns / MS)),
         .keepalive_timeout_ms = (uint64_t)(d->keepalive_timeout_ns / MS),
         .tls = &secure,
-        .tls_always = files || d->skip_verify || !d->insecure_transport,
+        .tls_always = has_files(d) || d->skip_verify || !d->insecure_transport,
     };
     login_name(&r->c->arena, d->user, d->password, &r->login);
     login_apply(&r->login, &options);

@@ -16,7 +16,7 @@
 #define MAX_ARGS 16
 
 /* What the last load wrote to stdout and stderr. */
-static char output[16384];
+static char output[32768];
 static struct config config;
 
 static int load(char **argv, char **env)
