@@ -57,6 +57,14 @@ def test_systemd_takes_it(machine):
     check_equal("what systemd finds", (checked.returncode, about_it), (0, []))
 
 
+def test_its_exposure_is_at_most_3(machine):
+    if shutil.which("systemd-analyze") is None:
+        raise tally.Skipped("no systemd-analyze")
+    rated = run("systemd-analyze", "security", "--offline=true", machine.unit)
+    level = re.search(r"Overall exposure level for kedge.service: ([\d.]+)", rated.out)
+    tally.check(level is not None and float(level[1]) <= 3, rated)
+
+
 def test_what_it_starts_is_ready(machine):
     check_equal("its type", machine.settings["Type"], "notify")
     manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
