@@ -122,6 +122,24 @@ def test_the_client_names_a_certificate_that_stops_it():
                 tally.wait_for(text, is_named)
 
 
+def test_one_member_with_an_untrusted_certificate_is_not_called_dead():
+    with tempfile.TemporaryDirectory() as folder:
+        authority, stranger = certificates.Authority(folder), certificates.Authority(folder, "stranger")
+        authority.sign("server")
+        cert, key = stranger.sign("untrusted")
+        with contextlib.closing(Cluster(2, *QUICK, *certificates.server_flags(authority), scheme="https")) as cluster:
+            first, second = cluster.members
+            second.flags += [f"--cert-file={cert}", f"--key-file={key}"]
+            cluster.start()
+
+            def is_named():
+                out = status(first.endpoint, *certificates.client_flags(authority, "server"), "-w", "json").out
+                return any(f["kind"] == "client-refused" and "unknown authority" in f["sentence"]
+                           for f in json.loads(out or "{}").get("findings", []))
+
+            tally.wait_for("the finding", is_named)
+
+
 for test in tally.scenarios(globals()):
     tally.scenario(test)
 tally.end()

@@ -62,7 +62,7 @@ def test(cluster):
     expect("the finding has its severity and its entry", "Severity: warning. See " in seen.out and "troubleshooting" in seen.out, seen)
     report = json.loads(status(cluster, "-w", "json").out)
     down = [m["id"] for m in report["members"] if m["role"] == "no answer"]
-    expect("in JSON too", len(down) == 1 and any(f["severity"] == "warning" for f in report["findings"]), report)
+    expect("in JSON too", any(f["members"] == down and f["severity"] == "warning" for f in report["findings"]), report)
     leader.kill()
     says(cluster, "No leader")
     expect("it says how many are needed", "a quorum needs 2 of 3 members" in status(cluster).out, status(cluster).out)
