@@ -5,8 +5,10 @@
 
 #define HEALTHY_S 5
 #define NAMED_S 45
+#define RESTART_S 300
 
 struct scenario {
+    struct observer *observer;
     struct sim *sim;
     struct sim_member *leader, *one, *other;
     char expected[100]; /* a part of the sentence */
@@ -18,6 +20,19 @@ static void one_dies(struct scenario *s)
 {
     observer_kill(s->one);
     expect(s, "The cluster is available, but %s", observer_name(s->one));
+}
+
+static void one_never_returns(struct scenario *s)
+{
+    s->sim->thin = 100; /* a light load keeps the five minutes cheap */
+    vitals_peer_stopping(&s->observer->vitals[s->leader->slot], s->one->id);
+    one_dies(s);
+    for (unsigned i = 1; i < RESTART_S; i++) {
+        observer_second(s->observer);
+        if (s->observer->diagnosis.finding_count > 0) {
+            observer_fail(s->observer, "the member is restarting");
+        }
+    }
 }
 
 static void leader_dies(struct scenario *s)
@@ -119,6 +134,7 @@ static const struct {
     void (*cause)(struct scenario *s);
 } troubles[] = {
     {"a member ends", FINDING_MEMBER_DOWN, one_dies},
+    {"a member stays away after a clean stop", FINDING_MEMBER_DOWN, one_never_returns},
     {"the leader ends", FINDING_MEMBER_DOWN, leader_dies},
     {"two of three end", FINDING_NO_LEADER, two_die},
     {"a member stands still", FINDING_MEMBER_UNREACHABLE, one_stands_still},
@@ -136,9 +152,10 @@ static const struct {
 };
 const size_t sim_trouble_count = sizeof troubles / sizeof troubles[0];
 
-static struct scenario scenario_of(struct sim *sim)
+static struct scenario scenario_of(struct observer *observer)
 {
-    struct scenario s = {.sim = sim, .leader = sim_leader(sim)};
+    struct sim *sim = observer->sim;
+    struct scenario s = {.observer = observer, .sim = sim, .leader = sim_leader(sim)};
     for (unsigned i = 0; i < sim->member_count; i++) {
         if (&sim->members[i] != s.leader) {
             *(s.one == NULL ? &s.one : &s.other) = &sim->members[i];
@@ -164,7 +181,7 @@ void sim_diagnose(uint64_t seed, size_t trouble, struct sim_diagnosis *out)
         }
     }
     if (!out->failed) {
-        struct scenario s = scenario_of(o->sim);
+        struct scenario s = scenario_of(o);
         troubles[trouble].cause(&s);
         for (unsigned i = 0; !out->failed && !names_only(&o->diagnosis, troubles[trouble].kind, s.expected); i++) {
             observer_second(o);
