@@ -1,6 +1,7 @@
 /* Every kind of finding, the states that must raise none, and the gates, on made-up health stats. */
 #include "core/health/diagnosis.h"
 #include "core/health/finding_kinds.h"
+#include "core/health/vitals.h"
 #include "kv/rpc.pb-c.h"
 
 #include <ctype.h>
@@ -46,7 +47,7 @@ static void set_up_certificates(struct member *member)
         Kedgepb__Certificate *certificate = member->certificates[i] = &member->certificate[i];
         kedgepb__certificate__init(certificate);
         certificate->use = "peer";
-        certificate->position = i < ROOT ? i : ROOT;
+        certificate->position = (Kedgepb__Certificate__Position)(i < ROOT ? i : ROOT);
         certificate->file = i < ROOT ? "peer.crt" : "ca.crt";
         certificate->subject = subjects[i];
         certificate->issuer = subjects[i < ROOT ? i + 1 : i];
@@ -526,6 +527,16 @@ static void test_past_problems_are_no_findings(void **state)
     expect("", "Healthy.");
 }
 
+static void test_a_restricted_viewer_sees_the_finding_without_the_bucket(void **state)
+{
+    (void)state;
+    m[B].backups.destination = "s3://private";
+    m[B].backups.destination_error = "no bucket named private";
+    members[B].said = vitals_without_names(&m[B].vitals, &arena);
+    assert_string_equal(members[B].said->backups->destination, "");
+    expect("backup-destination-unavailable/warning/b", "is unavailable on b: see the member's log.");
+}
+
 /* --- gates -------------------------------------------------------------------------------------------------------- */
 
 static void expect_gates(bool ready, size_t target, bool safe, const char *reason)
@@ -601,6 +612,7 @@ int main(void)
         cmocka_unit_test_setup(test_nobody_is_told_to_start_a_running_member, set_up),
         cmocka_unit_test_setup(test_planned_states_are_no_findings, set_up),
         cmocka_unit_test_setup(test_past_problems_are_no_findings, set_up),
+        cmocka_unit_test_setup(test_a_restricted_viewer_sees_the_finding_without_the_bucket, set_up),
         cmocka_unit_test_setup(test_gates, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, tear_down);
