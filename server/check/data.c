@@ -1,7 +1,9 @@
 /* Checks the data directory without writing to it. */
+#include "base/check.h"
 #include "base/error.h"
 #include "raft/ids.h"
 #include "server/check/steps.h"
+#include "server/startup/advice.h"
 #include "server/startup/bootstrap.h"
 #include "server/startup/data_dir.h"
 #include "server/startup/data_dir_check.h"
@@ -114,6 +116,29 @@ static void check_initial_identity(struct member *member)
     }
 }
 
+/* Only peers can give a member the entries that its WAL has lost. */
+static void check_log_end(struct member *member)
+{
+    struct backend_read *read;
+    struct bytes value;
+    CHECK(backend_read_begin(member->backend, &read) == 0);
+    const bool found = backend_get(read, BACKEND_META, bytes_str("consistent_index"), &value) == 0 && value.len == 8;
+    const uint64_t applied = found ? get_be64(value.data) : 0, members = backend_count(read, BACKEND_MEMBERS);
+    backend_read_end(read);
+    if (applied <= member->contents.last_index) {
+        return;
+    }
+    const char *what = "the write-ahead log ends before the database's last applied entry";
+    const char *reason =
+        arena_printf(&member->arena, "the WAL ends at index %" PRIu64 ", but the database has applied index %" PRIu64,
+                     member->contents.last_index, applied);
+    if (members <= 1) {
+        refuse_start(what, member->wal_dir, reason,
+                     advice_lost(&member->arena, member->config, member->id, false, member->store_path));
+    }
+    report_damage(member, ERR_CORRUPT_DATA, what, member->wal_dir, reason);
+}
+
 static void check_store(struct member *member)
 {
     char *reason = NULL;
@@ -121,6 +146,7 @@ static void check_store(struct member *member)
     if (error == 0) {
         data_dir_check_ids(member);
         identity_check(member);
+        check_log_end(member);
     } else if (error != ERR_ABSENT || member->contents.first_index > 1) {
         report_damage(member, error, "failed to open the database", member->store_path, reason);
     }

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """kedge --check-config. For each configuration of a table, its verdict must agree with a real start, and it must change nothing."""
 
+import functools
 import json
 import os
 import re
@@ -104,6 +105,15 @@ def with_swapped_database(folder):
     os.rename(f"{folder}/other/member/snap/db", f"{folder}/data/member/snap/db")
 
 
+def with_older_wal(folder):
+    with_data(folder)
+    os.rename(f"{folder}/data/member/wal", f"{folder}/older")
+    run("cp", "-a", "--sparse=always", f"{folder}/older", f"{folder}/data/member/wal")
+    with_data(folder)
+    shutil.rmtree(f"{folder}/data/member/wal")
+    os.rename(f"{folder}/older", f"{folder}/data/member/wal")
+
+
 def config_file(**more):
     keys = dict(flag[2:].split("=") for flag in ["--name=m", "--data-dir=data", *urls()]) | {"heartbeat-interval": 10, "election-timeout": 50}
     return lambda folder: write(folder, "kedge.yaml", json.dumps(keys | more, indent=1))
@@ -136,6 +146,7 @@ PREPARED = {
     "existing data, whatever the initial cluster": (with_data, [f"--initial-cluster=x=http://127.0.0.1:{PEER}"], VALID, "holds member"),
     "a wrong WAL directory": (with_data, ["--wal-dir=wal"], REFUSED, "omit --wal-dir"),
     "another member's database": (with_swapped_database, [], REFUSED, "belongs to another member"),
+    "an older copy of the WAL": (with_older_wal, [], REFUSED, "ends before the database"),
     "a file, which overrides flags": (config_file(), ["--config-file=kedge.yaml", "--election-timeout=1"], VALID),
     "a key does not ask for a check": (config_file(**{"check-config": True}), ["--config-file=kedge.yaml"], VALID, "key: check-config"),
     "two bad keys": (config_file(**{"max-wals": "x", "pre-vote": 3}), ["--config-file=kedge.yaml"], REFUSED, "line 10 ", "line 11 ", "2 errors"),
@@ -219,7 +230,7 @@ try:
     for title, row in TABLE.items():
         tally.scenario(agrees, *row, name=title)
     for title, (preparation, *row) in PREPARED.items():
-        tally.scenario(lambda: agrees(*row, prepare=preparation), name=title)
+        tally.scenario(functools.partial(agrees, prepare=preparation), *row, name=title)
     for test in tally.scenarios(dict(globals())):
         if test is not test_no_system_call_writes_or_listens or not has_sanitizer():  # a sanitizer's runtime creates files
             tally.scenario(test)

@@ -46,8 +46,8 @@ def test_the_members_form_a_cluster():
         try:
             for name, service in SERVICES.items():
                 members.append(inside(begin, name, service["command"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
-            for name, service in SERVICES.items():
-                wait_for(f"the health check of {name}", lambda: inside(run, name, service["healthcheck"]["test"][1:]).status == 0)
+            wait_for("the health checks", lambda: all(inside(run, name, service["healthcheck"]["test"][1:]).status == 0
+                                                      for name, service in SERVICES.items()))
             wait_for("a put", lambda: kedgectl("put", "k", "v", endpoints=client["a"]).status == 0)
             wait_for("its value on another member", lambda: kedgectl("get", "k", endpoints=client["c"]).out == "k\nv\n")
             check_equal("the volumes", sorted(os.listdir(folder)), ["data-a", "data-b", "data-c"])
