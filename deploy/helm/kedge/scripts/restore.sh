@@ -1,0 +1,32 @@
+#!/bin/sh
+# The init container of a member. The arguments are those of `kedgeutl snapshot restore` that choose the backup.
+#
+# Only the first member restores, as a cluster of one. The others join it as learners, so they cannot get different data.
+# RESTORE_TOKEN (ID-REVISION) is set only until Helm has seen the restore finish. A volume that is lost later is therefore
+# filled by the cluster, and never from the backup.
+set -eu
+umask 077
+cd "$VOLUME"
+: "${RESTORE_TOKEN=}"
+if [ "${RESTORE_TOKEN%-*}" != "$RESTORE_ID" ] || [ "$(cat data/restored-as 2>/dev/null)" = "$RESTORE_TOKEN" ]; then
+    echo "No restore is pending."
+    exit 0
+fi
+
+rm -rf restoring
+if [ "${POD_NAME##*-}" = 0 ]; then
+    kedgeutl snapshot restore "$@" --data-dir restoring --name "$POD_NAME" --bump-revision=auto \
+        --initial-cluster "$POD_NAME=$PEER_URL" --initial-advertise-peer-urls "$PEER_URL" --initial-cluster-token "$RESTORE_TOKEN"
+else
+    # If the restore fails, this member's data must stay in place.
+    echo "Waiting until the restored cluster has added $POD_NAME."
+    until kedgectl member list 2>/dev/null | grep -F ", $PEER_URL," | grep -q ', unstarted, .*, true$'; do sleep 1; done
+    mkdir restoring
+fi
+echo "$RESTORE_TOKEN" >restoring/restored-as
+sync restoring/restored-as restoring
+
+[ ! -e data ] || mv -T data "data.before-$RESTORE_TOKEN"
+mv -T restoring data
+sync .
+echo "$POD_NAME is ready to start. Its old data, if any, is in $VOLUME/data.before-$RESTORE_TOKEN."

@@ -1,0 +1,91 @@
+{{- /* Refuses values that contradict each other or the installed release. This file renders nothing. */ -}}
+{{- $name := include "kedge.name" . }}
+{{- $backup := .Values.backup }}
+{{- $restore := .Values.restore }}
+{{- $restoring := include "kedge.restoring" . }}
+
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,39}$" $name) }}
+{{- fail (printf "the name %s must start with a letter and have at most 40 letters, digits and dashes: set fullnameOverride" $name) }}
+{{- end }}
+
+{{- range $key, $value := .Values.tls.existing }}
+{{- if ne (eq $.Values.tls.source "existing") (ne $value "") }}
+{{- fail (printf "tls.existing.%s and tls.source=existing must be set together" $key) }}
+{{- end }}
+{{- end }}
+{{- if and .Values.tls.certManager.issuerRef (ne .Values.tls.source "certManager") }}
+{{- fail "tls.certManager.issuerRef needs tls.source=certManager" }}
+{{- end }}
+
+{{- if and (eq $backup.destination "bucket") (not $backup.bucket.url) }}
+{{- fail "backup.destination=bucket needs backup.bucket.url" }}
+{{- end }}
+{{- if and $backup.bucket.url (ne $backup.destination "bucket") }}
+{{- fail "backup.bucket.url needs backup.destination=bucket" }}
+{{- end }}
+{{- if and $backup.volume.existingClaim (ne $backup.destination "volume") }}
+{{- fail "backup.volume.existingClaim needs backup.destination=volume" }}
+{{- end }}
+{{- if and (or $backup.encryptTo $backup.walInterval) (eq $backup.destination "none") }}
+{{- fail "backup.encryptTo and backup.walInterval need a backup.destination" }}
+{{- end }}
+
+{{- if include "kedge.text" $restore.id }}
+{{- if and (not $restore.from) (eq $backup.destination "none") }}
+{{- fail "restore.id needs a backup.destination or restore.from" }}
+{{- end }}
+{{- if and $restore.from (not (hasPrefix "s3://" $restore.from)) (ne $backup.destination "volume") }}
+{{- fail "restore.from must be an s3:// URL unless backup.destination is volume" }}
+{{- end }}
+{{- else if or $restore.from $restore.at $restore.backup $restore.lineage }}
+{{- fail "restore.from, restore.at, restore.backup and restore.lineage need restore.id" }}
+{{- end }}
+
+{{- if and .Values.monitoring.alerts.enabled (not .Values.monitoring.serviceMonitor.enabled) }}
+{{- fail "monitoring.alerts needs monitoring.serviceMonitor, which sets the job label that the alerts select" }}
+{{- end }}
+
+{{- $installed := include "kedge.installed" . | fromJson }}
+{{- if $installed }}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $running := or $set.spec.replicas (dig "status" "replicas" 0 $set) }}
+{{- if and $restoring $running }}
+{{- fail "a restore needs a stopped cluster: upgrade with stopped=true, wait until the pods are gone, and try again" }}
+{{- end }}
+{{- $source := get $installed.restores (include "kedge.text" $restore.id) }}
+{{- if and $source (ne $source (include "kedge.restoreSource" .)) }}
+{{- fail "the restore values have changed, but restore.id has not: choose a new restore.id to restore again" }}
+{{- end }}
+{{- if and (not $restoring) (lt (int .Values.replicas) (int $installed.replicas)) (or .Values.stopped (not $running)) }}
+{{- fail "replicas cannot be lowered while the cluster is stopped, except in a restore: start it and remove the members first" }}
+{{- end }}
+{{- if and (not $restoring) (ne (eq $installed.tls "none") (eq .Values.tls.source "none")) }}
+{{- fail "turning TLS on or off changes the members' peer URLs, which only a restore can do" }}
+{{- end }}
+{{- if and $running (ne $installed.tls .Values.tls.source) (ne .Values.tls.source "existing") }}
+{{- fail "a new tls.source brings a new CA, which the running members would reject: first upgrade with stopped=true" }}
+{{- end }}
+{{- if ne (toJson $installed.storage) (toJson .Values.storage) }}
+{{- fail "Kubernetes cannot change a StatefulSet's storage: keep these values, and resize each PersistentVolumeClaim instead" }}
+{{- end }}
+{{- else if .Release.IsInstall }}
+{{- if and .Values.stopped .Values.bootstrap }}
+{{- fail "only an install can create a cluster, and a stopped one would not: unset stopped, or set bootstrap=false" }}
+{{- end }}
+{{- if and $restoring (not .Values.bootstrap) }}
+{{- fail "bootstrap=false reuses the data on the volumes, but restore.id would replace it: unset one of them" }}
+{{- end }}
+{{- range $i := until 7 }}
+{{- $claim := printf "data-%s-%d" $name $i }}
+{{- if and $.Values.bootstrap (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim) }}
+{{- fail (printf "the volume %s of an earlier release exists: set bootstrap=false to reuse the volumes, or delete them" $claim) }}
+{{- end }}
+{{- end }}
+{{- else }}
+{{- $sets := lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}
+{{- range $sets.items }}
+{{- if and (hasKey (.metadata.annotations | default dict) "kedge/installed") (eq (dig "labels" "app.kubernetes.io/instance" "" .metadata) $.Release.Name) }}
+{{- fail (printf "a new name would replace the members and their volumes: set fullnameOverride=%s" .metadata.name) }}
+{{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,52 @@
+{{- $monitoring := .Values.monitoring }}
+{{- $job := include "kedge.job" . }}
+{{- if $monitoring.serviceMonitor.enabled }}
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  {{- include "kedge.metadata" (list . "") | nindent 2 }}
+    {{- with $monitoring.serviceMonitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "kedge.memberLabels" . | nindent 6 }}
+  endpoints:
+    - port: metrics
+      interval: {{ $monitoring.serviceMonitor.interval }}
+      relabelings:
+        - {action: replace, targetLabel: job, replacement: {{ quote $job }}}
+        - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+{{- end }}
+{{- if $monitoring.alerts.enabled }}
+{{- /* Each rule gets this release's job. It would otherwise also fire for other releases, and for the control plane's etcd. */}}
+{{- $selector := printf "{job=%q}" $job }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  {{- include "kedge.metadata" (list . "") | nindent 2 }}
+    {{- with $monitoring.alerts.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+spec:
+  groups:
+    {{- range (.Files.Get "files/alerts.yaml" | fromYaml).groups | required "files/alerts.yaml is missing: copy the chart with cp -RL" }}
+    - name: {{ .name }}
+      rules:
+        {{- range .rules }}
+        {{- $expr := regexReplaceAll `\b(etcd|kedge)_\w+` .expr (printf "${0}%s" $selector) | replace `"}{` `",` | replace `{job="kedge"}` $selector }}
+        {{- /* The remaining rules watch the CronJobs of the plain manifests. */}}
+        {{- if contains $job $expr }}
+        {{- list (set . "expr" $expr) | toYaml | replace "http://localhost:2379/status/troubleshooting" $monitoring.alerts.runbookURL | nindent 8 }}
+        {{- end }}
+        {{- end }}
+    {{- end }}
+{{- end }}
+{{- if $monitoring.dashboard.enabled }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "kedge.metadata" (list . "-dashboard") | nindent 2 }}
+    {{- with $monitoring.dashboard.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+data:
+  kedge.json: {{ .Files.Get "files/dashboard.json" | required "files/dashboard.json is missing: copy the chart with cp -RL" | toJson }}
+{{- end }}

@@ -1,0 +1,216 @@
+{{- $name := include "kedge.name" . }}
+{{- $scheme := include "kedge.scheme" . }}
+{{- $tls := eq $scheme "https" }}
+{{- $any := ternary "[::]" "0.0.0.0" .Values.ipv6 }}
+{{- $peerURL := include "kedge.url" (list . "$(POD_NAME)" 2380) }}
+{{- $clientURL := include "kedge.url" (list . "$(POD_NAME)" 2379) }}
+{{- $backup := .Values.backup }}
+{{- $restore := .Values.restore }}
+{{- $restoreID := include "kedge.text" $restore.id }}
+{{- $restores := include "kedge.installed" . | fromJson | dig "restores" dict }}
+{{- if include "kedge.restoring" . }}{{ $_ := set $restores $restoreID (include "kedge.restoreSource" .) }}{{ end }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "kedge.metadata" (list . "") | nindent 2 }}
+  annotations:
+    # The next upgrade compares its values with these.
+    kedge/installed: {{ dict "replicas" .Values.replicas "tls" .Values.tls.source "storage" .Values.storage "restores" $restores | toJson | quote }}
+spec:
+  serviceName: {{ $name }}-peers
+  replicas: {{ ternary 0 .Values.replicas .Values.stopped }}
+  # OrderedReady would deadlock: the first member is not ready until the second has started.
+  podManagementPolicy: Parallel
+  updateStrategy: {type: RollingUpdate}
+  minReadySeconds: 5
+  persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
+  selector:
+    matchLabels:
+      {{- include "kedge.memberLabels" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "kedge.memberLabels" . | nindent 8 }}
+        {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
+      annotations:
+        kubectl.kubernetes.io/default-container: kedge
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+    spec:
+      serviceAccountName: {{ $name }}
+      {{- include "kedge.podSettings" . | nindent 6 }}
+      affinity:
+        podAntiAffinity:
+          {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "kedge.memberLabels" . | fromYaml)) }}
+          {{- if eq .Values.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {{ toJson $term }}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - {weight: 100, podAffinityTerm: {{ toJson $term }}}
+          {{- end }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {{ toJson $term.labelSelector }}
+      {{- if $restoreID }}
+      initContainers:
+        - name: restore
+          {{- include "kedge.containerSettings" . | nindent 10 }}
+          command:
+            - /bin/sh
+            - -c
+            - |
+              {{- .Files.Get "scripts/restore.sh" | trim | nindent 14 }}
+            - restore.sh
+          args:
+            {{- if hasPrefix "s3://" $restore.from }}
+            - {{ quote $restore.from }}
+            {{- else if $restore.from }}
+            - {{ printf "/backup/%s" $restore.from | quote }}
+            {{- else }}
+            - {{ include "kedge.backupDir" . | quote }}
+            {{- end }}
+            {{- range $flag, $value := pick $restore "at" "backup" "lineage" }}
+            {{- if $value }}
+            - {{ printf "--%s=%s" $flag $value | quote }}
+            {{- end }}
+            {{- end }}
+            {{- if $restore.allowIncomplete }}
+            - --allow-incomplete
+            {{- end }}
+            {{- if $restore.identitySecret }}
+            - --identity=/etc/kedge/identity/identity
+            {{- end }}
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: RESTORE_ID, value: {{ quote $restoreID }}}
+            - {name: PEER_URL, value: {{ quote $peerURL }}}
+            - {name: VOLUME, value: /var/lib/kedge}
+            - {name: TMPDIR, value: /var/lib/kedge}
+            {{- include "kedge.clientEnv" (list . (include "kedge.url" (list . (printf "%s-0" $name) 2379))) | nindent 12 }}
+            {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
+          envFrom:
+            - configMapRef: {name: {{ $name }}-bootstrap, optional: true}
+            {{- with $backup.bucket.credentialsSecret }}
+            - secretRef: {name: {{ quote . }}}
+            {{- end }}
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/kedge}
+            {{- if $tls }}
+            - {name: admin, mountPath: /etc/kedge/admin, readOnly: true}
+            {{- end }}
+            {{- if eq $backup.destination "volume" }}
+            - {name: backup, mountPath: /backup, readOnly: true}
+            {{- end }}
+            {{- if $restore.identitySecret }}
+            - {name: identity, mountPath: /etc/kedge/identity, readOnly: true}
+            {{- end }}
+      {{- end }}
+      containers:
+        - name: kedge
+          {{- include "kedge.containerSettings" . | nindent 10 }}
+          command: [kedge]
+          args:
+            - --name=$(POD_NAME)
+            - {{ printf "--cluster-name=%s" (.Values.clusterName | default (include "kedge.job" . | trunc 63)) | quote }}
+            - --data-dir=/var/lib/kedge/data
+            - --listen-peer-urls={{ $scheme }}://{{ $any }}:2380
+            - --listen-client-urls={{ $scheme }}://{{ $any }}:2379
+            - --listen-metrics-urls=http://{{ $any }}:2381
+            - --initial-advertise-peer-urls={{ $peerURL }}
+            - --advertise-client-urls={{ $clientURL }}
+            - --self-heal={{ ternary "replace" "repair" .Values.replaceLostMembers }}
+            {{- if $tls }}
+            {{- range list "" "peer-" }}
+            - --{{ . }}cert-file=/etc/kedge/member/tls.crt
+            - --{{ . }}key-file=/etc/kedge/member/tls.key
+            - --{{ . }}trusted-ca-file=/etc/kedge/member/ca.crt
+            - --{{ . }}client-cert-auth
+            {{- end }}
+            # The common name keeps clients off the peer port. Reverse DNS cannot, because it lags behind a pod's address.
+            - {{ printf "--peer-cert-allowed-cn=%s" (include "kedge.memberCommonName" .) | quote }}
+            - --peer-skip-client-san-verification
+            {{- end }}
+            {{- with include "kedge.backupDir" . }}
+            - {{ printf "--backup-dir=%s" . | quote }}
+            - {{ printf "--backup-schedule=%s" $backup.schedule | quote }}
+            - --backup-keep={{ include "kedge.text" $backup.keep }}
+            {{- end }}
+            {{- with $backup.walInterval }}
+            - --backup-log={{ . }}
+            {{- end }}
+            {{- with $backup.encryptTo }}
+            - --backup-encrypt={{ join "," . }}
+            {{- end }}
+            {{- /* A new member that cannot be scheduled must not take the only place for a learner. */}}
+            {{- range $flag, $value := merge (dict) .Values.flags (dict "max-learners" 2) }}
+            - {{ printf "--%s=%s" $flag (include "kedge.text" $value) | quote }}
+            {{- end }}
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            {{- include "kedge.clientEnv" (list . $clientURL) | nindent 12 }}
+            {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
+          envFrom:
+            - configMapRef: {name: {{ $name }}}
+            - configMapRef: {name: {{ $name }}-bootstrap, optional: true}
+            {{- with $backup.bucket.credentialsSecret }}
+            - secretRef: {name: {{ quote . }}}
+            {{- end }}
+          ports:
+            - {name: client, containerPort: 2379}
+            - {name: peer, containerPort: 2380}
+            - {name: metrics, containerPort: 2381}
+          # The startup probe allows time for a repair or a large database.
+          startupProbe:
+            httpGet: {path: /livez, port: metrics}
+            periodSeconds: 5
+            failureThreshold: 120
+          livenessProbe:
+            httpGet: {path: /livez, port: metrics}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: metrics}
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 2
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/kedge}
+            {{- if $tls }}
+            - {name: member, mountPath: /etc/kedge/member, readOnly: true}
+            - {name: admin, mountPath: /etc/kedge/admin, readOnly: true}
+            {{- end }}
+            {{- if eq $backup.destination "volume" }}
+            - {name: backup, mountPath: /backup}
+            {{- end }}
+      volumes:
+        {{- if $tls }}
+        {{- include "kedge.certificateVolume" (list . "member") | nindent 8 }}
+        {{- include "kedge.certificateVolume" (list . "admin") | nindent 8 }}
+        {{- end }}
+        {{- if eq $backup.destination "volume" }}
+        - name: backup
+          persistentVolumeClaim: {claimName: {{ $backup.volume.existingClaim | default (printf "%s-backup" $name) | quote }}}
+        {{- end }}
+        {{- if and $restoreID $restore.identitySecret }}
+        # It is optional so that the private key can be deleted after the restore.
+        - name: identity
+          secret: {secretName: {{ quote $restore.identitySecret }}, defaultMode: 0440, optional: true}
+        {{- end }}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources: {requests: {storage: {{ .Values.storage.size }}}}

@@ -1,0 +1,140 @@
+# docs/guides/helm.md explains the procedures. values.schema.json rejects unknown and invalid values.
+
+# The number of members: 1, 3, 5 or 7. New members join as learners. Remove members before you lower it.
+replicas: 3
+# true stops all members and keeps their volumes. A restore starts with this step.
+stopped: false
+# Whether `helm install` creates a cluster. Set it to false to reuse the volumes of an uninstalled release. Upgrades ignore it.
+bootstrap: true
+# The name on the status page. The default is NAMESPACE/NAME.
+clusterName: ""
+# The prefix of all object names. The default is the release name, followed by -kedge unless it contains kedge.
+fullnameOverride: ""
+clusterDomain: cluster.local
+# Listen on [::] instead of 0.0.0.0.
+ipv6: false
+
+image:
+  # Build deploy/Dockerfile and push it to your registry.
+  repository: kedge
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# More flags from `kedge --help`, without the dashes. A change restarts the members one at a time.
+flags:
+  quota-backend-bytes: 2147483648
+# More environment variables for the members, in the form of a container's `env`.
+env: []
+
+# Whether a member that lost its volume replaces itself. With false, it waits for `kedgectl member replace`.
+replaceLostMembers: true
+
+tls:
+  # helm: the chart creates a CA and certificates. certManager: cert-manager does. existing: you do. none: plain HTTP.
+  source: helm
+  # The validity of the member and client certificates, with helm and certManager.
+  days: 730
+  # More DNS names for the members' certificate, such as that of a load balancer.
+  extraNames: []
+  certManager:
+    # An issuer that fills in ca.crt, such as {name: my-ca, kind: ClusterIssuer}. The default is a CA for this release alone.
+    issuerRef: {}
+  # Secrets with tls.crt, tls.key and ca.crt.
+  existing:
+    memberSecret: ""
+    # The common name in memberSecret. Only certificates with this name may connect to the peer port.
+    memberCommonName: ""
+    # A client certificate for the chart's Jobs and for `kubectl exec`. With authentication, it needs the root role.
+    adminSecret: ""
+
+# Each member's volume. Allow for twice the quota, the WAL, and a restore next to the old data. These cannot change later.
+storage:
+  size: 8Gi
+  className: ""
+
+backup:
+  # none, volume or bucket
+  destination: none
+  # Five cron fields in UTC, an interval such as 6h, or @hourly, @daily or @weekly.
+  schedule: "@hourly"
+  keep: last=7,hourly=24,daily=7,weekly=4
+  # Archive the WAL at this interval, such as 30s, for point-in-time recovery.
+  walInterval: ""
+  # Public keys from age-keygen. With at least one, backups are encrypted.
+  encryptTo: []
+  # All members mount this volume, so it must support ReadWriteMany. `helm uninstall` keeps it.
+  volume:
+    existingClaim: ""
+    size: 50Gi
+    className: ""
+  bucket:
+    # s3://BUCKET/PREFIX, with the parameters from docs/guides/object-storage.md.
+    url: ""
+    # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. For a role instead, use serviceAccount.annotations.
+    credentialsSecret: ""
+
+restore:
+  # A new value restores a backup, once. It is a label of your choice, such as the date.
+  id: ""
+  # An s3:// URL, or a path in the backup volume. The default is the latest state in the backup destination.
+  from: ""
+  # A Secret whose key `identity` holds the private key of encrypted backups.
+  identitySecret: ""
+  # The flags of `kedgeutl snapshot restore` with the same names.
+  at: ""
+  backup: ""
+  lineage: ""
+  allowIncomplete: false
+
+service:
+  type: ClusterIP
+  annotations: {}
+serviceAccount:
+  annotations: {}
+
+disruptionBudget:
+  enabled: true
+
+networkPolicy:
+  enabled: true
+  # Who may connect to the client port, besides pods in this namespace with the label kedge-client: "true".
+  # Both lists have the form of a NetworkPolicy's `from`.
+  clients: []
+  # Who may connect to the metrics port. The default is everyone.
+  metrics: []
+
+monitoring:
+  # The first two need the Prometheus Operator. `labels` must match the selectors of your Prometheus or Grafana.
+  serviceMonitor:
+    enabled: false
+    interval: 30s
+    labels: {}
+  alerts:
+    enabled: false
+    # The troubleshooting guide that each alert links to. Every member serves it; the default suits `kubectl port-forward POD 2381`.
+    runbookURL: http://localhost:2381/status/troubleshooting
+    labels: {}
+  dashboard:
+    enabled: false
+    labels: {grafana_dashboard: "1"}
+
+# There is no CPU limit, because a throttled leader sends its heartbeats late.
+resources:
+  requests: {cpu: 250m, memory: 256Mi}
+  limits: {memory: 2Gi}
+# required: each member needs its own node. preferred: members may share one, as in a trial.
+antiAffinity: required
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podLabels: {}
+podAnnotations: {}
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
