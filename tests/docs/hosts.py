@@ -1,0 +1,115 @@
+"""Empty hosts for a page of the docs: network and mount namespaces on a bridge, with the operator's machine as one more.
+
+Each host has its own /etc and /var/lib, and all share /mnt/backups. No packet can leave the bridge. Scripts stand in for
+programs that need a real machine: `ssh` enters a host's namespaces, and `systemctl` starts kedge with the environment that
+deploy/systemd/kedge.service gives it. The user kedge is another name for root, so `runuser` only runs its command.
+"""
+
+import contextlib
+import os
+import shlex
+import shutil
+import signal
+import subprocess
+import time
+
+UNIT = os.path.abspath("deploy/systemd/kedge.service")
+OPERATOR_ADDRESS = "10.0.0.254"
+# Root needs no user namespace, and some systems allow none.
+USER = [] if os.geteuid() == 0 else ["--user", "--map-root-user"]
+ENTER = ["nsenter", "--net", "--mount"] + (["--user", "--preserve-credentials"] if USER else [])
+UNSHARE = ["unshare", "--net", "--mount", "--propagation", "private"]
+
+SSH = """#!/bin/sh
+host=${{1#root@}}
+shift
+[ -e {top}/"$host"/pid ] || {{ echo "ssh: no host $host" >&2; exit 255; }}
+exec nsenter --net --mount --target "$(cat {top}/"$host"/pid)" env -i PATH="$PATH" sh -c "$*"
+"""
+RUNUSER = """#!/bin/sh
+[ "$1 $2 $3" = "-u kedge --" ] && shift 3 && exec "$@"
+"""
+SYSTEMCTL = """#!/bin/sh -e
+[ "$*" = "enable --now --no-block kedge" ] || {{ echo "systemctl: not supported: $*" >&2; exit 1; }}
+set -a
+eval "$(sed -n 's/^Environment=//p' {unit})"
+for file in $(sed -n 's/^EnvironmentFile=-//p' {unit}); do
+    [ ! -e "$file" ] || . "$file"
+done
+mkdir -p -m 700 /var/lib/kedge
+kedge </dev/null >>{log} 2>&1 &
+echo $! >>{top}/servers
+"""
+
+
+def available() -> bool:
+    probe = "ip link add lan type bridge && ip link add host1 type veth peer name eth0 && mount --bind /mnt /mnt"
+    command = [*UNSHARE, *USER, "sh", "-c", probe]
+    return shutil.which("unshare") is not None and subprocess.run(command, capture_output=True, check=False).returncode == 0
+
+
+def write(path: str, text: str, mode: int = 0o644) -> None:
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(text)
+    os.chmod(path, mode)
+
+
+class Hosts:
+    def __init__(self, directory: str) -> None:
+        self.top = os.path.join(directory, ".hosts")
+        self.programs = os.path.join(self.top, "bin")
+        self.holders: list[subprocess.Popen[bytes]] = []
+        os.makedirs(self.programs)
+        os.makedirs(os.path.join(self.top, "mnt/backups"))
+        for name in ("kedge", "kedgectl", "kedgeutl"):  # copies, because the mounts may hide the checkout
+            shutil.copy(os.path.join("build", name), self.programs)
+        unit = shutil.copy(UNIT, self.top)
+        paths = {"top": self.top, "unit": unit, "log": os.path.join(directory, "log")}
+        for name, script in (("ssh", SSH), ("runuser", RUNUSER), ("systemctl", SYSTEMCTL)):
+            write(os.path.join(self.programs, name), script.format(**{k: shlex.quote(v) for k, v in paths.items()}), 0o755)
+        setup = f"ip link add lan type bridge; ip address add {OPERATOR_ADDRESS}/24 dev lan; ip link set lan up"
+        # A bridge otherwise takes the lowest MAC address of its ports, which changes as hosts are added.
+        setup += f"; ip link set lan address 02:00:00:00:00:fe; mount --bind {shlex.quote(self.top)}/mnt /mnt"
+        self.operator = self.hold([*UNSHARE, *USER], setup)
+        self.enter = [*ENTER, "--target", str(self.operator), f"--wd={directory}"]
+
+    def hold(self, command: list[str], setup: str) -> int:
+        """Starts a process that keeps its namespaces alive until this one closes its input or exits."""
+        script = f"ip link set lo up; {setup}; echo ready; exec cat"
+        holder = subprocess.Popen([*command, "sh", "-ec", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.holders.append(holder)
+        if holder.stdout is None or holder.stdout.readline() != b"ready\n":
+            raise RuntimeError(f"cannot set up a namespace: {setup}")
+        return holder.pid
+
+    def add(self, address: str) -> None:
+        root, link = os.path.join(self.top, address), f"host{len(self.holders)}"
+        os.makedirs(f"{root}/etc")
+        os.makedirs(f"{root}/lib")
+        write(f"{root}/etc/passwd", "root:x:0:0::/:/bin/sh\nkedge:x:0:0::/:/bin/sh\n")
+        write(f"{root}/etc/group", "root:x:0:\nkedge:x:0:\n")
+        setup = [
+            f"ip link add eth0 type veth peer name {link} netns {self.operator}",
+            f"ip address add {address}/24 dev eth0",
+            "ip link set eth0 up",
+            f"nsenter --net --target {self.operator} ip link set {link} master lan up",
+            f"mount --bind {shlex.quote(root)}/lib /var/lib",
+            f"mount --bind {shlex.quote(root)}/etc /etc",
+        ]
+        write(f"{root}/pid", str(self.hold([*self.enter, *UNSHARE], "; ".join(setup))))
+
+    def close(self) -> None:
+        with contextlib.suppress(FileNotFoundError), open(os.path.join(self.top, "servers"), encoding="utf-8") as file:
+            for pid in file:
+                self.kill(int(pid))
+        for holder in self.holders:
+            holder.communicate()
+
+    def kill(self, pid: int) -> None:
+        """Waits until the server has exited, so that it writes nothing while its files are removed."""
+        with contextlib.suppress(ProcessLookupError, FileNotFoundError):
+            if not os.readlink(f"/proc/{pid}/exe").endswith("/.hosts/bin/kedge"):
+                return  # it has exited, and another process has its ID
+            os.kill(pid, signal.SIGKILL)
+            while len(os.listdir(f"/proc/{pid}/task")) > 1 or os.readlink(f"/proc/{pid}/exe"):
+                time.sleep(0.01)
