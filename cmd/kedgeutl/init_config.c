@@ -96,10 +96,10 @@ struct init_shared init_config_shared(struct arena *arena, const struct init_set
     return (struct init_shared){yaml, environment_file(arena, settings), uses_unit(yaml)};
 }
 
-/* A member cannot listen on a host name, so it listens on all addresses. */
+/* A member cannot listen on a host name, so it listens on all addresses. [::] accepts IPv4 too. */
 static const char *listen_url(struct arena *arena, const struct url *url)
 {
-    return url_can_bind(url) ? url->text : arena_printf(arena, "https://0.0.0.0:%u", url->port);
+    return url_can_bind(url) ? url->text : arena_printf(arena, "https://[::]:%u", url->port);
 }
 
 const char *init_config_member(struct arena *arena, const struct init_members *members,
@@ -114,6 +114,9 @@ const char *init_config_member(struct arena *arena, const struct init_members *m
     }
     buffer_printf(&out, "# Written by `kedgeutl init`. `man kedge` describes the settings.\n");
     put(arena, &out, "name", member->name);
+    if (!url_can_bind(&member->peer_urls.items[0])) {
+        buffer_printf(&out, "# On a kernel without IPv6, replace [::] with 0.0.0.0.\n");
+    }
     put(arena, &out, "listen-client-urls", listen_url(arena, &member->client_urls.items[0]));
     put(arena, &out, "advertise-client-urls", url_list_text(arena, &member->client_urls));
     put(arena, &out, "listen-peer-urls", listen_url(arena, &member->peer_urls.items[0]));

@@ -56,7 +56,7 @@ def test_the_files_are_valid_and_secrets_stay_private():
     check(not verifies(ca, "prod/members/a/member.crt", "-verify_ip", "10.0.0.3"), "a can pose as c")
     check(not verifies(ca, "prod/admin/client.crt", "-purpose", "sslserver"), "the client can pose as a server")
     config = Path("prod/members/b/kedge.yaml").read_text()
-    check('listen-peer-urls: "https://0.0.0.0:4002"' in config and 'backup-dir: "/mnt/back ups"' in config, config)
+    check('listen-peer-urls: "https://[::]:4002"' in config and 'backup-dir: "/mnt/back ups"' in config, config)
     check(f'backup-encrypt: "{run("age-keygen", "-y", "prod/backup-key.txt").out.strip()}"' in config, "age derives another public key")
     os.mkdir("other")
     warnings = init("other/prod", *MEMBERS[:2], "--backup-dir=/home/backups").errors
