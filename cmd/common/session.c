@@ -142,13 +142,18 @@ static int check_files(const struct cli_call *call)
     return 0;
 }
 
+static bool shows_status(const struct cli_command *command)
+{
+    return command != NULL && (strcmp(command->path, "status") == 0 || strcmp(command->path, "top") == 0);
+}
+
 struct client_options session_options(const struct session *s, const char *const *endpoints)
 {
     uint64_t dial_ms = milliseconds(s->call, "dial-timeout");
     struct client_options options = {
         .endpoints = endpoints,
         .user_agent = "kedgectl",
-        .for_status = s->call->command != NULL && strcmp(s->call->command->path, "status") == 0,
+        .for_status = shows_status(s->call->command),
         .tls = &s->tls.options,
         .tls_always = s->tls.always,
         .dial_timeout_ms = dial_ms,
