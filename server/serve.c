@@ -439,6 +439,7 @@ int serve(struct config *config)
     loop_wake(&serving->loop);
     loop_run(&serving->loop);
 
+    backup_report_stop(&serving->facts.backups);
     backup_stop(&serving->backup);
     loop_hook_remove(&serving->loop, &serving->core_hook);
     usage_metrics_close(&serving->usage_metrics);

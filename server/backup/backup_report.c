@@ -146,6 +146,11 @@ void backup_report_start(struct backup_report_cache *cache, struct backup *backu
     }
 }
 
+void backup_report_stop(struct backup_report_cache *cache)
+{
+    loop_timer_stop(cache->backup->member->loop, &cache->timer);
+}
+
 /* --- the report --------------------------------------------------------------------------------------------------- */
 
 static int64_t later(int64_t a, int64_t b)

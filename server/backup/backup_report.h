@@ -29,6 +29,8 @@ struct backup_report_cache {
 
 /* After backup_start. */
 void backup_report_start(struct backup_report_cache *cache, struct backup *backup);
+/* Before backup_stop. */
+void backup_report_stop(struct backup_report_cache *cache);
 /* NULL if the member has no destination. Texts are valid until the next turn. */
 Kedgepb__Backups *backup_report(struct backup_report_cache *cache, struct arena *arena);
 
