@@ -18,6 +18,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge, instance: a}
             exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#member-down
               summary: a is down
               description: A three-member cluster tolerates one failed member. It loses its quorum if a second one fails.
       - {eval_time: 9m, alertname: QuorumAtRisk, exp_alerts: []}
@@ -25,7 +26,9 @@ tests:
         alertname: QuorumAtRisk
         exp_alerts:
           - exp_labels: {severity: critical, job: kedge}
-            exp_annotations: {summary: 'the cluster kedge loses its quorum if one more member fails'}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#member-down
+              summary: 'the cluster kedge loses its quorum if one more member fails'
 
   - name: a healthy cluster
     interval: 1m
@@ -52,6 +55,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge}
             exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#unstable-leader
               summary: the leader of kedge changed 9 times in 15 minutes
               description: Check for slow disks, network latency and CPU starvation.
       - eval_time: 12m
@@ -59,6 +63,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: kedge, instance: a}
             exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#no-leader
               summary: a has no leader
               description: The member can serve only serializable reads. If all members report this, the cluster has lost its quorum.
 
@@ -75,12 +80,17 @@ tests:
         alertname: QuotaNear
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge, instance: a}
-            exp_annotations: {summary: the database of a uses 90% of its quota, description: '`kedgectl top` shows which prefixes and clients use the space.'}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#quota-almost-reached
+              summary: the database of a uses 90% of its quota
+              description: '`kedgectl top` shows which prefixes and clients use the space.'
       - eval_time: 25m
         alertname: AlarmOn
         exp_alerts:
           - exp_labels: {severity: critical, job: kedge, instance: a, server_id: 1f, alarm_type: NOSPACE}
-            exp_annotations: {summary: 'NOSPACE alarm on member 1f: writes are rejected'}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#active-alarm
+              summary: 'NOSPACE alarm on member 1f: writes are rejected'
 
   - name: a slow disk, a slow network, failed writes
     interval: 1m
@@ -97,17 +107,23 @@ tests:
         alertname: SlowDisk
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge, instance: a}
-            exp_annotations: {summary: p99 WAL fsync latency on a is 254.7ms}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#slow-requests
+              summary: p99 WAL fsync latency on a is 254.7ms
       - eval_time: 20m
         alertname: SlowNetwork
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge, instance: a, To: "2"}
-            exp_annotations: {summary: p99 round-trip time from a to member 2 is 203.8ms}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#slow-requests
+              summary: p99 round-trip time from a to member 2 is 203.8ms
       - eval_time: 20m
         alertname: FailedWrites
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge, instance: a}
-            exp_annotations: {summary: writes on a are failing because they do not reach a quorum in time}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#no-leader
+              summary: writes on a are failing because they do not reach a quorum in time
 
   - name: an expiring certificate and an overdue backup
     interval: 1h
@@ -121,6 +137,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge, instance: a, for: clients}
             exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#expired-certificate
               summary: the certificate of a for clients expires in 13 days
               description: Replace the certificate file. No restart is needed.
       - {eval_time: 48h, alertname: BackupOverdue, exp_alerts: []}
@@ -128,7 +145,9 @@ tests:
         alertname: BackupOverdue
         exp_alerts:
           - exp_labels: {severity: critical, job: kedge}
-            exp_annotations: {summary: the last good backup of kedge is 2d 1h 0m 0s old}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#backup-overdue
+              summary: the last good backup of kedge is 2d 1h 0m 0s old
 
   - name: an idle cluster with one backup, an earlier failure and an earlier gap
     interval: 5m
@@ -161,6 +180,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge}
             exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#backup-failed
               summary: the latest backup of kedge failed, or old backups could not be removed
               description: "`kedgectl backup status` shows the error."
       - {eval_time: 59m, alertname: BackupNeverTaken, exp_alerts: []}
@@ -169,6 +189,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: kedge}
             exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#backup-overdue
               summary: kedge has --backup-dir but no backup
               description: Run `kedgectl backup now`, and check --backup-schedule.
 
@@ -188,6 +209,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: kedge}
             exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#wal-archive-behind
               summary: the WAL archive of kedge is 10m 0s behind
               description: A restore would lose the writes of that time. `kedgectl backup status` shows the error.
       - {eval_time: 30m, alertname: WALArchiveGap, exp_alerts: []}
@@ -196,6 +218,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge}
             exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#wal-archive-behind
               summary: the WAL archive of kedge has a gap
               description: You cannot restore to a time inside the gap. `kedgectl backup list` shows it.
 
@@ -213,13 +236,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: without, namespace: two}
             exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#backup-overdue
               summary: no backup of without is known
               description: No member has --backup-dir, and no backup CronJob in its namespace has succeeded.
       - eval_time: 29h
         alertname: BackupCronJobOverdue
         exp_alerts:
           - exp_labels: {severity: critical, namespace: one, cronjob: kedge-backup}
-            exp_annotations: {summary: the hourly CronJob kedge-backup last succeeded 4h 0m 0s ago}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#backup-overdue
+              summary: the hourly CronJob kedge-backup last succeeded 4h 0m 0s ago
 
   - name: a repairs itself after an hour, b has corruption that stays, and the scrubs of c fail
     interval: 5m
@@ -237,6 +263,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge, instance: a}
             exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#corrupt-files-and-repairs
               summary: a repaired itself, or tried to, in the last 24 hours
               description: "`kedgectl status` shows the cause and the outcome. Check the member's disk."
       - eval_time: 2h
@@ -244,10 +271,14 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: kedge, instance: b}
             exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#corrupt-files-and-repairs
               summary: b has corrupt files that are not repaired
               description: The member may not start again. `kedgectl status` names the file.
       - eval_time: 8h
         alertname: ScrubFailing
         exp_alerts:
           - exp_labels: {severity: warning, job: kedge, instance: c, result: failed}
-            exp_annotations: {summary: scrubs of c cannot finish, description: "`kedgectl status` shows the error."}
+            exp_annotations:
+              runbook_url: http://localhost:2379/status/troubleshooting#corrupt-files-and-repairs
+              summary: scrubs of c cannot finish
+              description: "`kedgectl status` shows the error."

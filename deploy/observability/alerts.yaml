@@ -1,5 +1,8 @@
 # Prometheus alerting rules: add this file to rule_files. Prometheus itself provides `up` and the labels job and instance. Give each
 # cluster its own job, or add another label to the aggregations. Rules written for etcd work too.
+#
+# Each runbook_url opens the troubleshooting guide that every member serves. Replace localhost:2379 with an address that your
+# browser can reach (docs/guides/monitoring.md).
 groups:
   - name: kedge
     rules:
@@ -8,6 +11,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#member-down
           summary: "{{ $labels.instance }} is down"
           description: A three-member cluster tolerates one failed member. It loses its quorum if a second one fails.
       - alert: QuorumAtRisk
@@ -15,18 +19,21 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#member-down
           summary: the cluster {{ $labels.job }} loses its quorum if one more member fails
       - alert: NoLeader
         expr: etcd_server_has_leader == 0
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#no-leader
           summary: "{{ $labels.instance }} has no leader"
           description: The member can serve only serializable reads. If all members report this, the cluster has lost its quorum.
       - alert: RestlessLeadership
         expr: max by (job) (increase(etcd_server_leader_changes_seen_total[15m])) >= 4
         labels: {severity: warning}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#unstable-leader
           summary: the leader of {{ $labels.job }} changed {{ $value | humanize }} times in 15 minutes
           description: Check for slow disks, network latency and CPU starvation.
       - alert: QuotaNear
@@ -34,17 +41,20 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#quota-almost-reached
           summary: the database of {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota
           description: "`kedgectl top` shows which prefixes and clients use the space."
       - alert: AlarmOn
         expr: etcd_debugging_server_alarms == 1
         labels: {severity: critical}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#active-alarm
           summary: "{{ $labels.alarm_type }} alarm on member {{ $labels.server_id }}: writes are rejected"
       - alert: MemberRepaired
         expr: kedge_repair_last_timestamp_seconds > 0 and time() - kedge_repair_last_timestamp_seconds < 24 * 3600
         labels: {severity: warning}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#corrupt-files-and-repairs
           summary: "{{ $labels.instance }} repaired itself, or tried to, in the last 24 hours"
           description: "`kedgectl status` shows the cause and the outcome. Check the member's disk."
       - alert: CorruptionNotRepaired
@@ -52,12 +62,14 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#corrupt-files-and-repairs
           summary: "{{ $labels.instance }} has corrupt files that are not repaired"
           description: The member may not start again. `kedgectl status` names the file.
       - alert: ScrubFailing
         expr: increase(kedge_scrubs_total{result="failed"}[1d]) > 1.5
         labels: {severity: warning}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#corrupt-files-and-repairs
           summary: scrubs of {{ $labels.instance }} cannot finish
           description: "`kedgectl status` shows the error."
       - alert: SlowDisk
@@ -65,35 +77,41 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#slow-requests
           summary: p99 WAL fsync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}
       - alert: SlowNetwork
         expr: histogram_quantile(0.99, sum by (job, instance, To, le) (rate(etcd_network_peer_round_trip_time_seconds_bucket[10m]))) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#slow-requests
           summary: p99 round-trip time from {{ $labels.instance }} to member {{ $labels.To }} is {{ $value | humanizeDuration }}
       - alert: FailedWrites
         expr: rate(etcd_server_proposals_failed_total[5m]) > 0.1
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#no-leader
           summary: writes on {{ $labels.instance }} are failing because they do not reach a quorum in time
       - alert: CertificateEnds
         expr: kedge_certificate_days_left < 14
         labels: {severity: warning}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#expired-certificate
           summary: the certificate of {{ $labels.instance }} for {{ $labels.for }} expires in {{ $value | humanize }} days
           description: Replace the certificate file. No restart is needed.
       - alert: BackupOverdue
         expr: time() - max by (job) (kedge_backup_last_success_timestamp_seconds > 0) > 2 * 24 * 3600
         labels: {severity: critical}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#backup-overdue
           summary: the last good backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old
       - alert: BackupNeverTaken
         expr: max by (job) (kedge_backup_configured) == 1 unless max by (job) (kedge_backup_last_success_timestamp_seconds) > 0
         for: 1h
         labels: {severity: critical}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#backup-overdue
           summary: "{{ $labels.job }} has --backup-dir but no backup"
           description: Run `kedgectl backup now`, and check --backup-schedule.
       - alert: BackupFailing
@@ -101,6 +119,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#backup-failed
           summary: the latest backup of {{ $labels.job }} failed, or old backups could not be removed
           description: "`kedgectl backup status` shows the error."
       # Followers learn late what is archived, so the smallest lag counts. A member without a leader sees no new entries.
@@ -111,12 +130,14 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#wal-archive-behind
           summary: the WAL archive of {{ $labels.job }} is {{ $value | humanizeDuration }} behind
           description: A restore would lose the writes of that time. `kedgectl backup status` shows the error.
       - alert: WALArchiveGap
         expr: sum by (job) (increase(kedge_backup_log_holes_total[1h])) > 0
         labels: {severity: warning}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#wal-archive-behind
           summary: the WAL archive of {{ $labels.job }} has a gap
           description: You cannot restore to a time inside the gap. `kedgectl backup list` shows it.
       # The next two rules get the CronJobs of deploy/kubernetes from kube-state-metrics. Remove NoBackups if you back up the
@@ -128,10 +149,12 @@ groups:
         for: 1d
         labels: {severity: warning}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#backup-overdue
           summary: no backup of {{ $labels.job }} is known
           description: No member has --backup-dir, and no backup CronJob in its namespace has succeeded.
       - alert: BackupCronJobOverdue
         expr: time() - max by (namespace, cronjob) (kube_cronjob_status_last_successful_time{cronjob=~"kedge-(bucket-)?backup"}) > 3 * 3600
         labels: {severity: critical}
         annotations:
+          runbook_url: http://localhost:2379/status/troubleshooting#backup-overdue
           summary: the hourly CronJob {{ $labels.cronjob }} last succeeded {{ $value | humanizeDuration }} ago
