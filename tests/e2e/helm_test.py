@@ -207,7 +207,7 @@ def test_a_cluster_that_lost_all_volumes_waits_for_a_restore_from_its_encrypted_
     s.stop_members()
     s.sh("kubectl delete pvc data-kedge-0 data-kedge-1 data-kedge-2")
     seen = [len(s.kubelet.log(f"kedge-{i}")) for i in range(3)]
-    s.upgrade("stopped=false --timeout 5s", good=False)
+    check("post-upgrade" in s.upgrade("stopped=false --timeout 30s", good=False), "the members were not started")
     for i in range(3):
         wait_for("the refusal", lambda i=i: re.search("cannot fetch cluster info", s.kubelet.log(f"kedge-{i}")[seen[i]:]))
     s.stop_members()
