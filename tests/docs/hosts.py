@@ -43,7 +43,7 @@ echo $! >>{top}/servers
 
 
 def available() -> bool:
-    probe = "ip link add lan type bridge && ip link add host1 type veth peer name eth0 && mount --bind /mnt /mnt"
+    probe = "ip link add lan type bridge && ip link add host1 type veth peer name eth0 && mount -t tmpfs none /mnt"
     command = [*UNSHARE, *USER, "sh", "-c", probe]
     return shutil.which("unshare") is not None and subprocess.run(command, capture_output=True, check=False).returncode == 0
 
