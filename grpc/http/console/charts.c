@@ -41,14 +41,17 @@ static double mean_of(const Kedgepb__Vitals *said, enum measure measure, size_t 
     return weights > 0 ? sum / weights : NO_VALUE;
 }
 
-/* The smallest of 1, 2, 5, 10, 20... with which the axis reaches the peak. */
+/* The smallest round step with which the axis reaches the peak. */
 static double axis_step(double peak)
 {
-    double step = 1;
-    for (unsigned i = 0; step * STEPS < peak; i++) {
-        step *= i % 3 == 1 ? 2.5 : 2;
+    static const double round_steps[] = {1, 1.5, 2, 3, 5, 8};
+    for (uint64_t scale = 1;; scale *= 10) {
+        for (size_t i = 0; i < sizeof round_steps / sizeof round_steps[0]; i++) {
+            if (round_steps[i] * (double)scale * STEPS >= peak) {
+                return round_steps[i] * (double)scale;
+            }
+        }
     }
-    return step;
 }
 
 static void print_value_axis(struct page *p, enum measure measure, double step)
@@ -74,16 +77,20 @@ static void print_time_axis(struct page *p, size_t window_s)
     html(p, "<span>now</span></div>");
 }
 
-/* "h0" makes a dot of a point that has no neighbour. */
-static void print_line(struct page *p, const struct series *series, size_t member, double top)
+static bool has_value(const struct series *series, int i)
 {
-    html(p, "<path class=\"line series-%zu\" d=\"", member % COLOURS);
+    return i >= 0 && i < POINTS && series->points[i] >= 0;
+}
+
+/* A point without a neighbour would be invisible as part of the line, so such points are a second path of dots. */
+static void print_path(struct page *p, const struct series *series, size_t member, double top, bool dots)
+{
+    html(p, "<path class=\"line series-%zu%s\" d=\"", member % COLOURS, dots ? " dots" : "");
     for (int i = 0; i < POINTS; i++) {
-        const int x = i * WIDTH / (POINTS - 1), y = HEIGHT - (int)lround(series->points[i] / top * HEIGHT);
-        if (series->points[i] >= 0 && i > 0 && series->points[i - 1] >= 0) {
-            html(p, "L%d %d", x, y);
-        } else if (series->points[i] >= 0) {
-            html(p, "M%d %dh0", x, y);
+        const bool alone = !has_value(series, i - 1) && !has_value(series, i + 1);
+        if (has_value(series, i) && alone == dots) {
+            html(p, "%s%d %d%s", has_value(series, i - 1) ? "L" : "M", i * WIDTH / (POINTS - 1),
+                 HEIGHT - (int)lround(series->points[i] / top * HEIGHT), dots ? "h0" : "");
         }
     }
     html(p, "\"/>");
@@ -131,7 +138,8 @@ static void print_chart(struct page *p, enum measure measure, const char *id, co
     }
     for (size_t m = 0; m < o->n_members; m++) {
         if (series[m].has_points) {
-            print_line(p, &series[m], m, step * STEPS);
+            print_path(p, &series[m], m, step * STEPS, false);
+            print_path(p, &series[m], m, step * STEPS, true);
         }
     }
     html(p, "</svg>");

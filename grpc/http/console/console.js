@@ -48,12 +48,11 @@ function showControls() {
 }
 
 function markStale() {
-  const time = new Date(updatedAt).toLocaleString();
+  const time = new Date(updatedAt).toISOString().slice(0, 19).replace("T", " ");
   document.body.classList.add("stale");
   document.title = `No response: ${byId("cluster").textContent} · kedge`;
   show("live", "Stale");
-  show("stale", `No response from ${main.dataset.member} since ${time}. The cluster's state is unknown, and everything ` +
-    "below is out of date. Try the status page of another member.");
+  show("stale", `No response from ${main.dataset.member} since ${time} UTC. This page is out of date. Try another member.`);
 }
 
 function display(page) {

@@ -103,6 +103,18 @@ static void print_vitals(struct page *p, const Kedgepb__Vitals *said, uint64_t n
     }
 }
 
+/* The commit, which follows the version in parentheses, is left to the tooltip. */
+static void print_program(struct page *p, const Kedgepb__Vitals *said)
+{
+    const char *program = text_name(p, said->program), *version = text_name(p, said->version);
+    if (*program == '\0') {
+        html(p, "<span>etcd %s</span>", version);
+        return;
+    }
+    html(p, "<span title=\"%s\">%s · API %s</span>", program,
+         arena_printf(p->arena, "%.*s", (int)strcspn(program, "("), program), version);
+}
+
 static void print_card(struct page *p, const Kedgepb__MemberOverview *m, uint64_t newest)
 {
     const Kedgepb__Vitals *said = vitals_of(m);
@@ -125,14 +137,11 @@ static void print_card(struct page *p, const Kedgepb__MemberOverview *m, uint64_
              : *m->name == '\0' ? "It was added, but has never started."
                                 : "No response");
     }
-    html(p, "<footer><span>%s</span><span>", text_name(p, m->url));
+    html(p, "<footer><span>%s</span>", text_name(p, m->url));
     if (m->said != NULL) {
-        html(p, "%s", *m->said->program != '\0' ? text_name(p, m->said->program) : "etcd");
-        if (*m->said->version != '\0') {
-            html(p, "%s%s", *m->said->program != '\0' ? " · API " : " ", text_name(p, m->said->version));
-        }
+        print_program(p, m->said);
     }
-    html(p, "</span></footer></section>");
+    html(p, "</footer></section>");
 }
 
 void section_members(struct page *p)

@@ -1,4 +1,5 @@
 /* The console shows what the overview says, and no text in it can add markup. */
+#include "core/health/finding_kinds.h"
 #include "core/health/vitals.h"
 #include "grpc/http/console/console.h"
 #include <setjmp.h>
@@ -129,8 +130,8 @@ static void test_a_chart_resolves_microseconds(void **state)
         second->writes = i == 1 ? 0 : 10;
         second->write_us = i == 1 ? 0 : 100 + 100 * i;
     }
-    expect(render(o, false), "<span>400 µs</span><span>300 µs</span>", 1);
-    expect(render(o, false), "d=\"M570 150h0M590 50h0\"", 1); /* a second without writes is a gap, not a zero */
+    expect(render(o, false), "<span>320 µs</span><span>240 µs</span>", 1);
+    expect(render(o, false), "d=\"M570 137h0M590 12h0\"", 1); /* a second without writes is a gap, not a zero */
     o->members[0]->said->seconds[1]->writes = 1;
     o->members[0]->said->seconds[1]->write_ms = 7; /* from an older member */
     expect(render(o, false), "<span>peak 7.0 ms</span>", 1);
@@ -234,6 +235,9 @@ static void test_the_guide_is_html_and_its_links_resolve(void **state)
     console_guide(&out);
     const char *page = take(&out), *article = strstr(page, "<article>");
     expect(article, " id=\"no-leader\">No leader</h", 1);
+    for (size_t kind = 0; kind < FINDING_KIND_COUNT; kind++) {
+        expect(article, arena_printf(&arena, " id=\"%s\"", finding_kinds[kind].anchor), 1);
+    }
     const char *const markdown[] = {"```", "](", "**", "&lt;!--", "|---"};
     for (size_t i = 0; i < sizeof markdown / sizeof markdown[0]; i++) {
         expect(article, markdown[i], 0);
