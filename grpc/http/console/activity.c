@@ -63,11 +63,14 @@ void section_events(struct page *p)
     html_table(p, headings);
     for (size_t i = 0; i < count; i++) {
         const char *members = "";
+        size_t seen = 0;
         for (size_t m = 0; m < o->n_members; m++) {
+            seen += merged[i].seen[m];
             members = merged[i].seen[m] ? text_list(p, members, text_member(p, o->members[m])) : members;
         }
         html(p, "<tr><td class=\"when\">%s</td><td>%s</td><td class=\"muted\">%s</td></tr>",
-             text_utc(p, "%b %d %T", merged[i].event->time), merged[i].event->text, members);
+             text_utc(p, "%b %d %T", merged[i].event->time), merged[i].event->text,
+             seen > 1 && seen == o->n_members ? "all members" : members);
     }
     html_table_end(p);
     html(p, "</section>");

@@ -33,8 +33,9 @@ static bool has_quota_finding(const struct page *p, enum state *state)
 static void print_quota(struct page *p, const Kedgepb__Vitals *said)
 {
     struct arena *a = p->arena;
-    enum state state;
-    html(p, "<div class=\"quota %s\"><p><strong>%s</strong> ", has_quota_finding(p, &state) ? state_class(state) : "",
+    enum state state = STATE_OK;
+    const bool has_finding = has_quota_finding(p, &state);
+    html(p, "<div class=\"quota %s\"><p><strong>%s</strong> ", has_finding ? state_class(state) : "",
          human_bytes(a, said->size));
     if (said->quota == 0) {
         html(p, "with no quota</p>");
@@ -47,7 +48,7 @@ static void print_quota(struct page *p, const Kedgepb__Vitals *said)
     if (said->compact_revision > 0) {
         html(p, " · compacted up to revision %s", text_count(p, (uint64_t)said->compact_revision));
     }
-    if (said->flood != NULL && said->flood->full_in_s > 0) {
+    if (has_finding && said->flood != NULL && said->flood->full_in_s > 0) {
         html(p, " · full in about %s at this rate", human_ms(a, said->flood->full_in_s * 1000));
     }
     html(p, "</p></div>");
