@@ -497,7 +497,7 @@ static const struct cli_command commands[] = {
         verb_move_leader),
     GROUP("backup", MAINTENANCE, "Manage server-side backups (kedge --backup-dir)"),
     VERB("backup list", "", "List the backups in a server's backup destination", NULL, NULL, verb_backup_list),
-    VERB("backup now", "", "Take a backup now", backup_now_about, NULL, verb_backup_now),
+    VERB("backup now", "", "Take a backup now", backup_now_about, backup_now_flags, verb_backup_now),
     VERB("backup verify", "[name]", "Verify a backup with a trial restore (default: the latest)", NULL, NULL,
          verb_backup_verify),
     VERB("backup status", "", "Show each server's backup schedule, last backup and last failure", NULL, NULL,

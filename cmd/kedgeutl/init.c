@@ -285,7 +285,7 @@ static void print_created(const struct init *init, const struct init_settings *s
     }
     printf("\nCheck the cluster:\n");
     print_source(init, "admin/env");
-    printf("  kedgectl status --wait\n%s", backups ? "  kedgectl backup now\n" : "");
+    printf("  kedgectl status --wait\n%s", backups ? "  kedgectl backup now --wait\n" : "");
     printf("\nRenew the certificates before %s:\n  kedgeutl init %s --renew\n",
            init_ca_issued_expiry(&init->ca, init->arena), init_shell_word(init->arena, init->root));
 }

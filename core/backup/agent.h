@@ -92,6 +92,7 @@ int backup_agent_serve(struct backup_agent *agent, bool is_order, struct bytes b
 struct backup_now {
     /* Once, never from inside backup_now_start. With a manifest; or with an error, and whether the backup had started. */
     void (*done)(struct backup_now *now, const struct backup_manifest *manifest, const char *error, bool started);
+    bool queue; /* behind a backup that is in progress, instead of failing */
 
     /* private */
     struct backup_agent *agent;

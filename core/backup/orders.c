@@ -278,6 +278,11 @@ static void refuse(struct backup_now *now, const char *error)
     now->done(now, NULL, error, false);
 }
 
+static bool queues_behind_own_backup(const struct backup_agent *agent, const struct backup_now *now)
+{
+    return now->queue && agent->run != NULL && !run_hangs(agent->run) && !atomic_load(&agent->stopping);
+}
+
 static void decided(struct backup_now *now, uint64_t run, uint64_t busy)
 {
     struct backup_agent *agent = now->agent;
@@ -286,7 +291,9 @@ static void decided(struct backup_now *now, uint64_t run, uint64_t busy)
     arena_reset(&now->arena);
     now->busy_since_ms = busy != 0 && now->busy_since_ms != 0 ? now->busy_since_ms : now_ms;
     now->ask_ms = now_ms + REQUEST_AGAIN_MS;
-    if (run != 0 && why_unable(agent) != NULL) {
+    if (queues_behind_own_backup(agent, now) || (now->queue && busy != 0)) {
+        now->until_ms = now_ms + REQUEST_MS;
+    } else if (run != 0 && why_unable(agent) != NULL) {
         refuse(now, why_unable(agent));
     } else if (run != 0) {
         stop_waiting(now);
@@ -314,6 +321,10 @@ static void ask_leader(struct backup_now *now)
     struct backup_agent *agent = now->agent;
     struct raft_status status = core_raft_status(agent->config.core);
     uint64_t busy = 0;
+    if (queues_behind_own_backup(agent, now)) {
+        decided(now, 0, own_id(agent));
+        return;
+    }
     if (status.leader == own_id(agent) || status.leader == RAFT_NONE) {
         uint64_t run = backup_coordinator_request(&agent->lead, own_id(agent), agent_now_ms(agent), &busy);
         decided(now, run, busy);
@@ -331,12 +342,16 @@ static void ask_leader(struct backup_now *now)
 const char *backup_now_start(struct backup_agent *agent, struct backup_now *now)
 {
     const char *unable = why_unable(agent);
-    if (unable != NULL) {
+    if (unable != NULL && !queues_behind_own_backup(agent, now)) {
         return unable;
     }
     uint64_t now_ms = agent_now_ms(agent);
-    *now = (struct backup_now){
-        .done = now->done, .agent = agent, .ask_ms = now_ms, .until_ms = now_ms + REQUEST_MS, .waiting = true};
+    *now = (struct backup_now){.done = now->done,
+                               .queue = now->queue,
+                               .agent = agent,
+                               .ask_ms = now_ms,
+                               .until_ms = now_ms + REQUEST_MS,
+                               .waiting = true};
     list_push_back(&agent->requests, &now->node);
     agent_wake(agent);
     return NULL;

@@ -236,8 +236,8 @@ static void now(void *service, struct call *call, const ProtobufCMessage *messag
 {
     static const struct call_handler handler = {.on_cancel = now_cancelled};
     struct now_call *state = mem_alloc(sizeof *state);
-    (void)message;
-    *state = (struct now_call){.now = {.done = taken}, .backup = service, .call = call};
+    const Kedgepb__BackupNowRequest *request = (const Kedgepb__BackupNowRequest *)message;
+    *state = (struct now_call){.now = {.done = taken, .queue = request->wait}, .backup = service, .call = call};
     const char *unable = backup_now_start(state->backup->agent, &state->now);
     if (unable != NULL) {
         call_fail_text(call, GRPC_FAILED_PRECONDITION, "%s", unable);

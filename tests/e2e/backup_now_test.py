@@ -40,6 +40,10 @@ def each_in_its_own_folder(folder):
         refused = [a for a in answers if a[0] != 0]
         expect("one at least is taken", len(refused) < 3, answers)
         expect("who is refused is told why", all("is taking a backup" in a[2] for a in refused), answers)
+        waiting = [begin(KEDGECTL, f"--endpoints={m.endpoint}", "backup", "now", "--wait", stdout=None, stderr=None)
+                   for m in cluster.members * 2]
+        codes = [client.wait(120) for client in waiting]
+        expect("with --wait, each takes its turn", codes == [0] * 6, codes)
         lines = []
         for member in cluster.members:
             for line in member.output(100000).splitlines():

@@ -226,6 +226,11 @@ static int print_one(struct printer *p, bool verified, const ProtobufCMessage *m
     return CLI_OK;
 }
 
+const struct cli_flag backup_now_flags[] = {
+    {"wait", 0, CLI_BOOL, "false", NULL, false, "wait for a backup that is in progress instead of failing"},
+    {0},
+};
+
 int verb_backup_now(struct cli_call *call)
 {
     struct session s;
@@ -238,6 +243,7 @@ int verb_backup_now(struct cli_call *call)
     if (status != 0) {
         return status;
     }
+    request.wait = cli_bool(call, "wait");
     const char *error = ask(&s, BACKUP_NOW, true, &request.base, &kedgepb__backup_now_response__descriptor, &response);
     return session_end(&s, error != NULL ? cli_fail(CLI_ERROR, "%s", error) : print_one(&s.printer, false, response));
 }
