@@ -31,11 +31,11 @@ EXPOSE 2379 2380
 CMD ["/usr/local/bin/etcd"]
 
 # The base is Debian because the backup CronJob and the restore Jobs are shell scripts, and a shell helps with debugging.
-# Only the libraries that the binaries link to are added.
+# Only the libraries that the binaries link to are added, and the CA certificates for backups to a bucket.
 FROM debian:12-slim
 RUN apt-get update \
     && apt-get install -y --no-install-recommends \
-        liblmdb0 libnghttp2-14 libprotobuf-c1 libssl3 libuv1 libyaml-0-2 libzstd1 zlib1g \
+        ca-certificates liblmdb0 libnghttp2-14 libprotobuf-c1 libssl3 libuv1 libyaml-0-2 libzstd1 zlib1g \
     && rm -rf /var/lib/apt/lists/* /var/cache/apt/*.bin /var/log/apt /var/log/dpkg.log \
     && mkdir -m 700 /var/lib/kedge \
     && chown 65532:65532 /var/lib/kedge

@@ -211,7 +211,7 @@ void vitals_second(struct vitals *v)
     const struct core_stats stats = core_stats(v->core);
     if (v->count == 0) {
         v->started_ms = core_now_ms(v->core);
-        vitals_add_event(v, "this member was started");
+        vitals_add_event(v, "the member started");
     }
     notice_leader(v, &raft);
     notice_members(v);

@@ -8,9 +8,9 @@
 #define EACH 16
 
 const char *const stage_names[STAGE_COUNT] = {
-    [STAGE_WAIT] = "wait for requests before it", [STAGE_LOG] = "into the log of this member",
-    [STAGE_AGREE] = "into the logs of a quorum",  [STAGE_APPLY] = "apply",
-    [STAGE_ANSWER] = "send the answer",
+    [STAGE_WAIT] = "wait for earlier requests", [STAGE_LOG] = "write to the local WAL",
+    [STAGE_AGREE] = "replicate to a quorum",    [STAGE_APPLY] = "apply",
+    [STAGE_ANSWER] = "send the response",
 };
 
 static bool writes(const ProtobufCMessage *request)
