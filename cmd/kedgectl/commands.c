@@ -372,8 +372,9 @@ static const char put_about[] =
     "it is read from standard input, unless --ignore-value is set.";
 
 static const char backup_now_about[] =
-    "The server that receives the request takes the backup, unless another member is already taking one. There is no\n"
-    "timeout unless you set --command-timeout. If you interrupt this command, the backup continues on the server.";
+    "The server that receives the request takes the backup. Without --wait, the command fails while another backup is\n"
+    "in progress. There is no timeout unless you set --command-timeout. If you interrupt this command, a backup that\n"
+    "has started continues on the server.";
 
 static const char snapshot_save_about[] =
     "The snapshot is written to FILE.part, checked against the server's checksum,\n"

@@ -195,7 +195,7 @@ static const char *check_compaction(struct config *c)
     return read_retention(c, strcmp(c->auto_compaction_mode, "revision") == 0);
 }
 
-/* What is no URL is a folder. */
+/* A destination that is not a URL is a directory. */
 const char *config_check_backup_destination(struct config *c)
 {
     struct object_url url;

@@ -35,18 +35,18 @@ BASE = ["--name=m", "--data-dir=data", "--heartbeat-interval=10", "--election-ti
 TLS = [*urls("https"), *server_flags(CA, "good")]
 
 
-def tree(folder):
-    paths = [os.path.join(above, name) for above, dirs, files in os.walk(folder) for name in (".", *dirs, *files)]
+def tree(directory):
+    paths = [os.path.join(above, name) for above, dirs, files in os.walk(directory) for name in (".", *dirs, *files)]
     return {path: (info.st_ino, info.st_mode, info.st_size, info.st_mtime_ns, info.st_ctime_ns) for path in paths for info in [os.lstat(path)]}
 
 
-def write(folder, name, text=""):
-    with open(os.path.join(folder, name), "w", encoding="utf-8") as file:
+def write(directory, name, text=""):
+    with open(os.path.join(directory, name), "w", encoding="utf-8") as file:
         file.write(text)
 
 
-def checked(folder, flags, verdict, *words, **how):
-    result = run(KEDGE, "--check-config", *flags, cwd=folder, **how)
+def checked(directory, flags, verdict, *words, **how):
+    result = run(KEDGE, "--check-config", *flags, cwd=directory, **how)
     check(result.out.endswith(verdict + "\n") and result.status == (verdict != VALID) and result.errors == "", result)
     check(all(word in result.out for word in words), f"{words} in {result.out}")
     for finding in re.findall(r"^error: .*(?:\n  .*)*", result.out, re.MULTILINE):
@@ -57,11 +57,11 @@ def checked(folder, flags, verdict, *words, **how):
 class Start:
     """A real start, until the member reports that it is ready or exits."""
 
-    def __init__(self, folder, flags, env=None):
+    def __init__(self, directory, flags, env=None):
         self.manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self.manager.bind(os.path.join(tempfile.mkdtemp(dir=TOP), "notify"))
         self.manager.settimeout(0.01)
-        self.process = begin(KEDGE, *flags, cwd=folder, env=(env or environment()) | {"NOTIFY_SOCKET": self.manager.getsockname()},
+        self.process = begin(KEDGE, *flags, cwd=directory, env=(env or environment()) | {"NOTIFY_SOCKET": self.manager.getsockname()},
                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.ready = False
 
@@ -82,41 +82,41 @@ class Start:
         self.manager.close()
 
 
-def agrees(flags, verdict, *words, prepare=lambda folder: None, env=None):
-    folder = tempfile.mkdtemp(dir=TOP)
-    prepare(folder)
-    before = tree(folder)
-    checked(folder, [*BASE, *flags], verdict, *words, env=env or environment())
-    check_equal("the files after the check", tree(folder), before)
-    with Start(folder, [*BASE, *flags], env) as start:
+def agrees(flags, verdict, *words, prepare=lambda directory: None, env=None):
+    directory = tempfile.mkdtemp(dir=TOP)
+    prepare(directory)
+    before = tree(directory)
+    checked(directory, [*BASE, *flags], verdict, *words, env=env or environment())
+    check_equal("the files after the check", tree(directory), before)
+    with Start(directory, [*BASE, *flags], env) as start:
         check_equal("the real start", (start.ready, start.process.poll() in (1, 2)), (verdict != REFUSED, verdict == REFUSED))
 
 
-def with_data(folder, name="data", flags=()):
-    with Start(folder, [*BASE, f"--data-dir={name}", *flags]) as start:
+def with_data(directory, name="data", flags=()):
+    with Start(directory, [*BASE, f"--data-dir={name}", *flags]) as start:
         check(start.ready, "the first start failed")
         start.process.terminate()
         start.process.wait(90)
 
 
-def with_swapped_database(folder):
-    with_data(folder)
-    with_data(folder, "other", ["--initial-cluster-token=other"])
-    os.rename(f"{folder}/other/member/snap/db", f"{folder}/data/member/snap/db")
+def with_swapped_database(directory):
+    with_data(directory)
+    with_data(directory, "other", ["--initial-cluster-token=other"])
+    os.rename(f"{directory}/other/member/snap/db", f"{directory}/data/member/snap/db")
 
 
-def with_older_wal(folder):
-    with_data(folder)
-    os.rename(f"{folder}/data/member/wal", f"{folder}/older")
-    run("cp", "-a", "--sparse=always", f"{folder}/older", f"{folder}/data/member/wal")
-    with_data(folder)
-    shutil.rmtree(f"{folder}/data/member/wal")
-    os.rename(f"{folder}/older", f"{folder}/data/member/wal")
+def with_older_wal(directory):
+    with_data(directory)
+    os.rename(f"{directory}/data/member/wal", f"{directory}/older")
+    run("cp", "-a", "--sparse=always", f"{directory}/older", f"{directory}/data/member/wal")
+    with_data(directory)
+    shutil.rmtree(f"{directory}/data/member/wal")
+    os.rename(f"{directory}/older", f"{directory}/data/member/wal")
 
 
 def config_file(**more):
     keys = dict(flag[2:].split("=") for flag in ["--name=m", "--data-dir=data", *urls()]) | {"heartbeat-interval": 10, "election-timeout": 50}
-    return lambda folder: write(folder, "kedge.yaml", json.dumps(keys | more, indent=1))
+    return lambda directory: write(directory, "kedge.yaml", json.dumps(keys | more, indent=1))
 
 
 TABLE = {
@@ -142,7 +142,7 @@ TABLE = {
     "a missing CRL and backup directory": ([*TLS, "--client-crl-file=none", "--backup-dir=none"], DEFECTIVE, "CRL", "error: backups", "2 errors"),
 }
 PREPARED = {
-    "a file as the data directory": (lambda folder: write(folder, "data"), [], REFUSED, "not a directory"),
+    "a file as the data directory": (lambda directory: write(directory, "data"), [], REFUSED, "not a directory"),
     "existing data, whatever the initial cluster": (with_data, [f"--initial-cluster=x=http://127.0.0.1:{PEER}"], VALID, "holds member"),
     "a wrong WAL directory": (with_data, ["--wal-dir=wal"], REFUSED, "omit --wal-dir"),
     "another member's database": (with_swapped_database, [], REFUSED, "belongs to another member"),
@@ -150,7 +150,7 @@ PREPARED = {
     "a file, which overrides flags": (config_file(), ["--config-file=kedge.yaml", "--election-timeout=1"], VALID),
     "a key does not ask for a check": (config_file(**{"check-config": True}), ["--config-file=kedge.yaml"], VALID, "key: check-config"),
     "two bad keys": (config_file(**{"max-wals": "x", "pre-vote": 3}), ["--config-file=kedge.yaml"], REFUSED, "line 10 ", "line 11 ", "2 errors"),
-    "a missing file": (lambda folder: None, ["--config-file=kedge.yaml"], REFUSED, "open kedge.yaml", "1 error,"),
+    "a missing file": (lambda directory: None, ["--config-file=kedge.yaml"], REFUSED, "open kedge.yaml", "1 error,"),
 }
 
 
@@ -180,24 +180,24 @@ def test_all_problems_at_once():
 
 
 def test_beside_the_running_member():
-    folder = tempfile.mkdtemp(dir=TOP)
-    with Start(folder, BASE):
-        checked(folder, BASE, VALID, "a running member uses it", "0 errors, 0 warnings")
-        checked(folder, [*BASE, "--name=n", f"--initial-cluster=m=http://127.0.0.1:{PEER}"], VALID, "belongs to another member")
+    directory = tempfile.mkdtemp(dir=TOP)
+    with Start(directory, BASE):
+        checked(directory, BASE, VALID, "a running member uses it", "0 errors, 0 warnings")
+        checked(directory, [*BASE, "--name=n", f"--initial-cluster=m=http://127.0.0.1:{PEER}"], VALID, "belongs to another member")
         wait_for("a put", lambda: kedgectl("put", "k", "v", endpoints=f"127.0.0.1:{CLIENT}").status == 0)
 
 
 def test_permissions():
     if os.getuid() != 0:
         raise tally.Skipped("only root can be somebody else")
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
-        os.chmod(folder, 0o755)
-        os.mkdir(f"{folder}/data", 0o700)
-        program = shutil.copy(KEDGE, folder)  # the checkout, with the sanitizers' files, may be closed to other users
-        checked(folder, [*BASE, "--backup-dir=."], REFUSED, "chown -R 65534:65534 data", "cannot write to the destination",
+    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as directory:
+        os.chmod(directory, 0o755)
+        os.mkdir(f"{directory}/data", 0o700)
+        program = shutil.copy(KEDGE, directory)  # the checkout, with the sanitizers' files, may be closed to other users
+        checked(directory, [*BASE, "--backup-dir=."], REFUSED, "chown -R 65534:65534 data", "cannot write to the destination",
                 executable=program, user=65534, group=65534, env=environment(ASAN_OPTIONS="detect_leaks=0", TSAN_OPTIONS=""))
-        os.chown(f"{folder}/data", 65534, 65534)
-        checked(folder, BASE, VALID, "this check runs as root")
+        os.chown(f"{directory}/data", 65534, 65534)
+        checked(directory, BASE, VALID, "this check runs as root")
 
 
 def test_a_bucket_is_only_listed():
@@ -213,11 +213,11 @@ def test_a_bucket_is_only_listed():
 
 
 def test_no_system_call_writes_or_listens():
-    folder = tempfile.mkdtemp(dir=TOP)
-    with_data(folder)
+    directory = tempfile.mkdtemp(dir=TOP)
+    with_data(directory)
     flags = [*BASE, *urls("https"), *server_flags(CA, "good")[:4], "--peer-auto-tls", "--log-outputs=log", "--audit-log=audit", "--backup-dir=."]
     traced = run("strace", "-f", "-e", "trace=%file,listen,connect,ftruncate,fallocate,pwrite64,fchmod,fchown", KEDGE, "--check-config", *flags,
-                 cwd=folder)
+                 cwd=directory)
     check(traced.out.endswith(VALID + "\n") and "snap/db" in traced.errors, traced)
     calls = set(re.findall(r"^(?:\[pid +\d+\] )?(\w+)\(", traced.errors, re.MULTILINE))
     reading = {"execve", "access", "faccessat", "faccessat2", "open", "openat", "stat", "lstat", "newfstatat", "statx", "statfs", "readlink",

@@ -36,13 +36,13 @@ def test_the_members_form_a_cluster():
         text = re.sub(r"(0\.0\.0\.0|127\.0\.0\.1):\d?2379\b", client[name], text).replace("0.0.0.0:2380", peer[name])
         text = re.sub(r"//(\w+):2380\b", lambda found: "//" + peer[found[1]], text)
         volume, mounted = SERVICES[name]["volumes"][0].split(":")
-        return text.replace(mounted, os.path.join(folder, volume))
+        return text.replace(mounted, os.path.join(directory, volume))
 
     def inside(how, name, words, **more):
         variables = {key: here(name, value) for key, value in SERVICES[name]["environment"].items()}
         return how(os.path.join(BIN, words[0]), *(here(name, word) for word in words[1:]), env=environment(**variables), **more)
 
-    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
+    with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as directory:
         try:
             for name, service in SERVICES.items():
                 members.append(inside(begin, name, service["command"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
@@ -50,7 +50,7 @@ def test_the_members_form_a_cluster():
                                                       for name, service in SERVICES.items()))
             wait_for("a put", lambda: kedgectl("put", "k", "v", endpoints=client["a"]).status == 0)
             wait_for("its value on another member", lambda: kedgectl("get", "k", endpoints=client["c"]).out == "k\nv\n")
-            check_equal("the volumes", sorted(os.listdir(folder)), ["data-a", "data-b", "data-c"])
+            check_equal("the volumes", sorted(os.listdir(directory)), ["data-a", "data-b", "data-c"])
         finally:
             for member in members:
                 member.kill()

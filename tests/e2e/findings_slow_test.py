@@ -3,12 +3,16 @@
 """Findings that take seconds to appear or to clear, and the remaining causes of a failed link."""
 
 import contextlib
+import json
 import os
 import pathlib
 import shutil
 import signal
+import socket
 import subprocess
 import tempfile
+import threading
+import time
 import urllib.request
 
 import certificates
@@ -17,6 +21,7 @@ import tally
 from cluster import Cluster
 from findings import kinds, overview, vitals, wait_for_finding
 from member import Member
+from ports import free_port
 from tally import check, check_equal, wait_for
 
 
@@ -34,8 +39,8 @@ def wait_for_cause(member, cause):
     check(tally.until(lambda: link(member).get("cause") == cause, 60, pause=0.2), f"expected {cause}: {link(member)}")
 
 
-def test_an_expired_certificate_and_its_renewal(folder, stack):
-    authority = certificates.Authority(folder)
+def test_an_expired_certificate_and_its_renewal(directory, stack):
+    authority = certificates.Authority(directory)
     authority.sign("server", days=-1)
     member = closing(stack, Member(*certificates.server_flags(authority), scheme="https")).start()
     wait_for_finding(member, "certificate-expired")
@@ -43,8 +48,8 @@ def test_an_expired_certificate_and_its_renewal(folder, stack):
     wait_for("the renewal clears it", lambda: "certificate-expired" not in kinds(member))
 
 
-def test_backups_that_fail_and_recover(folder, stack):
-    destination = os.path.join(folder, "backups")
+def test_backups_that_fail_and_recover(directory, stack):
+    destination = os.path.join(directory, "backups")
     os.mkdir(destination)
     member = closing(stack, Member(f"--backup-dir={destination}", "--backup-schedule=@yearly", "--backup-log=1s")).start()
     wait_for("a backup and a span", lambda: programs.said(member, "put", "k", "v") and vitals(member)["backups"].get("spans"))
@@ -60,8 +65,8 @@ def test_backups_that_fail_and_recover(folder, stack):
     wait_for("the cluster is healthy", lambda: overview(member)["healthy"])
 
 
-def test_a_backup_directory_that_was_emptied(folder, stack):
-    destination = os.path.join(folder, "backups")
+def test_a_backup_directory_that_was_emptied(directory, stack):
+    destination = os.path.join(directory, "backups")
     os.mkdir(destination)
     member = closing(stack, Member(f"--backup-dir={destination}")).start()
     wait_for("a backup", lambda: programs.kedgectl("backup", "now", endpoints=member.endpoint).status == 0)
@@ -70,8 +75,8 @@ def test_a_backup_directory_that_was_emptied(folder, stack):
     wait_for("it is noticed", lambda: "are gone" in vitals(member)["backups"].get("destination_error", ""))
 
 
-def test_a_refused_certificate_with_a_quorum(folder, stack):
-    ours, theirs = certificates.Authority(folder, "ours"), certificates.Authority(folder, "theirs")
+def test_a_refused_certificate_with_a_quorum(directory, stack):
+    ours, theirs = certificates.Authority(directory, "ours"), certificates.Authority(directory, "theirs")
     cluster = closing(stack, Cluster(3, scheme="https"))
     for member, authority in zip(cluster.members, (ours, ours, theirs), strict=True):
         authority.sign(member.name)
@@ -80,19 +85,19 @@ def test_a_refused_certificate_with_a_quorum(folder, stack):
     wait_for_finding(cluster.members[0], "peer-certificate-refused")
 
 
-def test_an_intermediate_counts_and_a_replaced_ca_does_not(folder, stack):
+def test_an_intermediate_counts_and_a_replaced_ca_does_not(directory, stack):
     def ca(name, days, *signer):
-        path = os.path.join(folder, name)
+        path = os.path.join(directory, name)
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", str(days),
                         "-subj", f"/CN={name}", "-keyout", f"{path}.key", "-out", f"{path}.crt", *signer], check=True, capture_output=True)
         return pathlib.Path(f"{path}.crt").read_text()
 
-    authority = certificates.Authority(folder, "issuing")
-    pathlib.Path(folder, "trusted.crt").write_text(ca("old", 1) + ca("root", 900))
-    intermediate = ca("issuing", 10, "-CA", f"{folder}/root.crt", "-CAkey", f"{folder}/root.key")
+    authority = certificates.Authority(directory, "issuing")
+    pathlib.Path(directory, "trusted.crt").write_text(ca("old", 1) + ca("root", 900))
+    intermediate = ca("issuing", 10, "-CA", f"{directory}/root.crt", "-CAkey", f"{directory}/root.key")
     with open(authority.sign("server", days=300)[0], "a") as chain:
         chain.write(intermediate)
-    trust = [f"--{side}trusted-ca-file={folder}/trusted.crt" for side in ("", "peer-")]
+    trust = [f"--{side}trusted-ca-file={directory}/trusted.crt" for side in ("", "peer-")]
     member = closing(stack, Member(*certificates.server_flags(authority), *trust, scheme="https")).start()
     wait_for_finding(member, "certificate-expiring")
     check("CN=issuing" in overview(member)["sentence"], overview(member)["findings"])
@@ -101,8 +106,8 @@ def test_an_intermediate_counts_and_a_replaced_ca_does_not(folder, stack):
     check(len(days) == 2 and all(9.9 < left <= 10 for left in days), days)
 
 
-def test_a_peer_that_rejects_this_certificate(folder, stack):
-    ours, theirs = certificates.Authority(folder, "ours"), certificates.Authority(folder, "theirs")
+def test_a_peer_that_rejects_this_certificate(directory, stack):
+    ours, theirs = certificates.Authority(directory, "ours"), certificates.Authority(directory, "theirs")
     ours.sign("m1")
     theirs.sign("m2")
     first, second = closing(stack, Cluster(2, scheme="https")).members
@@ -114,8 +119,8 @@ def test_a_peer_that_rejects_this_certificate(folder, stack):
     wait_for("the error is the peer's", lambda: link(first).get("error", "").startswith("remote error"))
 
 
-def test_tls_against_plain_text(folder, stack):
-    authority = certificates.Authority(folder)
+def test_tls_against_plain_text(directory, stack):
+    authority = certificates.Authority(directory)
     authority.sign("server")
     first, second = closing(stack, Cluster(2, *certificates.server_flags(authority), scheme="https")).members
     second.flags.append(f"--listen-peer-urls=http://127.0.0.1:{second.peer_port}")
@@ -162,8 +167,8 @@ def test_a_learner(_, stack):
     check(refused.status != 0, f"other commands get etcd's refusal: {refused}")
 
 
-def test_tls_and_authentication_without_a_quorum(folder, stack):
-    authority = certificates.Authority(folder)
+def test_tls_and_authentication_without_a_quorum(directory, stack):
+    authority = certificates.Authority(directory)
     for name in ("server", "root"):
         authority.sign(name)
     root = certificates.client_flags(authority, "root")
@@ -180,6 +185,37 @@ def test_tls_and_authentication_without_a_quorum(folder, stack):
         page = subprocess.run(["curl", "-sS", "-m", "30", version, *(part for flag in root for part in flag.split("=", 1)), f"{url}/status"],
                               capture_output=True, text=True, check=False)
         check("No leader" in page.stdout, page)
+
+
+def relay_that_delays_reads(stack, member, seconds):
+    """Returns an endpoint that forwards to the member, but holds back the read with which kedgectl status tries the cluster."""
+    listener = stack.enter_context(socket.create_server(("127.0.0.1", free_port())))
+
+    def forward(source, target):
+        with contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                time.sleep(seconds if b"\x06health" in data else 0)
+                target.sendall(data)
+
+    def accept():
+        with contextlib.suppress(OSError):
+            while True:
+                ends = listener.accept()[0], socket.create_connection(("127.0.0.1", member.port))
+                for pair in (ends, ends[::-1]):
+                    threading.Thread(target=forward, args=pair, daemon=True).start()
+
+    threading.Thread(target=accept, daemon=True).start()
+    return f"127.0.0.1:{listener.getsockname()[1]}"
+
+
+def test_a_read_that_is_slow_or_fails_although_the_members_are_healthy(_, stack):
+    member = closing(stack, Member())
+    member.start()
+    wait_for("health", lambda: overview(member).get("healthy"))
+    for seconds, expected in ((0.5, ("read-slow", "warning")), (60, ("read-failed", "critical"))):
+        result = programs.kedgectl("status", "-w", "json", endpoints=relay_that_delays_reads(stack, member, seconds))
+        found = [(finding["kind"], finding["severity"]) for finding in json.loads(result.out)["findings"]]
+        check_equal("the exit status and the findings", (result.status, found), (1, [expected]))
 
 
 for test in tally.scenarios(globals()):

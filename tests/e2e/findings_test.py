@@ -18,8 +18,8 @@ from tally import check, check_equal, wait_for
 QUICK = ("--heartbeat-interval=25", "--election-timeout=250")
 
 
-def test_a_ca_that_expires_before_the_certificate(folder, stack):
-    authority = certificates.Authority(folder)  # for two days
+def test_a_ca_that_expires_before_the_certificate(directory, stack):
+    authority = certificates.Authority(directory)  # for two days
     authority.sign("server", days=300)
     member = Member(*certificates.server_flags(authority), *QUICK, "--cluster-name=orders", scheme="https")
     stack.callback(member.close)
@@ -35,8 +35,8 @@ def test_a_ca_that_expires_before_the_certificate(folder, stack):
     wait_for("the log names the CA", lambda: '"subject":"CN=ca"' in member.output(500))
 
 
-def test_a_backup_directory_that_is_gone(folder, stack):
-    destination = os.path.join(folder, "backups")
+def test_a_backup_directory_that_is_gone(directory, stack):
+    destination = os.path.join(directory, "backups")
     os.mkdir(destination)
     member = Member(f"--backup-dir={destination}", *QUICK)
     stack.callback(member.close)
@@ -45,11 +45,11 @@ def test_a_backup_directory_that_is_gone(folder, stack):
     wait_for_finding(member, "backup-destination-unavailable")
 
 
-def test_peers_that_refuse_each_other(folder, stack):
+def test_peers_that_refuse_each_other(directory, stack):
     cluster = Cluster(3, scheme="https")
     stack.callback(cluster.close)
     for member in cluster.members[:2]:
-        authority = certificates.Authority(folder, f"ca-{member.name}")
+        authority = certificates.Authority(directory, f"ca-{member.name}")
         authority.sign(member.name)
         member.flags += certificates.server_flags(authority, member.name)
         member.begin()

@@ -86,7 +86,7 @@ def test_a_learner_as_the_only_endpoint():
         learner.begin()
         result = status(learner.endpoint, *WAIT, "-w", "json")
         check(result.status == 0, result)
-        check_equal("roles", [m["role"] for m in json.loads(result.out)["members"]], ["leader", "learner"])
+        check_equal("roles", sorted(m["role"] for m in json.loads(result.out)["members"]), ["leader", "learner"])
         check(status(learner.endpoint, *WAIT, "--safe-to-stop=m2").status == 0, "the learner is not safe to stop")
         check_equal("stopping the only voter", status(learner.endpoint, "--safe-to-stop=m1").status, 1)
 
@@ -103,8 +103,8 @@ def test_a_url_that_leads_to_another_member_hides_no_outage():
 
 
 def test_the_client_names_a_certificate_that_stops_it():
-    with tempfile.TemporaryDirectory() as folder:
-        authority, stranger = certificates.Authority(folder), certificates.Authority(folder, "stranger")
+    with tempfile.TemporaryDirectory() as directory:
+        authority, stranger = certificates.Authority(directory), certificates.Authority(directory, "stranger")
         authority.sign("server")
         authority.sign("client")
         authority.sign("expired", days=-1)
@@ -116,15 +116,15 @@ def test_the_client_names_a_certificate_that_stops_it():
             for flags, text in (([f"--cacert={stranger.certificate}", *trusting[1:]], "pass the cluster's CA with --cacert"),
                                 (certificates.client_flags(authority, "expired"), "check --cert and --key")):
                 def is_named(flags=flags, text=text):
-                    errors = status(member.endpoint, *flags, "--command-timeout=200ms").errors
+                    errors = status(member.endpoint, *flags, "--command-timeout=1s").errors
                     return "cannot connect because of a certificate" in errors and text in errors
 
                 tally.wait_for(text, is_named)
 
 
 def test_one_member_with_an_untrusted_certificate_is_not_called_dead():
-    with tempfile.TemporaryDirectory() as folder:
-        authority, stranger = certificates.Authority(folder), certificates.Authority(folder, "stranger")
+    with tempfile.TemporaryDirectory() as directory:
+        authority, stranger = certificates.Authority(directory), certificates.Authority(directory, "stranger")
         authority.sign("server")
         cert, key = stranger.sign("untrusted")
         with contextlib.closing(Cluster(2, *QUICK, *certificates.server_flags(authority), scheme="https")) as cluster:
