@@ -13,7 +13,7 @@
 #include <openssl/rand.h>
 #include <stdlib.h>
 
-#define SHARED_HEADING "# The rest is the same on all members. `kedgeutl init --add` copies it from this line on.\n"
+#define SHARED_HEADING "# The rest is the same on all members. `kedgeutl init --add` copies it from this line on."
 #define MAX_FILE_BYTES ((size_t)128 << 10)
 
 /* Frees the buffer. */
@@ -72,7 +72,7 @@ struct init_shared init_config_shared(struct arena *arena, const struct init_set
     uint64_t random[2];
     CHECK(RAND_bytes((unsigned char *)random, sizeof random) == 1);
     struct buffer out = {0};
-    buffer_printf(&out, SHARED_HEADING);
+    buffer_printf(&out, SHARED_HEADING "\n");
     put(arena, &out, "cluster-name", settings->cluster_name);
     put(arena, &out, "initial-cluster-token",
         arena_printf(arena, "%s-%016" PRIx64 "%016" PRIx64, settings->cluster_name, random[0], random[1]));

@@ -30,6 +30,7 @@ void report_transition(struct report *report, const char *sentence);
 /* A fact about a cluster that may well be healthy. `clause` continues the sentence "Healthy; ". */
 void report_remark(struct report *report, const char *clause, const char *sentence);
 
+struct diagnosis report_summarize(const struct report *report);
 bool report_has(const struct report *report, enum finding_kind kind);
 void mark_explained(struct member_set members);
 

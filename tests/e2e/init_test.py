@@ -92,6 +92,14 @@ def test_bad_input_changes_nothing():
     refused("is not the key of", "prod", "--add", "d=10.0.0.4")
 
 
+def test_a_file_that_was_saved_on_windows():
+    init("prod", *MEMBERS)
+    config = Path("prod/members/a/kedge.yaml")
+    config.write_bytes(b"\xef\xbb\xbf" + config.read_bytes().replace(b"\n", b"\r\n"))
+    check("ssh root@10.0.0.4" in init("prod", "--add", "d=10.0.0.4").out, "the commands for the systemd unit are missing")
+    check("initial-cluster-token" in Path("prod/members/d/kedge.yaml").read_text(), "the shared settings are missing")
+
+
 def test_renewal_keeps_every_file_and_extends_a_ca_that_expires():
     init("prod", *MEMBERS)
     before = tree()

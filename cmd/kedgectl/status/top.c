@@ -52,11 +52,6 @@ static void print(const struct top *top, const struct answers *answers, const st
     top->page->print(top, now, before->message == NULL ? now : before, screen);
 }
 
-void top_headings(const struct top_screen *screen, const char *line)
-{
-    buffer_printf(screen->out, "%s\n", terminal_paint(screen->arena, screen->color, TERMINAL_BOLD, line));
-}
-
 static void forget(struct answers *answers)
 {
     for (int i = 0; i < 2; i++) {

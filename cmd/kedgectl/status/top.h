@@ -3,6 +3,7 @@
 #ifndef CMD_KEDGECTL_STATUS_TOP_H
 #define CMD_KEDGECTL_STATUS_TOP_H
 
+#include "base/text/terminal.h"
 #include "cmd/common/session.h"
 
 /* One sample. Rates are computed from two samples. */
@@ -47,7 +48,10 @@ extern const struct top_page top_groups[], top_members[];
 enum { TOP_GROUPS = 4, TOP_MEMBERS = 4 };
 
 /* Prints the headings of a table. */
-void top_headings(const struct top_screen *screen, const char *line);
+static inline void top_headings(const struct top_screen *screen, const char *line)
+{
+    buffer_printf(screen->out, "%s\n", terminal_paint(screen->arena, screen->color, TERMINAL_BOLD, line));
+}
 
 /* Returns the seconds between two samples, or 0 if they are the same. */
 static inline double top_seconds(const struct top_answer *now, const struct top_answer *before)

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#define DETECT(text) status_client_detect(bytes_of(text, sizeof text - 1))
+#define DETECT(text) status_client_detect(bytes_of(text, sizeof(text) - 1))
 #define NO_SETTINGS HTTP2_PREFACE "\0\0\0\4\0\0\0\0\0"
 
 static void test_http1(void **state)
