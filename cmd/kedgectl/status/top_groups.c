@@ -38,7 +38,7 @@ static const Kedgepb__UsageGroup *find(const Kedgepb__UsageResponse *r, const Ke
 {
     for (size_t i = 0; i < r->n_groups; i++) {
         const ProtobufCBinaryData *name = &r->groups[i]->name;
-        if (name->len == wanted->name.len && memcmp(name->data, wanted->name.data, name->len) == 0) {
+        if (bytes_equal(bytes_of(name->data, name->len), bytes_of(wanted->name.data, wanted->name.len))) {
             return r->groups[i];
         }
     }
