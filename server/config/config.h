@@ -117,8 +117,9 @@ struct config {
     } tracing;
 
     /* kedge's own */
-    const char *cluster_name; /* only for display; "" = none */
-    uint64_t io_threads;      /* only 0 is supported */
+    const char *cluster_name;   /* only for display; "" = none */
+    const char *bootstrap_file; /* "" = none; otherwise an empty member founds a cluster only if this file exists */
+    uint64_t io_threads;        /* only 0 is supported */
     const char *etcd_readable_when;
     bool etcd_readable;                 /* the effective value (server/migrate/etcd_readable.h) */
     bool migrate_disable_auth;          /* see server/migrate/convert.h */

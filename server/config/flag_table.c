@@ -262,6 +262,9 @@ const struct flag_info flag_table[] = {
     {"check-config", FLAG_BOOL, FLAG_OWN, "false", NULL, AT(check_config), OWN,
      "check the settings, files, certificates and backup destination, change nothing, and exit with 0 or 1; works only "
      "on the command line"},
+    {"bootstrap-file", FLAG_STRING, FLAG_OWN, "", NULL, AT(bootstrap_file), OWN,
+     "bootstrap a new cluster only if this file exists, and remove the file afterward; without the file, a member that "
+     "has no data joins its peers or waits for them; empty = bootstrap whenever etcd would"},
     {"cluster-name", FLAG_STRING, FLAG_OWN, "", NULL, AT(cluster_name), OWN,
      "name of the cluster on the status page; only for display; empty = show the cluster ID"},
     {"backend-map-bytes", FLAG_UINT, FLAG_OWN, "0", NULL, AT(backend_map_bytes), OWN,
