@@ -38,7 +38,8 @@
     X(RESTORES_MIX, "members that were restored from different data form one cluster")                                 \
     X(NEWEST_LINEAGE_WINS, "a restore takes the lineage with the newest timestamp")                                    \
     X(BACKUP_WITHOUT_BARRIER, "a member that is behind takes a backup")                                                \
-    X(FAILED_SAVE_DELETES, "a failed save deletes the object that had the name")
+    X(FAILED_SAVE_DELETES, "a failed save deletes the object that had the name")                                       \
+    X(RESTART_COSTS_QUORUM, "a corrupt member that still serves restarts without regard for the repair or the quorum")
 
 #ifdef KEDGE_CANARIES
 

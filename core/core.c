@@ -60,6 +60,7 @@ bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms)
     heal_slice(core);
     corrupt_check_slice(core);
     wal_repair_slice(core);
+    restart_slice(core);
     priority_slice(core);
     watch_readers_slice(core);
     more |= watch_step(core->hub, now_ms, CORE_WATCH_BUDGET);
@@ -96,6 +97,7 @@ uint64_t core_deadline(const struct core *core)
     at = earlier(at, heal_promote_deadline(core));
     at = earlier(at, heal_hash_deadline(core));
     at = earlier(at, wal_repair_deadline(core));
+    at = earlier(at, restart_deadline(core));
     at = earlier(at, priority_deadline(core));
     at = earlier(at, view_deadline(core));
     at = earlier(at, install_deadline(core));
@@ -168,6 +170,7 @@ static void end_all(struct core *core)
     heal_log_stop(core);
     heal_hash_stop(core);
     wal_repair_stop(core);
+    restart_stop(core);
     priority_stop(core);
     read_fail_all(core, ERR_STOPPED);
     lease_call_fail_all(core, ERR_STOPPED);

@@ -92,6 +92,7 @@ struct core {
     struct corrupt_check corrupt_check;
     struct core_heal heal;
     struct wal_repair wal_repair;
+    struct restart *restart; /* NULL unless the database is known to be corrupt */
     struct priority priority;
     struct notes notes;
     struct lease_clock clock;
@@ -288,6 +289,11 @@ void corrupt_check_slice(struct core *core);
 uint64_t corrupt_check_deadline(const struct core *core);
 void corrupt_check_stop(struct core *core);
 bool corrupt_initial_over(const struct core *core); /* clients may be served */
+
+/* restart.c */
+void restart_slice(struct core *core);
+uint64_t restart_deadline(const struct core *core);
+void restart_stop(struct core *core);
 
 /* events.c */
 void event_add(struct core *core, const struct core_event *note);

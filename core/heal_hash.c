@@ -409,8 +409,8 @@ bool heal_hash_holds_clients(const struct core *core)
 bool core_store_suspect(const struct core *core)
 {
     const struct heal_hash *state = &core->heal.hash;
-    if (state->verdict == HEAL_AGREES) {
-        return false;
+    if (core->restart != NULL || state->verdict == HEAL_AGREES) {
+        return core->restart != NULL;
     }
     struct arena arena = {0};
     size_t count;

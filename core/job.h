@@ -146,6 +146,7 @@ struct core_peer_call {
 /* Damage that a running member cannot repair in place. */
 enum core_damage {
     CORE_DAMAGE_LOG,          /* entries that apply needs cannot be read */
+    CORE_DAMAGE_DATABASE,     /* the host reported corruption, and a restart is safe now (core/restart.h) */
     CORE_DAMAGE_HASH,         /* the hash differs from that of a majority that agrees */
     CORE_DAMAGE_LOST_ENTRIES, /* the leader knows of acknowledged entries that the log lacks */
 };

@@ -2,6 +2,7 @@
  * faults, interrupts the repair with more of them, and then waits in calm for the outcome. The last episode may damage
  * more than can be repaired. */
 #include "chaos/sim/sim_impl.h"
+#include "core/restart.h"
 #include "tests/support/memory_fs.h"
 
 #define REPAIR_WITHIN_MS 150000 /* a replacement needs 30 election timeouts of silence, and 10 as a learner */
@@ -123,6 +124,17 @@ static void lift_limits(struct sim *s)
     }
 }
 
+/* Where the quorum cannot spare a corrupt member, the operator accepts the outage and restarts it. */
+static void restart_corrupt_members(struct sim *s)
+{
+    for (unsigned i = 0; i < s->member_count; i++) {
+        struct sim_member *m = &s->members[i];
+        if (m->state == SIM_UP && core_restart_decision(m->core) == RESTART_WAIT_QUORUM) {
+            sim_repair_damaged(&m->env, CORE_DAMAGE_DATABASE, "db: a row is corrupt");
+        }
+    }
+}
+
 static bool await_whole(struct sim *s, uint64_t within_ms, bool (*enough)(struct sim *s))
 {
     uint64_t until = s->now_ms + within_ms;
@@ -134,6 +146,9 @@ static bool await_whole(struct sim *s, uint64_t within_ms, bool (*enough)(struct
         if (!done) {
             lift_limits(s);
             s->episodes.operator_replaces = s->episodes.mode == SELF_HEAL_REPAIR && !s->episodes.quorum_at_risk;
+        }
+        if (!done && s->episodes.quorum_at_risk && !s->episodes.majority_lost) {
+            restart_corrupt_members(s);
         }
         if (!done && !s->result->failed && s->episodes.operator_replaces) {
             sim_reshape_promote(s);

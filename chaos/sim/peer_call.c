@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "base/pb/pb.h"
 #include "chaos/sim/sim_impl.h"
+#include "core/restart.h"
 #include "kv/cluster/members_json.h"
 #include "kv/lease.pb-c.h"
 #include <inttypes.h>
@@ -150,6 +151,8 @@ static void arrive(struct sim_call *c, struct sim_member *m)
         answer_hash(c, m);
     } else if (strcmp(c->path, "/members") == 0) {
         answer_members(c, m);
+    } else if (strcmp(c->path, "/kedge/repair/status") == 0) {
+        back_text(c, 200, core_restart_state(m->core));
     } else if (strcmp(c->path, "/version") == 0) {
         back_text(c, 200, "{\"etcdserver\":\"3.7.1\",\"etcdcluster\":\"3.7.0\",\"storage\":\"3.7.0\"}");
     } else {

@@ -3,6 +3,7 @@
 #include "base/error.h"
 #include "chaos/sim/sim_impl.h"
 #include "chaos/sim/snapshot.h"
+#include "core/restart.h"
 #include "core/wal_repair.h"
 #include "raft/wal/wal_salvage.h"
 #include "tests/support/memory_fs.h"
@@ -263,8 +264,10 @@ static void restart(struct sim_member *m, enum repair_kind kind, const char *rea
 
 void sim_repair_damaged(struct core_env *env, enum core_damage damage, const char *reason)
 {
-    static const enum repair_kind kinds[] = {
-        [CORE_DAMAGE_LOG] = REPAIR_WAL, [CORE_DAMAGE_HASH] = REPAIR_HASH, [CORE_DAMAGE_LOST_ENTRIES] = REPAIR_REPLACE};
+    static const enum repair_kind kinds[] = {[CORE_DAMAGE_LOG] = REPAIR_WAL,
+                                             [CORE_DAMAGE_DATABASE] = REPAIR_DATABASE,
+                                             [CORE_DAMAGE_HASH] = REPAIR_HASH,
+                                             [CORE_DAMAGE_LOST_ENTRIES] = REPAIR_REPLACE};
     restart(container_of(env, struct sim_member, env), kinds[damage], reason);
 }
 
@@ -310,6 +313,19 @@ static int scrub_wal(struct sim_member *m, char **reason)
     return error;
 }
 
+static struct restart_resources resources(void *arg)
+{
+    struct sim_member *m = arg;
+    const struct repair_log log = sim_repair_log(m);
+    memory_fs_quiet(m->disk, true);
+    const bool within_limit = repair_log_allows(&log, REPAIR_DATABASE, sim_member_wall(m));
+    memory_fs_quiet(m->disk, false);
+    return (struct restart_resources){.allowed = true,
+                                      .within_limit = within_limit,
+                                      .free_bytes = m->full ? 0 : UINT64_MAX,
+                                      .wal_segment_bytes = sim_wal_config(m).segment_bytes};
+}
+
 void sim_repair_scrub(struct sim_member *m)
 {
     char *reason = NULL;
@@ -322,8 +338,9 @@ void sim_repair_scrub(struct sim_member *m)
         return;
     }
     if (m->damage.store != SIM_STORE_SOUND) {
-        restart(m, REPAIR_DATABASE, "db: a row is corrupt");
+        core_database_corrupt(m->core, "db: a row is corrupt", resources, m);
     } else if (scrub_wal(m, &reason) == 0) {
+        core_database_intact(m->core);
         m->damage.scrubbed = !core_wal_repairing(m->core);
         core_compare_hash(m->core);
     } else if (m->damage.wal_hit) {

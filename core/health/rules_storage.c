@@ -85,6 +85,25 @@ static void check_repair_and_scrub(struct report *report, struct member_view *me
     }
 }
 
+/* Empty, or clauses that each end in a semicolon. */
+static const char *corruption_advice(const struct cluster_view *view, struct member_set members)
+{
+    const Kedgepb__Repair *declined = recent_repair(members.members[0], "declined");
+    const char *text =
+        declined == NULL ? "" : view_printf(view, "the repair was declined (%s); ", view_escape(view, declined->cause));
+    for (size_t i = 0; i < members.count; i++) {
+        const Kedgepb__Integrity *integrity = members.members[i]->vitals->integrity;
+        if (*integrity->action != '\0') {
+            text =
+                view_printf(view, "%s%s: %s; ", text, members.members[i]->name, view_escape(view, integrity->action));
+        }
+        if (*integrity->advice != '\0') {
+            text = view_printf(view, "%s%s; ", text, view_escape(view, integrity->advice));
+        }
+    }
+    return text;
+}
+
 void check_integrity(struct report *report)
 {
     const struct cluster_view *view = report->view;
@@ -98,13 +117,10 @@ void check_integrity(struct report *report)
     }
     members = view_select(view, has_unrepaired_corruption);
     if (members.count > 0) {
-        const Kedgepb__Repair *declined = recent_repair(members.members[0], "declined");
         report_finding(report, FINDING_CORRUPT_FILES, members,
                        view_printf(view, "Corruption was found on %s and is not repaired.", view_names(view, members)),
                        view_printf(view, "%ssee \"When a scrub finds corruption\" in docs/guides/scrubbing.md",
-                                   declined == NULL ? ""
-                                                    : view_printf(view, "the repair was declined (%s); ",
-                                                                  view_escape(view, declined->cause))));
+                                   corruption_advice(view, members)));
     }
     view_each(member, view)
     {

@@ -4,6 +4,7 @@
 #include "base/version.h"
 #include "core/cluster_version.h"
 #include "core/health/diagnosis.h"
+#include "core/restart.h"
 #include "raft/raft.h"
 #include <inttypes.h>
 #include <stdarg.h>
@@ -244,6 +245,19 @@ static Kedgepb__Pace *tell_pace(const struct vitals *v, struct arena *arena, siz
     return pace;
 }
 
+static Kedgepb__Integrity *report_integrity(const struct vitals *v, struct arena *arena)
+{
+    Kedgepb__Integrity *out = v->integrity == NULL ? NULL : v->integrity->report(v->integrity, arena);
+    if (core_restart_decision(v->core) != RESTART_NOT_NEEDED) {
+        const struct restart_report restart = core_restart_report(v->core, arena);
+        out = out != NULL ? out : vitals_new(arena, Integrity, integrity);
+        out->corruption = arena_printf(arena, "%s", restart.corruption);
+        out->action = arena_printf(arena, "%s", restart.action);
+        out->advice = arena_printf(arena, "%s", restart.advice);
+    }
+    return out;
+}
+
 static void tell_links(const struct vitals *v, struct arena *arena, Kedgepb__Vitals *out)
 {
     size_t count;
@@ -384,7 +398,7 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     out->growth = tell_growth(v, arena, kv.quota_bytes);
     out->wall_ms = core_wall_ms(v->core);
     out->last_backup = v->last_backup_s == NULL ? 0 : *v->last_backup_s;
-    out->integrity = v->integrity == NULL ? NULL : v->integrity->report(v->integrity, arena);
+    out->integrity = report_integrity(v, arena);
     tell_links(v, arena, out);
     tell_alarms(v, arena, out);
     tell_events(v, arena, out);

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/text/json_value.h"
 #include "core/heal.h"
+#include "core/restart.h"
 #include "server/cluster/peers.h"
 #include "server/heal/peer_protocol.h"
 #include <inttypes.h>
@@ -70,7 +71,7 @@ static void status(struct peer_service *self, struct http1_request *request, uin
     set_number(request, REPAIR_SERVES_HEADER, member->config->self_heal != SELF_HEAL_OFF);
     set_number(request, REPAIR_HEARD_HEADER, kv_member(kv, from) != NULL && core_heard_recently(member->core, from));
     set_number(request, REPAIR_REMOVED_HEADER, kv_member_removed(kv, from));
-    http1_respond_text(request, 200, NULL, "");
+    http1_respond_text(request, 200, NULL, core_restart_state(member->core));
 }
 
 /* --- snapshot ----------------------------------------------------------------------------------------------------- */

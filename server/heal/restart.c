@@ -137,12 +137,17 @@ void heal_restart_cancel(void)
     process.cancelled = true;
 }
 
+bool heal_restart_allowed(enum repair_kind kind)
+{
+    return process.member != NULL && (kind != REPAIR_DATABASE || !process.database_exempt);
+}
+
 /* Without the mark, the next start would not know what to repair. The record matters less. */
-static bool prepare(enum repair_kind kind, const char *reason)
+bool heal_restart_record(enum repair_kind kind, const char *reason)
 {
     static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
     const struct member *member = process.member;
-    if (member == NULL || (kind == REPAIR_DATABASE && process.database_exempt)) {
+    if (member == NULL || !heal_restart_allowed(kind)) {
         return false;
     }
     pthread_mutex_lock(&lock);
@@ -151,6 +156,13 @@ static bool prepare(enum repair_kind kind, const char *reason)
     if (error != 0) {
         log_error("failed to record that the member needs a repair", log_str("data-dir", member->config->data_dir),
                   log_str("error", error_text(error)));
+    }
+    return error == 0;
+}
+
+static bool prepare(enum repair_kind kind, const char *reason)
+{
+    if (!heal_restart_record(kind, reason)) {
         return false;
     }
     log_warn("restarting the member to repair it", log_str("kind", repair_kind_name(kind)), log_str("cause", reason));
@@ -164,16 +176,11 @@ void heal_restart(enum repair_kind kind, const char *reason)
     }
 }
 
-bool heal_restart_after_transfer(enum repair_kind kind, const char *reason)
+/* For corruption with which the member can go on for a moment: it restarts in a later turn. */
+static bool restart_after_transfer(enum repair_kind kind, const char *reason)
 {
     const struct member *member = process.member;
-    if (member == NULL || process.leave == NULL) {
-        return false;
-    }
-    size_t members;
-    kv_members(core_kv(member->core), &members);
-    const bool repairable = members > 1 || core_checkpoint_index(member->core) == 0 || member->config->etcd_readable;
-    if (!repairable || !prepare(kind, reason)) {
+    if (member == NULL || process.leave == NULL || !prepare(kind, reason)) {
         return false;
     }
     if (!process.leaving) {
@@ -186,9 +193,9 @@ bool heal_restart_after_transfer(enum repair_kind kind, const char *reason)
 void heal_restart_damaged(struct core_env *env, enum core_damage damage, const char *reason)
 {
     (void)env;
-    if (damage != CORE_DAMAGE_HASH) {
+    if (damage != CORE_DAMAGE_HASH && damage != CORE_DAMAGE_DATABASE) {
         heal_restart(damage == CORE_DAMAGE_LOG ? REPAIR_WAL : REPAIR_REPLACE, reason);
-    } else if (heal_restart_after_transfer(REPAIR_HASH, reason)) {
+    } else if (restart_after_transfer(damage == CORE_DAMAGE_HASH ? REPAIR_HASH : REPAIR_DATABASE, reason)) {
         return;
     }
     log_fatal("the member's data is corrupt", log_str("error", reason));

@@ -15,7 +15,7 @@ void heal_restart_remember(int argc, char **argv);
 void heal_restart_allow(struct member *member);
 /* A restart has already failed to repair this database, so the next fault in it ends the process. */
 void heal_restart_exempt_database(void);
-/* The timer fires when heal_restart_after_transfer wants a restart. Its owner transfers leadership, and then calls
+/* The timer fires when heal_restart_damaged wants a restart. Its owner transfers leadership, and then calls
  * heal_restart_exec. */
 void heal_restart_attach(struct loop_timer *leave);
 /* The process was told to stop. Damage is still recorded for the next start. */
@@ -25,12 +25,13 @@ void heal_restart_cancel(void);
  * caller then exits with its own message. */
 void heal_restart(enum repair_kind kind, const char *reason);
 
-/* The same for damage with which the member can go on for a moment: it transfers leadership first, and restarts in a
- * later turn. On the core's thread. Returns false and leaves the member running if a restart would not repair it: with
- * --self-heal=off, or if it is the only member and its WAL no longer has every entry. */
-bool heal_restart_after_transfer(enum repair_kind kind, const char *reason);
+/* Whether a restart for this kind of repair is allowed. */
+bool heal_restart_allowed(enum repair_kind kind);
+/* Records that a repair is needed, so that the next start does it. False if restarts are not allowed, or the record
+ * cannot be written. */
+bool heal_restart_record(enum repair_kind kind, const char *reason);
 
-/* For core_env.damaged. */
+/* For core_env.damaged. If only the database is affected, the member transfers leadership before it restarts. */
 void heal_restart_damaged(struct core_env *env, enum core_damage damage, const char *reason);
 
 /* Executes the program again. Returns only after heal_restart_cancel. */

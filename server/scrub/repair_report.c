@@ -1,6 +1,7 @@
 #include "server/scrub/repair_report.h"
 
 #include "grpc/metrics/metrics_format.h"
+#include "server/member.h"
 #include <fts.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,6 +32,7 @@ static void summarize(const struct repair_log *log, struct repair_summary *out)
     repair_log_read(log, &history); /* first, so that the files of a finished repair are counted */
     *out = (struct repair_summary){.damaged_bytes = damaged_bytes(log->data_dir)};
     out->damaged_bytes += log->wal_dir == NULL ? 0 : damaged_bytes(log->wal_dir);
+    out->within_limit = repair_log_allows(log, REPAIR_DATABASE, member_wall_ms());
     for (size_t i = 0; i < history.count; i++) {
         out->last = history.records[i];
         out->counts[out->last.kind][out->last.state]++;
@@ -38,7 +40,7 @@ static void summarize(const struct repair_log *log, struct repair_summary *out)
     repair_history_free(&history);
 }
 
-static int64_t log_bytes(const struct repair_report *report)
+static int64_t record_file_bytes(const struct repair_report *report)
 {
     struct stat st;
     return stat(report->log_path, &st) == 0 ? st.st_size : -1;
@@ -66,14 +68,14 @@ void repair_report_init(struct repair_report *report, struct loop *loop, const s
                                              .wal_dir = log->wal_dir == NULL ? NULL : mem_strdup(log->wal_dir)},
                                      .log_path = mem_printf("%s/damaged/repairs.log", log->data_dir),
                                      .work = {.run = read_record, .done = record_read}};
-    report->log_bytes = log_bytes(report);
+    report->log_bytes = record_file_bytes(report);
     summarize(&report->log, &report->summary);
 }
 
 void repair_report_refresh(struct repair_report *report)
 {
     uint64_t now_ms = loop_now_ms(report->loop);
-    int64_t bytes = log_bytes(report);
+    int64_t bytes = record_file_bytes(report);
     bool stale = (bytes >= 0 || report->summary.damaged_bytes > 0) && now_ms >= report->read_ms + MEASURE_MS;
     if (!report->reading && (bytes != report->log_bytes || stale)) {
         report->reading = true;

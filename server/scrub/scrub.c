@@ -1,14 +1,16 @@
 #include "server/scrub/scrub.h"
 
 #include "base/log.h"
+#include "base/os/dir.h"
 #include "core/heal.h"
 #include "core/wal_repair.h"
 #include "server/heal/restart.h"
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define TICK_MS 1000
-#define RESTART_DELAY_NS 500000000 /* so that `kedgectl scrub` learns the result first */
 
 /* --- findings ----------------------------------------------------------------------------------------------------- */
 
@@ -17,42 +19,43 @@ static uint64_t finished_wal_repairs(const struct scrub *self)
     return self->repairs.summary.counts[REPAIR_WAL][REPAIR_FINISHED];
 }
 
-/* A member that still serves from memory is of more use than one that waits for a peer at startup. */
-static bool waits_for_peer(const struct scrub *self)
+static struct restart_resources resources(void *arg)
 {
-    struct core_env *env = &self->member->engine.env;
-    size_t count;
-    const struct kv_member *members = kv_members(core_kv(self->member->core), &count);
-    for (size_t i = 0; i < count; i++) {
-        if (members[i].id != self->member->id && env->active_since_ms(env, members[i].id) != 0) {
-            return false;
+    const struct scrub *self = arg;
+    const int dir = open(self->member->snap_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const uint64_t free_bytes = dir < 0 ? UINT64_MAX : dir_free_bytes(dir);
+    if (dir >= 0) {
+        close(dir);
+    }
+    return (struct restart_resources){.allowed = heal_restart_allowed(REPAIR_DATABASE),
+                                      .within_limit = self->repairs.summary.within_limit,
+                                      .has_spare = self->member->config->etcd_readable,
+                                      .free_bytes = free_bytes,
+                                      .wal_segment_bytes = WAL_SEGMENT_BYTES};
+}
+
+static void follow_decision(struct scrub *self)
+{
+    const enum restart_decision decision = core_restart_decision(self->member->core);
+    if (decision != self->decision && decision != RESTART_NOT_NEEDED) {
+        struct arena arena = {0};
+        const struct restart_report report = core_restart_report(self->member->core, &arena);
+        log_warn("the database is corrupt", log_str("action", report.action), log_str("advice", report.advice));
+        /* The operator is advised to restart the member. That start must repair it, even if the page cache hides the
+         * corruption. */
+        if (decision == RESTART_WAIT_QUORUM && !self->marked) {
+            self->marked = heal_restart_record(REPAIR_DATABASE, report.corruption);
         }
+        arena_free(&arena);
     }
-    return count > 1;
+    self->decision = decision;
 }
 
-static void set_action(struct scrub *self, const char *action)
+static const char *wal_action(const struct scrub *self)
 {
-    if (self->action == NULL || strcmp(self->action, action) != 0) {
-        log_warn("handling corruption that a scrub found", log_str("action", action));
-    }
-    self->action = action;
-}
-
-static void repair_database(struct scrub *self)
-{
-    if (waits_for_peer(self)) {
-        set_action(self, "the member restarts to rebuild its database as soon as another member is reachable");
-        return;
-    }
-    set_action(self, "the member restarts to rebuild its database");
-    if (clock_monotonic_ns() < self->restart_ns) {
-        return;
-    }
-    self->restart_wanted = false;
-    if (!heal_restart_after_transfer(REPAIR_DATABASE, self->finding_reason)) {
-        set_action(self, "the member cannot repair itself and keeps running; save a snapshot before you stop it");
-    }
+    return self->member->config->self_heal == SELF_HEAL_OFF
+               ? "the member does not repair itself, because of --self-heal=off"
+               : "the member repairs its WAL while it runs";
 }
 
 static void handle_corruption(struct scrub *self)
@@ -60,23 +63,16 @@ static void handle_corruption(struct scrub *self)
     const char *file = self->pass.result == SCRUB_WAL_CORRUPT ? "WAL" : "database";
     log_error("a scrub found corruption", log_str("in", file), log_str("error", self->pass.reason));
     vitals_add_event(self->vitals, "a scrub found corruption in the %s", file);
-    self->finding = self->pass.result;
-    self->action = NULL;
-    self->wal_repairs = finished_wal_repairs(self);
-    memcpy(self->finding_reason, self->pass.reason, sizeof self->finding_reason);
-    if (self->member->config->self_heal == SELF_HEAL_OFF) {
-        set_action(self, "the member does not repair itself, because of --self-heal=off");
-    } else if (self->finding == SCRUB_WAL_CORRUPT) {
-        set_action(self, "the member repairs its WAL while it runs");
-        core_wal_damaged(self->member->core, self->finding_reason);
-        loop_again(self->member->loop);
+    if (self->pass.result == SCRUB_WAL_CORRUPT) {
+        self->wal_corrupt = true;
+        self->wal_repairs = finished_wal_repairs(self);
+        memcpy(self->wal_reason, self->pass.reason, sizeof self->wal_reason);
+        log_warn("handling corruption that a scrub found", log_str("action", wal_action(self)));
+        core_wal_damaged(self->member->core, self->wal_reason);
     } else {
-        if (!self->restart_wanted) { /* repeated scrubs must not postpone it */
-            self->restart_ns = self->ended_ns + RESTART_DELAY_NS;
-        }
-        self->restart_wanted = true;
-        repair_database(self);
+        core_database_corrupt(self->member->core, self->pass.reason, resources, self);
     }
+    loop_again(self->member->loop);
 }
 
 /* --- a pass ------------------------------------------------------------------------------------------------------- */
@@ -89,8 +85,11 @@ static void handle_clean(struct scrub *self)
     self->schedule.scrubbed_ms = self->schedule.attempted_ms;
     self->schedule.attempted_ms = 0;
     self->last_clean_s = self->schedule.scrubbed_ms / 1000;
-    self->finding = SCRUB_CLEAN;
-    self->restart_wanted = false;
+    self->wal_corrupt = false;
+    core_database_intact(self->member->core);
+    if (self->marked && core_restart_decision(self->member->core) == RESTART_NOT_NEEDED) {
+        self->marked = repair_marks_clear(self->member->repairs, REPAIR_MARK_DATABASE) != 0;
+    }
     core_compare_hash(self->member->core);
     loop_again(self->member->loop);
 }
@@ -169,12 +168,9 @@ static void tick(struct loop_timer *timer)
 {
     struct scrub *self = container_of(timer, struct scrub, tick);
     repair_report_refresh(&self->repairs);
-    if (self->finding == SCRUB_WAL_CORRUPT && finished_wal_repairs(self) > self->wal_repairs) {
-        self->finding = SCRUB_CLEAN;
-    }
-    if (self->restart_wanted) {
-        repair_database(self);
-    } else if (!self->running && core_ready(self->member->core) && is_due(self)) {
+    self->wal_corrupt &= finished_wal_repairs(self) <= self->wal_repairs;
+    follow_decision(self);
+    if (!self->running && core_ready(self->member->core) && is_due(self)) {
         start_pass(self, "schedule");
     }
     loop_timer_set(self->member->loop, timer, loop_now_ms(self->member->loop) + TICK_MS);
@@ -208,7 +204,10 @@ static Kedgepb__Scrub *report_pass(const struct scrub *self, struct arena *arena
         scrub->state = KEDGEPB__SCRUB__STATE__FAILED;
     } else {
         scrub->state = KEDGEPB__SCRUB__STATE__CORRUPT;
-        scrub->action = arena_printf(arena, "%s", self->action);
+        scrub->action = arena_printf(arena, "%s",
+                                     self->pass.result == SCRUB_WAL_CORRUPT
+                                         ? wal_action(self)
+                                         : core_restart_report(self->member->core, arena).action);
     }
     return scrub;
 }
@@ -219,7 +218,7 @@ static Kedgepb__Integrity *report(struct vitals_integrity *integrity, struct are
     Kedgepb__Integrity *out = vitals_new(arena, Integrity, integrity);
     out->scrub = self->started_ms == 0 ? NULL : report_pass(self, arena);
     out->last_scrub = self->last_clean_s;
-    out->corruption = arena_printf(arena, "%s", self->finding == SCRUB_CLEAN ? "" : self->finding_reason);
+    out->corruption = arena_printf(arena, "%s", self->wal_corrupt ? self->wal_reason : "");
     out->repair = repair_report_last(&self->repairs, arena);
     out->damaged_bytes = self->repairs.summary.damaged_bytes;
     return out;
@@ -241,7 +240,7 @@ static void print_metrics(struct metrics_source *source, struct buffer *out)
     metrics_gauge(out, "kedge_scrub_last_success_timestamp_seconds",
                   "When a scrub last found no corruption; 0 if none has.", (double)self->last_clean_s);
     metrics_gauge(out, "kedge_scrub_corruption_unrepaired", "1 if a scrub found corruption that is not repaired yet.",
-                  self->finding != SCRUB_CLEAN);
+                  self->wal_corrupt || core_restart_decision(self->member->core) != RESTART_NOT_NEEDED);
     repair_report_metrics(&self->repairs, out);
 }
 

@@ -5,6 +5,7 @@
 #ifndef SERVER_SCRUB_SCRUB_H
 #define SERVER_SCRUB_SCRUB_H
 
+#include "core/restart.h"
 #include "grpc/metrics/metrics_endpoint.h"
 #include "grpc/service/services.h"
 #include "server/member.h"
@@ -31,13 +32,14 @@ struct scrub {
     int64_t started_ms; /* wall clock; 0 = there has been none */
     uint64_t started_ns, ended_ns;
 
-    /* Corruption that is not repaired yet. */
-    enum scrub_result finding; /* SCRUB_CLEAN = none */
-    char finding_reason[512];
-    const char *action;   /* what the member does about it */
+    /* Corruption of the WAL that is not repaired yet. */
+    bool wal_corrupt;
+    char wal_reason[512];
     uint64_t wal_repairs; /* that had finished before the finding */
-    bool restart_wanted;
-    uint64_t restart_ns; /* not before then */
+
+    /* Corruption of the database, which the core keeps track of. */
+    enum restart_decision decision; /* the last one that was logged */
+    bool marked;                    /* the next start repairs the database */
 };
 
 /* After the status page has started. `self` must live until the process exits. */
