@@ -39,7 +39,8 @@
     X(NEWEST_LINEAGE_WINS, "a restore takes the lineage with the newest timestamp")                                    \
     X(BACKUP_WITHOUT_BARRIER, "a member that is behind takes a backup")                                                \
     X(FAILED_SAVE_DELETES, "a failed save deletes the object that had the name")                                       \
-    X(RESTART_COSTS_QUORUM, "a corrupt member that still serves restarts without regard for the repair or the quorum")
+    X(RESTART_COSTS_QUORUM, "a corrupt member that still serves restarts without regard for the repair or the quorum") \
+    X(HISTORIES_NOT_FENCED, "members of different histories accept each other")
 
 #ifdef KEDGE_CANARIES
 

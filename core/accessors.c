@@ -37,6 +37,11 @@ struct core_times *core_times(struct core *core)
     return &core->times;
 }
 
+uint64_t core_history(const struct core *core)
+{
+    return core->fence.history;
+}
+
 struct kv *core_kv(struct core *core)
 {
     return core->kv;

@@ -67,6 +67,7 @@ bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms)
     more |= lease_expiry_slice(core);
     more |= lease_call_slice(core);
     room_slice(core);
+    fence_slice(core);
     publish_slice(core);
     view_slice(core);
     install_slice(core);
@@ -144,6 +145,7 @@ struct core *core_new(const struct core_config *config, struct raft *raft, struc
     propose_init(core);
     forwarded_init(core);
     members_init(core);
+    fence_init(core);
     publish_init(core, checkpoint_index);
     promote_init(core);
     read_init(core);
@@ -186,6 +188,7 @@ void core_free(struct core *core)
     CHECK(core->jobs_out == 0);
     end_all(core);
     save_free(core);
+    fence_free(core);
     install_free(core);
     auto_compact_free(core);
     defragment_free(core);

@@ -43,6 +43,7 @@ struct core_config {
     uint64_t corrupt_check_ms;          /* the leader compares all members' data so often; 0 = never */
     uint64_t compact_hash_check_ms;     /* or the hashes of compactions; 0 = never */
     uint64_t lineage_seed;              /* random; makes the ids of new lineages unique */
+    uint64_t filed_history;             /* in the history file; 0 = there is none */
     enum self_heal self_heal;
     bool promote_self;        /* this learner replaces a voter, and promotes itself once it keeps up (core/heal.h) */
     bool hash_rebuilt;        /* the store was rebuilt because its hash differed; CORE_HEAL_HASH_AGREES is still due */
@@ -94,6 +95,8 @@ void core_on_ready(struct core *core, void (*ready)(void *arg), void *arg);
 /* The cluster's lineage as far as this member knows. Its id is 0 until the member has learned it, which is at the latest
  * when core_ready becomes true. A restored member knows the fingerprint from the start. */
 const struct kv_lineage *core_lineage(const struct core *core);
+/* The ID of this member's history (core/fence.h); 0 = unknown. core_env.members_changed reports a change. */
+uint64_t core_history(const struct core *core);
 /* Another copy of this cluster has written backups under the current lineage: asks the cluster to start a new one. */
 void core_lineage_diverged(struct core *core);
 
@@ -404,6 +407,7 @@ enum core_event_kind {
     CORE_EVENT_REBUILD_FAILED,    /* as CORE_EVENT_COMPARE_DIFFERS, after a rebuild: this member must stop */
     CORE_EVENT_ALARM_CLEARED,     /* member */
     CORE_EVENT_ALARM_KEPT,        /* member, reason */
+    CORE_EVENT_HISTORY_FILED,     /* error: the history file could not be written, and is tried again */
 };
 struct core_event {
     enum core_event_kind kind;

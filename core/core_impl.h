@@ -99,6 +99,7 @@ struct core {
     struct space space;
     struct alarm alarm;
     struct publish publish;
+    struct fence fence;
     struct cluster_version version;
 };
 
@@ -338,6 +339,14 @@ static inline void alarm_over_quota(struct core *core)
         space_look_soon(core);
     }
 }
+
+/* fence.c */
+void fence_init(struct core *core);
+void fence_slice(struct core *core);
+bool fence_caught_up(
+    const struct core *core); /* the database lists this member, and has what it knew before this run */
+bool fence_holds_clients(const struct core *core);
+void fence_free(struct core *core);
 
 /* publish.c */
 void publish_init(struct core *core, uint64_t checkpoint_index);

@@ -95,6 +95,7 @@ struct heal_peer *heal_peer_heard(struct core *core, uint64_t id); /* valid unti
 void heal_log_init(struct core *core);
 void heal_log_slice(struct core *core);
 bool heal_log_admits(struct core *core, const struct raft_message *message); /* false: Raft must not see it */
+void heal_log_report_loss(struct core *core, const char *reason);
 void heal_log_stop(struct core *core);
 
 /* heal_promote.c */

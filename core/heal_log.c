@@ -9,7 +9,7 @@
 /* A bootstrap and a restore write their entries in this term. The first leader has a later one. */
 #define BOOTSTRAP_TERM 1
 
-static void report_loss(struct core *core, const char *reason)
+void heal_log_report_loss(struct core *core, const char *reason)
 {
     if (!core->heal.log.lost) {
         core->heal.log.lost = true;
@@ -51,7 +51,7 @@ static void check_heartbeat(struct core *core, const struct raft_message *heartb
                  "this member has lost entries that it had acknowledged: its log ends at index %" PRIu64
                  ", but it acknowledged index %" PRIu64 " to the leader",
                  status.last_index, heartbeat->commit);
-        report_loss(core, reason);
+        heal_log_report_loss(core, reason);
     } else if (heartbeat->term == status.term) {
         exit_if_persistent(core, heartbeat->commit, status.last_index);
     }
@@ -106,7 +106,7 @@ static void members_answered(struct core_peer_call *call)
                  "this member has already been bootstrapped: member %" PRIx64
                  " knows it as started, but its log has only the bootstrap entries",
                  call->to);
-        report_loss(core, reason);
+        heal_log_report_loss(core, reason);
         return;
     }
     if (error == 0) {

@@ -15,6 +15,7 @@ enum core_job_kind {
     CORE_SAVE,       /* append entries and hard state; durable before done unless !must_sync */
     CORE_CHECKPOINT, /* .snap file, snapshot record, release of old segments */
     CORE_LOG_READ,   /* entries that memory has dropped */
+    CORE_HISTORY,    /* write the history file (core/member/history_file.h) */
     /* Queue of the store: */
     CORE_COMMIT,     /* make a batch durable */
     CORE_VIEW,       /* open a view */
@@ -94,6 +95,7 @@ struct core_job {
         struct core_save save;
         struct core_checkpoint checkpoint;
         struct core_log_read log_read;
+        uint64_t history;
         struct backend_batch commit;
         struct backend_read *view; /* out */
         struct {
@@ -148,13 +150,13 @@ enum core_damage {
     CORE_DAMAGE_LOG,          /* entries that apply needs cannot be read */
     CORE_DAMAGE_DATABASE,     /* the host reported corruption, and a restart is safe now (core/restart.h) */
     CORE_DAMAGE_HASH,         /* the hash differs from that of a majority that agrees */
-    CORE_DAMAGE_LOST_ENTRIES, /* the leader knows of acknowledged entries that the log lacks */
+    CORE_DAMAGE_LOST_ENTRIES, /* a peer knows of acknowledged entries that the log lacks */
 };
 
 /* The world around a core. Failures: a job that fails with anything but ERR_DISK_FULL (CORE_COMMIT, CORE_REPACK) or
  * ERR_ABSENT (CORE_LOG_READ) ends the member; the environment ends it itself, because it knows file and offset. A
  * repairable CORE_LOG_READ and a CORE_CHECKPOINT that repairs may also fail with ERR_CORRUPT_DATA. Only
- * CORE_INSTALL may fail with whatever it likes: the image was of no use, or there is no space for it. A CORE_SAVE that
+ * CORE_INSTALL (the image was of no use, or there is no space for it) and CORE_HISTORY may fail with any error. A CORE_SAVE that
  * finds no space is kept by the environment and tried again until it succeeds; once the member stops (the environment
  * learns of it before core_stop) it may come back with ERR_STOPPED instead, and then so do all after it. */
 struct core_env {
@@ -199,7 +201,8 @@ struct core_env {
      * environment's, which sets its callbacks, closes it, and frees it (heap) in `closed`; core_snapshot_reported
      * follows exactly once. */
     void (*send_snapshot)(struct core_env *env, const struct raft_message *message, struct core_view *view);
-    /* kv_members changed (an applied change of members, an installed image): connections are to be aligned with it. */
+    /* kv_members changed (an applied change of members, an installed image), or core_history did: connections are to be
+     * aligned with it. */
     void (*members_changed)(struct core_env *env);
     /* Since when this member reaches another one without interruption, on the clock of core_turn; 0 = it does not. */
     uint64_t (*active_since_ms)(struct core_env *env, uint64_t id);

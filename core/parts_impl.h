@@ -326,8 +326,24 @@ struct publish {
     void (*on_ready)(void *arg);
     void *on_ready_arg;
     uint64_t version_check_ms;
-    struct kv_lineage lineage; /* outlives the store, which a Raft snapshot replaces with one that has none */
-    uint64_t diverged;         /* the lineage that this member asks the cluster to leave; 0 = none */
+    struct kv_lineage lineage;          /* outlives the store, which a Raft snapshot replaces with one that has none */
+    uint64_t diverged;                  /* the lineage that this member asks the cluster to leave; 0 = none */
+    uint64_t proposed_id, published_id; /* the lineage in the entry that is under way, and in the last one applied */
+};
+
+#define FENCE_CONFLICTS 8
+
+/* fence.c */
+struct fence {
+    uint64_t history, filed; /* core_history, and what the history file says */
+    uint64_t start_commit;   /* the commit index when this run started */
+    struct core_job job;
+    bool out;
+    uint64_t retry_ms; /* 0 = the last job did not fail */
+    struct fence_conflict {
+        uint64_t member_id, until_ms;
+        struct buffer description; /* an encoded Kedgepb__History */
+    } conflicts[FENCE_CONFLICTS];
 };
 
 /* cluster_version.c: the cluster's version, decided by the leader */

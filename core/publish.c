@@ -78,6 +78,7 @@ static void published(struct core_request *request, int error, ProtobufCMessage 
         return;
     }
     own->retry_ms = 0;
+    core->publish.published_id = core->publish.proposed_id;
     if (!core->publish.done) {
         core->publish.done = true;
         alarm_started(core);
@@ -86,7 +87,10 @@ static void published(struct core_request *request, int error, ProtobufCMessage 
 
 static void publish(struct core *core)
 {
-    const struct kv_lineage known = lineage_to_publish(core);
+    struct kv_lineage known = lineage_to_publish(core);
+    known.forced_from = known.history == core_history(core) ? known.forced_from : 0;
+    known.history = core_history(core);
+    core->publish.proposed_id = known.id;
     Kedgepb__Lineage lineage = kv_lineage_message(&known);
     Membershippb__Attributes attributes = MEMBERSHIPPB__ATTRIBUTES__INIT;
     attributes.name = (char *)core->config.name;
@@ -104,7 +108,12 @@ static void publish(struct core *core)
 
 static bool has_news(const struct core *core)
 {
-    return !core->publish.done || kv_lineage(core->kv)->id == 0 || kv_lineage_disputed(core->kv) || has_diverged(core);
+    uint64_t id = kv_lineage(core->kv)->id;
+    if (!core->publish.done || id == 0 || kv_lineage_disputed(core->kv) || has_diverged(core)) {
+        return true;
+    }
+    /* The history is settled once all members have published the same lineage. */
+    return core_history(core) != 0 ? kv_history_wanted(core->kv) : id != core->publish.published_id;
 }
 
 void publish_slice(struct core *core)
@@ -116,7 +125,7 @@ void publish_slice(struct core *core)
         return;
     }
     /* heal_log.c relies on a founding member not being known as started. */
-    if (has_news(core) && !core->heal.log.founding && !core->publish.own.in_flight &&
+    if (has_news(core) && !core->heal.log.founding && fence_caught_up(core) && !core->publish.own.in_flight &&
         core->now_ms >= core->publish.own.retry_ms) {
         publish(core);
     }
@@ -126,7 +135,7 @@ void publish_slice(struct core *core)
         kv_update_storage_version(core->kv);
     }
     if (!core->publish.ready && core->publish.done && kv_cluster_version(core->kv) != NULL &&
-        corrupt_initial_over(core) && !heal_hash_holds_clients(core)) {
+        corrupt_initial_over(core) && !heal_hash_holds_clients(core) && !fence_holds_clients(core)) {
         core->publish.ready = true;
         if (core->publish.on_ready != NULL) {
             core->publish.on_ready(core->publish.on_ready_arg);

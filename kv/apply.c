@@ -348,7 +348,8 @@ static int start_cluster(struct kv *kv, struct kv_apply *apply, bool store)
         apply->effects |= changed ? KV_EFFECT_CLUSTER_VERSION : 0;
     } else if (request->cluster_member_attr_set != NULL) {
         if (store && request->cluster_member_attr_set->lineage != NULL) {
-            lineage_apply(kv, request->cluster_member_attr_set->lineage, apply->index);
+            lineage_apply(kv, request->cluster_member_attr_set->lineage, request->cluster_member_attr_set->member_id,
+                          apply->index);
         }
         members_set_attributes(kv, request->cluster_member_attr_set, store);
         apply->effects |= KV_EFFECT_MEMBERS;

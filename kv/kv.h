@@ -442,6 +442,7 @@ struct kv_member {
     char *const *client_urls;
     size_t client_url_count;
     bool learner;
+    uint64_t unsettled_lineage; /* that it last published without a history (kv/cluster/lineage.h); not stored */
 };
 
 /* By ascending id. The array and what it points to are valid until the next entry is applied. */

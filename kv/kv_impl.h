@@ -35,6 +35,7 @@ struct kv {
     struct auth auth;
     struct kv_lineage lineage;
     bool lineage_disputed; /* kv_lineage_disputed */
+    bool history_wanted;   /* kv_history_wanted */
 
     int64_t revision;         /* current: of the last finished write transaction */
     int64_t compact_revision; /* -1 = never compacted */
@@ -60,7 +61,8 @@ struct kv {
 /* lineage.c. 0 or ERR_CORRUPT_DATA. */
 int lineage_load(struct kv *kv, struct backend_read *read);
 /* Call it before the entry's member attributes are applied. */
-void lineage_apply(struct kv *kv, const Kedgepb__Lineage *message, uint64_t index);
+void lineage_apply(struct kv *kv, const Kedgepb__Lineage *message, uint64_t member_id, uint64_t index);
+void lineage_member_removed(struct kv *kv);
 
 /* --- pins: readers that may still look at a revision -------------------------------------------------------------- */
 void kv_pin_take(struct kv *kv, struct kv_pin *pin, int64_t revision);

@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "raft/peer/peer.h"
+#include "raft/message.h"
 #include "tests/support/core_fixture.h"
 #include <stdlib.h>
 
@@ -39,7 +39,7 @@ static struct node *find(struct cluster *c, uint64_t id)
 static bool connected(const struct node *a, const struct node *b)
 {
     return a != NULL && b != NULL && a->world->now_ms >= a->cut_until_ms && a->world->now_ms >= b->cut_until_ms &&
-           peer_fingerprints_match(a->fingerprint, b->fingerprint) && !kv_member_removed(core_kv(b->core), a->id);
+           !peer_identities_conflict(a->identity, b->identity) && !kv_member_removed(core_kv(b->core), a->id);
 }
 
 static uint64_t active_since_ms(struct core_env *env, uint64_t id)

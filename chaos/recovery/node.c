@@ -49,12 +49,12 @@ static void retire(struct core_env *env, struct kv *kv)
     backend_close(store);
 }
 
-/* As server/cluster/peers.c: the transport learns the fingerprint at the start, and when the members change. */
+/* As server/cluster/peers.c: the transport learns the identity at the start, and when the core reports a change. */
 static void members_changed(struct core_env *env)
 {
     struct node *n = of_env(env);
     if (n->core != NULL) {
-        n->fingerprint = core_lineage(n->core)->fingerprint;
+        n->identity = (struct peer_identity){core_history(n->core), core_lineage(n->core)->fingerprint};
     }
 }
 

@@ -7,6 +7,7 @@
 #include "chaos/recovery/recovery.h"
 #include "core/backup/agent.h"
 #include "core/member/log_jobs.h"
+#include "raft/peer/identity.h"
 #include "snapshot/backup/backup_choose.h"
 #include "snapshot/restore.h"
 #include "snapshot/s3/object_store.h"
@@ -41,8 +42,8 @@ struct node {
     struct watch_hub *hub;
     struct log_jobs log;
     struct list log_jobs, other_jobs;
-    struct buffer raft_snapshot; /* the last one that arrived */
-    uint64_t fingerprint;        /* as its transport would have it */
+    struct buffer raft_snapshot;   /* the last one that arrived */
+    struct peer_identity identity; /* as its transport would have it */
     bool dirty, dying;
 
     struct backup_agent *agent;

@@ -1,6 +1,9 @@
 /* Wires up Raft, the watch hub and the core for one member. */
 #include "core/member/assemble.h"
 
+#include "base/error.h"
+#include "core/member/history_file.h"
+
 static struct raft *make_raft(const struct assembly *a)
 {
     struct arena arena = {0};
@@ -30,10 +33,27 @@ static struct watch_hub *make_hub(const struct assembly *a)
     return hub;
 }
 
+static int read_history(const struct wal *wal, uint64_t *history, char **reason)
+{
+    int error = history_file_read(wal_file_system(wal), wal_directory(wal), history);
+    if (error != 0 && reason != NULL) {
+        *reason = mem_printf("%s: %s", wal_directory(wal),
+                             error == ERR_IO ? "the directory cannot be listed"
+                                             : "there are several history-* files, so it mixes the files of several "
+                                               "data directories");
+    }
+    return error;
+}
+
 int assemble(const struct assembly *a, struct assembled *out, char **reason)
 {
+    struct core_config config = a->core;
+    int error = read_history(a->wal, &config.filed_history, reason);
+    if (error != 0) {
+        return error;
+    }
     struct raft *raft = make_raft(a);
-    int error = wal_restore(a->wal, raft, kv_applied_index(a->kv), a->raft.log_bytes, reason);
+    error = wal_restore(a->wal, raft, kv_applied_index(a->kv), a->raft.log_bytes, reason);
     if (error != 0) {
         raft_free(raft);
         return error;
@@ -41,6 +61,6 @@ int assemble(const struct assembly *a, struct assembled *out, char **reason)
     raft_start(raft);
     out->raft = raft;
     out->hub = make_hub(a);
-    out->core = core_new(&a->core, raft, a->kv, out->hub, a->env, a->log->snapshot.index, a->now_ms, a->wall_ms);
+    out->core = core_new(&config, raft, a->kv, out->hub, a->env, a->log->snapshot.index, a->now_ms, a->wall_ms);
     return 0;
 }

@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "core/member/checkpoint.h"
+#include "core/member/history_file.h"
 #include "core/member/log_retention.h"
 #include <stdlib.h>
 
@@ -155,7 +156,12 @@ static int save_checkpoint(struct log_jobs *log, struct core_job *job)
 
 static int other_job(struct log_jobs *log, struct core_job *job)
 {
-    int error = job->kind == CORE_CHECKPOINT ? save_checkpoint(log, job) : read_entries(log, job);
+    int error = 0;
+    if (job->kind == CORE_HISTORY) {
+        job->error = history_file_write(wal_file_system(log->wal), wal_directory(log->wal), job->history);
+    } else {
+        error = job->kind == CORE_CHECKPOINT ? save_checkpoint(log, job) : read_entries(log, job);
+    }
     if (error == 0) {
         report(log, job, job->error);
     }

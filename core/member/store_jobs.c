@@ -11,6 +11,7 @@ enum job_queue job_queue(enum core_job_kind kind)
     case CORE_SAVE:
     case CORE_CHECKPOINT:
     case CORE_LOG_READ:
+    case CORE_HISTORY:
         return JOB_QUEUE_LOG;
     case CORE_COMMIT:
     case CORE_VIEW:

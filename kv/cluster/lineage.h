@@ -4,7 +4,17 @@
  * The members agree on the id through the log, in an extra field of the entry that publishes a member's attributes. A
  * member that knows no lineage proposes one, and the first proposal wins. A member can miss that entry, because it ran an
  * older release or received a Raft snapshot. It then proposes a lineage too; the others see that and publish theirs, which
- * wins because it is older. The store keeps the lineage in the table `kedge`, which no hash and no snapshot includes. */
+ * wins because it is older. The store keeps the lineage in the table `kedge`, which no hash and no snapshot includes.
+ *
+ * Members of one log can therefore hold different lineage IDs for a while, and must not refuse each other for that. They
+ * compare the history ID instead (core/fence.h): a lineage ID that is "settled", because no member can have another one.
+ *   - The first lineage of a cluster that has never served is settled, and so is that of a forced new cluster.
+ *   - A lineage is settled once every current member has published it without a history. Clusters that come from etcd
+ *     or from an older release get their history this way.
+ *   - Any other lineage keeps the history that the database has.
+ *   - The database adopts a history that a member publishes.
+ * These rules also replace a history that the database has. A new member may replay the log from its first entry, and
+ * must end with the history that the cluster has now, even if the cluster has since forgotten an earlier one. */
 #ifndef KV_CLUSTER_LINEAGE_H
 #define KV_CLUSTER_LINEAGE_H
 
@@ -33,8 +43,10 @@ struct kv_lineage {
     int64_t start_s;       /* by the clock of the member that proposed it */
     /* Of the data that the cluster started from: KV_FINGERPRINT_EMPTY, a restore's, or 0 = unknown. */
     uint64_t fingerprint;
-    uint64_t index; /* of the entry that started it; 0 in a proposal */
-    uint64_t epoch; /* the same if it replaced another lineage in the same log, else 0 */
+    uint64_t index;       /* of the entry that started it; 0 in a proposal */
+    uint64_t epoch;       /* the same if it replaced another lineage in the same log, else 0 */
+    uint64_t history;     /* 0 = not settled yet */
+    uint64_t forced_from; /* the history that --force-new-cluster left for this one; 0 = none, or unknown */
 };
 
 struct kv;
@@ -42,6 +54,11 @@ struct kv;
 const struct kv_lineage *kv_lineage(const struct kv *kv);
 /* True if some member published another lineage that loses against this one, and no member has corrected that yet. */
 bool kv_lineage_disputed(const struct kv *kv);
+/* True if some member may not know the history, and no member has published it since. */
+bool kv_history_wanted(const struct kv *kv);
+/* The history of a member that has this database and knew `known` so far (0 = none). The database counts only if it lists
+ * the member, and replaces a known history only with one that was forced from it. */
+uint64_t kv_history_of(const struct kv *kv, uint64_t known, uint64_t member_id);
 
 Kedgepb__Lineage kv_lineage_message(const struct kv_lineage *lineage);
 struct backend_op kv_lineage_row(const struct kv_lineage *lineage, struct arena *arena);

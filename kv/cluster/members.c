@@ -291,6 +291,7 @@ static void change_remove(struct kv *kv, struct kv_member *there)
     batch_delete(kv, BACKEND_MEMBERS, key);
     batch_put(kv, BACKEND_MEMBERS_REMOVED, key, bytes_str("removed"));
     member_remove(&kv->members, there);
+    lineage_member_removed(kv);
 }
 
 /* A learner stays one, though the context of an update never says so (seen with etcd 3.7.1). */

@@ -71,31 +71,26 @@ static bool may_log(struct peer_transport *t)
     return true;
 }
 
-bool peer_fingerprints_match(uint64_t own, uint64_t remote)
-{
-    return own == 0 || remote == 0 || own == remote;
-}
-
 static bool admit_fingerprint(struct peer_transport *t, struct http1_request *request)
 {
     uint64_t remote;
     if (!peer_hexadecimal(http1_header(request, "x-kedge-fingerprint"), &remote) ||
-        peer_fingerprints_match(t->fingerprint, remote)) {
+        !peer_identities_conflict(t->identity, (struct peer_identity){.fingerprint = remote})) {
         return true;
     }
     if (may_log(t)) {
-        log_error("refused a member that was restored from different data",
-                  log_hex("local-member-id", t->config.member_id), log_hex("local-fingerprint", t->fingerprint),
-                  log_bytes("remote-peer-id", http1_header(request, "x-server-from")),
-                  log_hex("remote-fingerprint", remote),
-                  log_str("advice", "restore every member from the same data, with the command that the first restore "
-                                    "printed"));
+        log_error(
+            "refused a member that was restored from different data", log_hex("local-member-id", t->config.member_id),
+            log_hex("local-fingerprint", t->identity.fingerprint),
+            log_bytes("remote-peer-id", http1_header(request, "x-server-from")), log_hex("remote-fingerprint", remote),
+            log_str("advice", "restore every member from the same data, with the command that the first restore "
+                              "printed"));
     }
     http1_error(request, 412, "cluster ID mismatch: the members were restored from different data");
     return false;
 }
 
-bool peer_admit(struct peer_transport *t, struct http1_request *request)
+bool peer_admit_cluster(struct peer_transport *t, struct http1_request *request)
 {
     http1_set(request, "X-Etcd-Cluster-Id", t->cluster_hex);
     if (!compatible(t, request)) {
@@ -112,7 +107,12 @@ bool peer_admit(struct peer_transport *t, struct http1_request *request)
         http1_error(request, 412, "cluster ID mismatch");
         return false;
     }
-    return admit_fingerprint(t, request);
+    return true;
+}
+
+bool peer_admit(struct peer_transport *t, struct http1_request *request)
+{
+    return peer_admit_cluster(t, request) && admit_fingerprint(t, request);
 }
 
 void peer_refusal(struct peer *peer, int status, const char *text)
@@ -144,14 +144,14 @@ void peer_make_headers(struct peer_transport *t)
                   t->cluster_hex, t->config.min_version);
     buffer_printf(&t->headers, "X-Peerurls: %s\r\nX-Server-From: %" PRIx64 "\r\nX-Server-Version: %s\r\n", t->urls,
                   t->config.member_id, t->config.version);
-    if (t->fingerprint != 0) {
-        buffer_printf(&t->headers, "X-Kedge-Fingerprint: %" PRIx64 "\r\n", t->fingerprint);
+    if (t->identity.fingerprint != 0) {
+        buffer_printf(&t->headers, "X-Kedge-Fingerprint: %" PRIx64 "\r\n", t->identity.fingerprint);
     }
 }
 
-void peer_set_fingerprint(struct peer_transport *t, uint64_t fingerprint)
+void peer_set_identity(struct peer_transport *t, struct peer_identity identity)
 {
-    t->fingerprint = fingerprint;
+    t->identity = identity;
     peer_make_headers(t);
 }
 

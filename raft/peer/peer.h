@@ -24,14 +24,16 @@
 #include "base/containers/histogram.h"
 #include "base/net/http/http1.h"
 #include "raft/message.h"
+#include "raft/peer/identity.h"
 
 struct peer_transport;
 struct peer_snapshot;
 
 #define PEER_STOPPING_PATH "/kedge/stopping"
+#define PEER_DESCRIPTION_BYTES 3000
 
 /* --- what the transport tells its owner ------------------------------------------------------------------------------
- * All get `owner`. Only `stopping` may be NULL. */
+ * All get `owner`. Only `stopping`, `describe` and `conflict` may be NULL. */
 struct peer_events {
     /* A message for this member, from one that wasn't removed. The message and what it points to live until the
      * callback returns (raft takes references of its own). Never RAFT_MSG_SNAPSHOT: that is an image. */
@@ -46,6 +48,10 @@ struct peer_events {
     void (*stopping)(void *owner, uint64_t id);
     /* Was this id once a member, and removed? */
     bool (*was_removed)(void *owner, uint64_t id);
+    /* Appends a description of this member's history, of at most PEER_DESCRIPTION_BYTES, for a member of another one. */
+    void (*describe)(void *owner, struct buffer *out);
+    /* A member's identity conflicts with this one's, and this is its description. Repeats while the conflict lasts. */
+    void (*conflict)(void *owner, struct bytes description);
 
     /* An image arrives (POST /raft/snapshot). begin: image->message is the MsgSnap; 0 = go on; an error (of
      * base/error.h) refuses it with 500. Then data as it comes, in order, valid during the call only; false = enough
@@ -89,10 +95,9 @@ struct peer_transport *peer_transport_new(const struct peer_config *config);
  * connections' memory goes with the loop's turn. After it nothing is called back. */
 void peer_transport_free(struct peer_transport *t);
 void peer_set_urls(struct peer_transport *t, const char *urls);
-/* Identifies the data that this member's cluster started from. Two members whose fingerprints differ refuse each other,
- * even if their cluster ids are equal. 0, which etcd members have too, matches every fingerprint. */
-void peer_set_fingerprint(struct peer_transport *t, uint64_t fingerprint);
-bool peer_fingerprints_match(uint64_t own, uint64_t remote);
+/* Members whose identities conflict refuse each other, even if their cluster IDs are equal. After a change, the members
+ * that are connected are checked again. */
+void peer_set_identity(struct peer_transport *t, struct peer_identity identity);
 
 /* Members other than this one. Adding a known one updates its URLs; connections are made at once. urls: comma-joined
  * ("http://127.0.0.1:2380,https://h:2380"); what needs TLS is left out where there is none: nothing goes there in plain
@@ -199,8 +204,10 @@ void peer_call_cancel(struct peer_call *call); /* done does not come; no effect 
 
 /* --- the peer port ------------------------------------------------------------------------------------------------ */
 
-/* Checks a request's version, cluster ID and fingerprint (peer.md "Checks, in order" 2 and 3), and sets X-Etcd-Cluster-Id.
- * False: the request was refused. */
+/* Checks a request's version and cluster ID (peer.md "Checks, in order" 2 and 3), and sets X-Etcd-Cluster-Id. False: the
+ * request was refused. */
+bool peer_admit_cluster(struct peer_transport *t, struct http1_request *request);
+/* The same, and refuses a sender whose identity conflicts with this member's. */
 bool peer_admit(struct peer_transport *t, struct http1_request *request);
 /* Parses an ID as the peer protocol's headers and paths have it. */
 bool peer_hexadecimal(struct bytes text, uint64_t *out);

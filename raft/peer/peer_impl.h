@@ -178,7 +178,7 @@ struct peer {
 struct peer_transport {
     struct peer_config config;
     char *urls;
-    uint64_t fingerprint;  /* peer_set_fingerprint */
+    struct peer_identity identity;
     struct buffer headers; /* lines that every request carries */
     char cluster_hex[20];
     struct list peers;

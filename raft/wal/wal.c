@@ -96,6 +96,16 @@ uint64_t wal_term(const struct wal *w, uint64_t index)
     return index == w->base.index ? w->base.term : wal_catalog_term(&w->catalog, index);
 }
 
+const struct wal_fs *wal_file_system(const struct wal *w)
+{
+    return w->fs;
+}
+
+const char *wal_directory(const struct wal *w)
+{
+    return w->dir;
+}
+
 uint64_t wal_first_index(struct wal *w)
 {
     pthread_mutex_lock(&w->lock);

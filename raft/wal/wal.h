@@ -110,6 +110,10 @@ int wal_read(struct wal *w, uint64_t from, uint64_t to, size_t max_bytes, struct
              char **reason);
 void wal_entries_free(struct raft_entry *entries, size_t count);
 
+/* As in its wal_config. Any thread. */
+const struct wal_fs *wal_file_system(const struct wal *w);
+const char *wal_directory(const struct wal *w);
+
 /* The oldest entry that wal_read can give. Any thread. */
 uint64_t wal_first_index(struct wal *w);
 

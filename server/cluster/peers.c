@@ -89,7 +89,8 @@ static void align(struct peers *peers)
     struct arena arena = {0};
     size_t count;
     const struct kv_member *members = kv_members(kv, &count);
-    peer_set_fingerprint(peers->transport, core_lineage(peers->member->core)->fingerprint);
+    peer_set_identity(peers->transport, (struct peer_identity){core_history(peers->member->core),
+                                                               core_lineage(peers->member->core)->fingerprint});
     for (size_t i = 0; i < peers->known_count; i++) {
         if (kv_member(kv, peers->known[i]) == NULL) {
             log_info("removed member", log_hex("local-member-id", peers->member->id),

@@ -26,6 +26,18 @@ static void log_founder_check(const struct member *member, const struct core_eve
     }
 }
 
+static void log_history_file(const struct member *member, const struct core_event *event)
+{
+    struct log_field self = log_hex("local-member-id", member->id), dir = log_str("wal-dir", member->wal_dir);
+    struct log_field history = log_hex("history", core_history(member->core));
+    if (event->error == 0) {
+        log_info("recorded this member's history", self, history, dir);
+    } else {
+        log_warn("failed to write the history file; will retry", self, history, dir,
+                 log_str("error", error_text(event->error)));
+    }
+}
+
 static void log_difference(const struct member *member, const struct core_event *event)
 {
     struct log_field self = log_hex("local-member-id", member->id), count = log_uint("majority-size", event->count);
@@ -89,6 +101,9 @@ void log_heal_event(const struct member *member, const struct core_event *event)
         break;
     case CORE_EVENT_FOUNDER_CHECKED:
         log_founder_check(member, event);
+        break;
+    case CORE_EVENT_HISTORY_FILED:
+        log_history_file(member, event);
         break;
     case CORE_EVENT_REPLACE_REFUSED:
         log_warn("not replacing a member that asked for it", self, log_hex("old-member-id", event->member),
