@@ -12,7 +12,7 @@ const char *data_store_path(struct cli_call *call, const char *data_dir)
     return arena_printf(&call->arena, "%s%smember/snap/db", data_dir, *data_dir == '\0' ? "" : "/");
 }
 
-static bool is_bbolt(const char *path)
+bool data_is_bbolt(const char *path)
 {
     enum { MAGIC_AT = 16 };
     struct snapshot_file file;
@@ -26,11 +26,15 @@ static bool is_bbolt(const char *path)
     return read && memcmp(magic, "\xed\xda\x0c\xed", sizeof magic) == 0;
 }
 
+const char *data_own_store(struct arena *arena, const char *db)
+{
+    const char *own = arena_printf(arena, "%.*s" READABLE_STORE, (int)(strlen(db) - strlen("db")), db);
+    return data_is_bbolt(db) && access(own, F_OK) == 0 ? own : db;
+}
+
 const char *data_store_in_use(struct cli_call *call, const char *data_dir)
 {
-    const char *db = data_store_path(call, data_dir);
-    const char *own = arena_printf(&call->arena, "%.*s" READABLE_STORE, (int)(strlen(db) - strlen("db")), db);
-    return is_bbolt(db) && access(own, F_OK) == 0 ? own : db;
+    return data_own_store(&call->arena, data_store_path(call, data_dir));
 }
 
 int data_open(struct cli_call *call, const char *path, struct backend **out)
@@ -40,7 +44,7 @@ int data_open(struct cli_call *call, const char *path, struct backend **out)
     const bool for_ever = wait_ns == 0;
     char *reason = NULL;
     int error, status;
-    if (is_bbolt(path)) {
+    if (data_is_bbolt(path)) {
         return cli_fail(CLI_ERROR, "%s is an etcd database: use etcdutl, or start kedge on it to convert it", path);
     }
     while ((error = backend_open_lmdb(&config, out, &reason)) == ERR_LOCKED && (for_ever || wait_ns > 0)) {

@@ -149,7 +149,7 @@ static int by_name(const void *a, const void *b)
 static int read_backup(struct cli_call *call, const struct restore_point *past, struct bytes prefix, bool values,
                        struct diff_side *out)
 {
-    const char *path = redact_url(&call->arena, past->file);
+    const char *path = past->is_data_dir ? "the data directory" : redact_url(&call->arena, past->file);
     int64_t revision = past->at_revision;
     struct reading r = {.call = call, .prefix = prefix, .values = values, .side = out};
     struct kv_validation_facts facts;

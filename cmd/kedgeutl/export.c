@@ -9,6 +9,7 @@
 #include "cmd/kedgeutl/data.h"
 #include "cmd/kedgeutl/export_files.h"
 #include "core/member/etcd_version.h"
+#include "core/member/repair_log.h"
 #include "raft/wal/wal.h"
 #include "server/storage/generation.h"
 #include <inttypes.h>
@@ -39,17 +40,24 @@ static int fail(struct export *e, const char *path, char *reason)
 
 /* --- what is there ------------------------------------------------------------------------------------------------ */
 
-/* bbolt's magic number behind the head of the first page. */
-static bool is_etcds(const char *path)
+/* etcd knows no marks, and would let the member vote. */
+static int check_marks(struct export *e)
 {
-    uint8_t head[20] = {0};
-    FILE *file = fopen(path, "rb");
-    bool is = file != NULL && fread(head, 1, sizeof head, file) == sizeof head &&
-              memcmp(head + 16, "\xed\xda\x0c\xed", 4) == 0;
-    if (file != NULL) {
-        fclose(file);
+    const struct repair_log log = {.fs = wal_fs_posix(), .data_dir = e->call->args[0]};
+    unsigned marks = 0;
+    int error = repair_marks_read(&log, &marks);
+    if (error != 0) {
+        return cli_fail(CLI_ERROR, "cannot read %s/member: %s", log.data_dir, error_text(error));
     }
-    return is;
+    if ((marks & REPAIR_MARK_LOST) == 0) {
+        return CLI_OK;
+    }
+    return cli_fail(CLI_ERROR,
+                    "this member has lost entries that it had acknowledged, so it must never vote under its ID again "
+                    "(%s/member/%s). Run `kedgectl member replace NAME` against another member, and start etcd with an "
+                    "empty data directory. If no other member is left, make a new cluster from this directory with "
+                    "`kedgeutl snapshot restore`, and export that",
+                    log.data_dir, repair_mark_name(REPAIR_MARK_LOST));
 }
 
 /* Opening walks all of it. A member that runs holds it: waited for as long as --timeout. */
@@ -59,7 +67,7 @@ static int open_store(struct export *e)
     int64_t wait_ns = cli_number(e->call, "timeout");
     char *reason = NULL;
     int error;
-    if (is_etcds(e->db)) {
+    if (data_is_bbolt(e->db)) {
         return cli_fail(CLI_ERROR, "%s: the database is already in etcd's format", e->db);
     }
     while ((error = backend_open_lmdb(&config, &e->store, &reason)) == ERR_LOCKED && wait_ns > 0) {
@@ -244,6 +252,7 @@ static void print_version(const struct etcd_version *version)
 static int run(struct export *e)
 {
     int status = open_store(e);
+    status = status != CLI_OK ? status : check_marks(e);
     status = status != CLI_OK ? status : read_log(e);
     status = status != CLI_OK ? status : check_fit(e);
     status = status != CLI_OK ? status : make(e);

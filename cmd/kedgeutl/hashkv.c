@@ -5,6 +5,7 @@
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/formats.h"
 #include "cmd/kedgeutl/identity.h"
+#include "cmd/kedgeutl/member_files.h"
 #include <stdio.h>
 
 const struct cli_flag commands_hashkv_flags[] = {
@@ -67,6 +68,7 @@ int commands_hashkv(struct cli_call *call)
     if (error != 0) {
         return fail_with(call, error, &hash);
     }
+    member_files_warn_if_lagging(&call->arena, call->args[0]);
     print(call, format, &hash);
     return CLI_OK;
 }

@@ -46,7 +46,8 @@ const char commands_open_about[] =
     "    kedgeutl open /backups --at=2026-11-23T03:14:05Z &\n"
     "    kedgectl --endpoints=127.0.0.1:12379 get --prefix /registry/secrets/default/\n\n"
     "With a backup directory or bucket, you can open any point in time that the WAL archive (--backup-log) covers.\n"
-    "A single backup has the history since its last compaction: five to ten minutes under Kubernetes.";
+    "A single backup has the history since its last compaction: five to ten minutes under Kubernetes.\n"
+    "You can also open the data directory of a stopped member, with the writes that are only in its WAL.";
 
 /* --- addresses ---------------------------------------------------------------------------------------------------- */
 

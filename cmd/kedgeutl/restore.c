@@ -55,6 +55,9 @@ const char commands_restore_about[] =
     "a file\n"
     "is missing. A single snapshot has the history since its last compaction, so --revision works there too.\n"
     "\n"
+    "FILE can also be the data directory of a stopped kedge member. The command then restores its database and the\n"
+    "WAL entries that follow, committed or not, up to the first one that is unreadable. The source is not changed.\n"
+    "\n"
     "Revisions continue where the restored data ends. Clients that have seen later revisions, such as Kubernetes' "
     "watch\n"
     "caches, would get the same revisions again with different data. --bump-revision=auto prevents that.";
@@ -162,9 +165,10 @@ static void log_hint(const struct snapshot_restore_config *config, const struct 
 /* The file does not show whether its member stopped cleanly. */
 static void warn_of_bare_database(const struct restore_point *past, const struct snapshot_restore_result *result)
 {
-    if (result->kind == SNAPSHOT_INPUT_LMDB && past->plan.lineage == NULL && past->backup == NULL) {
+    if (result->kind == SNAPSHOT_INPUT_LMDB && past->plan.lineage == NULL && past->backup == NULL &&
+        !past->is_data_dir && !past->lags) {
         log_warn("the db file of a running or crashed member can lack the last ten seconds of writes",
-                 log_str("hint", "they are only in its WAL: start the member and stop it before you copy the file"));
+                 log_str("hint", "they are only in its WAL: name the member's data directory instead of the file"));
     }
 }
 
@@ -177,8 +181,9 @@ static void print_dry(struct cli_call *call, const struct snapshot_restore_confi
     if (format == PRINT_JSON) {
         struct buffer out = {0};
         buffer_printf(&out, "{\"restorable\":true,\"file\":");
-        gojson_string(&out,
-                      bytes_str(redact_url(&call->arena, past->plan.segment_count > 0 ? call->args[0] : config->file)));
+        gojson_string(&out, bytes_str(redact_url(&call->arena, past->plan.segment_count > 0 || past->is_data_dir
+                                                                   ? call->args[0]
+                                                                   : config->file)));
         buffer_printf(&out, ",\"kind\":");
         gojson_string(&out, bytes_str(snapshot_input_kind_text(r->kind)));
         buffer_printf(&out, ",\"hashChecked\":%s,\"hash\":%u,\"revision\":%lld,\"totalKey\":%llu,\"totalSize\":%llu,",

@@ -6,6 +6,7 @@
 #include "base/text/redact.h"
 #include "base/text/rfc3339.h"
 #include "cmd/kedgeutl/identity.h"
+#include "cmd/kedgeutl/member_files.h"
 #include "snapshot/s3/object_url.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -141,7 +142,26 @@ const char *restore_point_hint(struct cli_call *call, const struct restore_point
     return !has_older ? "" : arena_printf(&call->arena, RESTORE_POINT_OLDER_BACKUP_HINT, past->backup[1].name);
 }
 
-/* --- a file or a destination -------------------------------------------------------------------------------------- */
+/* --- a data directory --------------------------------------------------------------------------------------------- */
+
+static const char *find_in_data_dir(struct arena *arena, const struct member_files *files, const char *store,
+                                    const struct backup_request *request, struct restore_point *past)
+{
+    if (request->backup != NULL || request->lineage != 0 || past->aim.index != 0 || past->aim.time_s != 0) {
+        return "the source is a data directory: --at, --lineage, --backup and --raft-index need backups";
+    }
+    past->is_data_dir = true;
+    past->at_revision = past->aim.revision;
+    past->scratch = (struct scratch){.arena = arena, .parent = store};
+    const char *error = scratch_make(&past->scratch);
+    if (error != NULL) {
+        return error;
+    }
+    past->file = arena_printf(arena, "%s/db", past->scratch.path);
+    return member_files_combine(arena, files, past->file);
+}
+
+/* --- any source --------------------------------------------------------------------------------------------------- */
 
 /* In a bucket, only the name can tell. */
 static bool looks_like_destination(struct arena *arena, const char *where)
@@ -191,8 +211,22 @@ int restore_point_reach(struct cli_call *call, const char *where, const char *st
     }
     bool is_destination = looks_like_destination(arena, where);
     const char *error = is_destination ? destination_open(arena, where, &past->destination) : NULL;
+    struct member_files files;
+    const bool has_member = member_files_find(arena, where, cli_string(call, "source-wal-dir"), &files);
+    if (has_member && past->destination.catalog.count == 0) {
+        error = find_in_data_dir(arena, &files, store, &request, past);
+        return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s", error);
+    }
+    if (cli_given(call, "source-wal-dir")) {
+        return cli_fail(CLI_ERROR, "--source-wal-dir needs a member's data directory as the source, not %s",
+                        redact_url(arena, where));
+    }
+    if (has_member) {
+        fprintf(stderr, "Warning: using the backups in %s. For the member's own data, name %s/member.\n", where, where);
+    }
     if (!is_destination || (seems_empty(&past->destination) && is_object(arena, where))) {
         error = find_in_file(arena, where, &request, past);
+        past->lags = error == NULL && member_files_warn_if_lagging(arena, where);
         return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s%s", error, restore_point_hint(call, past));
     }
     error = error != NULL ? error : backup_choose(arena, &past->destination.catalog, &request, &past->plan);
@@ -212,7 +246,8 @@ const char *restore_point_describe(struct arena *arena, const struct restore_poi
 {
     const struct backup_manifest *backup = past->backup;
     if (backup == NULL) {
-        return arena_printf(arena, "revision %" PRId64 " of a snapshot file without a manifest", revision);
+        return arena_printf(arena, "revision %" PRId64 " of %s", revision,
+                            past->is_data_dir ? "a member's data directory" : "a snapshot file without a manifest");
     }
     return arena_printf(
         arena, "revision %" PRId64 " (%s) of cluster %" PRIx64 ", lineage %" PRIx64 ", from backup %s%s", revision,

@@ -1,5 +1,6 @@
-/* Finds the point in time that a command is about, and a file that has it. The source is a snapshot file, or the
- * destination that a cluster writes its backups and its WAL archive to (--backup-dir, --backup-log). */
+/* Finds the point in time that a command is about, and a file that has it. The source is a snapshot file, the
+ * destination that a cluster writes its backups and its WAL archive to (--backup-dir, --backup-log), or the data
+ * directory of a stopped member. */
 #ifndef CMD_KEDGEUTL_RESTORE_POINT_H
 #define CMD_KEDGEUTL_RESTORE_POINT_H
 
@@ -13,7 +14,8 @@
     LINEAGE_FLAG, \
     {"backup", 0, CLI_STRING, "", NULL, false, "the backup in the destination to start from (default: the best one)"}, \
     {"allow-incomplete", 0, CLI_BOOL, "false", NULL, false, \
-     "accept an older state if a manifest, a backup or a WAL segment is missing or unreadable"}
+     "accept an older state if a manifest, a backup or a WAL segment is missing or unreadable"}, \
+    {"source-wal-dir", 0, CLI_STRING, "", NULL, false, "the --wal-dir of the member whose data directory is the source"}
 #define RESTORE_POINT_TIME_FLAGS \
     {"revision", 0, CLI_INT64, "0", NULL, false, "use the data as of this revision"}, \
     {"at", 0, CLI_STRING, "", NULL, false, "use the data as of this time, such as 2026-11-23T03:14:05Z"}
@@ -30,6 +32,8 @@ struct restore_point {
     /* Where the data is from. NULL for a snapshot file without a manifest. */
     const struct backup_manifest *backup;
     struct backup_point reached; /* index 0 = unknown, or the file is cut; time 0 = unknown */
+    bool is_data_dir;            /* the file was made from a member's database and WAL */
+    bool lags;                   /* the file is a member's database, and the user was warned that its WAL has more */
     /* Of a destination; plan.lineage is NULL for a file. */
     struct destination destination;
     struct backup_plan plan;

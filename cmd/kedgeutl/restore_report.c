@@ -47,7 +47,8 @@ static void append_point(struct buffer *out, const struct snapshot_restore_confi
 
 static void append_given_flags(struct buffer *out, struct cli_call *call)
 {
-    static const char *const texts[] = {"identity", "data-dir", "wal-dir", "initial-cluster", "initial-cluster-token"};
+    static const char *const texts[] = {"identity", "source-wal-dir",  "data-dir",
+                                        "wal-dir",  "initial-cluster", "initial-cluster-token"};
     static const char *const switches[] = {"skip-hash-check", "disable-auth"};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         if (cli_given(call, texts[i])) {
@@ -87,7 +88,8 @@ void restore_report(struct cli_call *call, const struct snapshot_restore_config 
                   restore_point_describe(&call->arena, past, result->source_revision), result->fingerprint);
     if (config->member_count > 1) {
         buffer_printf(
-            &out, "Members with different fingerprints refuse each other. To give the others the same data, run:\n");
+            &out, "Members with different fingerprints refuse each other. To give the others the same data, %srun:\n",
+            past->is_data_dir ? "copy this source to their machines (do not use their own data directories) and " : "");
     }
     for (size_t i = 0; i < config->member_count; i++) {
         if (strcmp(config->members[i].name, config->name) != 0) {

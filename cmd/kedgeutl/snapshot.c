@@ -7,6 +7,7 @@
 #include "cmd/kedgeutl/commands.h"
 #include "cmd/kedgeutl/formats.h"
 #include "cmd/kedgeutl/identity.h"
+#include "cmd/kedgeutl/member_files.h"
 #include "snapshot/input.h"
 #include "snapshot/status.h"
 #include <stdio.h>
@@ -116,6 +117,7 @@ int commands_snapshot_status(struct cli_call *call)
     result = result != CLI_OK ? result : identity_find(call, &keys);
     result = result != CLI_OK ? result : read_status(call, keys, &status);
     if (result == CLI_OK) {
+        member_files_warn_if_lagging(&call->arena, call->args[0]);
         print(call, format, &status);
     }
     return result;

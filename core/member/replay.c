@@ -100,6 +100,11 @@ int64_t replay_revision(const struct replay *r)
     return kv_revision(r->kv);
 }
 
+const struct kv *replay_kv(const struct replay *r)
+{
+    return r->kv;
+}
+
 int replay_end(struct replay *r)
 {
     return commit(r);

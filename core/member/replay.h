@@ -8,6 +8,7 @@
 #include "kv/backend/backend.h"
 #include "raft/types.h"
 
+struct kv;
 struct replay;
 
 /* The store is the caller's, and outlives it. 0, ERR_CORRUPT_DATA, ERR_IO: *reason gets a heap text. */
@@ -20,6 +21,7 @@ int replay_entry(struct replay *r, const struct raft_entry *e);
 /* Where it stands: the last entry, and the store's revision. */
 struct raft_position replay_at(const struct replay *r);
 int64_t replay_revision(const struct replay *r);
+const struct kv *replay_kv(const struct replay *r); /* valid until replay_free */
 
 /* All of it is in the store: 0, ERR_DISK_FULL, ERR_IO. */
 int replay_end(struct replay *r);

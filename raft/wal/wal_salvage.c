@@ -23,6 +23,13 @@ struct salvaging {
     bool chained;                 /* no damage lies between the last record that was read and the scan's position */
     bool state_known, end_known;  /* w->state and w->end are up to date; damage may hide changes to both */
     struct raft_position pending; /* a snapshot record that the commit index does not cover yet */
+
+    uint64_t after; /* of wal_salvage_after; UINT64_MAX = only the last run is wanted */
+    struct {
+        bool found;
+        struct wal_catalog catalog;
+        struct raft_position base, end, snapshot;
+    } earlier; /* the latest run that has the entry after that index and does not end the log */
 };
 
 static void note_damage(struct salvaging *s, uint64_t offset, const char *why)
@@ -58,7 +65,16 @@ static int system_fault(struct salvaging *s, uint64_t offset, int negative_errno
 
 static void begin_run(struct salvaging *s, struct raft_position before)
 {
-    wal_catalog_free(&s->w->catalog);
+    if (s->w->base.index <= s->after && s->after < s->w->end.index) {
+        wal_catalog_free(&s->earlier.catalog);
+        s->earlier.found = true;
+        s->earlier.catalog = s->w->catalog;
+        s->earlier.base = s->w->base;
+        s->earlier.end = s->w->end;
+        s->earlier.snapshot = s->out->snapshot;
+    } else {
+        wal_catalog_free(&s->w->catalog);
+    }
     wal_catalog_init(&s->w->catalog, before.index + 1);
     s->w->base = s->w->end = before;
     s->end_known = true;
@@ -357,7 +373,21 @@ static void summarize(struct salvaging *s)
     out->last_index = w->end.index;
 }
 
-int wal_salvage(const struct wal_config *config, struct wal_salvage *out, char **reason)
+static void return_to_earlier_run(struct salvaging *s)
+{
+    struct wal_catalog last = s->w->catalog;
+    s->w->catalog = s->earlier.catalog;
+    s->earlier.catalog = last;
+    s->w->base = s->earlier.base;
+    s->w->end = s->earlier.end;
+    s->out->snapshot = s->earlier.snapshot;
+    s->out->first_index = s->earlier.base.index + 1;
+    s->out->last_index = s->earlier.end.index;
+    s->out->end_intact = false;
+}
+
+int wal_salvage_after(const struct wal_config *config, uint64_t index, struct wal_salvage *out, uint64_t *end_index,
+                      char **reason)
 {
     struct wal_name *names;
     size_t count;
@@ -367,7 +397,7 @@ int wal_salvage(const struct wal_config *config, struct wal_salvage *out, char *
         return error;
     }
     out->log = wal_new(config);
-    struct salvaging s = {.w = out->log, .out = out, .reason = reason};
+    struct salvaging s = {.w = out->log, .out = out, .reason = reason, .after = index};
     for (size_t i = 0; error == 0 && i < count; i++) {
         s.segment = names[i];
         if (i > 0 && names[i].sequence != names[i - 1].sequence + 1) {
@@ -377,12 +407,23 @@ int wal_salvage(const struct wal_config *config, struct wal_salvage *out, char *
         error = read_segment(&s, i + 1 == count);
     }
     free(names);
-    if (error != 0) {
+    if (error == 0) {
+        summarize(&s);
+        *end_index = out->last_index > out->hard_state.commit ? out->last_index : out->hard_state.commit;
+        if (s.earlier.found && s.w->base.index > index) {
+            return_to_earlier_run(&s);
+        }
+    } else {
         wal_salvage_free(out);
-        return error;
     }
-    summarize(&s);
-    return 0;
+    wal_catalog_free(&s.earlier.catalog);
+    return error;
+}
+
+int wal_salvage(const struct wal_config *config, struct wal_salvage *out, char **reason)
+{
+    uint64_t end_index;
+    return wal_salvage_after(config, UINT64_MAX, out, &end_index, reason);
 }
 
 void wal_salvage_free(struct wal_salvage *salvage)

@@ -30,6 +30,10 @@ struct wal_salvage {
  * log, ERR_INVALID if the segments are of different members, or ERR_IO if a failure says nothing about the files,
  * such as EACCES. */
 int wal_salvage(const struct wal_config *config, struct wal_salvage *out, char **reason);
+/* The same, but if a gap lies between entry `index` + 1 and the end of the log, the run and the checkpoint are those
+ * before the gap, and end_intact is false. *end_index is the last index that the log mentions. */
+int wal_salvage_after(const struct wal_config *config, uint64_t index, struct wal_salvage *out, uint64_t *end_index,
+                      char **reason);
 void wal_salvage_free(struct wal_salvage *salvage);
 
 /* The term of an entry of the run, or of the entry just before it. 0 if it is not known. */

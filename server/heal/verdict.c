@@ -116,7 +116,8 @@ static const char *advice(struct member *member, const struct heal *heal, struct
     struct arena *arena = &member->arena;
     const struct config *config = member->config;
     const bool store_is_good = heal->kv != NULL && heal->damage != HEAL_STORE_OLD;
-    const char *restore = advice_lost(arena, config, 0, false, store_is_good ? member->store_path : NULL);
+    const char *source = heal->damage == HEAL_WAL_MISSING ? member->store_path : config->data_dir;
+    const char *restore = advice_lost(arena, config, 0, false, store_is_good ? source : NULL);
     if (cluster.alone) {
         return arena_printf(arena, "%s%s", first_check(member, heal->damage), restore);
     }

@@ -41,13 +41,18 @@ static const char *restored_dir(struct arena *arena, const struct config *c)
 const char *advice_restore_command(struct arena *arena, const struct config *c, const char *file)
 {
     const char *data_dir = restored_dir(arena, c);
-    const char *bare = file != NULL && convert_is_needed(file) ? " --skip-hash-check" : ""; /* etcd's own has none */
+    const char *source_flag = "";
+    if (file == c->data_dir && *c->wal_dir != '\0') {
+        source_flag = arena_printf(arena, " --source-wal-dir=%s", advice_shell_quote(arena, c->wal_dir));
+    } else if (file != NULL && file != c->data_dir && convert_is_needed(file)) {
+        source_flag = " --skip-hash-check"; /* etcd's own database has no checksum */
+    }
     bool token = strcmp(c->initial_cluster_token, "etcd-cluster") != 0;
     return arena_printf(
         arena,
         "kedgeutl snapshot restore %s%s --data-dir=%s --name=%s --initial-cluster=%s "
         "--initial-advertise-peer-urls=%s%s%s",
-        file == NULL ? "BACKUP" : advice_shell_quote(arena, file), bare, advice_shell_quote(arena, data_dir),
+        file == NULL ? "BACKUP" : advice_shell_quote(arena, file), source_flag, advice_shell_quote(arena, data_dir),
         advice_shell_quote(arena, c->name),
         advice_shell_quote(arena, config_members_text(arena, c->initial_members, c->initial_member_count)),
         advice_shell_quote(arena, url_list_text(arena, &c->initial_advertise_peer_urls)),
@@ -62,9 +67,10 @@ const char *advice_lost(struct arena *arena, const struct config *c, uint64_t id
             arena_printf(arena, "if the other members are running, they have all the data: %s; if they are lost too, ",
                          advice_rejoin(arena, c, id));
     }
-    return arena_printf(arena, "%s%s `%s`%s, then start with `--data-dir=%s`%s", join,
-                        file == NULL ? "restore a backup with" : "rebuild the data directory from this database with",
-                        advice_restore_command(arena, c, file),
-                        c->initial_member_count > 1 ? ", do the same on every other member with the same file" : "",
-                        advice_shell_quote(arena, data_dir), *c->wal_dir != '\0' ? " and without --wal-dir" : "");
+    return arena_printf(
+        arena, "%s%s `%s`%s, then start with `--data-dir=%s`%s", join,
+        file == NULL ? "restore a backup with" : "rebuild the data directory from this member's data with",
+        advice_restore_command(arena, c, file),
+        c->initial_member_count > 1 ? ", do the same on every other member with a copy of the same source" : "",
+        advice_shell_quote(arena, data_dir), *c->wal_dir != '\0' ? " and without --wal-dir" : "");
 }

@@ -48,12 +48,17 @@ static bool has_others(struct member *member)
 
 /* --- what to do --------------------------------------------------------------------------------------------------- */
 
-/* The store is whole, only not beside this log. */
-static const char *without_log(struct member *member, const char *first)
+static const char *restore_from(struct member *member, const char *first, const char *source)
 {
     uint64_t id = identity_from_flags(member, stored_number(member->backend, MARK_MEMBER_ID));
     return arena_printf(&member->arena, "%s; otherwise, %s", first,
-                        advice_lost(&member->arena, member->config, id, has_others(member), member->store_path));
+                        advice_lost(&member->arena, member->config, id, has_others(member), source));
+}
+
+/* The store is whole, only not beside this log. */
+static const char *without_log(struct member *member, const char *first)
+{
+    return restore_from(member, first, member->store_path);
 }
 
 /* --- without the other half --------------------------------------------------------------------------------------- */
@@ -151,7 +156,7 @@ const char *data_dir_advice_without_log(struct member *member, int error)
         return error == ERR_LOCKED ? in_use(member, member->wal_dir) : NULL;
     }
     return member->backend != NULL && is_used(member)
-               ? without_log(member, "if you have an intact copy of this WAL, restore it")
+               ? restore_from(member, "if you have an intact copy of this WAL, restore it", config->data_dir)
                : advice_lost(&member->arena, config, 0, config->initial_member_count > 1, NULL);
 }
 

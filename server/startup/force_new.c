@@ -107,7 +107,7 @@ static __attribute__((noreturn)) void refuse_removed(struct member *member)
 {
     log_fatal("this member was removed from its cluster and cannot start a new cluster with its old ID",
               log_hex("local-member-id", member->id),
-              log_str("advice", advice_lost(&member->arena, member->config, 0, false, member->store_path)));
+              log_str("advice", advice_lost(&member->arena, member->config, 0, false, member->config->data_dir)));
 }
 
 /* The last entry to be kept. The log ends before one that removes this member, unless that is known to be committed:

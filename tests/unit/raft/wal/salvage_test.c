@@ -497,6 +497,37 @@ static void test_a_scrub_notices_that_the_open_segment_is_lost(void **state)
     assert_int_equal(checkpoint, LAST);
 }
 
+/* Wherever the damage is, the entries between a database and the damage are found, and no later ones. */
+static void test_the_run_after_an_index_reaches_the_damage(void **state)
+{
+    struct wal_fixture *f = *state;
+    for (uint64_t lost = REPLACED + 3; lost <= LAST; lost++) {
+        struct wal_mark mark;
+        struct wal_salvage s;
+        uint64_t until, end, next = REPLACED + 1;
+        assert_true(wal_catalog_find(&f->w->catalog, lost, &mark, &until));
+        char *text = text_of(lost, term_of(lost));
+        struct copy c = copy_of(f, mark.segment.sequence);
+        struct bytes content = memory_fs_get(c.m, c.path);
+        const uint8_t *found = memmem(content.data, content.len, text, strlen(text));
+        assert_non_null(found);
+        memory_fs_overwrite(c.m, c.path, (size_t)(found - content.data), bytes_str("X"));
+        assert_int_equal(wal_salvage_after(&c.config, REPLACED, &s, &end, NULL), 0);
+        assert_int_equal(wal_salvage_replay(&s, next, expect_entry, &next, NULL), 0);
+        assert_int_equal(next, lost);
+        assert_int_equal(s.last_index, lost - 1);
+        assert_int_equal(end, LAST);
+        assert_false(s.end_intact);
+        wal_salvage_free(&s);
+        assert_int_equal(wal_salvage_after(&c.config, lost, &s, &end, NULL), 0);
+        assert_int_equal(s.first_index, lost + 1);
+        assert_int_equal(s.last_index, LAST);
+        wal_salvage_free(&s);
+        copy_free(&c);
+        free(text);
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, build, wal_fixture_close)
@@ -508,6 +539,7 @@ int main(void)
         TEST(test_the_last_entries_are_lost_with_an_older_segment),
         TEST(test_an_unsynced_commit_index_does_not_leave_the_end_in_doubt),
         TEST(test_a_damaged_end_is_not_rebased),
+        TEST(test_the_run_after_an_index_reaches_the_damage),
         TEST(test_a_marker_in_a_value_proves_nothing),
         TEST(test_a_crash_at_every_call_of_a_rebase),
         TEST(test_rebase_at_a_snapshot_of_a_later_term),

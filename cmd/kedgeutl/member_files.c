@@ -1,0 +1,260 @@
+/* Reads a stopped member's database together with its WAL. */
+#include "cmd/kedgeutl/member_files.h"
+
+#include "base/error.h"
+#include "base/os/write_all.h"
+#include "cmd/kedgeutl/data.h"
+#include "cmd/kedgeutl/init_config.h"
+#include "core/member/history.h"
+#include "core/member/replay.h"
+#include "kv/recovery/store_meta.h"
+#include "raft/wal/wal_salvage.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+struct reading {
+    struct arena *arena;
+    const struct member_files *files;
+    struct backend *db; /* read-only; its lock keeps the member from starting */
+    uint64_t index, member_id, cluster_id;
+    struct wal_salvage wal; /* the run of entries that follows `index`, if there is one */
+    uint64_t wal_end;       /* the last index that the WAL mentions */
+};
+
+bool member_files_find(struct arena *arena, const char *where, const char *wal_dir, struct member_files *out)
+{
+    const char *member = arena_printf(arena, "%s/member", where);
+    member = access(member, F_OK) == 0 ? member : where;
+    out->db = data_own_store(arena, arena_printf(arena, "%s/snap/db", member));
+    out->wal_dir = *wal_dir != '\0' ? wal_dir : arena_printf(arena, "%s/wal", member);
+    return access(out->db, F_OK) == 0;
+}
+
+/* --- reading ------------------------------------------------------------------------------------------------------ */
+
+/* Frees the reason. */
+static const char *failure(struct arena *arena, int error, char *reason)
+{
+    const char *text = error == 0 ? NULL : arena_printf(arena, "%s", reason != NULL ? reason : error_text(error));
+    free(reason);
+    return text;
+}
+
+static uint64_t stored_number(struct backend_read *read, enum backend_table table, const char *name)
+{
+    struct bytes value;
+    return backend_get(read, table, bytes_str(name), &value) == 0 && value.len == 8 ? get_be64(value.data) : 0;
+}
+
+static const char *open_database(struct reading *r)
+{
+    const struct backend_lmdb_config config = {.path = r->files->db, .read_only = true};
+    struct backend_read *read;
+    char *reason = NULL;
+    if (data_is_bbolt(config.path)) {
+        return arena_printf(r->arena,
+                            "%s is an etcd database, and only the WAL of a kedge member can be applied. Name that file "
+                            "to use it without the WAL",
+                            config.path);
+    }
+    int error = backend_open_lmdb(&config, &r->db, &reason);
+    if (error == ERR_LOCKED) {
+        free(reason);
+        return arena_printf(r->arena, "%s is in use: stop the member first", config.path);
+    }
+    error = error != 0 ? error : backend_read_begin(r->db, &read);
+    if (error == 0) {
+        r->index = stored_number(read, BACKEND_META, "consistent_index");
+        r->member_id = stored_number(read, BACKEND_KEDGE, MARK_MEMBER_ID);
+        r->cluster_id = stored_number(read, BACKEND_KEDGE, MARK_CLUSTER_ID);
+        backend_read_end(read);
+    }
+    return failure(r->arena, error, reason);
+}
+
+static const char *without_wal(const struct reading *r, const char *problem)
+{
+    return arena_printf(r->arena, "%s. To use the database without the WAL, name the file %s", problem, r->files->db);
+}
+
+static const char *open_wal(struct reading *r)
+{
+    const struct wal_config config = {.fs = wal_fs_posix(), .dir = r->files->wal_dir};
+    char *reason = NULL;
+    int error = wal_salvage_after(&config, r->index, &r->wal, &r->wal_end, &reason);
+    const char *problem = failure(r->arena, error, reason);
+    if (error == ERR_ABSENT) {
+        problem =
+            arena_printf(r->arena, "%s has no WAL; if it is in another directory, pass --source-wal-dir", config.dir);
+    } else if (error == 0 && r->member_id != 0 && r->wal.has_metadata &&
+               (r->member_id != r->wal.metadata.node_id || r->cluster_id != r->wal.metadata.cluster_id)) {
+        problem = arena_printf(r->arena, "the WAL in %s belongs to another member than the database", config.dir);
+    }
+    return problem == NULL ? NULL : without_wal(r, problem);
+}
+
+static const char *open_both(struct reading *r)
+{
+    const char *error = open_database(r);
+    return error != NULL ? error : open_wal(r);
+}
+
+static void close_both(struct reading *r)
+{
+    wal_salvage_free(&r->wal);
+    backend_close(r->db);
+}
+
+/* The index that the database reaches with the WAL. */
+static uint64_t reach(const struct reading *r)
+{
+    return r->wal.first_index <= r->index + 1 && r->wal.last_index > r->index ? r->wal.last_index : r->index;
+}
+
+/* --- combining ---------------------------------------------------------------------------------------------------- */
+
+/* Returns 0 or an errno. */
+static int copy_content(int from, int to)
+{
+    uint8_t chunk[1 << 16];
+    for (ssize_t len; (len = read(from, chunk, sizeof chunk)) != 0;) {
+        int error = len < 0 ? errno : write_all(to, bytes_of(chunk, (size_t)len));
+        if (error != 0) {
+            return error;
+        }
+    }
+    return 0;
+}
+
+static const char *copy_database(const struct reading *r, const char *path)
+{
+    int from = open(r->files->db, O_RDONLY | O_CLOEXEC);
+    int to = from < 0 ? -1 : open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    int error = to < 0 ? errno : copy_content(from, to);
+    if (to >= 0 && close(to) != 0 && error == 0) {
+        error = errno;
+    }
+    if (from >= 0) {
+        close(from);
+    }
+    return error == 0 ? NULL : arena_printf(r->arena, "cannot copy %s to %s: %s", r->files->db, path, strerror(error));
+}
+
+/* Equal IDs do not prove it, because a restore with the same flags gives the same IDs. */
+static bool is_one_history(const struct reading *r, const struct replay *replay)
+{
+    const struct wal_contents contents = {
+        .snapshot = r->wal.snapshot, .first_index = r->wal.first_index, .last_index = r->wal.last_index};
+    enum history history = history_check(replay_kv(replay), &contents, r->wal.log);
+    bool term_is_lost = wal_salvage_term(&r->wal, r->index) == 0;
+    return history == HISTORY_ONE || (history == HISTORY_OTHER_TERM && term_is_lost);
+}
+
+static int apply_entry(void *replay, const struct raft_entry *entry)
+{
+    return replay_entry(replay, entry);
+}
+
+static const char *apply_entries(const struct reading *r, const char *path)
+{
+    /* No syncs: the caller reads the result once and removes it. */
+    const struct backend_lmdb_config config = {.path = path, .unsafe_no_sync = true};
+    struct backend *copy = NULL;
+    struct replay *replay = NULL;
+    char *reason = NULL;
+    int error = backend_open_lmdb(&config, &copy, &reason);
+    error = error != 0 ? error : replay_open(copy, &replay, &reason);
+    const bool mixed = error == 0 && !is_one_history(r, replay);
+    if (error == 0 && !mixed) {
+        error = wal_salvage_replay(&r->wal, r->index + 1, apply_entry, replay, &reason);
+        error = error != 0 ? error : replay_end(replay);
+    }
+    replay_free(replay);
+    backend_close(copy);
+    const char *problem = failure(r->arena, error, reason);
+    return mixed ? without_wal(r, "the database and the WAL come from different histories of this member") : problem;
+}
+
+static void report(const struct reading *r)
+{
+    const uint64_t last = reach(r), count = last - r->index, commit = r->wal.hard_state.commit;
+    const uint64_t known = commit > r->index ? commit : r->index;
+    fprintf(stderr, "Applied %" PRIu64 " WAL %s to the database, which ended at index %" PRIu64 ".", count,
+            count == 1 ? "entry" : "entries", r->index);
+    if (last > known) {
+        fprintf(stderr, " The member did not know the last %" PRIu64 " to be committed.", last - known);
+    }
+    fprintf(stderr, "\n");
+    if (r->wal.damage != NULL) {
+        fprintf(stderr, "Warning: the WAL is corrupt: %s\n", r->wal.damage);
+    }
+    if (r->wal_end > last) {
+        fprintf(stderr,
+                "Warning: entry %" PRIu64 " is missing or unreadable, so the writes from there to index %" PRIu64
+                " are left out.\n",
+                last + 1, r->wal_end);
+    } else if (!r->wal.end_intact) {
+        fprintf(stderr,
+                "Warning: the end of the WAL is unreadable, so any writes after index %" PRIu64 " are left out.\n",
+                last);
+    }
+}
+
+const char *member_files_combine(struct arena *arena, const struct member_files *files, const char *path)
+{
+    struct reading r = {.arena = arena, .files = files};
+    const char *error = open_both(&r);
+    error = error != NULL ? error : copy_database(&r, path);
+    error = error != NULL || reach(&r) == r.index ? error : apply_entries(&r, path);
+    if (error == NULL) {
+        report(&r);
+    }
+    close_both(&r);
+    return error;
+}
+
+/* --- a database that is used alone -------------------------------------------------------------------------------- */
+
+/* The directory to name in place of DIR/member/snap/db, or NULL if the file is not in a directory `snap`. */
+static const char *directory_of(struct arena *arena, const char *path)
+{
+    char *absolute = realpath(path, NULL);
+    if (absolute == NULL) {
+        return NULL;
+    }
+    char *snap = dirname(arena_printf(arena, "%s", absolute));
+    free(absolute);
+    const char *name = strrchr(snap, '/');
+    if (name == NULL || strcmp(name, "/snap") != 0) {
+        return NULL;
+    }
+    char *member = dirname(snap);
+    name = strrchr(member, '/');
+    return name != NULL && strcmp(name, "/member") == 0 ? dirname(member) : member;
+}
+
+bool member_files_warn_if_lagging(struct arena *arena, const char *path)
+{
+    struct member_files files;
+    const char *directory = directory_of(arena, path);
+    if (directory == NULL || !member_files_find(arena, directory, "", &files) || access(files.wal_dir, F_OK) != 0) {
+        return false;
+    }
+    files.db = path;
+    struct reading r = {.arena = arena, .files = &files};
+    const bool lags = open_both(&r) == NULL && r.wal_end > r.index;
+    if (lags) {
+        fprintf(stderr,
+                "Warning: %s ends at index %" PRIu64 ", but the member's WAL continues to index %" PRIu64
+                ". To include those writes, name the data directory: kedgeutl snapshot restore %s, or the same with "
+                "open or diff.\n",
+                path, r.index, r.wal_end, init_shell_word(arena, directory));
+    }
+    close_both(&r);
+    return lags;
+}

@@ -1,0 +1,24 @@
+/* The database and the WAL of a stopped kedge member, read together. The database of a crashed member lacks the last
+ * writes, which are only in its WAL. Nothing here changes the member's files. Paths and errors are in the arena. */
+#ifndef CMD_KEDGEUTL_MEMBER_FILES_H
+#define CMD_KEDGEUTL_MEMBER_FILES_H
+
+#include "base/arena.h"
+#include <stdbool.h>
+
+struct member_files {
+    const char *db, *wal_dir;
+};
+
+/* Whether `where` is a data directory with a database, or the directory `member` of one. wal_dir: "" = the usual one. */
+bool member_files_find(struct arena *arena, const char *where, const char *wal_dir, struct member_files *out);
+
+/* Creates the database `path` from the member's database and the WAL entries that follow it without a gap, committed or
+ * not. Reports on standard error what it applied and what it could not read. Returns NULL or an error. */
+const char *member_files_combine(struct arena *arena, const struct member_files *files, const char *path);
+
+/* Warns on standard error, and returns true, if `path` is the database in a kedge data directory whose WAL has later
+ * entries. */
+bool member_files_warn_if_lagging(struct arena *arena, const char *path);
+
+#endif
