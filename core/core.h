@@ -47,6 +47,7 @@ struct core_config {
     enum self_heal self_heal;
     bool promote_self;        /* this learner replaces a voter, and promotes itself once it keeps up (core/heal.h) */
     bool hash_rebuilt;        /* the store was rebuilt because its hash differed; CORE_HEAL_HASH_AGREES is still due */
+    bool store_replayed;      /* it was rebuilt from the WAL or the copy for etcd; the same outcome is still due */
     bool has_leader_priority; /* false: the default priority */
     unsigned leader_priority;
     const char *name; /* published through the log at start; must outlive the core */
@@ -404,6 +405,9 @@ enum core_event_kind {
     CORE_EVENT_COMPARE_AGREES,    /* own; count: of the other voters that agree */
     CORE_EVENT_COMPARE_DIFFERS,   /* own, other; count: of the voters that agree on `other` */
     CORE_EVENT_COMPARE_UNDECIDED, /* reason; error: ERR_AGAIN if it will be repeated */
+    CORE_EVENT_COMPARE_CONFLICT,  /* member, own, other; reason: what differs. Nothing is discarded */
+    CORE_EVENT_STORE_CONFIRMED,   /* the store now counts as an independent copy */
+    CORE_EVENT_REBUILD_HELD,      /* a rebuilt store differs, so this member serves no clients */
     CORE_EVENT_REBUILD_FAILED,    /* as CORE_EVENT_COMPARE_DIFFERS, after a rebuild: this member must stop */
     CORE_EVENT_ALARM_CLEARED,     /* member */
     CORE_EVENT_ALARM_KEPT,        /* member, reason */

@@ -142,6 +142,7 @@ uint64_t members_deadline(const struct core *core);
 void members_fail_all(struct core *core, int error);
 int members_promote(struct core *core, struct core_request *request, uint64_t id);           /* on the leader */
 int members_propose_promotion(struct core *core, struct core_request *request, uint64_t id); /* without any check */
+int members_remove(struct core *core, struct core_request *request, uint64_t id, struct bytes context);
 bool members_connected(const struct core *core, uint64_t id); /* for long enough to count as healthy */
 void members_promoted(struct core *core, int error);
 
@@ -283,7 +284,10 @@ void auto_compact_free(struct core *core);
 
 /* peer_hashes.c: count 0 = there is nobody, and done does not come */
 void peer_hashes_ask(struct core *core, struct peer_hashes *asked, int64_t revision);
-void peer_hashes_free(struct peer_hashes *asked); /* at any time; done does not come any more */
+struct store_summary peer_hashes_summary(const struct core *core);
+bool peer_hashes_independent(const struct core *core); /* may this store count as evidence against another? */
+bool peer_hash_parse(struct bytes response, struct peer_hash *out); /* false: it is no hash response */
+void peer_hashes_free(struct peer_hashes *asked);                   /* at any time; done does not come any more */
 
 /* corrupt_check.c */
 void corrupt_check_slice(struct core *core);

@@ -3,7 +3,8 @@
  *
  * The core also watches for signs that this member's data is wrong, and reports them through
  * core_env.damaged, at most once in a run:
- *   CORE_DAMAGE_HASH          a majority of the voters agree on another hash. Raft keeps running, so that the host can
+ *   CORE_DAMAGE_HASH          a quorum of the other voters agrees on other data. Each has this member's history and an
+ *                             independent store (kv/cluster/provenance.h). Raft keeps running, so that the host can
  *                             transfer leadership before it restarts.
  *   CORE_DAMAGE_LOST_ENTRIES  the leader knows of acknowledged entries that the log lacks; or the log has only the
  *                             bootstrap entries, and a peer knows this member as started. The core ignores its peers
@@ -49,8 +50,8 @@ struct core_replacement {
  * request can be repeated at any point and on any member. True: `done` follows, never from inside this call, and at the
  * latest inside core_stop. False: the result is filled in already.
  *
- * An old ID that is already removed counts as an interrupted replacement. The requester must therefore not begin to ask
- * for an ID that it finds removed: an operator did that. */
+ * For an ID that is already removed, a learner is added only if this member has the record of an interrupted replacement
+ * with the same peer URLs (kv/cluster/replacements.h). Another member may have the record if this one declines. */
 bool core_replace(struct core *core, struct core_replacement *replacement);
 /* `done` will not be called. The replacement itself goes on. No effect on one that is not open. */
 void core_replace_cancel(struct core *core, struct core_replacement *replacement);
@@ -61,13 +62,23 @@ void core_replace_cancel(struct core *core, struct core_replacement *replacement
 void core_compare_hash(struct core *core);
 
 /* True if this member's store must not be copied to repair another: a CORRUPT alarm may be about it and no comparison
- * has cleared it, its hash differs, or it was rebuilt and has not been compared yet. */
+ * has cleared it, its hash differs, or it was downloaded because it differed and has not been compared yet. */
 bool core_store_suspect(const struct core *core);
+
+/* The current members whose data differed from this member's when they were last compared. */
+struct core_hash_difference {
+    uint64_t *members;
+    size_t count;
+    int64_t revision;
+    bool backed; /* a majority of independent copies agrees with this member */
+};
+struct core_hash_difference core_hash_difference(const struct core *core, struct arena *arena);
 
 enum core_heal_outcome {
     CORE_HEAL_PROMOTED,           /* core_config.promote_self: this member is a voter */
-    CORE_HEAL_HASH_AGREES,        /* core_config.hash_rebuilt: the hash agrees, and the alarms are cleared */
-    CORE_HEAL_HASH_DIFFERS_AGAIN, /* core_config.hash_rebuilt: the host must stop the member, and not rebuild again. The
+    CORE_HEAL_HASH_AGREES,        /* hash_rebuilt or store_replayed: the store agrees. With hash_rebuilt, the alarms
+ * that this disproves are cleared */
+    CORE_HEAL_HASH_DIFFERS_AGAIN, /* hash_rebuilt alone: the host must stop the member, and not rebuild again. The
                                    * server exits when it logs the event (server/report/log_maintenance.c) */
 };
 

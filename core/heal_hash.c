@@ -64,7 +64,7 @@ static void report_difference(struct core *core, struct kv_hash_result majority,
     state->verdict = HEAL_DIFFERS;
     event_add(core,
               &(struct core_event){.kind = state->unconfirmed ? CORE_EVENT_REBUILD_FAILED : CORE_EVENT_COMPARE_DIFFERS,
-                                   .own = state->own,
+                                   .own = state->own.hash,
                                    .other = majority,
                                    .count = count});
     if (state->unconfirmed) {
@@ -75,7 +75,7 @@ static void report_difference(struct core *core, struct kv_hash_result majority,
     snprintf(reason, sizeof reason,
              "the hash is %" PRIu32 " at revision %" PRId64 ", but %zu other members agree on %" PRIu32
              " at revision %" PRId64,
-             state->own.hash, state->own.hash_revision, count, majority.hash, majority.hash_revision);
+             state->own.hash.hash, state->own.hash.hash_revision, count, majority.hash, majority.hash_revision);
     core->env->damaged(core->env, CORE_DAMAGE_HASH, reason);
 }
 
@@ -137,7 +137,7 @@ static bool all_voters_compared(const struct core *core)
     const struct heal_hash *state = &core->heal.hash;
     bool all = true;
     for (size_t i = 0; i < state->peers.count; i++) {
-        all &= !is_voter(core, state->peers.peers[i].call.to) || covers(&state->peers.peers[i], &state->own);
+        all &= !is_voter(core, state->peers.peers[i].call.to) || covers(&state->peers.peers[i], &state->own.hash);
     }
     return all;
 }
@@ -154,11 +154,11 @@ static const char *reason_to_keep(const struct core *core, uint64_t id)
     const char *reason = id == core->config.member_id ? NULL : "the alarm names no current member";
     for (size_t i = 0; i < state->peers.count; i++) {
         const struct peer_hash *peer = &state->peers.peers[i];
-        if (covers(peer, &state->own) && peer->result.hash != state->own.hash) {
+        if (covers(peer, &state->own.hash) && peer->result.hash != state->own.hash.hash) {
             return "another member's hash still differs";
         }
         if (peer->call.to == id) {
-            reason = covers(peer, &state->own) ? NULL : NOT_COMPARED;
+            reason = covers(peer, &state->own.hash) ? NULL : NOT_COMPARED;
         }
     }
     return reason;
@@ -230,7 +230,7 @@ static void clear_alarms(struct core *core)
 static void decide(struct core *core)
 {
     struct heal_hash *state = &core->heal.hash;
-    const struct kv_hash_result *own = &state->own, *majority = majority_hash(core);
+    const struct kv_hash_result *own = &state->own.hash, *majority = majority_hash(core);
     size_t agreeing = voters_with(core, own, 0);
     /* If no key is live, a compaction at this very revision changes the hash (kv_hash_result.bare). */
     bool ambiguous =
@@ -257,7 +257,7 @@ static void decide(struct core *core)
 static void hashed(struct core_hash *hash, int error)
 {
     struct core *core = hash->core;
-    core->heal.hash.own = hash->result;
+    core->heal.hash.own.hash = hash->result;
     free(hash);
     if (error != 0 || core->stopping) {
         retry(core, error_text(error));

@@ -172,10 +172,15 @@ int core_member_update(struct core *core, struct core_request *request, uint64_t
     return core->stopping ? ERR_STOPPED : propose_member(core, request, RAFT_UPDATE_NODE, &member);
 }
 
-int core_member_remove(struct core *core, struct core_request *request, uint64_t id)
+int members_remove(struct core *core, struct core_request *request, uint64_t id, struct bytes context)
 {
     int error = core->stopping ? ERR_STOPPED : may_remove(core, id);
-    return error != 0 ? error : propose(core, request, RAFT_REMOVE_NODE, id, (struct bytes){0});
+    return error != 0 ? error : propose(core, request, RAFT_REMOVE_NODE, id, context);
+}
+
+int core_member_remove(struct core *core, struct core_request *request, uint64_t id)
+{
+    return members_remove(core, request, id, (struct bytes){0});
 }
 
 /* What came of a wish to promote, counted by the leader alone. */

@@ -234,17 +234,28 @@ struct auto_compact {
     struct core_own own;
 };
 
+/* The state that the KV hash does not cover. */
+struct store_summary {
+    uint64_t applied;               /* the index at which it holds; 0 = unknown */
+    uint64_t members, auth, leases; /* a digest of the IDs and learner flags; revision and switch; their number */
+};
+
 /* The question for members' hashes at one revision (peer_hashes.c). */
 struct peer_hash {
     struct core_peer_call call;
     struct peer_hashes *asked;
     struct kv_hash_result result;
     bool answered;
+    /* etcd and older releases leave these zero. */
+    uint64_t history;
+    bool independent;
+    struct store_summary summary;
 };
 struct peer_hashes {
     struct core *core;
     void (*done)(struct peer_hashes *asked); /* when all have answered, or cannot */
     uint32_t timeout_ms;                     /* 0 = the request timeout */
+    bool connected_only;                     /* do not wait for members that are down */
     struct peer_hash *peers;
     size_t count, open;
     const char *body;

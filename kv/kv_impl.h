@@ -7,6 +7,7 @@
 #include "kv/cluster/alarm.h"
 #include "kv/cluster/lineage.h"
 #include "kv/cluster/members.h"
+#include "kv/cluster/provenance.h"
 #include "kv/cluster/version.h"
 #include "kv/index/index.h"
 #include "kv/kv.h"
@@ -30,6 +31,8 @@ struct kv {
     struct index *index;
     struct lease_table *leases;
     struct members members;
+    struct members replacements; /* kv/cluster/replacements.h */
+    enum kv_provenance provenance;
     struct alarms alarms;
     struct versions versions;
     struct auth auth;
@@ -63,6 +66,10 @@ int lineage_load(struct kv *kv, struct backend_read *read);
 /* Call it before the entry's member attributes are applied. */
 void lineage_apply(struct kv *kv, const Kedgepb__Lineage *message, uint64_t member_id, uint64_t index);
 void lineage_member_removed(struct kv *kv);
+
+/* provenance.c and members.c. 0 or ERR_CORRUPT_DATA. */
+int provenance_load(struct kv *kv, struct backend_read *read);
+int replacements_load(struct kv *kv, struct backend_read *read);
 
 /* --- pins: readers that may still look at a revision -------------------------------------------------------------- */
 void kv_pin_take(struct kv *kv, struct kv_pin *pin, int64_t revision);

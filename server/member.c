@@ -209,6 +209,7 @@ static struct core_config core_settings(struct member *member, bool have_log)
         .self_heal = config->self_heal,
         .promote_self = (member->marks & REPAIR_MARK_PROMOTE) != 0,
         .hash_rebuilt = (member->marks & REPAIR_MARK_REBUILT) != 0,
+        .store_replayed = false,
         .has_leader_priority = true,
         .leader_priority = (unsigned)config->leader_priority,
         .name = config->name,

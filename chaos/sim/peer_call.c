@@ -4,10 +4,10 @@
 #include "base/error.h"
 #include "base/pb/pb.h"
 #include "chaos/sim/sim_impl.h"
+#include "core/repair_service.h"
 #include "core/restart.h"
 #include "kv/cluster/members_json.h"
 #include "kv/lease.pb-c.h"
-#include <inttypes.h>
 #include <stdlib.h>
 
 enum stage { THERE, AT_WORK, BACK };
@@ -99,11 +99,7 @@ static void back_hash(struct sim_call *c, int error)
 {
     const struct kv_hash_result *hash = &c->hash->result;
     if (error == 0) {
-        back_text(c, 200,
-                  arena_printf(&c->arena,
-                               "{\"header\":{\"revision\":%" PRId64 "},\"hash\":%" PRIu32
-                               ",\"compact_revision\":%" PRId64 ",\"hash_revision\":%" PRId64 "}",
-                               hash->current_revision, hash->hash, hash->compact_revision, hash->hash_revision));
+        back_text(c, 200, core_hash_response(c->hash->core, hash, &c->arena));
     } else {
         back_text(c, 400, error_text(error));
     }

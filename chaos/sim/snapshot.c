@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "chaos/sim/sim_impl.h"
 #include "core/member/snapshot_stream.h"
+#include "kv/cluster/provenance.h"
 #include "raft/message.h"
 #include "snapshot/install.h"
 #include <stdlib.h>
@@ -291,13 +292,16 @@ static int read_image(struct sim_member *m, const struct sim_image_file *file, s
     const struct raft_position at = file->at;
     struct snapshot_memory memory;
     snapshot_memory_init(&memory, buffer_bytes(&file->bytes));
+    const struct backend_op copied = kv_provenance_row(KV_COPIED);
     const struct snapshot_install_config settings = {.image = "image",
                                                      .store = "store",
                                                      .source = &memory.source,
                                                      .into = into,
                                                      .verify = true,
                                                      .index = at.index,
-                                                     .term = at.term};
+                                                     .term = at.term,
+                                                     .rows = &copied,
+                                                     .row_count = 1};
     struct snapshot_install *install = snapshot_install_new(&settings);
     int progress;
     while ((progress = snapshot_install_step(install, 100)) == SNAPSHOT_MORE) {

@@ -13,6 +13,7 @@
     X(NO_LEADER, "no-leader", CRITICAL, "no-leader")                                                                   \
     X(NOT_JOINED, "not-joined", CRITICAL, "no-leader")                                                                 \
     X(CORRUPT_ALARM, "corrupt-alarm", CRITICAL, "data-corruption-corrupt-alarm")                                       \
+    X(DATA_DIFFERS, "data-differs", CRITICAL, "members-have-different-data")                                           \
     X(NOSPACE_ALARM, "nospace-alarm", CRITICAL, "no-space-database-space-exceeded")                                    \
     X(CORRUPT_FILES, "corrupt-files", CRITICAL, "corrupt-files-and-repairs")                                           \
     X(CERTIFICATE_EXPIRED, "certificate-expired", CRITICAL, "expired-certificate")                                     \

@@ -3,8 +3,8 @@
 
 #include "base/error.h"
 #include "base/pb/pb.h"
+#include "core/repair_service.h"
 #include "grpc/gateway/json.h"
-#include <inttypes.h>
 #include <stdlib.h>
 
 #define BODY_BYTES 4096 /* members send about 30, and the event loop parses them */
@@ -19,12 +19,7 @@ static void answer(struct hash_page *page, const struct kv_hash_result *result)
 {
     struct http1_request *request = page->request;
     peer_endpoints_cluster_id(page->core, request);
-    http1_respond_text(request, 200, "application/json",
-                       arena_printf(&request->arena,
-                                    "{\"header\":{\"revision\":%" PRId64 "},\"hash\":%" PRIu32
-                                    ",\"compact_revision\":%" PRId64 ",\"hash_revision\":%" PRId64 "}",
-                                    result->current_revision, result->hash, result->compact_revision,
-                                    result->hash_revision));
+    http1_respond_text(request, 200, "application/json", core_hash_response(page->core, result, &request->arena));
 }
 
 static void failed(struct http1_request *request, int error)

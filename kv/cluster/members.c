@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "kv/cluster/learners.h"
 #include "kv/cluster/members_json.h"
+#include "kv/cluster/replacements.h"
 #include "kv/kv_impl.h"
 
 #include <stdio.h>
@@ -204,6 +205,104 @@ int members_load_removed(struct members *members, struct bytes key)
     return error;
 }
 
+/* --- replacements ------------------------------------------------------------------------------------------------- */
+
+/* A record is a member as it was removed, or the learner that replaces a voter. Its `learner` flag is false if the
+ * replacement is to end with a voter. */
+#define REPLACEMENT_PREFIX "replacement-"
+
+static struct bytes replacement_key(uint64_t id, char out[32])
+{
+    int n = snprintf(out, 32, REPLACEMENT_PREFIX "%llx", (unsigned long long)id);
+    return bytes_of(out, (size_t)n);
+}
+
+struct replacements_scan {
+    struct members *into;
+    int error;
+};
+
+static bool load_replacement(void *arg, struct bytes key, struct bytes value)
+{
+    struct replacements_scan *scan = arg;
+    if (!bytes_has_prefix(key, bytes_str(REPLACEMENT_PREFIX))) {
+        return false;
+    }
+    scan->error = members_load(scan->into, bytes_skip(key, strlen(REPLACEMENT_PREFIX)), value);
+    return scan->error == 0;
+}
+
+int replacements_load(struct kv *kv, struct backend_read *read)
+{
+    struct replacements_scan scan = {.into = &kv->replacements};
+    int error = backend_scan(read, BACKEND_KEDGE, bytes_str(REPLACEMENT_PREFIX), load_replacement, &scan);
+    return error != 0 ? error : scan.error;
+}
+
+static void replacement_forget(struct kv *kv, uint64_t id)
+{
+    char key[32];
+    struct kv_member *record = member_find(&kv->replacements, id);
+    if (record != NULL) {
+        batch_delete(kv, BACKEND_KEDGE, replacement_key(id, key));
+        member_remove(&kv->replacements, record);
+    }
+}
+
+static void replacement_record(struct kv *kv, const struct kv_member *member, bool of_voter)
+{
+    char key[32];
+    struct buffer json = {0};
+    struct kv_member *record = member_find(&kv->replacements, member->id);
+    if (record != NULL) {
+        member_remove(&kv->replacements, record);
+    }
+    record = member_add(&kv->replacements, member);
+    record->learner = !of_voter;
+    members_json_write(&json, record);
+    batch_put(kv, BACKEND_KEDGE, replacement_key(member->id, key), buffer_bytes(&json));
+    buffer_free(&json);
+}
+
+static bool share_url(const struct kv_member *a, const struct kv_member *b)
+{
+    for (size_t i = 0; i < a->peer_url_count; i++) {
+        for (size_t k = 0; k < b->peer_url_count; k++) {
+            if (strcmp(a->peer_urls[i], b->peer_urls[k]) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* A removed member is replaced once: the member that takes its peer URLs uses up its record. */
+static void replacement_added(struct kv *kv, const struct kv_member *added)
+{
+    bool of_voter = false;
+    for (size_t i = kv->replacements.count; i-- > 0;) {
+        const struct kv_member *record = &kv->replacements.items[i];
+        if (kv_member_removed(kv, record->id) && share_url(record, added)) {
+            of_voter |= !record->learner;
+            replacement_forget(kv, record->id);
+        }
+    }
+    if (of_voter && added->learner) {
+        replacement_record(kv, added, true);
+    }
+}
+
+const struct kv_member *kv_awaits_replacement(const struct kv *kv, uint64_t id)
+{
+    return kv_member_removed(kv, id) ? member_find(&kv->replacements, id) : NULL;
+}
+
+bool kv_replaces_voter(const struct kv *kv, uint64_t id)
+{
+    const struct kv_member *member = kv_member(kv, id);
+    return member != NULL && member->learner && member_find(&kv->replacements, id) != NULL;
+}
+
 /* --- conf changes ------------------------------------------------------------------------------------------------- */
 
 /* raft.proto, ConfChangeType */
@@ -212,13 +311,8 @@ enum { ADD_NODE, REMOVE_NODE, UPDATE_NODE, ADD_LEARNER };
 static bool url_used(const struct members *members, const struct kv_member *by, uint64_t except)
 {
     for (size_t i = 0; i < members->count; i++) {
-        const struct kv_member *other = &members->items[i];
-        for (size_t j = 0; j < other->peer_url_count && other->id != except; j++) {
-            for (size_t k = 0; k < by->peer_url_count; k++) {
-                if (strcmp(other->peer_urls[j], by->peer_urls[k]) == 0) {
-                    return true;
-                }
-            }
+        if (members->items[i].id != except && share_url(&members->items[i], by)) {
+            return true;
         }
     }
     return false;
@@ -277,14 +371,21 @@ static void change_add(struct kv *kv, struct kv_member *there, const struct memb
 {
     if (json->is_promote) {
         there->learner = false;
+        replacement_forget(kv, there->id);
     } else {
         there = member_add(&kv->members, &json->member);
+        replacement_added(kv, there);
     }
     member_store(kv, there);
 }
 
-static void change_remove(struct kv *kv, struct kv_member *there)
+static void change_remove(struct kv *kv, struct kv_member *there, struct bytes context)
 {
+    if (bytes_equal(context, bytes_str(KV_REPLACEMENT_CONTEXT))) {
+        replacement_record(kv, there, !there->learner || kv_replaces_voter(kv, there->id));
+    } else {
+        replacement_forget(kv, there->id);
+    }
     char id[17];
     struct bytes key = row_id(there->id, id);
     removed_add(&kv->members, there->id);
@@ -347,7 +448,7 @@ static int conf_change(struct kv *kv, int type, uint64_t id, struct bytes contex
         return error;
     }
     if (type == REMOVE_NODE) {
-        change_remove(kv, there);
+        change_remove(kv, there, context);
     } else if (type == UPDATE_NODE) {
         change_update(kv, there, &json);
     } else {

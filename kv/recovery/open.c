@@ -164,6 +164,8 @@ static int load_small_tables(struct opening *o, struct backend_read *read)
     error = error != 0 ? error : load_table(o, read, BACKEND_CLUSTER, load_cluster);
     o->table = error != 0 ? o->table : BACKEND_KEDGE;
     error = error != 0 ? error : lineage_load(o->kv, read);
+    error = error != 0 ? error : provenance_load(o->kv, read);
+    error = error != 0 ? error : replacements_load(o->kv, read);
     return error != 0 ? error : timeline_load(&o->kv->timeline, read);
 }
 
@@ -311,6 +313,7 @@ void kv_close(struct kv *kv)
     index_free(kv->index);
     lease_table_free(kv->leases);
     members_free(&kv->members);
+    members_free(&kv->replacements);
     auth_free(&kv->auth);
     alarm_free(&kv->alarms);
     compact_free(kv);

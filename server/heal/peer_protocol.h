@@ -13,6 +13,7 @@
 #define REPAIR_SERVES_HEADER "X-Kedge-Serves-Repairs"
 #define REPAIR_HEARD_HEADER "X-Kedge-Sender-Heard"
 #define REPAIR_REMOVED_HEADER "X-Kedge-Sender-Removed"
+#define REPAIR_REPLACES_VOTER_HEADER "X-Kedge-Sender-Replaces-Voter"
 
 /* The body of a refusal is its reason. 404 is never used, because etcd and older releases answer with it. */
 enum {

@@ -1,10 +1,11 @@
-/* Checks who sends a repair request, and answers it. */
+/* The HTTP side of the repair requests. core/repair_service.h decides. */
 #include "server/heal/peer_service.h"
 
 #include "base/error.h"
 #include "base/log.h"
 #include "base/text/json_value.h"
 #include "core/heal.h"
+#include "core/repair_service.h"
 #include "core/restart.h"
 #include "server/cluster/peers.h"
 #include "server/heal/peer_protocol.h"
@@ -23,33 +24,20 @@ static uint64_t id_header(const struct http1_request *request, const char *name)
     return peer_hexadecimal(http1_header(request, name), &id) ? id : RAFT_NONE;
 }
 
-static bool refuse(struct http1_request *request, int status, const char *reason)
+/* False: the request was refused. */
+static bool admit_sender(const struct peer_service *self, struct http1_request *request, enum core_repair_request kind,
+                         uint64_t from)
 {
-    http1_error(request, status, reason);
-    return false;
-}
-
-/* As for a Raft stream, the request must name this member as its receiver, and another member as its sender. False: it was
- * refused. */
-static bool admit_sender(const struct peer_service *self, struct http1_request *request, uint64_t from,
-                         bool may_be_removed)
-{
-    const struct member *member = self->member;
-    const struct kv *kv = core_kv(member->core);
-    bool removed = kv_member_removed(kv, from);
-    if (removed && !may_be_removed) {
-        return refuse(request, REFUSAL_SENDER_REMOVED, "the sender was removed from the cluster");
+    static const int statuses[] = {[CORE_REPAIR_SENDER_REMOVED] = REFUSAL_SENDER_REMOVED,
+                                   [CORE_REPAIR_UNKNOWN_SENDER] = REFUSAL_UNKNOWN_SENDER,
+                                   [CORE_REPAIR_WRONG_RECEIVER] = REFUSAL_WRONG_RECEIVER,
+                                   [CORE_REPAIR_OFF] = REFUSAL_OFF};
+    const struct core_repair_admission admission =
+        core_repair_admit(self->member->core, kind, from, id_header(request, "x-raft-to"));
+    if (admission.result != CORE_REPAIR_ADMITTED) {
+        http1_error(request, statuses[admission.result], admission.reason);
     }
-    if (from == member->id || (!removed && kv_member(kv, from) == NULL)) {
-        return refuse(request, REFUSAL_UNKNOWN_SENDER, "the sender is not another member of this cluster");
-    }
-    if (id_header(request, "x-raft-to") != member->id) {
-        return refuse(request, REFUSAL_WRONG_RECEIVER, "the request is for another member");
-    }
-    if (member->config->self_heal == SELF_HEAL_OFF) {
-        return refuse(request, REFUSAL_OFF, "it runs with --self-heal=off");
-    }
-    return true;
+    return admission.result == CORE_REPAIR_ADMITTED;
 }
 
 /* --- status ------------------------------------------------------------------------------------------------------- */
@@ -59,53 +47,25 @@ static void set_number(struct http1_request *request, const char *name, uint64_t
     http1_set(request, name, arena_printf(&request->arena, "%" PRIx64, number));
 }
 
-/* Open to any sender, since a member without data may have no ID. Answered with --self-heal=off too, so that every member
- * that hears the sender can veto its replacement. */
 static void status(struct peer_service *self, struct http1_request *request, uint64_t from)
 {
-    const struct member *member = self->member;
-    const struct kv *kv = core_kv(member->core);
-    set_number(request, REPAIR_MEMBER_HEADER, member->id);
-    set_number(request, REPAIR_APPLIED_HEADER, kv_applied_index(kv));
-    set_number(request, REPAIR_LEADER_HEADER, core_raft_status(member->core).leader);
-    set_number(request, REPAIR_SERVES_HEADER, member->config->self_heal != SELF_HEAL_OFF);
-    set_number(request, REPAIR_HEARD_HEADER, kv_member(kv, from) != NULL && core_heard_recently(member->core, from));
-    set_number(request, REPAIR_REMOVED_HEADER, kv_member_removed(kv, from));
-    http1_respond_text(request, 200, NULL, core_restart_state(member->core));
+    const struct core_repair_status own = core_repair_status(self->member->core, from);
+    set_number(request, REPAIR_MEMBER_HEADER, own.member_id);
+    set_number(request, REPAIR_APPLIED_HEADER, own.applied);
+    set_number(request, REPAIR_LEADER_HEADER, own.leader);
+    set_number(request, REPAIR_SERVES_HEADER, own.serves);
+    set_number(request, REPAIR_HEARD_HEADER, own.heard);
+    set_number(request, REPAIR_REMOVED_HEADER, own.removed);
+    set_number(request, REPAIR_REPLACES_VOTER_HEADER, own.replaces_voter);
+    http1_respond_text(request, 200, NULL, core_restart_state(self->member->core));
 }
 
 /* --- snapshot ----------------------------------------------------------------------------------------------------- */
 
-/* Returns NULL, or why this member cannot send a snapshot now. */
-static const char *snapshot_obstacle(const struct peer_service *self, struct http1_request *request, uint64_t from,
-                                     uint64_t min_index)
-{
-    struct core *core = self->member->core;
-    uint64_t applied = kv_applied_index(core_kv(core));
-    /* A member has no peer port while it repairs itself. So nobody gets a snapshot in the name of a running member. */
-    if (peer_active_since_ms(transport_of(self), from) != 0) {
-        return "it is still connected to a running member with the sender's ID";
-    }
-    if (core_store_suspect(core)) {
-        return "its own database may be corrupt";
-    }
-    if (applied < min_index) {
-        return arena_printf(&request->arena, "it has applied index %" PRIu64 ", but %" PRIu64 " is needed", applied,
-                            min_index);
-    }
-    if (core_disk_hangs(core) || core_degraded(core)) {
-        return "its disk is full or does not respond";
-    }
-    if (self->upload != NULL && peer_upload_receiver(self->upload) != from) {
-        return "it is sending a snapshot to another member";
-    }
-    return NULL;
-}
-
 static void snapshot(struct peer_service *self, struct http1_request *request, uint64_t from)
 {
     uint64_t min_index;
-    if (!admit_sender(self, request, from, false)) {
+    if (!admit_sender(self, request, CORE_REPAIR_SNAPSHOT, from)) {
         return;
     }
     struct bytes text = http1_query(request, "min-index", 0);
@@ -113,7 +73,10 @@ static void snapshot(struct peer_service *self, struct http1_request *request, u
         http1_error(request, 400, "min-index must be a number");
         return;
     }
-    const char *obstacle = snapshot_obstacle(self, request, from, min_index);
+    const char *obstacle = self->upload != NULL && peer_upload_receiver(self->upload) != from
+                               ? "it is sending a snapshot to another member"
+                               : core_repair_obstacle(self->member->core, from, min_index);
+    loop_again(self->member->loop);
     if (obstacle != NULL) {
         http1_error(request, REFUSAL_NOT_NOW, obstacle);
         return;
@@ -174,7 +137,7 @@ static bool read_urls(struct http1_request *request, struct core_replacement *re
 
 static void replace(struct peer_service *self, struct http1_request *request, uint64_t from)
 {
-    if (!admit_sender(self, request, from, true)) {
+    if (!admit_sender(self, request, CORE_REPAIR_REPLACEMENT, from)) {
         return;
     }
     struct replacing *replacing = arena_alloc(&request->arena, sizeof *replacing);

@@ -5,6 +5,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/os/deferred_unlink.h"
+#include "kv/cluster/provenance.h"
 #include "snapshot/install.h"
 #include <dirent.h>
 #include <inttypes.h>
@@ -48,6 +49,7 @@ static int install(const struct generation_config *config, struct raft_position 
     const struct backend_op rows[] = {
         {BACKEND_PUT, BACKEND_KEDGE, bytes_str(MARK_MEMBER_ID), bytes_of(id, 8)},
         {BACKEND_PUT, BACKEND_KEDGE, bytes_str(MARK_CLUSTER_ID), bytes_of(cluster, 8)},
+        kv_provenance_row(KV_COPIED),
     };
     const struct snapshot_install_config settings = {.image = image,
                                                      .store = path,
@@ -55,7 +57,7 @@ static int install(const struct generation_config *config, struct raft_position 
                                                      .index = at.index,
                                                      .term = at.term,
                                                      .rows = rows,
-                                                     .row_count = 2};
+                                                     .row_count = sizeof rows / sizeof rows[0]};
     struct snapshot_install *work = snapshot_install_new(&settings);
     int error = run_install(work, give_up, reason);
     snapshot_install_free(work);

@@ -1,6 +1,7 @@
 /* Images between the beds' cores: what the server does with files, done in memory. */
 #include "base/check.h"
 #include "base/error.h"
+#include "kv/cluster/provenance.h"
 #include "snapshot/export.h"
 #include "snapshot/install.h"
 #include "tests/support/core_fixture.h"
@@ -9,12 +10,15 @@ static int install_into(struct core_fixture *bed, struct raft_position at, struc
 {
     struct snapshot_memory memory;
     snapshot_memory_init(&memory, buffer_bytes(&bed->image));
+    const struct backend_op copied = kv_provenance_row(KV_COPIED);
     const struct snapshot_install_config config = {.image = "image",
                                                    .store = "store",
                                                    .source = &memory.source,
                                                    .into = backend,
                                                    .index = at.index,
-                                                   .term = at.term};
+                                                   .term = at.term,
+                                                   .rows = &copied,
+                                                   .row_count = 1};
     struct snapshot_install *install = snapshot_install_new(&config);
     int progress;
     while ((progress = snapshot_install_step(install, 100)) == SNAPSHOT_MORE) {
