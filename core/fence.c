@@ -8,7 +8,7 @@
 #define FILE_RETRY_MS 5000
 /* A description travels in an HTTP header. */
 #define DESCRIBED_MEMBERS 16
-#define NAME_BYTES 64
+#define NAME_BYTES 100
 #define URL_BYTES 512
 
 /* --- the identity ------------------------------------------------------------------------------------------------- */
@@ -67,19 +67,19 @@ bool fence_holds_clients(const struct core *core)
 
 /* --- describing it ------------------------------------------------------------------------------------------------ */
 
-static char *name_of(const struct kv_member *member, struct arena *arena)
+static char *name_of(const char *name, uint64_t id, struct arena *arena)
 {
-    return member->name[0] != '\0' ? arena_printf(arena, "%.*s", NAME_BYTES, member->name)
-                                   : arena_printf(arena, "%" PRIx64, member->id);
+    bool fits = name != NULL && name[0] != '\0' && strlen(name) <= NAME_BYTES;
+    return fits ? arena_printf(arena, "%s", name) : arena_printf(arena, "%" PRIx64, id);
 }
 
 static void describe_self(const struct core *core, Kedgepb__History *out, struct arena *arena)
 {
     const struct kv_member *self = kv_member(core->kv, core->config.member_id);
     out->member_id = core->config.member_id;
-    out->name = arena_printf(arena, "%.*s", NAME_BYTES, core->config.name != NULL ? core->config.name : "");
-    if (core->config.client_url_count > 0) {
-        out->client_url = arena_printf(arena, "%.*s", URL_BYTES, core->config.client_urls[0]);
+    out->name = name_of(core->config.name, out->member_id, arena);
+    if (core->config.client_url_count > 0 && strlen(core->config.client_urls[0]) < URL_BYTES) {
+        out->client_url = arena_printf(arena, "%s", core->config.client_urls[0]);
     }
     for (size_t i = 0; self != NULL && i < self->peer_url_count; i++) {
         if (strlen(out->peer_urls) + strlen(self->peer_urls[i]) < URL_BYTES) {
@@ -107,7 +107,7 @@ Kedgepb__History *core_history_describe(const struct core *core, struct arena *a
     for (size_t i = 0; i < count; i++) {
         out->voters += !members[i].learner;
         if (i < DESCRIBED_MEMBERS) {
-            out->members[out->n_members++] = name_of(&members[i], arena);
+            out->members[out->n_members++] = name_of(members[i].name, members[i].id, arena);
         }
     }
     describe_self(core, out, arena);

@@ -19,7 +19,7 @@ void heal_log_report_loss(struct core *core, const char *reason)
 
 /* --- an old copy of the log --------------------------------------------------------------------------------------- */
 
-/* Without repair, the member exits once the leader has insisted for two election timeouts. */
+/* If the host takes no reports of damage, the member exits once the leader has insisted for two election timeouts. */
 static void exit_if_persistent(struct core *core, uint64_t acknowledged, uint64_t last_index)
 {
     struct heal_log *log = &core->heal.log;
@@ -45,7 +45,7 @@ static void check_heartbeat(struct core *core, const struct raft_message *heartb
     if (heartbeat->term < status.term || status.installing) {
         return;
     }
-    if (heal_enabled(core)) {
+    if (core->env->damaged != NULL) {
         char reason[200];
         snprintf(reason, sizeof reason,
                  "this member has lost entries that it had acknowledged: its log ends at index %" PRIu64
@@ -63,7 +63,7 @@ static void check_heartbeat(struct core *core, const struct raft_message *heartb
  * they are from a data directory that is gone. This also covers a second restore from the same snapshot. */
 void heal_log_init(struct core *core)
 {
-    core->heal.log.founding = heal_enabled(core);
+    core->heal.log.founding = core->env->damaged != NULL;
     heal_log_slice(core);
 }
 

@@ -6,6 +6,7 @@
 #include "chaos/sim/sim_impl.h"
 #include "chaos/sim/snapshot.h"
 #include "raft/message.h"
+#include "raft/peer/identity.h"
 #include <stdlib.h>
 
 #define SEQUENCE_BITS 20
@@ -163,6 +164,19 @@ static void send(struct core_env *env, const struct raft_message *messages, size
 
 /* --- receiving ---------------------------------------------------------------------------------------------------- */
 
+static struct peer_identity identity_of(const struct sim_member *m)
+{
+    return (struct peer_identity){core_history(m->core), core_lineage(m->core)->fingerprint};
+}
+
+/* The simulated cluster has one history, so the transport must never have a reason to refuse a member. */
+static void check_no_conflict(struct sim *s, const struct sim_member *from, const struct sim_member *to)
+{
+    if (from->state == SIM_UP && peer_identities_conflict(identity_of(from), identity_of(to))) {
+        sim_fail(s, "members %u and %u of one history would refuse each other", from->slot, to->slot);
+    }
+}
+
 static void deliver(struct sim *s, struct packet *p)
 {
     struct sim_member *from = sim_member_of(s, p->from), *to = sim_member_of(s, p->to);
@@ -174,6 +188,7 @@ static void deliver(struct sim *s, struct packet *p)
         put(s, p, to->paused_ms);
         return;
     }
+    check_no_conflict(s, from, to);
     struct raft_message_owner owner = {0};
     struct raft_message message;
     sim_trace(s, "message", (uint64_t)p->type << 32 | from->slot << 8 | to->slot, p->bytes.len);

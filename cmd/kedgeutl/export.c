@@ -9,6 +9,7 @@
 #include "cmd/kedgeutl/data.h"
 #include "cmd/kedgeutl/export_files.h"
 #include "core/member/etcd_version.h"
+#include "core/member/history_file.h"
 #include "core/member/repair_log.h"
 #include "raft/wal/wal.h"
 #include "server/storage/generation.h"
@@ -203,6 +204,17 @@ static int prepare_log(struct export *e)
     return error == 0 ? CLI_OK : fail(e, e->files.part, reason);
 }
 
+/* etcd ignores the file, so a member that returns to kedge still knows its history. */
+static int copy_history(struct export *e)
+{
+    uint64_t history;
+    const char *to = arena_printf(&e->call->arena, "%s/member/wal", e->files.part);
+    int error = history_file_read(wal_fs_posix(), e->wal_dir, &history);
+    error = error != 0 ? error : history_file_write(wal_fs_posix(), to, history);
+    return error == 0 ? CLI_OK
+                      : cli_fail(CLI_ERROR, "%s: cannot copy the history-* file: %s", e->wal_dir, error_text(error));
+}
+
 static int make(struct export *e)
 {
     if (!export_files_begin(&e->files, &e->call->arena, e->call->args[1])) {
@@ -214,6 +226,7 @@ static int make(struct export *e)
                               export_files_copy(&e->files, e->snap_dir, ".snap.db", "member/snap"))) {
         status = cli_fail(CLI_ERROR, "%s", e->files.reason);
     }
+    status = status != CLI_OK ? status : copy_history(e);
     status = status != CLI_OK ? status : prepare_log(e);
     if (status == CLI_OK && !export_files_end(&e->files)) {
         status = cli_fail(CLI_ERROR, "%s", e->files.reason);

@@ -264,9 +264,11 @@ static void check_links(struct report *report, struct broken_links *broken)
     struct outage outage;
     while (take_outage(broken, &outage)) {
         const struct member_set members = suspects(view, &outage);
+        const enum finding_kind kind = outage.problem->kind;
         mark_explained(members);
-        if (outage.problem->kind != FINDING_PEER_CERTIFICATE || !has_invalid_certificate(members)) {
-            report_finding(report, outage.problem->kind, members, describe_outage(view, &outage), outage.problem->next);
+        if (!(kind == FINDING_PEER_CERTIFICATE && has_invalid_certificate(members)) &&
+            !(kind == FINDING_PEER_CLUSTER_ID && report_has(report, FINDING_HISTORY_CONFLICT))) {
+            report_finding(report, kind, members, describe_outage(view, &outage), outage.problem->next);
         }
     }
     if (broken->connecting.count > 0) {
@@ -375,7 +377,7 @@ void check_connectivity(struct report *report)
         report_finding(report, FINDING_NOT_JOINED, view_select(view, NULL),
                        "This member does not know any other member yet: it is waiting to join the cluster.",
                        "check that the other members can reach its peer URL: run kedgectl member list against them");
-    } else if (view->leader == 0) {
+    } else if (view->leader == 0 && !report_has(report, FINDING_HISTORY_CONFLICT)) {
         explain_no_leader(report, &broken);
     }
     check_absent_members(report);

@@ -3,6 +3,7 @@
 
 #include "base/version.h"
 #include "core/cluster_version.h"
+#include "core/fence.h"
 #include "core/health/diagnosis.h"
 #include "core/restart.h"
 #include "raft/raft.h"
@@ -399,6 +400,8 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     out->wall_ms = core_wall_ms(v->core);
     out->last_backup = v->last_backup_s == NULL ? 0 : *v->last_backup_s;
     out->integrity = report_integrity(v, arena);
+    out->history = core_history_describe(v->core, arena);
+    out->conflicts = core_history_conflicts(v->core, arena, &out->n_conflicts);
     tell_links(v, arena, out);
     tell_alarms(v, arena, out);
     tell_events(v, arena, out);

@@ -205,5 +205,5 @@ bool endpoints_take(void *owner, struct http1_request *request)
 {
     const struct pages *pages = owner;
     const struct access_page *page = access_find_page(pages->port, request->path);
-    return page != NULL && page->handler == PAGE_RAFT && delegate(&pages->raft_take, request);
+    return page != NULL && pages->port == PORT_PEER && delegate(&pages->raft_take, request);
 }

@@ -61,7 +61,7 @@ static void log_refusal(const struct peer_transport *t, const struct http1_reque
 }
 
 /* A stranger may ask as often as it likes, but not fill the log. */
-static bool may_log(struct peer_transport *t)
+bool peer_may_log_refusal(struct peer_transport *t)
 {
     uint64_t now = loop_now_ms(t->config.loop);
     if (t->refused_ms != 0 && now < t->refused_ms + REFUSAL_EACH_MS) {
@@ -71,48 +71,24 @@ static bool may_log(struct peer_transport *t)
     return true;
 }
 
-static bool admit_fingerprint(struct peer_transport *t, struct http1_request *request)
-{
-    uint64_t remote;
-    if (!peer_hexadecimal(http1_header(request, "x-kedge-fingerprint"), &remote) ||
-        !peer_identities_conflict(t->identity, (struct peer_identity){.fingerprint = remote})) {
-        return true;
-    }
-    if (may_log(t)) {
-        log_error(
-            "refused a member that was restored from different data", log_hex("local-member-id", t->config.member_id),
-            log_hex("local-fingerprint", t->identity.fingerprint),
-            log_bytes("remote-peer-id", http1_header(request, "x-server-from")), log_hex("remote-fingerprint", remote),
-            log_str("advice", "restore every member from the same data, with the command that the first restore "
-                              "printed"));
-    }
-    http1_error(request, 412, "cluster ID mismatch: the members were restored from different data");
-    return false;
-}
-
-bool peer_admit_cluster(struct peer_transport *t, struct http1_request *request)
+bool peer_admit(struct peer_transport *t, struct http1_request *request)
 {
     http1_set(request, "X-Etcd-Cluster-Id", t->cluster_hex);
     if (!compatible(t, request)) {
-        if (may_log(t)) {
+        if (peer_may_log_refusal(t)) {
             log_refusal(t, request, "failed version compatibility check");
         }
         http1_error(request, 412, "incompatible version");
         return false;
     }
     if (!bytes_equal(http1_header(request, "x-etcd-cluster-id"), bytes_str(t->cluster_hex))) {
-        if (may_log(t)) {
+        if (peer_may_log_refusal(t)) {
             log_refusal(t, request, "request cluster ID mismatch");
         }
         http1_error(request, 412, "cluster ID mismatch");
         return false;
     }
     return true;
-}
-
-bool peer_admit(struct peer_transport *t, struct http1_request *request)
-{
-    return peer_admit_cluster(t, request) && admit_fingerprint(t, request);
 }
 
 void peer_refusal(struct peer *peer, int status, const char *text)
@@ -147,12 +123,9 @@ void peer_make_headers(struct peer_transport *t)
     if (t->identity.fingerprint != 0) {
         buffer_printf(&t->headers, "X-Kedge-Fingerprint: %" PRIx64 "\r\n", t->identity.fingerprint);
     }
-}
-
-void peer_set_identity(struct peer_transport *t, struct peer_identity identity)
-{
-    t->identity = identity;
-    peer_make_headers(t);
+    if (t->identity.history != 0) {
+        buffer_printf(&t->headers, "X-Kedge-History: %" PRIx64 "\r\n", t->identity.history);
+    }
 }
 
 bool peer_hexadecimal(struct bytes text, uint64_t *out)

@@ -206,13 +206,13 @@ void peer_call_cancel(struct peer_call *call); /* done does not come; no effect 
 
 /* Checks a request's version and cluster ID (peer.md "Checks, in order" 2 and 3), and sets X-Etcd-Cluster-Id. False: the
  * request was refused. */
-bool peer_admit_cluster(struct peer_transport *t, struct http1_request *request);
-/* The same, and refuses a sender whose identity conflicts with this member's. */
 bool peer_admit(struct peer_transport *t, struct http1_request *request);
 /* Parses an ID as the peer protocol's headers and paths have it. */
 bool peer_hexadecimal(struct bytes text, uint64_t *out);
 
-/* For http1_options.take: requests whose bodies may be large (POST /raft, /raft/snapshot). owner is the transport. */
+/* For http1_options.take; owner is the transport. It must see every request on the peer port, because it refuses senders
+ * whose identity conflicts with this member's, and adds X-Kedge-History to the response. It takes the requests whose
+ * bodies may be large (POST /raft, /raft/snapshot). */
 bool peer_take(void *owner, struct http1_request *request);
 /* /raft, /raft/snapshot, /raft/stream/KIND/ID and PEER_STOPPING_PATH; false if the path is none of these. owner is the
  * transport. */

@@ -13,6 +13,7 @@
  *     probe.c        GET /raft/probing
  *     call.c         whatever else is asked of other members
  *     admit.c        headers and versions, both ways
+ *     fence.c        refusing members of another history
  *     routes.c       the paths of the peer port */
 #ifndef RAFT_PEER_PEER_IMPL_H
 #define RAFT_PEER_PEER_IMPL_H
@@ -113,6 +114,7 @@ struct stream_in {
 
 void stream_in_start(struct stream_in *in, struct peer *peer, enum stream_kind kind);
 void stream_in_heard_from(struct stream_in *in); /* ends the backoff for a new member */
+void stream_in_restart(struct stream_in *in, const char *why);
 void stream_in_close(struct stream_in *in);
 void stream_in_free(struct stream_in *in); /* when no message of it is looked at any more */
 
@@ -148,6 +150,7 @@ struct probe {
 
 void probe_init(struct probe *probe, struct peer *peer);
 void probe_send(struct probe *probe);
+void probe_restart(struct probe *probe); /* abandons the one under way */
 void probe_close(struct probe *probe);
 
 /* --- a member, or a remote ---------------------------------------------------------------------------------------- */
@@ -158,6 +161,7 @@ struct peer {
     uint64_t id;
     char hex[20];
     bool remote, gone;
+    bool conflicts;     /* it refused the last stream for this member's identity */
     struct arena arena; /* of urls */
     struct url_list urls;
     char *urls_text;
@@ -222,7 +226,15 @@ void peer_next_url(struct peer *peer);
 void peer_failure_of_dial(struct peer_failure *out, enum net_failure kind, bool tls, const char *error);
 void peer_failure_of_refusal(struct peer_failure *out, int status, const char *body);
 
+/* fence.c */
+bool fence_conflicts(const struct peer_transport *t, const struct http1_request *request);
+bool fence_refuse(struct peer_transport *t, struct http1_request *request); /* true: the request is answered */
+void fence_describe(const struct peer_transport *t, struct buffer *headers);
+/* True if the response is a refusal for this member's identity. Reports the conflict. */
+bool fence_refused(const struct peer_transport *t, struct http1_client *client);
+
 /* admit.c */
+bool peer_may_log_refusal(struct peer_transport *t);
 void peer_make_headers(struct peer_transport *t);
 /* Is what answers new enough to have the streams? */
 bool peer_has_streams(struct bytes server_version);

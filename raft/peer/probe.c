@@ -1,4 +1,5 @@
-/* Probes each peer with GET /raft/probing every 4 s, to measure round-trip time and clock skew. */
+/* Probes each peer with GET /raft/probing every 4 s, to measure round-trip time and clock skew. A probe also checks
+ * the identities again, which either member may have learned after their streams were opened. */
 #include "base/os/clock.h"
 #include "base/text/json_field.h"
 #include "base/text/rfc3339.h"
@@ -37,12 +38,26 @@ static void unhealthy(struct probe *probe, const char *why)
     probe->unhealthy = true;
 }
 
+static void disconnect(struct peer *peer)
+{
+    for (unsigned i = 0; i < STREAM_KINDS; i++) {
+        stream_out_close(&peer->out[i]);
+        stream_in_restart(&peer->in[i], "the members have different histories");
+    }
+    snapshot_out_close(peer->transport, peer);
+    peer_unreachable(peer);
+}
+
 static void on_done(struct http1_client *client, const char *failure)
 {
     struct probe *probe = client->owner;
     uint64_t round_trip = clock_monotonic_ns() - probe->asked_ns;
     int64_t there;
     probe->answer[probe->answer_len] = '\0';
+    if (failure == NULL && fence_refused(probe->peer->transport, client)) {
+        disconnect(probe->peer);
+        return;
+    }
     if (failure != NULL || client->status != 200 || !parse_now(probe->answer, &there)) {
         unhealthy(probe, failure != NULL ? failure : "unexpected response");
         return;
@@ -70,12 +85,24 @@ void probe_send(struct probe *probe)
     if (http1_client_busy(&probe->client)) {
         return;
     }
-    struct http1_ask ask = {.method = "GET", .target = "/raft/probing", .dial_ms = 2000, .total_ms = PEER_PROBE_MS};
+    struct http1_ask ask = {.method = "GET",
+                            .target = "/raft/probing",
+                            .headers = buffer_bytes(&probe->peer->transport->headers),
+                            .dial_ms = 2000,
+                            .total_ms = PEER_PROBE_MS};
     probe->answer_len = 0;
     probe->asked_ns = clock_monotonic_ns();
     probe->asked_wall_ns = clock_wall_ns();
     peer_address(probe->peer->transport, peer_url(probe->peer), &ask);
     http1_client_start(&probe->client, &ask);
+}
+
+void probe_restart(struct probe *probe)
+{
+    if (http1_client_busy(&probe->client)) {
+        http1_client_close(&probe->client);
+    }
+    probe_send(probe);
 }
 
 void probe_close(struct probe *probe)

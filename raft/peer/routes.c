@@ -99,6 +99,9 @@ static void stopping(struct peer_transport *t, struct http1_request *request)
 bool peer_take(void *owner, struct http1_request *request)
 {
     struct peer_transport *t = owner;
+    if (fence_refuse(t, request)) {
+        return true;
+    }
     bool post = bytes_equal(request->path, bytes_str("/raft"));
     if ((!post && !bytes_equal(request->path, bytes_str("/raft/snapshot"))) || !http1_method_is(request, "POST")) {
         return false; /* peer_handle says what is wrong */

@@ -172,6 +172,11 @@ static void on_body_end(struct http1_request *request)
         undecodable(in, in->start.len == 0 ? "EOF" : "unexpected EOF");
         return;
     }
+    if (fence_conflicts(in->transport, request)) { /* this member has learned its history meanwhile */
+        not_saved(in, "the members have different histories");
+        config->events->snapshot_abort(config->owner, &in->image);
+        return;
+    }
     in->state = IMAGE_FINISHING;
     config->events->snapshot_finish(config->owner, &in->image);
 }

@@ -66,6 +66,7 @@ static void on_head(struct http1_client *client)
     in->unanswered = false;
     stream_in_heard_from(in);
     in->refused = client->status != 200;
+    in->peer->conflicts = fence_refused(in->peer->transport, client);
     if (!in->refused && !peer_has_streams(http1_client_header(client, "x-server-version"))) {
         in->refused = true;
         in->answer_len = (size_t)snprintf(in->answer, sizeof in->answer, "unsupported stream type");
@@ -157,6 +158,9 @@ static void dial(struct stream_in *in)
     struct buffer headers = {0};
     buffer_append(&headers, t->headers.data, t->headers.len);
     buffer_printf(&headers, "X-Raft-To: %s\r\n", peer->hex);
+    if (peer->conflicts) {
+        fence_describe(t, &headers);
+    }
     snprintf(target, sizeof target, "/raft/stream/%s/%" PRIx64, in->kind == STREAM_MSGAPP ? "msgapp" : "message",
              t->config.member_id);
     in->tried_ms = loop_now_ms(t->config.loop);
@@ -192,6 +196,15 @@ void stream_in_heard_from(struct stream_in *in)
     if (in->unanswered && !http1_client_busy(&in->client)) {
         redial_later(in);
     }
+}
+
+void stream_in_restart(struct stream_in *in, const char *why)
+{
+    http1_client_close(&in->client);
+    if (in->established) {
+        lost(in, why, true);
+    }
+    redial_later(in);
 }
 
 void stream_in_close(struct stream_in *in)

@@ -206,6 +206,23 @@ void peer_set_urls(struct peer_transport *t, const char *urls)
     peer_make_headers(t);
 }
 
+/* Reopening the streams instead would lose messages right after every bootstrap. */
+void peer_set_identity(struct peer_transport *t, struct peer_identity identity)
+{
+    if (identity.history == t->identity.history && identity.fingerprint == t->identity.fingerprint) {
+        return;
+    }
+    t->identity = identity;
+    peer_make_headers(t);
+    list_each(node, &t->peers)
+    {
+        struct peer *peer = container_of(node, struct peer, node);
+        if (!peer->remote && !peer_down(peer)) {
+            probe_restart(&peer->probe);
+        }
+    }
+}
+
 /* Peers that are freed later must not outlive what they point to. */
 static void free_peers(struct peer_transport *t)
 {

@@ -3,7 +3,10 @@
 
 #include "base/check.h"
 #include "base/error.h"
+#include "base/pb/pb.h"
 #include "base/version.h"
+#include "core/fence.h"
+#include "core/health/histories.h"
 #include "core/health/vitals.h"
 #include "grpc/service/services.h"
 #include "server/cluster/snapshot_receive.h"
@@ -232,6 +235,39 @@ static bool was_removed(void *owner, uint64_t id)
     return kv_member_removed(core_kv(peers->member->core), id);
 }
 
+/* --- members of another history ----------------------------------------------------------------------------------- */
+
+static void describe(void *owner, struct buffer *out)
+{
+    const struct peers *peers = owner;
+    struct arena arena = {0};
+    pb_append(out, &core_history_describe(peers->member->core, &arena)->base);
+    arena_free(&arena);
+}
+
+static void log_conflict(const struct member *member, const Kedgepb__History *other, struct arena *arena)
+{
+    const Kedgepb__History *both[] = {core_history_describe(member->core, arena), other};
+    const struct histories histories = histories_of(arena, both, 2);
+    log_error("refused a member of a different history", log_hex("local-member-id", member->id),
+              log_hex("local-history", both[0]->id), log_hex("remote-peer-id", other->member_id),
+              log_hex("remote-history", other->id), log_str("error", histories_describe(arena, histories)),
+              log_str("advice", "run `kedgectl status`, which asks all members and prints the commands to keep either "
+                                "history; until then, do not remove or restore any member's data"));
+}
+
+static void conflict(void *owner, struct bytes description)
+{
+    const struct peers *peers = owner;
+    struct arena arena = {0};
+    const Kedgepb__History *other =
+        (const Kedgepb__History *)pb_unpack(&kedgepb__history__descriptor, description, &arena, NULL);
+    if (other != NULL && core_history_conflict(peers->member->core, other)) {
+        log_conflict(peers->member, other, &arena);
+    }
+    arena_free(&arena);
+}
+
 /* --- the first election after a start need not wait for all of its time ------------------------------------------- */
 
 static size_t reached(const struct peers *peers)
@@ -273,6 +309,8 @@ static const struct peer_events events = {
     .removed = removed_elsewhere,
     .stopping = stopping,
     .was_removed = was_removed,
+    .describe = describe,
+    .conflict = conflict,
     .snapshot_begin = snapshot_receive_begin,
     .snapshot_data = snapshot_receive_data,
     .snapshot_finish = snapshot_receive_finish,

@@ -30,7 +30,7 @@ static void test_three_members_elect_a_leader_publish_themselves_and_get_ready(v
         const struct kv_member *members = kv_members(c.beds[i].kv, &count);
         assert_int_equal(count, 3);
         assert_int_equal(members[2].client_url_count, 1);
-        assert_int_equal(c.beds[i].members_changes, 3);
+        assert_int_equal(c.beds[i].members_changes, 4); /* three members, and the history */
     }
     cluster_fixture_close(&c);
 }

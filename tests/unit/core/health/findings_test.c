@@ -2,6 +2,7 @@
 #include "core/health/diagnosis.h"
 #include "core/health/finding_kinds.h"
 #include "core/health/vitals.h"
+#include "kv/cluster/lineage.h"
 #include "kv/rpc.pb-c.h"
 
 #include <ctype.h>
@@ -33,6 +34,7 @@ struct member {
     Kedgepb__Integrity integrity;
     Kedgepb__Repair repair;
     Kedgepb__Scrub scrub;
+    Kedgepb__History history, *conflicts[MEMBERS_MAX];
 };
 
 static struct arena arena;
@@ -158,6 +160,38 @@ static void repair(size_t index, char *state)
     m[index].repair.time = NOW - 5;
 }
 
+static void give_history(size_t index, uint64_t id, enum kv_lineage_origin origin, int64_t start_s, uint64_t keys)
+{
+    static char *names[] = {"a", "b", "c", "d", "e"};
+    Kedgepb__History *history = m[index].vitals.history = &m[index].history;
+    kedgepb__history__init(history);
+    history->id = id;
+    history->origin = origin;
+    history->start = start_s;
+    history->keys = keys;
+    history->revision = (int64_t)keys + 1;
+    history->members = names;
+    history->n_members = history->voters = (uint32_t)count;
+    history->member_id = FIRST_ID + index;
+    history->name = names[index];
+    history->peer_urls = arena_printf(&arena, "http://%s:2380", names[index]);
+    history->client_url = arena_printf(&arena, "http://%s:2379", names[index]);
+}
+
+/* a and b have bootstrapped again, and c has the data. */
+static void split_histories(void)
+{
+    isolate(C, CAUSE(CLUSTER_ID));
+    give_history(C, 1, KV_LINEAGE_BOOTSTRAP, NOW - DAY, 30);
+    for (size_t i = A; i <= B; i++) {
+        give_history(i, 2, KV_LINEAGE_BOOTSTRAP, NOW, i);
+        m[i].vitals.conflicts = m[i].conflicts;
+        m[i].conflicts[m[i].vitals.n_conflicts++] = &m[C].history;
+        m[C].vitals.conflicts = m[C].conflicts;
+        m[C].conflicts[m[C].vitals.n_conflicts++] = &m[i].history;
+    }
+}
+
 /* Compares the findings, as "kind/severity/members ...", and a part of the first sentence. Then resets the cluster. */
 static void expect(const char *findings, const char *text)
 {
@@ -197,6 +231,10 @@ static bool advises_start(void)
 static const char *cause_connectivity(enum finding_kind kind)
 {
     switch (kind) {
+    case FINDING_HISTORY_CONFLICT:
+        split_histories();
+        return "critical/cba History 1 runs on c, was bootstrapped at 2026-12-23T15:43:32Z, and has 30 keys at "
+               "revision 31 (members: a, b, c). History 2 runs on b and a, was bootstrapped at 2026-12-24T15:43:32Z";
     case FINDING_NO_LEADER:
         lose(B, CAUSE(NOT_LISTENING));
         lose(C, CAUSE(NOT_LISTENING));
@@ -435,6 +473,56 @@ static void test_the_guide_has_every_kind_and_alert(void **state)
     }
 }
 
+/* --- two histories ------------------------------------------------------------------------------------------------ */
+
+static void expect_advice(const char *text, bool present)
+{
+    const char *next = diagnose(&arena, members, count).next;
+    if ((strstr(next, text) != NULL) != present) {
+        fail_msg("\"%s\" %s \"%s\"", next, present ? "lacks" : "has", text);
+    }
+}
+
+static void test_either_side_alone_reports_both_histories(void **state)
+{
+    (void)state;
+    split_histories();
+    members[A].said = members[B].said = NULL;
+    expect("history-conflict/critical/cba", "History 2 runs on b and a");
+    split_histories();
+    members[C].said = NULL;
+    expect("history-conflict/critical/cba", "History 1 runs on c");
+}
+
+static void test_the_caller_finds_histories_that_do_not_know_of_each_other(void **state)
+{
+    (void)state;
+    for (size_t i = A; i <= C; i++) {
+        give_history(i, i == C ? 0 : 1, KV_LINEAGE_UPGRADE, NOW, 3);
+    }
+    expect("", "Healthy.");
+    give_history(A, 1, KV_LINEAGE_UPGRADE, NOW - DAY, 3);
+    give_history(C, 2, KV_LINEAGE_RESTORE, NOW, 3);
+    expect("history-conflict/critical/ac", "History 2 runs on c, was restored");
+}
+
+static void test_the_advice_has_the_commands_to_keep_either_history(void **state)
+{
+    (void)state;
+    split_histories();
+    expect_advice("you most likely want history 1. To keep history 1 and lose the data on b and a: it has no quorum",
+                  true);
+    expect_advice("stop b and a, and restart c with `--force-new-cluster`", true);
+    expect_advice("`kedgectl --endpoints=http://c:2379 member add a --peer-urls=http://a:2380 --auto-promote`", true);
+    expect_advice("lose the data on c: run `kedgectl --endpoints=http://b:2379 member replace c` and restart c", true);
+    m[B].history.n_members = 2;
+    expect_advice("lose the data on c: stop c, move the data directory of c aside, run", true);
+    m[A].history.origin = m[B].history.origin = KV_LINEAGE_RESTORE;
+    expect_advice("most likely", false);
+    m[C].history.name = "it's; c";
+    expect_advice("member add 'it'\"'\"'s; c' --peer-urls", true);
+}
+
 /* --- combinations ------------------------------------------------------------------------------------------------- */
 
 static void test_all_findings_are_reported_most_severe_first(void **state)
@@ -608,6 +696,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_every_kind_is_produced_alone, set_up),
         cmocka_unit_test(test_the_guide_has_every_kind_and_alert),
+        cmocka_unit_test_setup(test_either_side_alone_reports_both_histories, set_up),
+        cmocka_unit_test_setup(test_the_caller_finds_histories_that_do_not_know_of_each_other, set_up),
+        cmocka_unit_test_setup(test_the_advice_has_the_commands_to_keep_either_history, set_up),
         cmocka_unit_test_setup(test_all_findings_are_reported_most_severe_first, set_up),
         cmocka_unit_test_setup(test_nobody_is_told_to_start_a_running_member, set_up),
         cmocka_unit_test_setup(test_planned_states_are_no_findings, set_up),

@@ -1,0 +1,265 @@
+/* Describes a conflict between histories, and the commands that end it. */
+#include "core/health/histories.h"
+
+#include "base/text/escape.h"
+#include "base/text/human.h"
+#include "kv/cluster/lineage.h"
+#include <inttypes.h>
+#include <string.h>
+
+#define TEXT_BYTES 600
+
+/* --- grouping ----------------------------------------------------------------------------------------------------- */
+
+/* Before its first commit, a member has only a fingerprint. It may belong to any history that started from that data. */
+static bool is_same(const Kedgepb__History *a, const Kedgepb__History *b)
+{
+    return a->id != 0 && b->id != 0 ? a->id == b->id : a->fingerprint == b->fingerprint;
+}
+
+static bool lists(const struct history_side *side, const char *name)
+{
+    for (size_t i = 0; i < side->members[0]->n_members; i++) {
+        if (strcmp(side->members[0]->members[i], name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void add_to_side(struct history_side *side, const Kedgepb__History *member)
+{
+    for (size_t i = 0; i < side->count; i++) {
+        if (side->members[i]->member_id == member->member_id) {
+            return;
+        }
+    }
+    size_t at = side->count++;
+    for (; at > 0 && member->id != 0 && side->members[at - 1]->revision < member->revision; at--) {
+        side->members[at] = side->members[at - 1];
+    }
+    side->members[at] = member;
+    side->has_quorum |= member->has_leader || side->count > side->members[0]->voters / 2;
+}
+
+static void add(struct arena *arena, struct histories *histories, const Kedgepb__History *member, size_t capacity)
+{
+    struct history_side *side = histories->sides;
+    while (side < histories->sides + histories->count && !is_same(side->members[0], member)) {
+        side++;
+    }
+    if (side == histories->sides + histories->count) {
+        *side = (struct history_side){.members = arena_alloc(arena, capacity * sizeof(const Kedgepb__History *))};
+        histories->count++;
+    }
+    add_to_side(side, member);
+}
+
+/* A history without a start time has not started yet, or is known only from a member's history file. */
+static bool is_older(const struct history_side *a, const struct history_side *b)
+{
+    const Kedgepb__History *x = a->members[0], *y = b->members[0];
+    if (x->start != y->start) {
+        return y->start == 0 || (x->start != 0 && x->start < y->start);
+    }
+    return x->revision > y->revision;
+}
+
+struct histories histories_of(struct arena *arena, const Kedgepb__History *const *descriptions, size_t count)
+{
+    struct histories out = {.sides = arena_alloc(arena, (count + 1) * sizeof *out.sides)};
+    /* Members that know their history come first, so that one that does not cannot join two sides into one. */
+    for (size_t i = 0; i < 2 * count; i++) {
+        if ((descriptions[i % count]->id != 0) == (i < count)) {
+            add(arena, &out, descriptions[i % count], count);
+        }
+    }
+    for (size_t i = 1; i < out.count; i++) {
+        for (size_t at = i; at > 0 && is_older(&out.sides[at], &out.sides[at - 1]); at--) {
+            const struct history_side swapped = out.sides[at];
+            out.sides[at] = out.sides[at - 1];
+            out.sides[at - 1] = swapped;
+        }
+    }
+    return out;
+}
+
+/* --- describing --------------------------------------------------------------------------------------------------- */
+
+static const char *printable(struct arena *arena, const char *text)
+{
+    return escape_text_into(arena_alloc(arena, TEXT_BYTES), TEXT_BYTES, bytes_str(text));
+}
+
+static const char *separator(size_t i, size_t count)
+{
+    return i == 0 ? "" : i + 1 == count ? " and " : ", ";
+}
+
+static const char *names(struct arena *arena, const Kedgepb__History *const *members, size_t count)
+{
+    const char *text = "";
+    for (size_t i = 0; i < count; i++) {
+        text = arena_printf(arena, "%s%s%s", text, separator(i, count), printable(arena, members[i]->name));
+    }
+    return text;
+}
+
+static const char *origin(struct arena *arena, const Kedgepb__History *history)
+{
+    static const char *const verbs[KV_LINEAGE_ORIGINS] = {
+        [KV_LINEAGE_BOOTSTRAP] = "was bootstrapped",
+        [KV_LINEAGE_RESTORE] = "was restored",
+        [KV_LINEAGE_FORCE_NEW] = "was started with --force-new-cluster",
+        [KV_LINEAGE_UPGRADE] = "was migrated or upgraded",
+        [KV_LINEAGE_DIVERGED] = "diverged from a copy of itself",
+    };
+    const char *verb = history->origin < KV_LINEAGE_ORIGINS ? verbs[history->origin] : NULL;
+    if (verb == NULL) {
+        return history->id == 0 ? "has not started yet" : "has an unknown origin";
+    }
+    return history->start == 0 ? verb : arena_printf(arena, "%s at %s", verb, human_time(arena, history->start));
+}
+
+static const char *describe_side(struct arena *arena, const struct history_side *side, size_t number)
+{
+    const Kedgepb__History *newest = side->members[0];
+    const char *members = "";
+    for (size_t i = 0; i < newest->n_members; i++) {
+        members = arena_printf(arena, "%s%s%s", members, i == 0 ? "" : ", ", printable(arena, newest->members[i]));
+    }
+    return arena_printf(arena,
+                        "History %zu runs on %s, %s, and has %" PRIu64 " key%s at revision %" PRId64 " (members: %s).",
+                        number, names(arena, side->members, side->count), origin(arena, newest), newest->keys,
+                        newest->keys == 1 ? "" : "s", newest->revision, members);
+}
+
+const char *histories_describe(struct arena *arena, struct histories histories)
+{
+    const char *text =
+        arena_printf(arena, "The members have %zu different histories, and refuse each other.", histories.count);
+    for (size_t i = 0; i < histories.count; i++) {
+        text = arena_printf(arena, "%s %s", text, describe_side(arena, &histories.sides[i], i + 1));
+    }
+    return text;
+}
+
+/* --- advice ------------------------------------------------------------------------------------------------------- */
+
+struct choice {
+    struct arena *arena;
+    const struct history_side *kept;
+    const Kedgepb__History **others; /* the members of the other sides, and then those of this one but its first */
+    size_t foreign_count, count;
+};
+
+static struct choice choose(struct arena *arena, struct histories histories, const struct history_side *kept)
+{
+    size_t total = 0;
+    for (size_t i = 0; i < histories.count; i++) {
+        total += histories.sides[i].count;
+    }
+    struct choice choice = {
+        .arena = arena, .kept = kept, .others = arena_alloc(arena, total * sizeof(const Kedgepb__History *))};
+    for (const struct history_side *side = histories.sides; side < histories.sides + histories.count; side++) {
+        for (size_t i = 0; side != kept && i < side->count; i++) {
+            choice.others[choice.count++] = side->members[i];
+        }
+    }
+    choice.foreign_count = choice.count;
+    for (size_t i = 1; i < kept->count; i++) {
+        choice.others[choice.count++] = kept->members[i];
+    }
+    return choice;
+}
+
+/* The text comes from another member, and the operator pastes it into a shell. */
+static const char *word(struct arena *arena, const char *text)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.,:/@%+=";
+    text = printable(arena, text);
+    if (text[strspn(text, plain)] == '\0') {
+        return text;
+    }
+    const char *quoted = "";
+    for (const char *quote; (quote = strchr(text, '\'')) != NULL; text = quote + 1) {
+        quoted = arena_printf(arena, "%s%.*s'\"'\"'", quoted, (int)(quote - text), text);
+    }
+    return arena_printf(arena, "'%s%s'", quoted, text);
+}
+
+static const char *kedgectl(const struct choice *choice)
+{
+    return arena_printf(choice->arena, "kedgectl --endpoints=%s",
+                        word(choice->arena, choice->kept->members[0]->client_url));
+}
+
+static const char *add_again(const struct choice *choice, const Kedgepb__History *member)
+{
+    struct arena *arena = choice->arena;
+    const char *name = word(arena, member->name);
+    return arena_printf(
+        arena,
+        "move the data directory of %s aside, run `%s member add %s --peer-urls=%s --auto-promote`, and "
+        "start %s with the flags that it prints",
+        name, kedgectl(choice), name, word(arena, member->peer_urls), name);
+}
+
+static const char *steps_with_quorum(const struct choice *choice)
+{
+    struct arena *arena = choice->arena;
+    const char *text = "";
+    for (size_t i = 0; i < choice->foreign_count; i++) {
+        const char *name = word(arena, choice->others[i]->name);
+        const char *step = lists(choice->kept, choice->others[i]->name)
+                               ? arena_printf(arena,
+                                              "run `%s member replace %s` and restart %s, which moves its data to "
+                                              "damaged/ and joins",
+                                              kedgectl(choice), name, name)
+                               : arena_printf(arena, "stop %s, %s", name, add_again(choice, choice->others[i]));
+        text = arena_printf(arena, "%s%s%s", text, i == 0 ? "" : "; ", step);
+    }
+    return text;
+}
+
+static const char *steps_without_quorum(const struct choice *choice)
+{
+    struct arena *arena = choice->arena;
+    const char *text = arena_printf(
+        arena,
+        "it has no quorum, so start any member that still has it and check again; if there is none, stop %s, and "
+        "restart %s with `--force-new-cluster`",
+        names(arena, choice->others, choice->count), printable(arena, choice->kept->members[0]->name));
+    for (size_t i = 0; i < choice->count; i++) {
+        text = arena_printf(arena, "%s; %s", text, add_again(choice, choice->others[i]));
+    }
+    return text;
+}
+
+/* A restore and a forced cluster are an operator's doing. A second bootstrap is nearly always an accident. */
+static bool is_second_bootstrap(struct histories histories, size_t i)
+{
+    const Kedgepb__History *first = histories.sides[0].members[0], *history = histories.sides[i].members[0];
+    return i > 0 && first->id != 0 && history->origin == KV_LINEAGE_BOOTSTRAP;
+}
+
+const char *histories_advice(struct arena *arena, struct histories histories)
+{
+    const char *text = "choose one history; the cluster loses every write that only another one has, so first save "
+                       "each side with kedgectl snapshot save.";
+    for (size_t i = 0; i < histories.count; i++) {
+        if (is_second_bootstrap(histories, i)) {
+            text = arena_printf(arena,
+                                "%s History %zu started empty after history 1, which is what members do that lost "
+                                "their disks: you most likely want history 1.",
+                                text, i + 1);
+        }
+    }
+    for (size_t i = 0; i < histories.count; i++) {
+        const struct choice choice = choose(arena, histories, &histories.sides[i]);
+        text = arena_printf(arena, "%s To keep history %zu and lose the data on %s: %s.", text, i + 1,
+                            names(arena, choice.others, choice.foreign_count),
+                            choice.kept->has_quorum ? steps_with_quorum(&choice) : steps_without_quorum(&choice));
+    }
+    return text;
+}

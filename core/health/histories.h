@@ -1,0 +1,30 @@
+/* Groups members by their history (core/fence.h), and says how to end a conflict between histories. The diagnosis and
+ * the server log share this.
+ *
+ * Any thread. */
+#ifndef CORE_HEALTH_HISTORIES_H
+#define CORE_HEALTH_HISTORIES_H
+
+#include "base/arena.h"
+#include "kv/lineage.pb-c.h"
+
+/* The members that are known to run on one history. */
+struct history_side {
+    const Kedgepb__History **members; /* the highest revision first */
+    size_t count;
+    bool has_quorum;
+};
+
+struct histories {
+    struct history_side *sides; /* the oldest first */
+    size_t count;
+};
+
+/* If a member is described several times, the first description counts. The result points to the descriptions. */
+struct histories histories_of(struct arena *arena, const Kedgepb__History *const *descriptions, size_t count);
+
+/* Both texts are printable. */
+const char *histories_describe(struct arena *arena, struct histories histories);
+const char *histories_advice(struct arena *arena, struct histories histories);
+
+#endif

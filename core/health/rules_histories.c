@@ -1,0 +1,64 @@
+/* The rule for members that have different histories. */
+#include "core/health/histories.h"
+#include "core/health/rules.h"
+
+/* Members that cannot reach each other report no conflict, but the caller may reach both. */
+static bool has_conflict(const struct cluster_view *view)
+{
+    uint64_t first = 0;
+    view_each(member, view)
+    {
+        uint64_t id = member->vitals->history != NULL ? member->vitals->history->id : 0;
+        if (member->vitals->n_conflicts > 0 || (id != 0 && first != 0 && id != first)) {
+            return true;
+        }
+        first = first != 0 ? first : id;
+    }
+    return false;
+}
+
+/* What members say of themselves is newer than what others report about them, so it comes first. */
+static struct histories collect(const struct cluster_view *view)
+{
+    size_t count = 0, capacity = view->count;
+    view_each(member, view)
+    {
+        capacity += member->vitals->n_conflicts;
+    }
+    const Kedgepb__History **all = arena_alloc(view->arena, capacity * sizeof(const Kedgepb__History *));
+    view_each(member, view)
+    {
+        const Kedgepb__History *own = member->vitals->history;
+        if (own != NULL && (own->id != 0 || member->vitals->n_conflicts > 0)) {
+            all[count++] = own;
+        }
+    }
+    view_each(member, view)
+    {
+        for (size_t i = 0; i < member->vitals->n_conflicts; i++) {
+            all[count++] = member->vitals->conflicts[i];
+        }
+    }
+    return histories_of(view->arena, all, count);
+}
+
+void check_histories(struct report *report)
+{
+    const struct cluster_view *view = report->view;
+    const struct histories histories = has_conflict(view) ? collect(view) : (struct histories){0};
+    if (histories.count < 2) {
+        return;
+    }
+    struct member_set members = view_select(view, NULL);
+    for (const struct history_side *side = histories.sides; side < histories.sides + histories.count; side++) {
+        for (size_t i = 0; i < side->count; i++) {
+            struct member_view *member = view_member(view, side->members[i]->member_id);
+            if (member != NULL) {
+                member_set_add(&members, member);
+            }
+        }
+    }
+    mark_explained(members);
+    report_finding(report, FINDING_HISTORY_CONFLICT, members, histories_describe(view->arena, histories),
+                   histories_advice(view->arena, histories));
+}

@@ -1,0 +1,142 @@
+/* Refuses members whose identity conflicts with this one's (raft/peer/identity.h).
+ *
+ * Every request carries the sender's identity, and the receiver compares it with its own. A refusal carries a description
+ * of the receiver's history. The sender then adds its own description to its next attempts to open a stream, so that
+ * both sides can report both histories, even if only one of them dials. */
+#include "raft/peer/peer_impl.h"
+#include <inttypes.h>
+
+#define DESCRIPTION "X-Kedge-Conflict"
+#define DESCRIPTION_LOWER "x-kedge-conflict"
+
+/* A member without a database, or in doubt about its own, finds out through these who its peers are. */
+static const char *const open_paths[] = {"/members", "/version", "/kedge/repair/status"};
+
+/* --- descriptions, in hexadecimal --------------------------------------------------------------------------------- */
+
+/* NULL if the owner gives none. */
+static const char *describe(const struct peer_transport *t, struct arena *arena)
+{
+    if (t->config.events->describe == NULL) {
+        return NULL;
+    }
+    struct buffer description = {0};
+    t->config.events->describe(t->config.owner, &description);
+    char *text = arena_zalloc(arena, 2 * description.len + 1);
+    for (size_t i = 0; i < description.len; i++) {
+        text[2 * i] = "0123456789abcdef"[description.data[i] >> 4];
+        text[2 * i + 1] = "0123456789abcdef"[description.data[i] & 15];
+    }
+    buffer_free(&description);
+    return text;
+}
+
+static void report(const struct peer_transport *t, struct bytes text)
+{
+    uint8_t description[PEER_DESCRIPTION_BYTES];
+    size_t len = text.len / 2;
+    if (t->config.events->conflict == NULL || len == 0 || len > sizeof description || text.len % 2 != 0) {
+        return;
+    }
+    for (size_t i = 0; i < len; i++) {
+        uint64_t byte;
+        if (!peer_hexadecimal(bytes_of(text.data + 2 * i, 2), &byte)) {
+            return;
+        }
+        description[i] = (uint8_t)byte;
+    }
+    t->config.events->conflict(t->config.owner, bytes_of(description, len));
+}
+
+/* --- the receiver ------------------------------------------------------------------------------------------------- */
+
+static uint64_t id_header(const struct http1_request *request, const char *name)
+{
+    uint64_t id;
+    return peer_hexadecimal(http1_header(request, name), &id) ? id : 0;
+}
+
+static struct peer_identity identity_of(const struct http1_request *request)
+{
+    return (struct peer_identity){.history = id_header(request, "x-kedge-history"),
+                                  .fingerprint = id_header(request, "x-kedge-fingerprint")};
+}
+
+/* Another cluster ID is no conflict: that sender is refused as etcd refuses it. */
+bool fence_conflicts(const struct peer_transport *t, const struct http1_request *request)
+{
+    return peer_identities_conflict(t->identity, identity_of(request)) &&
+           id_header(request, "x-etcd-cluster-id") == t->config.cluster_id;
+}
+
+static bool is_open(const struct http1_request *request)
+{
+    for (size_t i = 0; i < sizeof open_paths / sizeof open_paths[0]; i++) {
+        if (bytes_equal(request->path, bytes_str(open_paths[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void refuse(struct peer_transport *t, struct http1_request *request)
+{
+    uint64_t own = t->identity.fingerprint, remote = identity_of(request).fingerprint;
+    bool other_data = own != 0 && remote != 0 && own != remote;
+    if (other_data && peer_may_log_refusal(t)) {
+        log_error("refused a member that was restored from different data",
+                  log_hex("local-member-id", t->config.member_id), log_hex("local-fingerprint", own),
+                  log_bytes("remote-peer-id", http1_header(request, "x-server-from")),
+                  log_hex("remote-fingerprint", remote),
+                  log_str("advice", "run `kedgectl status`; to start one cluster from a backup, restore every member "
+                                    "with the command that the first restore printed"));
+    }
+    report(t, http1_header(request, DESCRIPTION_LOWER));
+    const char *description = describe(t, &request->arena);
+    if (description != NULL) {
+        http1_set(request, DESCRIPTION, description);
+    }
+    http1_error(request, 412,
+                other_data ? "cluster ID mismatch: the members were restored from different data"
+                           : "cluster ID mismatch: the members have different histories");
+}
+
+bool fence_refuse(struct peer_transport *t, struct http1_request *request)
+{
+    if (t->identity.history != 0) {
+        http1_set(request, "X-Kedge-History", arena_printf(&request->arena, "%" PRIx64, t->identity.history));
+    }
+    if (!fence_conflicts(t, request) || is_open(request)) {
+        return false;
+    }
+    http1_set(request, "X-Etcd-Cluster-Id", t->cluster_hex);
+    /* A removal ends a conflict: it is how `member replace` and --force-new-cluster stop the other side. */
+    if (t->config.events->was_removed(t->config.owner, id_header(request, "x-server-from"))) {
+        http1_error(request, 410, "removed member");
+    } else {
+        refuse(t, request);
+    }
+    return true;
+}
+
+/* --- the sender --------------------------------------------------------------------------------------------------- */
+
+void fence_describe(const struct peer_transport *t, struct buffer *headers)
+{
+    struct arena arena = {0};
+    const char *description = describe(t, &arena);
+    if (description != NULL) {
+        buffer_printf(headers, DESCRIPTION ": %s\r\n", description);
+    }
+    arena_free(&arena);
+}
+
+bool fence_refused(const struct peer_transport *t, struct http1_client *client)
+{
+    struct bytes description = http1_client_header(client, DESCRIPTION_LOWER);
+    if (client->status != 412 || description.len == 0) {
+        return false;
+    }
+    report(t, description);
+    return true;
+}
