@@ -81,6 +81,7 @@ enum grpc_code {
     X(ERR_TIMEOUT_DUE_TO_CONNECTION_LOST, GRPC_UNAVAILABLE, "etcdserver: request timed out, possibly due to connection lost") \
     X(ERR_TIMEOUT_WAIT_APPLIED_INDEX, GRPC_UNAVAILABLE, "etcdserver: request timed out, waiting for the applied index took too long") \
     X(ERR_MEMBER_FULL, GRPC_UNAVAILABLE, "etcdserver: no space left on this member's disk, ask another member") \
+    X(ERR_CORRUPT_RECORD, GRPC_UNAVAILABLE, "etcdserver: a record in this member's database is corrupt, ask another member") \
     X(ERR_UNHEALTHY, GRPC_UNAVAILABLE, "etcdserver: unhealthy cluster") \
     X(ERR_CORRUPT, GRPC_DATA_LOSS, "etcdserver: corrupt cluster") \
     X(ERR_NOT_SUPPORTED_FOR_LEARNER, GRPC_FAILED_PRECONDITION, "etcdserver: rpc not supported for learner") \

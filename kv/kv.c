@@ -35,6 +35,9 @@ static int row_from_backend(struct kv *kv, struct row_reader *rows, struct revis
     int error = 0;
     if (rows->read == NULL) {
         error = backend_read_begin(kv->backend, &rows->read);
+        if (error == 0 && kv->client_read) {
+            backend_read_may_fail(rows->read);
+        }
         if (error == 0 && rows->hurried) {
             backend_waited(rows->read);
         }
@@ -43,7 +46,6 @@ static int row_from_backend(struct kv *kv, struct row_reader *rows, struct revis
         error = backend_get_known(rows->read, BACKEND_KEY, bytes_of(key, len), row);
     }
     if (error != 0) {
-        kv->broken = true;
         return ERR_CORRUPT_DATA;
     }
     rows->bytes += row->len;
@@ -66,6 +68,17 @@ void row_reader_end(struct row_reader *rows)
         backend_read_end(rows->read);
     }
     *rows = (struct row_reader){0};
+}
+
+void client_read_begin(struct kv *kv)
+{
+    kv->client_read = true;
+}
+
+int client_read_end(struct kv *kv, int result)
+{
+    kv->client_read = false;
+    return result == ERR_CORRUPT_DATA ? ERR_CORRUPT_RECORD : result;
 }
 
 int kv_row_at(struct kv *kv, struct bytes key_bytes, int64_t revision, struct buffer *out)

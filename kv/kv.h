@@ -304,10 +304,10 @@ int kv_permit_range(struct kv *kv, const struct auth_who *who, const Etcdserverp
 /* request (key, range_end) must live until kv_range_end. 0, ERR_COMPACTED, ERR_FUTURE_REV. After an error nothing is
  * open. */
 int kv_range_start(struct kv *kv, const Etcdserverpb__RangeRequest *request, struct kv_range *range);
-int kv_range_resolve(struct kv_range *range, size_t budget); /* KV_DONE, KV_MORE, ERR_CORRUPT_DATA */
+int kv_range_resolve(struct kv_range *range, size_t budget); /* KV_DONE, KV_MORE, ERR_CORRUPT_RECORD */
 /* Copies the next bytes of the kvs stream, at most cap, at most 64 KiB of rows from the backend a call. *n is what was
- * written; KV_DONE when it was the last of the stream (or of the chunk), else KV_MORE. ERR_CORRUPT_DATA ends the
- * member. KV_COLD: the next rows are not in memory. They are fetched first, or each would be waited for. */
+ * written; KV_DONE when it was the last of the stream (or of the chunk), else KV_MORE. ERR_CORRUPT_RECORD fails the
+ * range. KV_COLD: the next rows are not in memory. They are fetched first, or each would be waited for. */
 int kv_range_read(struct kv_range *range, uint8_t *out, size_t cap, size_t *n);
 /* After KV_COLD: begun and ended by the range's thread, run by one that may wait for the disk, or not at all. The range
  * may go on when it is over; it may also end before, and is NULL then. */

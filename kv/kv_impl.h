@@ -47,8 +47,8 @@ struct kv {
     struct index_digest stored_digest; /* of the rows in the store, without those that compactions are done with */
 
     struct kv_write write;
-    bool applying; /* an entry is between begin and done */
-    bool broken;   /* a row was missing or damaged: the member must end */
+    bool applying;    /* an entry is between begin and done */
+    bool client_read; /* a step of a client's read is running, which a corrupt record fails */
 
     struct pending pending;
     struct batches batches;
@@ -88,6 +88,11 @@ struct row_reader {
 /* 0 or ERR_CORRUPT_DATA (not there, or its checksum is wrong: both mean damage). */
 int row_reader_get(struct kv *kv, struct row_reader *rows, struct revision revision, struct bytes *row);
 void row_reader_end(struct row_reader *rows);
+
+/* Enclose a step of a client's read. Elsewhere a corrupt record stops the member, because apply must not go on without it
+ * (law 2). client_read_end returns `result`, with ERR_CORRUPT_RECORD in place of ERR_CORRUPT_DATA. */
+void client_read_begin(struct kv *kv);
+int client_read_end(struct kv *kv, int result);
 
 /* --- writing: only while an entry is applied ---------------------------------------------------------------------- */
 

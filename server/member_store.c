@@ -29,6 +29,7 @@ static struct backend_lmdb_config store_settings(struct member *member)
         .map_bytes = member->config->backend_map_bytes,
         .unsafe_no_sync = member->config->unsafe_no_fsync,
         .fault = store_fault,
+        .corrupt_record = heal_restart_corrupt_record,
     };
 }
 

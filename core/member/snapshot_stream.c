@@ -90,6 +90,9 @@ void snapshot_stream_begin(struct snapshot_stream *feed, struct core_view *view)
     view->cut = cut;
     view->closed = closed;
     feed->view = view;
+    if (view->for_client) { /* a follower could wait forever for a leader that cannot send a snapshot */
+        backend_read_may_fail(view->read);
+    }
     feed->export = snapshot_export_new(view->read, feed->checksum);
     feed->wanted = true;
     work_next(feed);

@@ -73,7 +73,9 @@ static ssize_t source_read(struct call_source *source, uint8_t *out, size_t cap)
     while (n < cap && !range->kvs_done && range->fetch == NULL) {
         size_t got = 0;
         int progress = kv_range_read(&range->range.range, out + n, cap - n, &got);
-        CHECK(progress >= 0, "a record in the database is corrupt");
+        if (progress < 0) {
+            return progress;
+        }
         n += got;
         range->kvs_done = progress == KV_DONE;
         if (progress == KV_COLD) {
@@ -100,7 +102,13 @@ static void reply_whole(struct range_call *range)
     size_t length = range->whole_len;
     while (range->whole_made < length && range->fetch == NULL) {
         uint8_t *out = range->whole + range->whole_made;
-        range->whole_made += (size_t)source_read(&range->source, out, length - range->whole_made);
+        ssize_t n = source_read(&range->source, out, length - range->whole_made);
+        if (n < 0) {
+            kv_range_end(&range->range.range);
+            call_fail(range->call, (int)n);
+            return;
+        }
+        range->whole_made += (size_t)n;
     }
     if (range->whole_made == length) {
         kv_range_end(&range->range.range);

@@ -119,7 +119,12 @@ static void fill(struct stream_call *stream)
     int progress = stream->chunk_bytes == 0 ? KV_DONE
                                             : kv_range_read(&stream->range.range, stream->chunk->data + stream->filled,
                                                             stream->chunk_bytes - stream->filled, &got);
-    CHECK(progress >= 0, "a record in the database is corrupt");
+    if (progress < 0) {
+        struct call *call = stream->call;
+        finish(stream);
+        call_fail(call, progress);
+        return;
+    }
     stream->filled += got;
     if (progress == KV_COLD) {
         service_task_remove(&stream->task);

@@ -51,10 +51,15 @@ int backend_read_begin(struct backend *b, struct backend_read **out)
     if (error == 0) {
         atomic_fetch_add(&b->reads, 1);
         (*out)->backend = b;
-        (*out)->view = false;
+        (*out)->view = (*out)->may_fail = false;
         (*out)->overlay = NULL;
     }
     return error;
+}
+
+void backend_read_may_fail(struct backend_read *r)
+{
+    r->may_fail = true;
 }
 
 void backend_read_end(struct backend_read *r)

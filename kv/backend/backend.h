@@ -84,6 +84,10 @@ int backend_get(struct backend_read *r, enum backend_table table, struct bytes k
  * that. 0, ERR_CORRUPT_DATA. */
 int backend_get_known(struct backend_read *r, enum backend_table table, struct bytes key, struct bytes *value);
 
+/* Declares that the owner of this read or view handles ERR_CORRUPT_DATA, so a record with a wrong checksum need not stop
+ * the member (backend_lmdb_config.corrupt_record). Never for a read whose result decides what an entry does. */
+void backend_read_may_fail(struct backend_read *r);
+
 /* For who reads many rows and mustn't wait for the disk with each. True: since the last call one of them, or what led to
  * it, was not in memory, so the next ones probably aren't either; another thread fetches them first. The first call of a
  * read begins to look. */
@@ -152,6 +156,9 @@ struct backend_lmdb_config {
      * A server exits here (architecture.md, law 6), so no caller has to handle the error. If it is set, a failed write,
      * which is not corruption, exits the process without calling it. May be NULL. */
     void (*fault)(const char *text);
+    /* Called first, on any thread, if a read that may fail finds a wrong checksum. If it returns true, only that read
+     * fails, and `fault` is not called. May be NULL. */
+    bool (*corrupt_record)(const char *text);
     const struct backend_rows *rows; /* who needs all rows of table `key`; not with `unchecked`. NULL = nobody does */
     /* A file that is larger than this is open as soon as all is checked that leads to the rows of table `key`. Whoever
      * needs all of them gets none; the rest is for backend_lmdb_check. 0 = everything is checked first. */

@@ -34,6 +34,7 @@ struct backend {
 struct backend_read {
     struct backend *backend;
     bool view;
+    bool may_fail;                   /* backend_read_may_fail */
     struct backend_overlay *overlay; /* only in a view; NULL = none */
 };
 

@@ -91,8 +91,7 @@ static enum watch_rows source_rows(void *arg, struct watch_position *from, int64
     if (from->main <= scan.to_main) {
         scan_store(kv, &scan);
     }
-    if (scan.damaged) {
-        kv->broken = true; /* nothing more is served from this store */
+    if (scan.damaged) { /* the backend has reported the fault, which stops a server */
         return WATCH_ROWS_WAIT;
     }
     if (scan.result == WATCH_ROWS_END) {

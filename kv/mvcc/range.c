@@ -311,7 +311,7 @@ static int compare_values(struct kv_range *range, const struct range_item *a, co
     work->looked = (size_t)a->len + b->len;
     if (row_reader_get(range->kv, &work->rows, a->revision, &row_a) != 0 || row_decode(row_a, &fields_a) != 0 ||
         row_reader_get(range->kv, &work->rows, b->revision, &row_b) != 0 || row_decode(row_b, &fields_b) != 0) {
-        range->kv->broken = true;
+        work->corrupt = true;
         return 0;
     }
     return bytes_compare(fields_a.value, fields_b.value);
@@ -411,10 +411,16 @@ static int resolve(struct kv_range *range, size_t *budget)
     return KV_DONE;
 }
 
-int kv_range_resolve(struct kv_range *range, size_t budget)
+int range_resolve(struct kv_range *range, size_t budget)
 {
     int progress = resolve(range, &budget);
     index_walk_pause(&range->work->walk);
     row_reader_end(&range->work->rows);
-    return range->kv->broken ? ERR_CORRUPT_DATA : progress;
+    return range->work->corrupt ? ERR_CORRUPT_DATA : progress;
+}
+
+int kv_range_resolve(struct kv_range *range, size_t budget)
+{
+    client_read_begin(range->kv);
+    return client_read_end(range->kv, range_resolve(range, budget));
 }

@@ -125,7 +125,8 @@ int kv_range_read(struct kv_range *range, uint8_t *out, size_t cap, size_t *n)
 {
     struct row_reader rows = {.hurried = true};
     *n = 0;
-    int progress = read_some(range, &rows, out, cap, n);
+    client_read_begin(range->kv);
+    int progress = client_read_end(range->kv, read_some(range, &rows, out, cap, n));
     index_walk_pause(&range->work->walk);
     row_reader_end(&rows);
     return progress;
@@ -241,7 +242,8 @@ bool kv_get(struct kv *kv, const Etcdserverpb__RangeRequest *request, struct are
     const struct index_change *change = key == NULL ? NULL : index_at(kv->index, key, revision);
     if (change != NULL) {
         struct row_reader rows = {0};
-        *error = row_reader_get(kv, &rows, index_change_revision(change), row);
+        client_read_begin(kv);
+        *error = client_read_end(kv, row_reader_get(kv, &rows, index_change_revision(change), row));
         uint8_t *room = arena_alloc(arena, around + row->len + around);
         *row = *error != 0 ? (struct bytes){0} : bytes_of(memcpy(room + around, row->data, row->len), row->len);
         row_reader_end(&rows);

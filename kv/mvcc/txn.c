@@ -330,7 +330,7 @@ static int run_range(struct txn_run *run, const struct op *op, size_t *budget)
         run->range_answer = NULL;
     }
     if (run->range_answer == NULL) {
-        int progress = kv_range_resolve(&run->range, *budget);
+        int progress = range_resolve(&run->range, *budget);
         if (progress != KV_DONE) {
             *budget = 0;
             return progress;
@@ -515,7 +515,12 @@ int kv_txn_read_step(struct kv *kv, struct kv_txn_read *read, size_t budget)
         kv_pin_take(kv, &read->pin, kv->revision);
         read->work = txn_begin(kv, read->request, kv->revision, true, true, read->arena);
     }
-    int progress = txn_step(read->work, &budget, &read->error, &read->response);
+    client_read_begin(kv);
+    int progress = client_read_end(kv, txn_step(read->work, &budget, &read->error, &read->response));
+    if (progress < 0) {
+        read->error = progress;
+        progress = KV_DONE;
+    }
     if (progress != KV_MORE) {
         kv_txn_read_cancel(kv, read);
     }

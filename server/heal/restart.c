@@ -10,6 +10,7 @@
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/auxv.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -31,6 +32,7 @@ static struct {
     char mark_path[PATH_MAX]; /* of REPAIR_MARK_DATABASE, for the signal handler */
     struct loop_timer *leave;
     bool leaving;
+    char *_Atomic corruption; /* what a read has found */
     atomic_bool cancelled, database_exempt;
 } process;
 
@@ -188,6 +190,23 @@ static bool restart_after_transfer(enum repair_kind kind, const char *reason)
         loop_timer_set(member->loop, process.leave, loop_now_ms(member->loop));
     }
     return true;
+}
+
+bool heal_restart_corrupt_record(const char *reason)
+{
+    if (!heal_restart_allowed(REPAIR_DATABASE)) {
+        return false;
+    }
+    char *none = NULL, *copy = mem_strdup(reason);
+    if (!atomic_compare_exchange_strong(&process.corruption, &none, copy)) {
+        free(copy);
+    }
+    return true;
+}
+
+char *heal_restart_take_corruption(void)
+{
+    return atomic_exchange(&process.corruption, NULL);
 }
 
 void heal_restart_damaged(struct core_env *env, enum core_damage damage, const char *reason)

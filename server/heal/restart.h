@@ -31,6 +31,11 @@ bool heal_restart_allowed(enum repair_kind kind);
  * cannot be written. */
 bool heal_restart_record(enum repair_kind kind, const char *reason);
 
+/* For backend_lmdb_config.corrupt_record. Keeps the first report for heal_restart_take_corruption. Any thread. */
+bool heal_restart_corrupt_record(const char *reason);
+/* The report of a read that has failed since the last call, or NULL. The caller frees it. */
+char *heal_restart_take_corruption(void);
+
 /* For core_env.damaged. If only the database is affected, the member transfers leadership before it restarts. */
 void heal_restart_damaged(struct core_env *env, enum core_damage damage, const char *reason);
 

@@ -7,6 +7,7 @@
 #include "server/heal/restart.h"
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -32,6 +33,18 @@ static struct restart_resources resources(void *arg)
                                       .has_spare = self->member->config->etcd_readable,
                                       .free_bytes = free_bytes,
                                       .wal_segment_bytes = WAL_SEGMENT_BYTES};
+}
+
+static void report_failed_read(struct scrub *self)
+{
+    char *reason = heal_restart_take_corruption();
+    if (reason != NULL && core_restart_decision(self->member->core) == RESTART_NOT_NEEDED) {
+        log_error("a read found a corrupt record", log_str("error", reason));
+        vitals_add_event(self->vitals, "a read found corruption in the database");
+        core_database_corrupt(self->member->core, reason, resources, self);
+        loop_again(self->member->loop);
+    }
+    free(reason);
 }
 
 static void follow_decision(struct scrub *self)
@@ -170,6 +183,7 @@ static void tick(struct loop_timer *timer)
     repair_report_refresh(&self->repairs);
     self->wal_corrupt &= finished_wal_repairs(self) <= self->wal_repairs;
     follow_decision(self);
+    report_failed_read(self);
     if (!self->running && core_ready(self->member->core) && is_due(self)) {
         start_pass(self, "schedule");
     }

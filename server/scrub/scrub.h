@@ -1,5 +1,5 @@
 /* Reads the database and the WAL from disk on a schedule or on request, to find corruption early, and starts the repair of
- * what it finds. It also reports scrubs and repairs to the status and the metrics.
+ * what it or a failed read finds. It also reports scrubs and repairs to the status and the metrics.
  *
  * Thread: event loop only. */
 #ifndef SERVER_SCRUB_SCRUB_H

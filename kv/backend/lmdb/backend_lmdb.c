@@ -290,6 +290,7 @@ int backend_open_lmdb(const struct backend_lmdb_config *config, struct backend *
         return error;
     }
     l->on_fault = config->fault;
+    l->on_corrupt_record = config->corrupt_record;
     *out = &l->base;
     return 0;
 }

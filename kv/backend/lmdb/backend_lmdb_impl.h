@@ -59,8 +59,9 @@ struct lmdb {
     atomic_bool size_held;
     pthread_mutex_t lock; /* of the two below */
     struct lmdb_read *idle;
-    char *fault;                    /* the first one met */
-    void (*on_fault)(const char *); /* of the config; NULL until the open is done */
+    char *fault;                             /* the first one met */
+    void (*on_fault)(const char *);          /* of the config; NULL until the open is done */
+    bool (*on_corrupt_record)(const char *); /* the same */
 };
 
 static inline MDB_val lmdb_val(struct bytes b)
@@ -129,7 +130,7 @@ uint64_t lmdb_count(struct backend_read *r, enum backend_table table);
 void lmdb_reads_close(struct lmdb *l); /* frees the pool */
 
 /* Where LMDB says that a row is: without its checksum, which was right. 0 or ERR_CORRUPT_DATA, reported. */
-int lmdb_row_at(struct lmdb *l, enum backend_table table, MDB_val k, MDB_val v, struct bytes *value);
+int lmdb_row_at(struct lmdb *l, enum backend_table table, MDB_val k, MDB_val v, bool may_fail, struct bytes *value);
 
 /* --- backend_lmdb_commit.c ---------------------------------------------------------------------------------------- */
 

@@ -23,7 +23,7 @@ static int row_of(struct lmdb *l, struct lmdb_checked_cursor *look, struct bytes
 {
     struct bytes stored;
     int error = told(l, look->out, lmdb_checked_cursor_row(look, key, &stored));
-    return error != 0 ? error : lmdb_row_at(l, BACKEND_KEY, lmdb_val(*key), lmdb_val(stored), value);
+    return error != 0 ? error : lmdb_row_at(l, BACKEND_KEY, lmdb_val(*key), lmdb_val(stored), false, value);
 }
 
 int lmdb_lazy_verify_get(struct lmdb *l, struct bytes key, struct bytes *value)

@@ -78,15 +78,27 @@ void lmdb_reads_close(struct lmdb *l)
     l->idle = NULL;
 }
 
+static int checksum_mismatch(struct lmdb *l, const uint8_t *at, bool may_fail)
+{
+    static const char what[] = "record checksum mismatch";
+    bool handled = false;
+    if (may_fail && l->on_corrupt_record != NULL) {
+        char *text = mem_printf("%s: offset %zu: %s", l->path, (size_t)(at - l->map), what);
+        handled = l->on_corrupt_record(text);
+        free(text);
+    }
+    return handled ? ERR_CORRUPT_DATA : lmdb_damage(l, at, what);
+}
+
 /* A damaged length or page number may lead out of the map. */
-int lmdb_row_at(struct lmdb *l, enum backend_table table, MDB_val k, MDB_val v, struct bytes *value)
+int lmdb_row_at(struct lmdb *l, enum backend_table table, MDB_val k, MDB_val v, bool may_fail, struct bytes *value)
 {
     const uint8_t *at = v.mv_data;
     if (at < l->map || at >= l->map + l->map_bytes || v.mv_size > (size_t)(l->map + l->map_bytes - at)) {
         return lmdb_damage(l, k.mv_data, "a record points outside the file");
     }
     if (!lmdb_row_open(table, lmdb_bytes(k), lmdb_bytes(v), value)) {
-        return lmdb_damage(l, at, "record checksum mismatch");
+        return checksum_mismatch(l, at, may_fail);
     }
     return 0;
 }
@@ -107,7 +119,7 @@ int lmdb_get(struct backend_read *read, enum backend_table table, struct bytes k
     if (rc == 0) {
         lmdb_expect(l, v);
         ((struct lmdb_read *)read)->last = v.mv_data;
-        error = lmdb_row_at(l, table, k, v, value);
+        error = lmdb_row_at(l, table, k, v, read->may_fail, value);
     } else if (rc != MDB_NOTFOUND) {
         error = lmdb_fail(l, rc, "get");
     }
@@ -132,7 +144,8 @@ struct scan {
     uint64_t rows;
     bool whole;   /* from the table's first row to its last */
     bool lengths; /* values are not looked at */
-    size_t page;  /* the row before's, its place in the file */
+    bool may_fail;
+    size_t page; /* the row before's, its place in the file */
     struct lmdb_ahead *ahead;
 };
 
@@ -175,7 +188,7 @@ static int row_length(struct lmdb *l, MDB_val k, MDB_val v, struct bytes *value)
 static int scan_row(struct scan *s, MDB_val k, MDB_val v, struct bytes *value)
 {
     struct bytes key = lmdb_bytes(k);
-    int error = s->lengths ? row_length(s->l, k, v, value) : lmdb_row_at(s->l, s->table, k, v, value);
+    int error = s->lengths ? row_length(s->l, k, v, value) : lmdb_row_at(s->l, s->table, k, v, s->may_fail, value);
     if (error != 0) {
         return error;
     }
@@ -233,7 +246,7 @@ static int scan(struct backend_read *read, enum backend_table table, struct byte
                 bool (*visit)(void *arg, struct bytes key, struct bytes value), void *arg)
 {
     struct lmdb *l = (struct lmdb *)read->backend;
-    struct scan s = {.l = l, .table = table, .whole = from.len == 0, .lengths = lengths};
+    struct scan s = {.l = l, .table = table, .whole = from.len == 0, .lengths = lengths, .may_fail = read->may_fail};
     if (from.len > BACKEND_KEY_MAX) {
         return 0;
     }
