@@ -69,6 +69,20 @@ void raft_restore_term(struct raft *r, uint64_t index, uint64_t term)
     }
 }
 
+/* A leader appends a configuration change only after it has applied the previous one, so every change in a log but the
+ * last is committed. A torn write may have kept the entries and lost the commit index that says so. The member could then
+ * campaign with a configuration that is two changes old, whose majorities need not overlap the current ones. */
+static void commit_earlier_conf_changes(struct raft *r)
+{
+    unsigned changes = 0;
+    for (uint64_t index = r->log.last; index > r->commit; index--) {
+        bool here;
+        if (raft_log_slot(&r->log, index, &here)->type != RAFT_ENTRY_NORMAL && ++changes == 2) {
+            r->commit = index;
+        }
+    }
+}
+
 void raft_start(struct raft *r)
 {
     CHECK(!r->started);
@@ -81,6 +95,7 @@ void raft_start(struct raft *r)
         r->term = last_term;
         r->vote = RAFT_NONE;
     }
+    commit_earlier_conf_changes(r);
     r->started = r->dirty = true;
     r->shown_term = r->term;
     r->save = (struct raft_save){.term = r->term, .index = r->log.last};
