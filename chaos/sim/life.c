@@ -218,11 +218,10 @@ static struct raft_config raft_settings(struct sim_member *m)
     };
 }
 
-/* Prompt watch progress and deferred commits change a run, so the seeds of tests/data/sim/seeds run without them. */
 static bool has_server_timing(const struct sim_member *m)
 {
-    uint64_t residue = m->sim->config.seed % 17;
-    return residue == 2 || residue == 3 || residue == 13 || residue == 14;
+    const struct sim_config *config = &m->sim->config;
+    return config->timing == SIM_TIMING_BY_SEED ? config->seed % 7 != 6 : config->timing == SIM_TIMING_SHIPPED;
 }
 
 static struct watch_config watch_settings(struct sim_member *m)

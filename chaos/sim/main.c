@@ -42,6 +42,7 @@ static int usage(void)
             "  --crashes N    seed after seed, until there were so many crashes\n"
             "  --for S        fresh seeds for S seconds\n"
             "  --length S     simulated seconds of each run with more than one member (20 to 120, by the seed)\n"
+            "  --timing T     of commits and watch progress: shipped or etcd (by the seed; shipped in six of seven)\n"
             "  --fair         nothing goes wrong: for measuring\n"
             "  --once         each seed once; otherwise twice, the traces must be the same\n"
             "  --hunt N       stop at the first seed of N that fails, and say how many it took; fail if none does\n"
@@ -125,6 +126,9 @@ static bool read_option(struct options *o, const char *name, const char *value)
         o->hunt = number;
     } else if (strcmp(name, "--diagnose") == 0) {
         o->diagnose = (unsigned)number;
+    } else if (strcmp(name, "--timing") == 0) {
+        o->config.timing = strcmp(value, "etcd") == 0 ? SIM_TIMING_ETCD : SIM_TIMING_SHIPPED;
+        return strcmp(value, "etcd") == 0 || strcmp(value, "shipped") == 0;
     } else if (strcmp(name, "--length") == 0) {
         o->config.seconds = (unsigned)number;
     } else {

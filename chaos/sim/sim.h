@@ -122,6 +122,13 @@ enum sim_damage_count { SIM_DAMAGE_COUNTS_OF(SIM_DAMAGE_NUMBER) SIM_DAMAGE_COUNT
 const char *sim_damage_name(enum sim_damage_count what);
 const char *sim_damage_heading(enum sim_damage_count what);
 
+/* When a member commits small batches to its store, and when it sends watch progress. */
+enum sim_timing {
+    SIM_TIMING_BY_SEED,
+    SIM_TIMING_SHIPPED, /* the server's defaults: commits are deferred, and progress is prompt */
+    SIM_TIMING_ETCD,    /* a commit after every batch interval, and progress only at its interval */
+};
+
 struct sim_config {
     uint64_t seed;
     unsigned members; /* at the beginning; 0 = 1 */
@@ -130,6 +137,7 @@ struct sim_config {
     bool fair;        /* no faults: for measuring */
     bool unarchived;  /* nobody archives the log: what a target holds makes a long run slow */
     enum sim_canary canary;
+    enum sim_timing timing;
     bool damage;   /* files and disks are damaged, and members repair themselves (damage.h) */
     bool recovery; /* the other world, chaos/recovery: of this struct it takes `seed` and `verbose` */
     bool verbose;  /* tells the story on stderr */
