@@ -134,11 +134,11 @@ static void compare_initial(struct core *core)
     end_initial(core, error);
 }
 
-/* If this member's hash differs from the majority's, the check never ends: the host restarts the member. */
+/* If the evidence against this member suffices, the check never ends: the host restarts the member. */
 static void settle_initial(struct core *core)
 {
     enum heal_verdict verdict = core->heal.hash.verdict;
-    if (core->corrupt_check.initial == INITIAL_DISPUTED && (verdict == HEAL_AGREES || verdict == HEAL_UNDECIDED)) {
+    if (core->corrupt_check.initial == INITIAL_DISPUTED && (verdict == HEAL_AGREES || heal_hash_unresolved(core))) {
         end_initial(core, verdict == HEAL_AGREES ? 0 : ERR_CORRUPT);
     }
 }

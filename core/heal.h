@@ -61,8 +61,10 @@ void core_replace_cancel(struct core *core, struct core_replacement *replacement
 /* Compares this member's hash with the other members', in the background. No effect if self_heal is off. */
 void core_compare_hash(struct core *core);
 
-/* True if this member's store must not be copied to repair another: a CORRUPT alarm may be about it and no comparison
- * has cleared it, its hash differs, or it was downloaded because it differed and has not been compared yet. */
+/* True if this member's store must not be copied to repair another:
+ *   - it is known to be corrupt, or a CORRUPT alarm may be about it and no comparison has cleared it;
+ *   - it differs from a running member's, and no majority of independent copies backs it;
+ *   - it was downloaded because its hash differed, and has not been compared yet. */
 bool core_store_suspect(const struct core *core);
 
 /* The current members whose data differed from this member's when they were last compared. */

@@ -2,7 +2,7 @@
  * rebuild, it also clears the CORRUPT alarms that the comparison disproves.
  *
  * One attempt: a linearizable read, the peers' hashes, a second linearizable read, and this member's hash. After the
- * second read, this member has applied every entry that a peer's hash includes. */
+ * second read, this member has applied every entry that a peer's hash includes. heal_evidence.c weighs the responses. */
 #include "core/core_impl.h"
 
 #include "base/check.h"
@@ -12,7 +12,8 @@
 #define MAX_ATTEMPTS 6 /* unless an alarm or a rebuilt store waits for the result */
 #define MAX_BACKOFF_SHIFT 8
 #define MAX_TIMEOUT_SHIFT 4
-#define ATTEMPTS_BEFORE_SERVING 3 /* a rebuilt member serves clients after this many, even without a result */
+/* After this many without a result, a rebuilt member serves clients, and a member sends its store for a repair. */
+#define ATTEMPTS_BEFORE_SERVING 3
 
 static bool alarm_is_active(const struct core *core)
 {
@@ -36,6 +37,7 @@ static void give_up(struct core *core, const char *reason)
 {
     end_attempt(core);
     core->heal.hash.verdict = HEAL_UNDECIDED;
+    core->heal.doubt.compared_ms = core->now_ms;
     event_add(core, &(struct core_event){.kind = CORE_EVENT_COMPARE_UNDECIDED, .reason = reason});
 }
 
@@ -51,95 +53,49 @@ static void retry(struct core *core, const char *reason)
         return;
     }
     end_attempt(core);
+    if (state->attempts >= ATTEMPTS_BEFORE_SERVING) {
+        core->heal.doubt.compared_ms = core->now_ms;
+    }
     state->wanted = state->reason;
     state->due_ms =
         core->now_ms + ((uint64_t)core->config.election_ms << capped(state->attempts - 1, MAX_BACKOFF_SHIFT));
     event_add(core, &(struct core_event){.kind = CORE_EVENT_COMPARE_UNDECIDED, .reason = reason, .error = ERR_AGAIN});
 }
 
-static void report_difference(struct core *core, struct kv_hash_result majority, size_t count)
+/* A download is the best source there is. If it differs too, another rebuild cannot help. */
+static bool was_downloaded(const struct core *core)
+{
+    return core->heal.hash.unconfirmed && !core->config.store_replayed;
+}
+
+static void report_difference(struct core *core, const struct heal_tally *tally)
 {
     struct heal_hash *state = &core->heal.hash;
+    const struct kv_hash_result own = state->own.hash, majority = tally->majority->result;
+    const enum heal_relation relation = heal_relation(core, tally->majority);
     end_attempt(core);
     state->verdict = HEAL_DIFFERS;
-    event_add(core,
-              &(struct core_event){.kind = state->unconfirmed ? CORE_EVENT_REBUILD_FAILED : CORE_EVENT_COMPARE_DIFFERS,
-                                   .own = state->own.hash,
-                                   .other = majority,
-                                   .count = count});
-    if (state->unconfirmed) {
+    event_add(core, &(struct core_event){.kind = was_downloaded(core) ? CORE_EVENT_REBUILD_FAILED
+                                                                      : CORE_EVENT_COMPARE_DIFFERS,
+                                         .own = own,
+                                         .other = majority,
+                                         .reason = heal_relation_name(relation),
+                                         .count = tally->majority_count});
+    if (was_downloaded(core)) {
         heal_notify(core, CORE_HEAL_HASH_DIFFERS_AGAIN);
         return;
     }
     char reason[200];
-    snprintf(reason, sizeof reason,
-             "the hash is %" PRIu32 " at revision %" PRId64 ", but %zu other members agree on %" PRIu32
-             " at revision %" PRId64,
-             state->own.hash.hash, state->own.hash.hash_revision, count, majority.hash, majority.hash_revision);
+    if (relation == HEAL_OTHER_KEYS) {
+        snprintf(reason, sizeof reason,
+                 "the hash is %" PRIu32 " at revision %" PRId64 ", but %zu other members agree on %" PRIu32
+                 " at revision %" PRId64,
+                 own.hash, own.hash_revision, tally->majority_count, majority.hash, majority.hash_revision);
+    } else {
+        snprintf(reason, sizeof reason, "the rebuilt database differs from %zu other members in its %s",
+                 tally->majority_count, heal_relation_name(relation));
+    }
     core->env->damaged(core->env, CORE_DAMAGE_HASH, reason);
-}
-
-/* --- counting ----------------------------------------------------------------------------------------------------- */
-
-static bool same_range(const struct kv_hash_result *a, const struct kv_hash_result *b)
-{
-    return a->hash_revision == b->hash_revision && a->compact_revision == b->compact_revision;
-}
-
-static bool covers(const struct peer_hash *peer, const struct kv_hash_result *result)
-{
-    return peer->answered && same_range(&peer->result, result);
-}
-
-static bool is_voter(const struct core *core, uint64_t id)
-{
-    const struct kv_member *member = kv_member(core->kv, id);
-    return member != NULL && !member->learner;
-}
-
-static size_t quorum(const struct core *core)
-{
-    size_t count, voters = 0;
-    const struct kv_member *members = kv_members(core->kv, &count);
-    for (size_t i = 0; i < count; i++) {
-        voters += !members[i].learner;
-    }
-    return voters / 2 + 1;
-}
-
-/* The other voters that reported this hash, and whose stores have reached min_revision. */
-static size_t voters_with(const struct core *core, const struct kv_hash_result *result, int64_t min_revision)
-{
-    const struct peer_hashes *peers = &core->heal.hash.peers;
-    size_t count = 0;
-    for (size_t i = 0; i < peers->count; i++) {
-        const struct peer_hash *peer = &peers->peers[i];
-        count += is_voter(core, peer->call.to) && covers(peer, result) && peer->result.hash == result->hash &&
-                 peer->result.current_revision >= min_revision;
-    }
-    return count;
-}
-
-/* The hash that a quorum agrees on without this member, or NULL. */
-static const struct kv_hash_result *majority_hash(const struct core *core)
-{
-    const struct peer_hashes *peers = &core->heal.hash.peers;
-    for (size_t i = 0; i < peers->count; i++) {
-        if (peers->peers[i].answered && voters_with(core, &peers->peers[i].result, 0) >= quorum(core)) {
-            return &peers->peers[i].result;
-        }
-    }
-    return NULL;
-}
-
-static bool all_voters_compared(const struct core *core)
-{
-    const struct heal_hash *state = &core->heal.hash;
-    bool all = true;
-    for (size_t i = 0; i < state->peers.count; i++) {
-        all &= !is_voter(core, state->peers.peers[i].call.to) || covers(&state->peers.peers[i], &state->own.hash);
-    }
-    return all;
 }
 
 /* --- clearing alarms after a rebuild ------------------------------------------------------------------------------ */
@@ -151,17 +107,27 @@ static const char NOT_COMPARED[] = "a member with a CORRUPT alarm could not be c
 static const char *reason_to_keep(const struct core *core, uint64_t id)
 {
     const struct heal_hash *state = &core->heal.hash;
-    const char *reason = id == core->config.member_id ? NULL : "the alarm names no current member";
+    const char *reason = id == core->config.member_id      ? NULL
+                         : kv_member(core->kv, id) != NULL ? NOT_COMPARED
+                                                           : "the alarm names no current member";
     for (size_t i = 0; i < state->peers.count; i++) {
         const struct peer_hash *peer = &state->peers.peers[i];
-        if (covers(peer, &state->own.hash) && peer->result.hash != state->own.hash.hash) {
+        const enum heal_relation relation = heal_relation(core, peer);
+        if (relation != HEAL_SAME && relation != HEAL_INCOMPARABLE) {
             return "another member's hash still differs";
         }
-        if (peer->call.to == id) {
-            reason = covers(peer, &state->own.hash) ? NULL : NOT_COMPARED;
+        if (peer->call.to == id && relation == HEAL_SAME) {
+            reason = NULL;
         }
     }
     return reason;
+}
+
+static void confirm_rebuild(struct core *core)
+{
+    end_attempt(core);
+    core->heal.hash.unconfirmed = false;
+    heal_notify(core, CORE_HEAL_HASH_AGREES);
 }
 
 static void clear_alarms(struct core *core);
@@ -218,36 +184,59 @@ static void clear_alarms(struct core *core)
                                                  .member = alarms[i]->memberid,
                                                  .reason = reason_to_keep(core, alarms[i]->memberid)});
         }
-        end_attempt(core);
-        core->heal.hash.unconfirmed = false;
-        heal_notify(core, CORE_HEAL_HASH_AGREES);
+        confirm_rebuild(core);
     }
     arena_free(&arena);
 }
 
 /* --- the steps of an attempt -------------------------------------------------------------------------------------- */
 
+static size_t removed_count(const struct core *core)
+{
+    size_t count;
+    (void)kv_members_removed(core->kv, &count);
+    return count;
+}
+
+static void agree(struct core *core, const struct heal_tally *tally)
+{
+    struct heal_hash *state = &core->heal.hash;
+    state->verdict = HEAL_AGREES;
+    event_add(core, &(struct core_event){
+                        .kind = CORE_EVENT_COMPARE_AGREES, .own = state->own.hash, .count = tally->same_voters});
+    if (!state->unconfirmed) {
+        end_attempt(core);
+    } else if (core->config.hash_rebuilt) {
+        clear_alarms(core);
+    } else {
+        confirm_rebuild(core); /* the repair was for another fault, so it explains no alarm */
+    }
+}
+
 static void decide(struct core *core)
 {
     struct heal_hash *state = &core->heal.hash;
-    const struct kv_hash_result *own = &state->own.hash, *majority = majority_hash(core);
-    size_t agreeing = voters_with(core, own, 0);
-    /* If no key is live, a compaction at this very revision changes the hash (kv_hash_result.bare). */
-    bool ambiguous =
-        own->bare && kv_compact_revision(core->kv) >= own->hash_revision && own->compact_revision < own->hash_revision;
-    bool differs = majority != NULL && same_range(own, majority) && own->hash != majority->hash && !ambiguous;
-    bool behind = majority != NULL && voters_with(core, majority, kv_revision(core->kv) + 1) >= quorum(core);
-    if (differs || behind) {
-        report_difference(core, *majority, voters_with(core, majority, 0));
-    } else if (agreeing + is_voter(core, core->config.member_id) >= quorum(core)) {
-        state->verdict = HEAL_AGREES;
-        event_add(core, &(struct core_event){.kind = CORE_EVENT_COMPARE_AGREES, .own = *own, .count = agreeing});
-        if (state->unconfirmed) {
-            clear_alarms(core);
-        } else {
-            end_attempt(core);
+    state->own.after = peer_hashes_summary(core);
+    state->own.removed_after = removed_count(core);
+    const struct heal_tally tally = heal_tally(core);
+    const bool was_held = state->held;
+    if (state->unconfirmed && (tally.same > 0 || tally.different > 0 || tally.agrees)) {
+        state->held = tally.different > 0 && (tally.same == 0 || tally.majority != NULL);
+    }
+    heal_doubt_record(core, &tally);
+    if (tally.refuted) {
+        report_difference(core, &tally);
+    } else if (state->held) {
+        if (!was_held) {
+            event_add(core, &(struct core_event){.kind = CORE_EVENT_REBUILD_HELD});
         }
-    } else if (all_voters_compared(core) && !ambiguous) {
+        retry(core, "the rebuilt database differs from another member's");
+    } else if (tally.agrees) {
+        agree(core, &tally);
+    } else if (tally.majority != NULL) {
+        give_up(core,
+                "a majority has another hash, but it is not proven to be independent and of this member's history");
+    } else if (tally.complete) {
         give_up(core, "no majority of the voters agrees on one hash");
     } else {
         retry(core, "too few members reported a hash for the same revisions");
@@ -261,6 +250,8 @@ static void hashed(struct core_hash *hash, int error)
     free(hash);
     if (error != 0 || core->stopping) {
         retry(core, error_text(error));
+    } else if (core->heal.hash.installs != core->stats.snapshots_installed_total) {
+        retry(core, "a snapshot has replaced the database");
     } else {
         decide(core);
     }
@@ -274,15 +265,9 @@ static void hash_own_store(struct core_request *request, int error, ProtobufCMes
         retry(core, error_text(error));
         return;
     }
-    /* If this member's revision is ahead of the majority's, it hashes the part that they have in common. */
-    const struct kv_hash_result *majority = majority_hash(core);
-    int64_t revision = core->heal.hash.revision;
-    if (majority != NULL && majority->hash_revision < kv_revision(core->kv)) {
-        revision = majority->hash_revision;
-    }
     struct core_hash *hash = mem_zalloc(sizeof *hash);
     hash->done = hashed;
-    error = core_hash(core, hash, KV_HASH_KV, revision);
+    error = core_hash(core, hash, KV_HASH_KV, heal_common_revision(core));
     if (error != 0) {
         hashed(hash, error == CORE_READY ? 0 : error);
     }
@@ -322,7 +307,11 @@ static void ask_peers(struct core_request *request, int error, ProtobufCMessage 
         return;
     }
     state->revision = alarm_is_active(core) || state->attempts % 2 == 1 ? 0 : kv_revision(core->kv);
+    state->installs = core->stats.snapshots_installed_total;
+    state->own.before = peer_hashes_summary(core);
+    state->own.removed_before = removed_count(core);
     state->peers.done = peers_hashed;
+    state->peers.connected_only = true;
     state->peers.timeout_ms = core->config.request_timeout_ms << capped(state->attempts, MAX_TIMEOUT_SHIFT);
     peer_hashes_ask(core, &state->peers, state->revision);
     if (state->peers.count == 0) {
@@ -346,6 +335,14 @@ void heal_hash_compare(struct core *core, const char *reason)
     state->due_ms = 0;
 }
 
+void heal_hash_hurry(struct core *core, const char *reason)
+{
+    const struct heal_hash *state = &core->heal.hash;
+    if (!state->running && (state->wanted == NULL || state->attempts >= ATTEMPTS_BEFORE_SERVING)) {
+        heal_hash_compare(core, reason);
+    }
+}
+
 void core_compare_hash(struct core *core)
 {
     heal_hash_compare(core, "a scrub has finished");
@@ -353,7 +350,8 @@ void core_compare_hash(struct core *core)
 
 void heal_hash_init(struct core *core)
 {
-    core->heal.hash.unconfirmed = core->config.hash_rebuilt && heal_enabled(core);
+    heal_doubt_init(core);
+    core->heal.hash.unconfirmed = (core->config.hash_rebuilt || core->config.store_replayed) && heal_enabled(core);
     if (core->heal.hash.unconfirmed) {
         heal_hash_compare(core, "the database was rebuilt");
     }
@@ -371,6 +369,7 @@ void heal_hash_slice(struct core *core)
 {
     struct heal_hash *state = &core->heal.hash;
     bool alarm = alarm_is_active(core);
+    heal_doubt_slice(core);
     if (alarm && (!state->alarm_seen || state->alarm_changes != core->stats.alarm_changes_total)) {
         heal_hash_compare(core, "a CORRUPT alarm is active");
     }
@@ -402,20 +401,30 @@ void heal_hash_stop(struct core *core)
 bool heal_hash_holds_clients(const struct core *core)
 {
     const struct heal_hash *state = &core->heal.hash;
-    return state->verdict == HEAL_DIFFERS ||
+    return state->verdict == HEAL_DIFFERS || state->held ||
            (state->unconfirmed && state->verdict == HEAL_PENDING && state->attempts < ATTEMPTS_BEFORE_SERVING);
+}
+
+bool heal_hash_unresolved(const struct core *core)
+{
+    const struct heal_hash *state = &core->heal.hash;
+    return state->verdict == HEAL_UNDECIDED ||
+           (state->held && state->verdict == HEAL_PENDING && state->attempts >= ATTEMPTS_BEFORE_SERVING);
 }
 
 bool core_store_suspect(const struct core *core)
 {
     const struct heal_hash *state = &core->heal.hash;
-    if (core->restart != NULL || state->verdict == HEAL_AGREES) {
-        return core->restart != NULL;
+    if (core->restart != NULL || heal_doubt_unexplained(core)) {
+        return true;
+    }
+    if (state->verdict == HEAL_AGREES) {
+        return false;
     }
     struct arena arena = {0};
     size_t count;
     Etcdserverpb__AlarmMember **alarms = kv_alarms(core->kv, ETCDSERVERPB__ALARM_TYPE__CORRUPT, &arena, &count);
-    bool suspect = state->verdict == HEAL_DIFFERS || state->unconfirmed;
+    bool suspect = state->verdict == HEAL_DIFFERS || state->held || was_downloaded(core);
     for (size_t i = 0; i < count; i++) {
         suspect |= alarms[i]->memberid == core->config.member_id || alarms[i]->memberid == 0;
     }

@@ -156,7 +156,8 @@ int64_t heal_common_revision(const struct core *core); /* at which this member s
 void heal_doubt_init(struct core *core);
 void heal_doubt_record(struct core *core, const struct heal_tally *tally);
 void heal_doubt_slice(struct core *core);
-const char *heal_doubt_obstacle(struct core *core); /* NULL, or why this store must not be copied yet */
+bool heal_doubt_unexplained(const struct core *core); /* a running member differs, and no majority backs this one */
+const char *heal_doubt_obstacle(struct core *core);   /* NULL, or why this store must not be copied yet */
 
 /* heal_hash.c */
 void heal_hash_init(struct core *core);

@@ -1,9 +1,10 @@
 /* Replaces a member that lost its log: removes its ID, then adds a learner with the same peer URLs. Both are ordinary
- * membership changes through Raft, so the leader may be an etcd member. No progress is stored: each step follows from
- * the membership after a linearizable read. */
+ * membership changes through Raft, so the leader may be an etcd member. Each step follows from the state after a
+ * linearizable read: the membership, and the record that the removal leaves (kv/cluster/replacements.h). */
 #include "core/core_impl.h"
 
 #include "kv/cluster/learners.h"
+#include "kv/cluster/replacements.h"
 
 struct obstacle {
     enum core_replace_result result;
@@ -94,13 +95,16 @@ static struct obstacle check_request(const struct core *core, const struct core_
     return later(core->heal.replace.running ? "a replacement is in progress" : NULL);
 }
 
-/* The removal cannot be undone, so whatever would make the second step fail is checked here too. */
+/* The removal cannot be undone, so whatever would make the second step fail is checked here too.
+ *
+ * Another voter may be down, since it may have lost its disk as well. But it must have been silent for as long as the
+ * old member, and the connected voters must be a quorum. Removing a voter that is down never makes the quorum larger. */
 static struct obstacle check_removal(const struct core *core, const struct kv_member *old)
 {
     if (!has_same_urls(&core->heal.replace, old)) {
         return declined("the old member has other peer URLs than the request");
     }
-    size_t count, learners = 0;
+    size_t count, learners = 0, voters = !old->learner, connected = 0;
     const struct kv_member *members = kv_members(core->kv, &count);
     for (size_t i = 0; i < count; i++) {
         const struct kv_member *other = &members[i];
@@ -110,10 +114,15 @@ static struct obstacle check_removal(const struct core *core, const struct kv_me
         if (other->name[0] == '\0') {
             return later("another member was added and has not started yet");
         }
-        if (!other->learner && !members_connected(core, other->id)) {
+        if (!other->learner && !members_connected(core, other->id) && core_heard_recently(core, other->id)) {
             return later("another member is unreachable, or has only just reconnected");
         }
         learners += other->learner;
+        voters += !other->learner;
+        connected += !other->learner && members_connected(core, other->id);
+    }
+    if (connected <= voters / 2) {
+        return later("too many other members are unreachable");
     }
     if (learners >= kv_max_learners(core->kv)) {
         return later("--max-learners allows no further learner");
@@ -178,6 +187,22 @@ static const struct kv_member *url_owner(const struct core *core)
     return NULL;
 }
 
+static void add_learner(struct core *core)
+{
+    struct heal_replace *replace = &core->heal.replace;
+    const struct kv_member *old = kv_awaits_replacement(core->kv, replace->old_id);
+    if (old == NULL) {
+        finish(core, declined("the old member was removed, and the member that was asked knows of no replacement that "
+                              "removed it; an operator's removal is final"));
+    } else if (!has_same_urls(replace, old)) {
+        finish(core, declined("the old member had other peer URLs than the request"));
+    } else {
+        replace->request = (struct core_request){.done = added, .owner = core};
+        finish_on_error(core, core_member_add(core, &replace->request, replace->peer_urls, replace->peer_url_count,
+                                              true, &replace->new_id));
+    }
+}
+
 static void step(struct core *core)
 {
     struct heal_replace *replace = &core->heal.replace;
@@ -189,13 +214,12 @@ static void step(struct core *core)
             return;
         }
         replace->request = (struct core_request){.done = removed, .owner = core};
-        finish_on_error(core, core_member_remove(core, &replace->request, replace->old_id));
+        finish_on_error(core,
+                        members_remove(core, &replace->request, replace->old_id, bytes_str(KV_REPLACEMENT_CONTEXT)));
     } else if (!kv_member_removed(core->kv, replace->old_id)) {
         finish(core, declined("the old ID was never a member of this cluster"));
     } else if (owner == NULL) {
-        replace->request = (struct core_request){.done = added, .owner = core};
-        finish_on_error(core, core_member_add(core, &replace->request, replace->peer_urls, replace->peer_url_count,
-                                              true, &replace->new_id));
+        add_learner(core);
     } else if (owner->learner && owner->name[0] == '\0' && has_same_urls(replace, owner)) {
         replace->new_id = owner->id;
         finish(core, (struct obstacle){CORE_REPLACE_DONE, NULL});

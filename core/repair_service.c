@@ -45,6 +45,9 @@ const char *core_repair_obstacle(struct core *core, uint64_t from, uint64_t min_
     if (heal_connected_since(core, from) != 0) {
         return "it is still connected to a running member with the sender's ID";
     }
+    if (heal_doubt_unexplained(core)) {
+        return "its data differs from another member's, and no majority shows which is right; run kedgectl status";
+    }
     if (core_store_suspect(core)) {
         return "its own database may be corrupt";
     }
@@ -56,5 +59,5 @@ const char *core_repair_obstacle(struct core *core, uint64_t from, uint64_t min_
     if (core_disk_hangs(core) || core_degraded(core)) {
         return "its disk is full or does not respond";
     }
-    return NULL;
+    return heal_doubt_obstacle(core);
 }

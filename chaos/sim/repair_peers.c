@@ -3,6 +3,7 @@
 #include "base/error.h"
 #include "chaos/sim/sim_impl.h"
 #include "chaos/sim/snapshot.h"
+#include "core/repair_service.h"
 #include <stdlib.h>
 
 static struct sim_member *member_of(struct heal *heal)
@@ -117,8 +118,8 @@ int sim_repair_fetch(struct heal *heal, uint64_t min_index, struct raft_position
     }
     for (size_t i = 0; i < count && r->download == NULL; i++) {
         struct sim_member *peer = peers[i];
-        if (kv_applied_index(peer->kv) >= min_index && !core_store_suspect(peer->core) &&
-            peer->damage.store == SIM_STORE_SOUND) {
+        peer->dirty = true;
+        if (peer->damage.store == SIM_STORE_SOUND && core_repair_obstacle(peer->core, m->id, min_index) == NULL) {
             r->download = sim_image_download(peer, m);
         }
     }

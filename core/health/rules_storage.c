@@ -104,6 +104,50 @@ static const char *corruption_advice(const struct cluster_view *view, struct mem
     return text;
 }
 
+/* The current members that differ from this one. */
+static struct member_set differing_from(const struct cluster_view *view, const struct member_view *reporter)
+{
+    const Kedgepb__HashDifference *difference = reporter->vitals->hash_difference;
+    struct member_set members = view_select(view, NULL);
+    for (size_t i = 0; difference != NULL && i < difference->n_members; i++) {
+        struct member_view *member = view_member(view, difference->members[i]);
+        if (member != NULL && member != reporter) {
+            member_set_add(&members, member);
+        }
+    }
+    return members;
+}
+
+/* Both sides of a difference may report it. A member that a majority backs knows most. */
+static void check_differences(struct report *report)
+{
+    const struct cluster_view *view = report->view;
+    struct member_view *best = NULL;
+    view_each(reporter, view)
+    {
+        if (differing_from(view, reporter).count > 0 && (best == NULL || reporter->vitals->hash_difference->backed)) {
+            best = reporter;
+        }
+    }
+    if (best == NULL) {
+        return;
+    }
+    const Kedgepb__HashDifference *difference = best->vitals->hash_difference;
+    struct member_set members = differing_from(view, best);
+    const char *names = view_names(view, members);
+    if (!difference->backed) {
+        member_set_add(&members, best);
+    }
+    report_finding(
+        report, FINDING_DATA_DIFFERS, members,
+        view_printf(view, "The data of %s differs from that of %s at revision %" PRId64 "; %s.", names, best->name,
+                    difference->revision,
+                    difference->backed ? view_printf(view, "a majority agrees with %s", best->name)
+                                       : "no majority of independent copies shows which is right"),
+        "kedgeutl diff with their client URLs shows the difference; stop the wrong member, then run kedgectl "
+        "member replace for it; a copy of the wrong member is wrong too");
+}
+
 void check_integrity(struct report *report)
 {
     const struct cluster_view *view = report->view;
@@ -115,6 +159,7 @@ void check_integrity(struct report *report)
             view_printf(view, "Writes are rejected: %s's data differs from the other members' (CORRUPT alarm).", names),
             "kedgectl endpoint hashkv --cluster");
     }
+    check_differences(report);
     members = view_select(view, has_unrepaired_corruption);
     if (members.count > 0) {
         report_finding(report, FINDING_CORRUPT_FILES, members,

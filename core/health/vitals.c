@@ -4,6 +4,7 @@
 #include "base/version.h"
 #include "core/cluster_version.h"
 #include "core/fence.h"
+#include "core/heal.h"
 #include "core/health/diagnosis.h"
 #include "core/restart.h"
 #include "raft/raft.h"
@@ -358,6 +359,20 @@ static void tell_seconds(const struct vitals *v, struct arena *arena, Kedgepb__V
     }
 }
 
+static Kedgepb__HashDifference *hash_difference(const struct vitals *v, struct arena *arena)
+{
+    const struct core_hash_difference difference = core_hash_difference(v->core, arena);
+    if (difference.count == 0) {
+        return NULL;
+    }
+    Kedgepb__HashDifference *out = vitals_new(arena, HashDifference, hash_difference);
+    out->members = difference.members;
+    out->n_members = difference.count;
+    out->revision = difference.revision;
+    out->backed = difference.backed;
+    return out;
+}
+
 Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
 {
     Kedgepb__Vitals *out = vitals_new(arena, Vitals, vitals);
@@ -402,6 +417,7 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     out->integrity = report_integrity(v, arena);
     out->history = core_history_describe(v->core, arena);
     out->conflicts = core_history_conflicts(v->core, arena, &out->n_conflicts);
+    out->hash_difference = hash_difference(v, arena);
     tell_links(v, arena, out);
     tell_alarms(v, arena, out);
     tell_events(v, arena, out);

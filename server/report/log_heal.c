@@ -5,6 +5,10 @@
 #include "base/log.h"
 #include "server/startup/advice.h"
 
+#define DIFFERENCE_ADVICE                                                                                              \
+    "unless one member repairs itself, compare them with `kedgeutl diff`, stop the wrong one, and replace it with "    \
+    "`kedgectl member replace`; a copy of the wrong member is wrong too"
+
 static void exit_for_lost_entries(const struct member *member, const struct core_event *event)
 {
     struct arena arena = {0};
@@ -47,7 +51,7 @@ static void log_difference(const struct member *member, const struct core_event 
     struct log_field their_revision = log_int("majority-revision", event->other.hash_revision);
     if (event->kind == CORE_EVENT_COMPARE_DIFFERS) {
         log_error("this member's hash differs from the majority's", self, hash, revision, their_hash, their_revision,
-                  count);
+                  count, log_str("differs-in", event->reason));
         return;
     }
     log_fatal("this member's hash differs from the majority's again after its database was rebuilt", self, hash,
@@ -72,6 +76,20 @@ static void log_comparison(const struct member *member, const struct core_event 
     case CORE_EVENT_COMPARE_DIFFERS:
     case CORE_EVENT_REBUILD_FAILED:
         log_difference(member, event);
+        break;
+    case CORE_EVENT_COMPARE_CONFLICT:
+        log_error("another member's data differs from this member's", self, log_hex("remote-peer-id", event->member),
+                  log_str("differs-in", event->reason), log_int("revision", event->own.hash_revision),
+                  log_uint("local-member-hash", event->own.hash), log_uint("remote-peer-hash", event->other.hash),
+                  log_str("advice", DIFFERENCE_ADVICE));
+        break;
+    case CORE_EVENT_STORE_CONFIRMED:
+        log_info("other members have confirmed this member's database, so it counts as an independent copy", self);
+        break;
+    case CORE_EVENT_REBUILD_HELD:
+        log_error("serving no clients, because the rebuilt database differs from another member's", self,
+                  log_str("advice", "start the members that are down, so that a majority can decide; otherwise "
+                                    "stop this member and replace it with `kedgectl member replace`"));
         break;
     case CORE_EVENT_COMPARE_UNDECIDED:
         log_warn("cannot tell whether this member's hash is right", self, log_str("reason", event->reason),

@@ -1,7 +1,12 @@
 /* Self-repair in a running cluster (core/heal.h): lost entries, replacement, self-promotion and differing hashes. */
 /* Only in make prove with the thread sanitizer: it takes too long in that build. */
 #include "core/heal.h"
+#include "core/health/diagnosis.h"
+#include "core/health/vitals.h"
+#include "core/member/history_file.h"
+#include "core/repair_service.h"
 #include "kv/cluster/members_json.h"
+#include "kv/cluster/provenance.h"
 #include "raft/codec.h"
 #include "tests/support/cluster_fixture.h"
 
@@ -21,7 +26,9 @@ static struct cluster_fixture c;
 static struct {
     unsigned damage[CORE_DAMAGE_LOST_ENTRIES + 1], outcomes[CORE_HEAL_HASH_DIFFERS_AGAIN + 1];
 } reported[CLUSTER_FIXTURE_MAX];
-static unsigned member_lists, replies_from_watched;
+static enum { AS_KEDGE, AS_ETCD, AS_OTHER_HISTORY } responds[CLUSTER_FIXTURE_MAX];
+static unsigned member_lists, hash_requests, replies_from_watched;
+static bool refuse_hashes, without_handler;
 static uint64_t watched;
 static void (*attach_network)(struct core_fixture *bed);
 
@@ -44,6 +51,18 @@ static struct kv_hash_result hash_of(struct core_fixture *bed, int64_t revision,
     return result;
 }
 
+static const char *hash_response(struct core_fixture *bed, const struct kv_hash_result *result)
+{
+    char *json = arena_printf(&bed->arena, "%s", core_hash_response(bed->core, result, &bed->arena));
+    if (responds[bed->id - 1] == AS_ETCD) {
+        memcpy(strstr(json, ",\"kedge\""), "}", 2);
+    } else if (responds[bed->id - 1] == AS_OTHER_HISTORY) {
+        char *digit = strstr(json, "\"history\":\"") + strlen("\"history\":\"");
+        *digit = *digit == '1' ? '2' : '1';
+    }
+    return json;
+}
+
 static bool page(struct core_fixture *bed, struct core_peer_call *call)
 {
     struct buffer text = {0};
@@ -56,10 +75,9 @@ static bool page(struct core_fixture *bed, struct core_peer_call *call)
     } else if (strcmp(call->path, "/members/hashkv") == 0) {
         int64_t revision = strtoll(strchr((const char *)call->body.data, ':') + 1, NULL, 10);
         struct kv_hash_result r = hash_of(bed, revision, &error);
-        buffer_printf(&text,
-                      "{\"header\":{\"revision\":%" PRId64 "},\"hash\":%u,\"compact_revision\":%" PRId64
-                      ",\"hash_revision\":%" PRId64 "}",
-                      r.current_revision, r.hash, r.compact_revision, r.hash_revision);
+        buffer_printf(&text, "%s", hash_response(bed, &r));
+        error = refuse_hashes ? ERR_TIMEOUT : error;
+        hash_requests++;
     } else {
         return false;
     }
@@ -83,7 +101,7 @@ static void healed(void *arg, enum core_heal_outcome outcome)
 static void attach(struct core_fixture *bed)
 {
     attach_network(bed);
-    bed->env.damaged = damaged;
+    bed->env.damaged = without_handler ? NULL : damaged;
 }
 
 static bool count_replies(const struct raft_message *message)
@@ -101,13 +119,16 @@ static void restart(size_t i)
 
 static void begin(size_t count, struct core_config config)
 {
-    c = (struct cluster_fixture){.page = page, .drop = count_replies};
+    c = (struct cluster_fixture){.page = page, .drop = count_replies, .images_arrive = true};
+    memset(responds, 0, sizeof responds);
     memset(reported, 0, sizeof reported);
-    member_lists = replies_from_watched = 0;
+    member_lists = hash_requests = replies_from_watched = 0;
     watched = 0;
+    refuse_hashes = without_handler = false;
     config.strict_reconfig = true;
     for (size_t i = 0; i < count; i++) {
         c.beds[i].config = config;
+        c.beds[i].forgets_log = config.snapshot_count != 0;
     }
     cluster_fixture_open(&c, count);
     attach_network = c.beds[0].attach;
@@ -185,10 +206,11 @@ static void test_a_member_that_lost_entries_reports_it_once_and_never_answers(vo
     assert_int_equal(replies_from_watched, 0);
 }
 
-static void test_without_repair_lost_entries_end_the_member_after_two_election_timeouts(void **state)
+static void test_without_a_handler_lost_entries_end_the_member_after_two_election_timeouts(void **state)
 {
     (void)state;
     size_t lost = (start(3, (struct core_config){0}) + 1) % 3;
+    without_handler = true;
     lose_disk(lost);
     cluster_fixture_advance(&c, 1900);
     assert_int_equal(take_events(lost, CORE_EVENT_LOST_ENTRIES), 0);
@@ -333,23 +355,97 @@ static void test_a_silent_member_is_replaced_and_the_request_can_be_repeated(voi
     assert_refused(replace_with(leader, old + 1, 2380 + (unsigned)follower), CORE_REPLACE_DECLINED, "another member");
 }
 
-static void test_a_replacement_resumes_after_the_removal_and_outlives_its_caller(void **state)
+static size_t member_count(size_t i)
+{
+    size_t count;
+    (void)kv_members(c.beds[i].kv, &count);
+    return count;
+}
+
+static void remove_member(size_t leader, uint64_t id)
+{
+    struct bed_request removal;
+    assert_int_equal(core_fixture_remove(&c.beds[leader], &removal, id), 0);
+    cluster_fixture_advance(&c, 300);
+    assert_true(kv_member_removed(c.beds[leader].kv, id));
+}
+
+static size_t start_without(size_t count, size_t down)
+{
+    size_t leader = start(count, REPAIR);
+    cluster_fixture_advance(&c, 2000);
+    for (size_t i = 1; i <= down; i++) {
+        go_down((leader + i) % count);
+    }
+    cluster_fixture_advance(&c, SILENCE_MS + 1000);
+    return leader;
+}
+
+static void test_a_replacement_outlives_its_caller(void **state)
 {
     (void)state;
-    struct bed_request removal;
-    size_t leader = start(3, REPAIR), old = (leader + 1) % 3, count;
-    go_down(old);
-    assert_int_equal(core_fixture_remove(&c.beds[leader], &removal, old + 1), 0);
-    cluster_fixture_advance(&c, 300);
-    struct core_replacement left = {.old_id = old + 1, .peer_urls = (char *[]){"http://x:1"}, .peer_url_count = 1};
+    size_t leader = start_without(3, 1), old = (leader + 1) % 3;
+    struct core_replacement left = {
+        .old_id = old + 1, .peer_urls = kv_member(c.beds[old].kv, old + 1)->peer_urls, .peer_url_count = 1};
     struct core_replacement second = left;
     assert_true(core_replace(c.beds[leader].core, &left));
     assert_false(core_replace(c.beds[leader].core, &second));
     assert_refused(second, CORE_REPLACE_LATER, "in progress");
     core_replace_cancel(c.beds[leader].core, &left);
     cluster_fixture_advance(&c, 300);
-    (void)kv_members(c.beds[leader].kv, &count);
-    assert_int_equal(count, 3);
+    assert_true(kv_member_removed(c.beds[leader].kv, old + 1));
+    assert_int_equal(member_count(leader), 3);
+}
+
+static void test_a_replacement_resumes_after_a_crash_between_its_steps(void **state)
+{
+    (void)state;
+    size_t leader = start_without(3, 1), old = (leader + 1) % 3, helper = (leader + 2) % 3;
+    struct core_replacement first = {
+        .old_id = old + 1, .peer_urls = kv_member(c.beds[old].kv, old + 1)->peer_urls, .peer_url_count = 1};
+    assert_true(core_replace(c.beds[helper].core, &first));
+    core_replace_cancel(c.beds[helper].core, &first);
+    while (!kv_member_removed(c.beds[leader].kv, old + 1)) {
+        cluster_fixture_advance(&c, 1);
+    }
+    restart(helper);
+    cluster_fixture_advance(&c, 1000);
+    restart(helper); /* now the record comes from the store */
+    cluster_fixture_advance(&c, 1000);
+    assert_int_equal(member_count(leader), 2);
+    assert_refused(replace_with(helper, old + 1, 9), CORE_REPLACE_DECLINED, "other peer URLs");
+    struct core_replacement resumed = replace(helper, old);
+    assert_int_equal(resumed.result, CORE_REPLACE_DONE);
+    assert_true(core_repair_status(c.beds[leader].core, resumed.new_id).replaces_voter);
+
+    remove_member(leader, resumed.new_id);
+    assert_refused(replace(helper, old), CORE_REPLACE_DECLINED, "removal is final");
+    assert_refused(replace_with(helper, resumed.new_id, 2380 + (unsigned)old), CORE_REPLACE_DECLINED,
+                   "removal is final");
+}
+
+static void test_an_operators_removal_is_final(void **state)
+{
+    (void)state;
+    size_t leader = start_without(3, 1), old = (leader + 1) % 3;
+    remove_member(leader, old + 1);
+    assert_refused(replace(leader, old), CORE_REPLACE_DECLINED, "removal is final");
+    assert_refused(replace_with(leader, old + 1, 9), CORE_REPLACE_DECLINED, "removal is final");
+    assert_int_equal(core_repair_admit(c.beds[leader].core, CORE_REPAIR_SNAPSHOT, old + 1, leader + 1).result,
+                     CORE_REPAIR_SENDER_REMOVED);
+    assert_int_equal(member_count(leader), 2);
+}
+
+static void test_two_of_five_are_replaced_one_after_the_other(void **state)
+{
+    (void)state;
+    size_t leader = start_without(5, 2), first = (leader + 1) % 5, second = (leader + 2) % 5;
+    struct core_replacement replacement = replace(leader, first);
+    assert_int_equal(replacement.result, CORE_REPLACE_DONE);
+    assert_refused(replace(leader, second), CORE_REPLACE_LATER, "has not started");
+    remove_member(leader, replacement.new_id); /* the fixture cannot start a member with that ID */
+    assert_int_equal(replace(leader, second).result, CORE_REPLACE_DONE);
+    assert_int_equal(put(leader, "b"), 0);
 }
 
 static void test_nobody_is_removed_while_the_cluster_has_another_problem(void **state)
@@ -587,17 +683,312 @@ static void test_without_repair_no_hashes_are_compared(void **state)
     assert_only_damaged(CLUSTER_FIXTURE_NONE);
 }
 
+/* --- evidence ----------------------------------------------------------------------------------------------------- */
+
+static void compare_all(void)
+{
+    for (size_t i = 0; i < c.count; i++) {
+        core_compare_hash(c.beds[i].core);
+    }
+    cluster_fixture_advance(&c, 5000);
+}
+
+static void edit_store(size_t i, struct backend_op op)
+{
+    assert_int_equal(backend_commit(c.beds[i].backend, &(struct backend_batch){.ops = &op, .count = 1}), 0);
+}
+
+static void make_copy(size_t i, uint8_t mask)
+{
+    flip(i, mask);
+    edit_store(i, kv_provenance_row(KV_COPIED));
+    restart(i);
+}
+
+/* The data-differs finding of the running members, or "". */
+static const char *difference_finding(void)
+{
+    static const char *const names[] = {"m1", "m2", "m3", "m4", "m5"};
+    struct arena *arena = &c.beds[0].arena;
+    struct diagnosis_member members[CLUSTER_FIXTURE_MAX];
+    for (size_t i = 0; i < c.count; i++) {
+        struct vitals *vitals = arena_zalloc(arena, sizeof *vitals);
+        vitals->core = c.beds[i].core;
+        vitals->env = &c.beds[i].env;
+        vitals->program = "kedge";
+        members[i] = (struct diagnosis_member){.id = i + 1, .name = names[i], .said = vitals_tell(vitals, arena)};
+    }
+    const struct diagnosis diagnosis = diagnose(arena, members, c.count);
+    return !diagnosis.healthy && strstr(diagnosis.sentence, "The data of") != NULL ? diagnosis.sentence : "";
+}
+
+static void test_a_copy_of_a_wrong_member_does_not_outvote_the_right_one(void **state)
+{
+    (void)state;
+    size_t right = start(3, REPAIR), wrong = (right + 1) % 3, copy = (right + 2) % 3;
+    flip(wrong, 1);
+    make_copy(copy, 1);
+    compare_all();
+    cluster_fixture_advance(&c, 60000);
+    assert_only_damaged(CLUSTER_FIXTURE_NONE);
+    assert_int_equal(kv_provenance(c.beds[copy].kv), KV_COPIED);
+    assert_non_null(strstr(difference_finding(), "no majority of independent copies"));
+
+    flip(wrong, 1);
+    flip(copy, 1);
+    c.active_ms[wrong] = c.active_ms[copy] = c.active_ms[right] = c.now_ms;
+    cluster_fixture_advance(&c, 2000);
+    assert_string_equal(difference_finding(), "");
+    assert_int_equal(kv_provenance(c.beds[copy].kv), KV_INDEPENDENT);
+}
+
+static void test_two_copies_of_a_wrong_member_do_not_confirm_each_other(void **state)
+{
+    (void)state;
+    size_t leader = start(5, REPAIR);
+    flip((leader + 1) % 5, 1);
+    make_copy((leader + 2) % 5, 1);
+    make_copy((leader + 3) % 5, 1);
+    compare_all();
+    compare_all();
+    assert_only_damaged(CLUSTER_FIXTURE_NONE);
+}
+
+static void test_etcd_and_other_histories_are_no_evidence(void **state)
+{
+    (void)state;
+    size_t leader = start(3, REPAIR), alone = (leader + 1) % 3;
+    flip(alone, 1);
+    responds[leader] = AS_ETCD;
+    compare_all();
+    responds[leader] = AS_OTHER_HISTORY;
+    compare_all();
+    assert_only_damaged(CLUSTER_FIXTURE_NONE);
+    assert_string_not_equal(difference_finding(), "");
+    responds[leader] = AS_KEDGE;
+    compare_all();
+    assert_only_damaged(alone);
+}
+
+static void test_a_finding_ends_with_the_removal_of_the_member_that_differs(void **state)
+{
+    (void)state;
+    size_t leader = start(3, REPAIR), wrong = (leader + 1) % 3;
+    flip(wrong, 1);
+    core_compare_hash(c.beds[leader].core);
+    cluster_fixture_advance(&c, 500);
+    assert_non_null(strstr(difference_finding(), "a majority agrees"));
+    go_down(wrong);
+    cluster_fixture_advance(&c, 10000);
+    assert_int_equal(core_hash_difference(c.beds[leader].core, &c.beds[0].arena).count, 1);
+    remove_member(leader, wrong + 1);
+    assert_int_equal(core_hash_difference(c.beds[leader].core, &c.beds[0].arena).count, 0);
+}
+
+static void test_a_raft_snapshot_is_a_copy_until_a_third_member_confirms_it(void **state)
+{
+    (void)state;
+    size_t leader = start(3, (struct core_config){.self_heal = SELF_HEAL_REPAIR, .snapshot_count = 10});
+    size_t late = (leader + 1) % 3, third = (leader + 2) % 3;
+    cluster_fixture_isolate(&c, late, true);
+    for (int i = 0; i < 60; i++) {
+        assert_int_equal(put(leader, "b"), 0);
+    }
+    cluster_fixture_isolate(&c, late, false);
+    c.cut[late][third] = true;
+    cluster_fixture_advance(&c, 5000);
+    assert_int_equal(c.beds[late].installed, 1);
+    restart(late);
+    cluster_fixture_advance(&c, 5000);
+    assert_int_equal(kv_provenance(c.beds[late].kv), KV_COPIED);
+    assert_int_equal(hash_requests, 0);
+    c.cut[late][third] = false;
+    cluster_fixture_advance(&c, 1000);
+    restart(late);
+    assert_int_equal(kv_provenance(c.beds[late].kv), KV_INDEPENDENT);
+    cluster_fixture_advance(&c, 20000);
+    assert_int_equal(hash_requests, 2);
+}
+
+static void test_the_copies_in_a_cluster_that_grew_from_one_member_become_evidence(void **state)
+{
+    (void)state;
+    size_t first = start(3, REPAIR);
+    make_copy((first + 1) % 3, 0);
+    make_copy((first + 2) % 3, 0);
+    cluster_fixture_advance(&c, 5000);
+    flip(first, 1);
+    compare_all();
+    assert_only_damaged(first);
+}
+
+/* Its database has no lineage, as after etcd, and it has no history file. */
+static void test_a_member_that_adopted_the_history_keeps_its_data_and_fails_the_initial_check(void **state)
+{
+    (void)state;
+    size_t leader = start(3, REPAIR), adopter = (leader + 1) % 3;
+    flip(adopter, 1);
+    edit_store(adopter, (struct backend_op){BACKEND_DELETE, BACKEND_KEDGE, bytes_str("lineage"), {0}});
+    const struct wal *wal = c.beds[adopter].log.wal;
+    assert_int_equal(history_file_write(wal_file_system(wal), wal_directory(wal), 0), 0);
+    restart(adopter);
+    cluster_fixture_advance(&c, 5000);
+    assert_int_equal(core_history(c.beds[adopter].core), core_history(c.beds[leader].core));
+    assert_string_not_equal(difference_finding(), "");
+    c.beds[adopter].config.initial_corrupt_check = true;
+    restart(adopter);
+    cluster_fixture_advance(&c, 3000);
+    assert_false(core_ready(c.beds[adopter].core));
+    assert_int_equal(take_events(adopter, CORE_EVENT_INITIAL_END), 1);
+    assert_only_damaged(CLUSTER_FIXTURE_NONE);
+}
+
+/* --- the source of a repair --------------------------------------------------------------------------------------- */
+
+/* The seconds until the source agrees to send, or `limit`. */
+static unsigned seconds_until_sent(size_t source, size_t requester, unsigned limit)
+{
+    unsigned seconds = 0;
+    for (; seconds < limit && core_repair_obstacle(c.beds[source].core, requester + 1, 0) != NULL; seconds++) {
+        cluster_fixture_advance(&c, 1000);
+    }
+    return seconds;
+}
+
+static void test_a_source_compares_its_data_before_it_sends(void **state)
+{
+    (void)state;
+    size_t source = start(3, REPAIR), requester = (source + 1) % 3;
+    go_down(requester);
+    assert_int_equal(seconds_until_sent(source, requester, 30), 1);
+    assert_int_equal(hash_requests, 1);
+    assert_non_null(core_repair_obstacle(c.beds[source].core, requester + 1, 1000));
+    cluster_fixture_advance(&c, 10000);
+    assert_int_equal(seconds_until_sent(source, requester, 30), 1);
+    assert_int_equal(hash_requests, 2);
+}
+
+static void test_two_members_that_differ_send_nothing_until_one_is_stopped(void **state)
+{
+    (void)state;
+    size_t right = start(3, REPAIR), wrong = (right + 1) % 3, requester = (right + 2) % 3;
+    flip(wrong, 1);
+    go_down(requester);
+    assert_int_equal(seconds_until_sent(wrong, requester, 60), 60);
+    assert_int_equal(seconds_until_sent(right, requester, 60), 60);
+    assert_string_not_equal(difference_finding(), "");
+    go_down(wrong);
+    assert_int_equal(seconds_until_sent(right, requester, 60), 0);
+}
+
+static void test_a_source_that_a_majority_backs_sends(void **state)
+{
+    (void)state;
+    size_t right = start(5, REPAIR), wrong = (right + 1) % 5, requester = (right + 2) % 5;
+    flip(wrong, 1);
+    go_down(requester);
+    assert_int_equal(seconds_until_sent(right, requester, 10), 1);
+    assert_int_equal(seconds_until_sent(wrong, requester, 10), 10);
+}
+
+static void test_a_source_that_cannot_compare_sends(void **state)
+{
+    (void)state;
+    size_t source = start(5, REPAIR), requester = (source + 1) % 5;
+    refuse_hashes = true;
+    go_down(requester);
+    assert_in_range(seconds_until_sent(source, requester, 30), 1, 5);
+    go_down((source + 2) % 5);
+    go_down((source + 3) % 5);
+    cluster_fixture_advance(&c, 7000);
+    assert_in_range(seconds_until_sent(source, requester, 30), 0, 5);
+}
+
+/* --- replays ------------------------------------------------------------------------------------------------------ */
+
+static void replay(size_t i)
+{
+    c.beds[i].config.store_replayed = true;
+    restart(i);
+    cluster_fixture_advance(&c, 5000);
+}
+
+static void test_a_replay_that_differs_outside_the_keys_is_downloaded_instead(void **state)
+{
+    static const uint8_t revision[8] = {[7] = 9}, lease_id[8] = {[7] = 7};
+    const struct backend_op faults[] = {
+        {BACKEND_DELETE, BACKEND_MEMBERS, bytes_str("63"), {0}},
+        {BACKEND_PUT, BACKEND_AUTH, bytes_str("authRevision"), bytes_of(revision, sizeof revision)},
+        {BACKEND_DELETE, BACKEND_LEASE, bytes_of(lease_id, sizeof lease_id), {0}},
+    };
+    for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++) {
+        struct bed_request grant;
+        size_t leader = start(3, REPAIR), replayed = (leader + 1) % 3;
+        assert_int_equal(core_fixture_grant(&c.beds[leader], &grant, 7, 1000), 0);
+        add_learner(leader, 0x63);
+        edit_store(replayed, faults[i]);
+        replay(replayed);
+        assert_only_damaged(replayed);
+        assert_false(core_ready(c.beds[replayed].core));
+        assert_int_equal(reported[replayed].outcomes[CORE_HEAL_HASH_DIFFERS_AGAIN], 0);
+        finish(state);
+    }
+}
+
+static void test_a_replay_that_differs_from_its_only_peer_waits_for_the_third(void **state)
+{
+    (void)state;
+    size_t leader = start(3, REPAIR), replayed = (leader + 1) % 3, third = (leader + 2) % 3;
+    cluster_fixture_isolate(&c, third, true);
+    flip(leader, 1);
+    replay(replayed);
+    cluster_fixture_advance(&c, 100000);
+    assert_false(core_ready(c.beds[replayed].core));
+    assert_true(core_store_suspect(c.beds[replayed].core));
+    cluster_fixture_isolate(&c, third, false);
+    c.active_ms[third] = c.now_ms;
+    cluster_fixture_advance(&c, 3000);
+    assert_true(core_ready(c.beds[replayed].core));
+    assert_int_equal(reported[replayed].outcomes[CORE_HEAL_HASH_AGREES], 1);
+    assert_only_damaged(CLUSTER_FIXTURE_NONE);
+}
+
+static void test_a_replay_that_cannot_be_compared_serves(void **state)
+{
+    size_t replayed = (start(3, REPAIR) + 1) % 3;
+    refuse_hashes = true;
+    replay(replayed);
+    assert_true(core_ready(c.beds[replayed].core));
+    finish(state);
+    replay(start(1, REPAIR));
+    assert_true(core_ready(c.beds[0].core));
+    assert_int_equal(reported[0].outcomes[CORE_HEAL_HASH_AGREES], 1);
+}
+
+static void test_a_replay_clears_no_alarm(void **state)
+{
+    (void)state;
+    size_t leader = start(3, REPAIR), replayed = (leader + 1) % 3;
+    raise_alarm(leader, replayed + 1);
+    replay(replayed);
+    assert_int_equal(reported[replayed].outcomes[CORE_HEAL_HASH_AGREES], 1);
+    assert_true(kv_alarm(c.beds[leader].kv, CORRUPT));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_a_member_that_lost_entries_reports_it_once_and_never_answers, finish),
-        cmocka_unit_test_teardown(test_without_repair_lost_entries_end_the_member_after_two_election_timeouts, finish),
+        cmocka_unit_test_teardown(test_without_a_handler_lost_entries_end_the_member_after_two_election_timeouts, finish),
         cmocka_unit_test_teardown(test_a_founder_that_lost_its_disk_during_an_outage_elects_nobody, finish),
         cmocka_unit_test_teardown(test_an_ordinary_bootstrap_asks_nobody, finish),
         cmocka_unit_test_teardown(test_a_founder_that_starts_late_joins_after_one_question, finish),
         cmocka_unit_test_teardown(test_a_founder_is_not_known_as_started_before_its_log_shows_it, finish),
         cmocka_unit_test_teardown(test_a_silent_member_is_replaced_and_the_request_can_be_repeated, finish),
-        cmocka_unit_test_teardown(test_a_replacement_resumes_after_the_removal_and_outlives_its_caller, finish),
+        cmocka_unit_test_teardown(test_a_replacement_outlives_its_caller, finish),
+        cmocka_unit_test_teardown(test_a_replacement_resumes_after_a_crash_between_its_steps, finish),
+        cmocka_unit_test_teardown(test_an_operators_removal_is_final, finish),
+        cmocka_unit_test_teardown(test_two_of_five_are_replaced_one_after_the_other, finish),
         cmocka_unit_test_teardown(test_nobody_is_removed_while_the_cluster_has_another_problem, finish),
         cmocka_unit_test_teardown(test_a_replacement_needs_a_quorum_and_repair_enabled, finish),
         cmocka_unit_test_teardown(test_an_ordinary_learner_stays_one_and_counts_toward_the_limit, finish),
@@ -611,6 +1002,22 @@ int main(void)
         cmocka_unit_test_teardown(test_hashes_are_comparable_after_a_compaction_at_the_current_revision, finish),
         cmocka_unit_test_teardown(test_the_initial_check_rebuilds_only_the_member_that_differs, finish),
         cmocka_unit_test_teardown(test_without_repair_no_hashes_are_compared, finish),
+        cmocka_unit_test_teardown(test_a_copy_of_a_wrong_member_does_not_outvote_the_right_one, finish),
+        cmocka_unit_test_teardown(test_two_copies_of_a_wrong_member_do_not_confirm_each_other, finish),
+        cmocka_unit_test_teardown(test_etcd_and_other_histories_are_no_evidence, finish),
+        cmocka_unit_test_teardown(test_a_finding_ends_with_the_removal_of_the_member_that_differs, finish),
+        cmocka_unit_test_teardown(test_a_raft_snapshot_is_a_copy_until_a_third_member_confirms_it, finish),
+        cmocka_unit_test_teardown(test_the_copies_in_a_cluster_that_grew_from_one_member_become_evidence, finish),
+        cmocka_unit_test_teardown(test_a_member_that_adopted_the_history_keeps_its_data_and_fails_the_initial_check,
+                                  finish),
+        cmocka_unit_test_teardown(test_a_source_compares_its_data_before_it_sends, finish),
+        cmocka_unit_test_teardown(test_two_members_that_differ_send_nothing_until_one_is_stopped, finish),
+        cmocka_unit_test_teardown(test_a_source_that_a_majority_backs_sends, finish),
+        cmocka_unit_test_teardown(test_a_source_that_cannot_compare_sends, finish),
+        cmocka_unit_test(test_a_replay_that_differs_outside_the_keys_is_downloaded_instead),
+        cmocka_unit_test_teardown(test_a_replay_that_differs_from_its_only_peer_waits_for_the_third, finish),
+        cmocka_unit_test_teardown(test_a_replay_that_cannot_be_compared_serves, finish),
+        cmocka_unit_test_teardown(test_a_replay_clears_no_alarm, finish),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

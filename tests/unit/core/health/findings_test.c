@@ -292,6 +292,12 @@ static const char *cause_storage(enum finding_kind kind)
     case FINDING_CORRUPT_ALARM:
         raise_alarm(FIRST_ID + C, ETCDSERVERPB__ALARM_TYPE__CORRUPT);
         return "critical/c CORRUPT alarm";
+    case FINDING_DATA_DIFFERS:
+        m[A].vitals.hash_difference = vitals_new(&arena, HashDifference, hash_difference);
+        m[A].vitals.hash_difference->members = &m[C].vitals.id;
+        m[A].vitals.hash_difference->n_members = 1;
+        m[A].vitals.hash_difference->backed = true;
+        return "critical/c The data of c differs from that of a";
     case FINDING_NOSPACE_ALARM:
         raise_alarm(FIRST_ID + C, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
         m[C].vitals.size = 1990000000;
