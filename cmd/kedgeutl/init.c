@@ -286,6 +286,8 @@ static void print_created(const struct init *init, const struct init_settings *s
     printf("\nCheck the cluster:\n");
     print_source(init, "admin/env");
     printf("  kedgectl status --wait\n%s", backups ? "  kedgectl backup now --wait\n" : "");
+    printf("\nThe file " INIT_BOOTSTRAP_FILE " lets a member bootstrap the cluster. If you copy a member's directory\n"
+           "again later, leave it out (tar --exclude=pending).\n");
     printf("\nRenew the certificates before %s:\n  kedgeutl init %s --renew\n",
            init_ca_issued_expiry(&init->ca, init->arena), init_shell_word(init->arena, init->root));
 }
@@ -299,6 +301,11 @@ static void add_member_files(struct init *init, const char *directory, const str
     init_tree_add(&init->tree, directory, "kedge.yaml", INIT_SECRET,
                   init_config_member(init->arena, &init->members, member, joins, shared));
     init_tree_add(&init->tree, directory, "kedge.env", INIT_SECRET, shared->environment);
+    if (!joins) {
+        init_tree_add(&init->tree, directory, INIT_BOOTSTRAP_FILE, INIT_SECRET,
+                      "This file lets the member bootstrap a new, empty cluster. kedge removes it afterward.\n"
+                      "Do not copy it to a host of a cluster that already exists.\n");
+    }
 }
 
 /* `root` is the absolute path that the tree will have. */

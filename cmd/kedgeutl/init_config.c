@@ -77,6 +77,8 @@ struct init_shared init_config_shared(struct arena *arena, const struct init_set
     put(arena, &out, "initial-cluster-token",
         arena_printf(arena, "%s-%016" PRIx64 "%016" PRIx64, settings->cluster_name, random[0], random[1]));
     put(arena, &out, "data-dir", settings->data_dir);
+    buffer_printf(&out, "# A member without data bootstraps a new cluster only while this file exists.\n");
+    put(arena, &out, "bootstrap-file", arena_printf(arena, "%s/" INIT_BOOTSTRAP_FILE, settings->config_dir));
     put_tls(arena, &out, "client-transport-security", settings->config_dir);
     put_tls(arena, &out, "peer-transport-security", settings->config_dir);
     buffer_printf(&out, "  allowed-cn: [" INIT_MEMBER_CN "] # keeps client certificates off the peer port\n");

@@ -8,6 +8,8 @@
 /* The directories of deploy/systemd/kedge.service. */
 #define INIT_CONFIG_DIR "/etc/kedge"
 #define INIT_DATA_DIR "/var/lib/kedge"
+/* --bootstrap-file, in a member's directory. It has a subdirectory of its own, which the unit lets the member write to. */
+#define INIT_BOOTSTRAP_FILE "bootstrap/pending"
 
 /* All strings are printable ASCII. */
 struct init_settings {

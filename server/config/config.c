@@ -130,13 +130,15 @@ static bool is_read_by_etcd(struct config *c, const char *file)
     return strcmp(file, arena_printf(&c->arena, "%s/config", c->data_dir)) == 0;
 }
 
-/* With a configuration file, etcd's flags have no effect. */
+/* With a configuration file, etcd's flags have no effect. --force-new-cluster is the exception, because it is meant for
+ * one start and does not belong in a file. */
 static const char *take_file(struct config *c, const char *path, struct flags_given *given)
 {
     if (*path == '\0') {
         return NULL;
     }
     given->file = true;
+    const bool force = c->force_new_cluster;
     flags_set_defaults(c, false);
     for (size_t i = 0; i < flag_count; i++) {
         if (given->set[i] && flag_table[i].state != FLAG_OWN) {
@@ -146,6 +148,7 @@ static const char *take_file(struct config *c, const char *path, struct flags_gi
         }
     }
     const char *error = flags_from_file(c, path, given);
+    c->force_new_cluster |= force;
     if (error == NULL) {
         log_info(
             "loaded server configuration, other configuration command line flags and environment variables will be "

@@ -257,7 +257,7 @@ const struct flag_info flag_table[] = {
           "disable fsync; a crash or power failure can lose data"),
     WORKS("force-new-cluster", FLAG_BOOL, "false", force_new_cluster, UNSAFE,
           "create a new one-member cluster from this member's data; use only if the cluster has permanently lost "
-          "quorum"),
+          "quorum; takes effect once, and also works with a configuration file"),
 
     {"check-config", FLAG_BOOL, FLAG_OWN, "false", NULL, AT(check_config), OWN,
      "check the settings, files, certificates and backup destination, change nothing, and exit with 0 or 1; works only "

@@ -62,6 +62,13 @@ static bool has_variable(const struct flag_info *flag)
     return flag->field != offsetof(struct config, check_config);
 }
 
+/* Whether the variable counts next to a configuration file. ETCD_FORCE_NEW_CLUSTER can only turn the setting on. */
+static bool counts_with_file(const struct config *c, const struct flag_info *flag)
+{
+    return flag->state == FLAG_OWN ||
+           (flag->field == offsetof(struct config, force_new_cluster) && !c->force_new_cluster);
+}
+
 /* The place of the flag that a variable "NAME=value" belongs to. */
 static size_t place_of_variable(struct arena *arena, const char *entry)
 {
@@ -174,7 +181,7 @@ const char *flags_from_environment(struct config *c, char **env, struct flags_gi
         const struct flag_info *flag = &flag_table[i];
         const char *variable = flags_variable(&c->arena, flag);
         bool skip = given->set[i] || !has_variable(flag) || flag->field == offsetof(struct config, print_version) ||
-                    (given->file && flag->state != FLAG_OWN);
+                    (given->file && !counts_with_file(c, flag));
         const char *value = skip ? NULL : lookup(env, variable);
         if (value == NULL || *value == '\0') {
             continue;

@@ -38,6 +38,10 @@ def refused(cause, *arguments, **how):
     check_equal(f"the files after {arguments}", tree(), before)
 
 
+def bootstrap_files():
+    return sorted(str(path) for path in Path("prod").rglob("pending"))
+
+
 def verifies(ca, certificate, *options):
     return run("openssl", "verify", "-x509_strict", "-CAfile", ca, *options, certificate).status == 0
 
@@ -47,7 +51,8 @@ def test_the_files_are_valid_and_secrets_stay_private():
     result = init("prod/", *MEMBERS, "--backup-dir=/mnt/back ups")
     check_equal("warnings", result.errors, "")
     check("tar -cC prod/members/b --owner=kedge --group=kedge . | ssh root@db.example.org " in result.out, result.out)
-    check_equal("a member's files", sorted(os.listdir("prod/members/a")), ["ca.crt", "kedge.env", "kedge.yaml", "member.crt", "member.key"])
+    check_equal("a member's files", sorted(os.listdir("prod/members/a")), ["bootstrap", "ca.crt", "kedge.env", "kedge.yaml", "member.crt", "member.key"])
+    check_equal("bootstrap files", bootstrap_files(), [f"prod/members/{name}/bootstrap/pending" for name in "abc"])
     for path in Path("prod").rglob("*"):
         check(path.suffix == ".crt" or path.name == "env" or path.stat().st_mode & 0o77 == 0, f"others can read {path}")
     ca = "prod/ca/ca.crt"
@@ -98,6 +103,17 @@ def test_a_file_that_was_saved_on_windows():
     config.write_bytes(b"\xef\xbb\xbf" + config.read_bytes().replace(b"\n", b"\r\n"))
     check("ssh root@10.0.0.4" in init("prod", "--add", "d=10.0.0.4").out, "the commands for the systemd unit are missing")
     check("initial-cluster-token" in Path("prod/members/d/kedge.yaml").read_text(), "the shared settings are missing")
+
+
+def test_only_a_new_cluster_gets_bootstrap_files():
+    init("prod", *MEMBERS)
+    before = bootstrap_files()
+    init("prod", "--add", "d=10.0.0.4")
+    init("prod", "--renew")
+    check_equal("bootstrap files", bootstrap_files(), before)
+    for name in "ad":
+        config = Path(f"prod/members/{name}/kedge.yaml").read_text()
+        check('bootstrap-file: "/etc/kedge/bootstrap/pending"' in config, config)
 
 
 def test_renewal_keeps_every_file_and_extends_a_ca_that_expires():

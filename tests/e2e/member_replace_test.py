@@ -89,6 +89,9 @@ def test_a_failed_member_is_replaced_across_interruptions(cluster):
     finally:
         command.kill()
     check(f"{old_id:x} removed from" in out and f'ETCD_NAME="{lost.name}"' in out, out)
+    flags = next((line.split() for line in out.splitlines() if line.startswith("  --")), ["", ""])
+    check_equal("the printed state", flags[0], "--initial-cluster-state=existing")
+    check_equal("the printed members", set(flags[1].removeprefix("--initial-cluster=").split(",")), set(cluster.initial().split(",")))
     errors = programs.ended(command).errors
     check(f"kedgectl member replace {lost.name} --peer-urls={lost.peer_url}\n" in errors, errors)
     learner = members(cluster)[lost.peer_url]

@@ -65,6 +65,29 @@ def test_its_exposure_is_at_most_3(machine):
     tally.check(level is not None and float(level[1]) <= 3, rated)
 
 
+def test_it_starts_only_a_member_that_is_set_up(machine):
+    with open(machine.unit, encoding="utf-8") as f:
+        text = f.read().replace("\\\n", " ").replace("%H", "host")
+    condition = shlex.split(re.search("^ExecCondition=(.*)", text, re.MULTILINE)[1])
+    defaults = dict(word.split("=", 1) for word in re.search("^Environment=(.*)", text, re.MULTILINE)[1].split())
+
+    def result(**variables):
+        return run(*condition, env={"PATH": os.environ["PATH"], **defaults, **variables})
+
+    check_equal("without a setting", (result().status, "kedge is not configured" in result().out), (1, True))
+    for name in ("ETCD_CONFIG_FILE", "ETCD_NAME", "ETCD_DATA_DIR", "KEDGE_SELF_HEAL"):
+        check_equal(f"with {name}", result(**{name: "x"}).status, 0)
+    os.mkdir(f"{machine.folder}/var/lib/kedge/member")
+    check_equal("with data", result().status, 0)
+    os.rmdir(f"{machine.folder}/var/lib/kedge/member")
+    os.mkdir(machine.unit + ".d")
+    for line, status in (("LimitNOFILE=65536", 1), ("ExecStart=/usr/bin/kedge --data-dir=/srv/kedge", 0)):
+        with open(machine.unit + ".d/override.conf", "w", encoding="utf-8") as f:
+            f.write(f"[Service]\n{line}\n")
+        check_equal(f"with the drop-in {line}", result().status, status)
+    shutil.rmtree(machine.unit + ".d")
+
+
 def test_what_it_starts_is_ready(machine):
     check_equal("its type", machine.settings["Type"], "notify")
     manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)

@@ -64,10 +64,9 @@ static size_t shared_urls(const Etcdserverpb__Member *member, struct member_urls
     return shared;
 }
 
-void member_print_settings(struct printer *printer, const char *name, uint64_t id, const char *peer_urls,
-                           Etcdserverpb__Member *const *members, size_t count)
+const char *member_initial_cluster(struct arena *arena, const char *name, uint64_t id,
+                                   Etcdserverpb__Member *const *members, size_t count)
 {
-    struct arena *arena = printer->arena;
     const char *cluster = "";
     for (size_t i = 0; i < count; i++) {
         const Etcdserverpb__Member *m = members[i];
@@ -76,6 +75,14 @@ void member_print_settings(struct printer *printer, const char *name, uint64_t i
                                    m->id == id ? name : m->name, m->peerurls[j]);
         }
     }
+    return cluster;
+}
+
+void member_print_settings(struct printer *printer, const char *name, uint64_t id, const char *peer_urls,
+                           Etcdserverpb__Member *const *members, size_t count)
+{
+    struct arena *arena = printer->arena;
+    const char *cluster = member_initial_cluster(arena, name, id, members, count);
     buffer_printf(&printer->out,
                   "\nETCD_NAME=%s\nETCD_INITIAL_CLUSTER=%s\nETCD_INITIAL_ADVERTISE_PEER_URLS=%s\n"
                   "ETCD_INITIAL_CLUSTER_STATE=\"existing\"\n",

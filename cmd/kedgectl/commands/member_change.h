@@ -59,5 +59,8 @@ const char *member_urls_text(struct arena *arena, struct member_urls urls);
 /* Appends the variables to start the member `id` with, in a form that a shell can read. */
 void member_print_settings(struct printer *printer, const char *name, uint64_t id, const char *peer_urls,
                            Etcdserverpb__Member *const *members, size_t count);
+/* The value of --initial-cluster in those settings. */
+const char *member_initial_cluster(struct arena *arena, const char *name, uint64_t id,
+                                   Etcdserverpb__Member *const *members, size_t count);
 
 #endif

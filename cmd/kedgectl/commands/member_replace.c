@@ -277,10 +277,16 @@ static void print_instructions(struct replacement *r)
     }
     const char *name = *change->name == '\0' ? "NAME" : change->name;
     struct printer text = {.arena = r->arena};
-    buffer_printf(&text.out,
-                  "\nNow start the member on its machine.\n"
-                  "  kedge: use its usual flags. It moves its old data aside and joins as this learner.\n"
-                  "  etcd, or kedge with --self-heal=off: use an empty data directory and these settings.\n");
+    const char *cluster =
+        member_initial_cluster(r->arena, name, change->id, change->list->members, change->list->n_members);
+    buffer_printf(
+        &text.out,
+        "\nNow start the member on its machine, with these flags in place of its old values:\n"
+        "  --initial-cluster-state=existing --initial-cluster=%s\n"
+        "Without them, a member whose --initial-cluster lists only itself starts a second, empty cluster.\n"
+        "kedge moves its old data aside. etcd, or kedge with --self-heal=off, needs an empty data directory.\n"
+        "If the member has a configuration file, set these keys there. As environment variables:\n",
+        printable(r->arena, cluster));
     member_print_settings(&text, name, change->id, member_urls_text(r->arena, change->peer_urls), change->list->members,
                           change->list->n_members);
     FILE *to = printer_is_text(&change->session->printer) ? stdout : stderr;

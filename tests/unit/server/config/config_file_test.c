@@ -249,6 +249,30 @@ static void test_no_secret_reaches_the_log(void **state)
     }
 }
 
+static void test_a_new_cluster_can_be_forced_next_to_a_file(void **state)
+{
+    (void)state;
+    static const struct {
+        struct row row;
+        bool forced;
+    } cases[] = {
+        {{.file = "name: a"}, false},
+        {{.file = "name: a", .flag = "--force-new-cluster"}, true},
+        {{.file = "name: a", .variable = "ETCD_FORCE_NEW_CLUSTER=true"}, true},
+        {{.file = "name: a", .variable = "ETCD_FORCE_NEW_CLUSTER=false"}, false},
+        {{.file = "force-new-cluster: false", .flag = "--force-new-cluster"}, true},
+        {{.file = "force-new-cluster: false", .variable = "ETCD_FORCE_NEW_CLUSTER=true"}, true},
+        {{.file = "force-new-cluster: true", .flag = "--force-new-cluster=false"}, true},
+        {{.file = "force-new-cluster: true", .variable = "ETCD_FORCE_NEW_CLUSTER=false"}, true},
+    };
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        expect(cases[i].row, CONFIG_SERVE);
+        if (config.force_new_cluster != cases[i].forced) {
+            fail_msg("case %zu: force_new_cluster is %d, expected %d", i, config.force_new_cluster, cases[i].forced);
+        }
+    }
+}
+
 static int free_config(void **state)
 {
     (void)state;
@@ -266,6 +290,7 @@ int main(void)
         cmocka_unit_test(test_a_security_setting_without_effect_is_refused),
         cmocka_unit_test(test_an_ignored_setting_that_weakens_nothing_starts),
         cmocka_unit_test(test_no_secret_reaches_the_log),
+        cmocka_unit_test(test_a_new_cluster_can_be_forced_next_to_a_file),
     };
     return cmocka_run_group_tests(tests, NULL, free_config);
 }
