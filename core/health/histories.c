@@ -213,8 +213,8 @@ static const char *steps_with_quorum(const struct choice *choice)
         const char *name = word(arena, choice->others[i]->name);
         const char *step = lists(choice->kept, choice->others[i]->name)
                                ? arena_printf(arena,
-                                              "run `%s member replace %s` and restart %s, which moves its data to "
-                                              "damaged/ and joins",
+                                              "run `%s member replace %s`, and restart %s if it exits, so that it "
+                                              "moves its data to damaged/ and joins",
                                               kedgectl(choice), name, name)
                                : arena_printf(arena, "stop %s, %s", name, add_again(choice, choice->others[i]));
         text = arena_printf(arena, "%s%s%s", text, i == 0 ? "" : "; ", step);
@@ -245,8 +245,7 @@ static bool is_second_bootstrap(struct histories histories, size_t i)
 
 const char *histories_advice(struct arena *arena, struct histories histories)
 {
-    const char *text = "choose one history; the cluster loses every write that only another one has, so first save "
-                       "each side with kedgectl snapshot save.";
+    const char *text = "choose one history; the cluster loses every write that only another one has.";
     for (size_t i = 0; i < histories.count; i++) {
         if (is_second_bootstrap(histories, i)) {
             text = arena_printf(arena,

@@ -4,6 +4,8 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/pb/pb.h"
+#include "core/health/histories.h"
 #include "raft/peer/peer.h"
 #include <sys/socket.h>
 #include <unistd.h>
@@ -81,12 +83,27 @@ static void on_image_abort(void *owner, struct peer_snapshot *image)
     paused = paused == image ? NULL : paused;
 }
 
+static void on_conflict(void *owner, struct bytes description)
+{
+    (void)owner;
+    struct arena arena = {0};
+    Kedgepb__History own = KEDGEPB__HISTORY__INIT;
+    const Kedgepb__History *both[] = {
+        &own, (const Kedgepb__History *)pb_unpack(&kedgepb__history__descriptor, description, &arena, NULL)};
+    own.id = 1;
+    const struct histories histories = histories_of(&arena, both, both[1] != NULL ? 2 : 1);
+    CHECK(strchr(histories_describe(&arena, histories), '\n') == NULL);
+    CHECK(strchr(histories_advice(&arena, histories), '\n') == NULL);
+    arena_free(&arena);
+}
+
 static const struct peer_events events = {
     .message = on_message,
     .unreachable = on_unreachable,
     .snapshot_reported = on_reported,
     .removed = on_removed,
     .was_removed = was_removed,
+    .conflict = on_conflict,
     .snapshot_begin = on_image,
     .snapshot_data = on_image_data,
     .snapshot_finish = on_image_finish,
@@ -113,6 +130,7 @@ static void set_up(void)
     log_configure(LOG_FATAL, LOG_CONSOLE);
     CHECK(loop_init(&loop) == 0);
     transport = peer_transport_new(&config);
+    peer_set_identity(transport, (struct peer_identity){.history = 1, .fingerprint = 1});
     peer_add(transport, 9, "http://127.0.0.1:1");
 }
 

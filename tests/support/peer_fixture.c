@@ -47,6 +47,20 @@ static bool was_removed(void *owner, uint64_t id)
     return id == m->removed_id;
 }
 
+static void describe(void *owner, struct buffer *out)
+{
+    const struct peer_fixture_member *m = owner;
+    buffer_append(out, &m->id, sizeof m->id);
+}
+
+static void on_conflict(void *owner, struct bytes description)
+{
+    struct peer_fixture_member *m = owner;
+    CHECK(description.len == sizeof m->conflict_with);
+    memcpy(&m->conflict_with, description.data, description.len);
+    m->conflicts++;
+}
+
 static int on_image(void *owner, struct peer_snapshot *image)
 {
     struct peer_fixture_member *m = owner;
@@ -90,6 +104,8 @@ static const struct peer_events events = {
     .snapshot_reported = on_reported,
     .removed = on_removed,
     .was_removed = was_removed,
+    .describe = describe,
+    .conflict = on_conflict,
     .snapshot_begin = on_image,
     .snapshot_data = on_image_data,
     .snapshot_finish = on_image_finish,

@@ -25,6 +25,8 @@ struct peer_fixture_member {
     uint64_t messages, by_type[32], entries, entry_bytes, last_entry;
     unsigned unreachable, reported_ok, reported_failed, removed;
     uint64_t removed_id; /* is answered as removed */
+    unsigned conflicts;
+    uint64_t conflict_with; /* the last description; a member describes itself with its ID */
 
     /* images */
     int begin_error, done_error;

@@ -520,7 +520,7 @@ static void test_the_advice_has_the_commands_to_keep_either_history(void **state
                   true);
     expect_advice("stop b and a, and restart c with `--force-new-cluster`", true);
     expect_advice("`kedgectl --endpoints=http://c:2379 member add a --peer-urls=http://a:2380 --auto-promote`", true);
-    expect_advice("lose the data on c: run `kedgectl --endpoints=http://b:2379 member replace c` and restart c", true);
+    expect_advice("lose the data on c: run `kedgectl --endpoints=http://b:2379 member replace c`, and restart c", true);
     m[B].history.n_members = 2;
     expect_advice("lose the data on c: stop c, move the data directory of c aside, run", true);
     m[A].history.origin = m[B].history.origin = KV_LINEAGE_RESTORE;
