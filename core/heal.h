@@ -7,9 +7,10 @@
  *                             independent store (kv/cluster/provenance.h). Raft keeps running, so that the host can
  *                             transfer leadership before it restarts.
  *   CORE_DAMAGE_LOST_ENTRIES  the leader knows of acknowledged entries that the log lacks; or the log has only the
- *                             bootstrap entries, and a peer knows this member as started. The core ignores its peers
- *                             from then on.
- * For this, core_env.peer_call must answer GET /members and GET /members/hashkv unless self_heal is off.
+ *                             bootstrap entries, and a peer knows this member as started; or this member yields to an
+ *                             older history (core/fence.h). The core ignores its peers from then on. It reports this
+ *                             even if self_heal is off.
+ * For this, core_env.peer_call must answer GET /members, and also GET /members/hashkv unless self_heal is off.
  *
  * Thread: the core's. */
 #ifndef CORE_HEAL_H

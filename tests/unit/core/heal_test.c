@@ -206,6 +206,16 @@ static void test_a_member_that_lost_entries_reports_it_once_and_never_answers(vo
     assert_int_equal(replies_from_watched, 0);
 }
 
+static void test_lost_entries_are_also_reported_without_repair(void **state)
+{
+    (void)state;
+    size_t lost = (start(3, (struct core_config){0}) + 1) % 3;
+    lose_disk(lost);
+    cluster_fixture_advance(&c, 500);
+    assert_int_equal(reported[lost].damage[CORE_DAMAGE_LOST_ENTRIES], 1);
+    assert_int_equal(replies_from_watched, 0);
+}
+
 static void test_without_a_handler_lost_entries_end_the_member_after_two_election_timeouts(void **state)
 {
     (void)state;
@@ -224,7 +234,7 @@ static void test_without_a_handler_lost_entries_end_the_member_after_two_electio
 static void test_a_founder_that_lost_its_disk_during_an_outage_elects_nobody(void **state)
 {
     (void)state;
-    size_t leader = start(3, REPAIR), lost = (leader + 1) % 3, behind = (leader + 2) % 3;
+    size_t leader = start(3, (struct core_config){.self_heal = SELF_HEAL_OFF}), lost = (leader + 1) % 3, behind = (leader + 2) % 3;
     cluster_fixture_isolate(&c, behind, true);
     assert_int_equal(put(leader, "acknowledged"), 0);
     c.paused[leader] = true;
@@ -979,6 +989,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_a_member_that_lost_entries_reports_it_once_and_never_answers, finish),
+        cmocka_unit_test_teardown(test_lost_entries_are_also_reported_without_repair, finish),
         cmocka_unit_test_teardown(test_without_a_handler_lost_entries_end_the_member_after_two_election_timeouts, finish),
         cmocka_unit_test_teardown(test_a_founder_that_lost_its_disk_during_an_outage_elects_nobody, finish),
         cmocka_unit_test_teardown(test_an_ordinary_bootstrap_asks_nobody, finish),

@@ -135,7 +135,7 @@ static void test_a_snapshot_is_dropped_if_the_receiver_learns_another_history_me
                                          .snapshot = {.index = 9, .term = 3},
                                          .snapshot_conf = &conf};
     identify(A, 1, 0);
-    peer_add_remote(A->transport, B->id, B->url);
+    peer_fixture_introduce(&bed, 0, 1);
     peer_fixture_source(&source, 500000);
     B->slow = true;
     peer_send_snapshot(A->transport, &message, &source.source);
