@@ -92,7 +92,7 @@ static bool changed(struct tls *tls, struct tls_stamp *fresh)
         struct stat st;
         fresh[i] = tls->stamps[i];
         if (*paths[i] != '\0' && stat(paths[i], &st) == 0) {
-            fresh[i] = (struct tls_stamp){st.st_ino, st.st_size, st.st_mtim};
+            fresh[i] = (struct tls_stamp){st.st_ino, st.st_size, st.st_ctim};
         }
         any = any || memcmp(&fresh[i], &tls->stamps[i], sizeof fresh[i]) != 0;
     }

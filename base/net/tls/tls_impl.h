@@ -15,7 +15,7 @@
 struct tls_stamp {
     ino_t inode;
     off_t size;
-    struct timespec modified;
+    struct timespec changed; /* ctime, because tar and cp -p can give a new file the old mtime */
 };
 
 /* The next step of a connection's handshake, in the connection. */

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -501,6 +502,40 @@ static void test_files_that_change_are_used_and_broken_ones_are_not(void **state
     assert_true(through(f, 10));
 }
 
+/* Gives the server a certificate for these names, in files that keep their inode, size and modification time. */
+static void overwrite_pair(struct fixture *f, const char *names)
+{
+    static const char *const endings[] = {"crt", "key"};
+    make(f, "next", (struct certificate_wish){.name = "server", .names = names});
+    for (size_t i = 0; i < 2; i++) {
+        char path[128], text[4096];
+        memset(text, '\n', sizeof text);
+        snprintf(path, sizeof path, "%s/next.%s", f->folder, endings[i]);
+        int from = open(path, O_RDONLY);
+        snprintf(path, sizeof path, "%s/server.%s", f->folder, endings[i]);
+        int to = open(path, O_WRONLY);
+        assert_true(read(from, text, sizeof text) > 0);
+        assert_int_equal(write(to, text, sizeof text), sizeof text);
+        assert_int_equal(futimens(to, (struct timespec[]){{1, 0}, {1, 0}}), 0);
+        close(from);
+        close(to);
+    }
+}
+
+/* tar restores modification times in whole seconds, and the file system can reuse the inode. */
+static void test_a_new_certificate_with_the_old_size_and_time_is_used(void **state)
+{
+    struct fixture *f = *state;
+    struct tls_options server = server_options(f), client = client_options(f, "client");
+    overwrite_pair(f, "DNS:old.test");
+    serve(f, &server);
+    usleep(1100000);
+    overwrite_pair(f, "DNS:renewed.test");
+    call(f, &client, "renewed.test");
+    say(f, 10);
+    assert_true(through(f, 10));
+}
+
 static void test_a_start_without_whole_files_says_which(void **state)
 {
     struct fixture *f = *state;
@@ -712,6 +747,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_verified_client_is_known_by_its_common_name, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_name_with_a_nul_in_it_is_nobodys, setup, teardown),
         cmocka_unit_test_setup_teardown(test_files_that_change_are_used_and_broken_ones_are_not, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_new_certificate_with_the_old_size_and_time_is_used, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_start_without_whole_files_says_which, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_greeting_that_is_cut_or_changed_anywhere_ends_alone, setup, teardown),
         cmocka_unit_test_setup_teardown(test_rubbish_behind_a_good_record_ends_that_connection_alone, setup, teardown),
