@@ -373,7 +373,10 @@ static void print_integrity(struct paper *p, size_t *count, const char *member, 
     if (*said->integrity->corruption != '\0') {
         print_note(p, count, member, arena_printf(a, "corrupt and not repaired: %s", said->integrity->corruption));
     }
-    if (scrub != NULL && scrub->state == KEDGEPB__SCRUB__STATE__CORRUPT && *said->integrity->corruption != '\0') {
+    if (*said->integrity->action != '\0') {
+        print_note(p, count, member, said->integrity->action);
+    } else if (scrub != NULL && scrub->state == KEDGEPB__SCRUB__STATE__CORRUPT &&
+               *said->integrity->corruption != '\0') {
         print_note(p, count, member, scrub->action);
     } else if (scrub != NULL && scrub->state == KEDGEPB__SCRUB__STATE__FAILED) {
         print_note(p, count, member, arena_printf(a, "the last scrub could not finish: %s", scrub->reason));

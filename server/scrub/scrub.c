@@ -253,7 +253,8 @@ static void print_metrics(struct metrics_source *source, struct buffer *out)
                   checked == 0 ? 0 : (double)checked / (double)total_bytes(self, checked));
     metrics_gauge(out, "kedge_scrub_last_success_timestamp_seconds",
                   "When a scrub last found no corruption; 0 if none has.", (double)self->last_clean_s);
-    metrics_gauge(out, "kedge_scrub_corruption_unrepaired", "1 if a scrub found corruption that is not repaired yet.",
+    metrics_gauge(out, "kedge_scrub_corruption_unrepaired",
+                  "1 if a scrub or a read found corruption that is not repaired yet.",
                   self->wal_corrupt || core_restart_decision(self->member->core) != RESTART_NOT_NEEDED);
     repair_report_metrics(&self->repairs, out);
 }

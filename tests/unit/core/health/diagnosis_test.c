@@ -204,7 +204,13 @@ static void test_repairs_and_corruption_are_named(void **state)
     check(&c, true, "Healthy.");
 
     integrity.corruption = "db: offset 8192: record checksum mismatch";
+    integrity.action = "it waits for space";
+    integrity.advice = "free some";
     c.said[2].integrity = &integrity;
+    const struct diagnosis waiting = diagnose(&c.arena, c.members, COUNT);
+    assert_int_equal(waiting.severity, KEDGEPB__SEVERITY__CRITICAL);
+    assert_string_equal(waiting.next, "c: it waits for space; free some; see \"When a scrub finds corruption\" in "
+                                      "docs/guides/scrubbing.md");
     check(&c, false, "Corruption was found on c and is not repaired.");
 }
 
