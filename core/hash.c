@@ -73,7 +73,7 @@ static void view_opened(struct core_view *view, int error)
         core_view_close(view);
         return;
     }
-    if (core_ready(hash->core)) { /* a failed initial corruption check would end the member without a repair */
+    if (hash->core->publish.ready) { /* a failed initial corruption check would end the member without a repair */
         backend_read_may_fail(view->read);
     }
     hash->work = hash->kind == KV_HASH_COMPACTION ? kv_compact_hash(hash->core->kv, view->read)
