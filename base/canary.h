@@ -39,6 +39,7 @@
     X(NEWEST_LINEAGE_WINS, "a restore takes the lineage with the newest timestamp")                                    \
     X(BACKUP_WITHOUT_BARRIER, "a member that is behind takes a backup")                                                \
     X(FAILED_SAVE_DELETES, "a failed save deletes the object that had the name")                                       \
+    X(REPAIR_ACROSS_HISTORIES, "a member repairs itself from a cluster of another history")                            \
     X(RESTART_COSTS_QUORUM, "a corrupt member that still serves restarts without regard for the repair or the quorum") \
     X(HISTORIES_NOT_FENCED, "members of different histories accept each other")                                        \
     X(REPAIR_COPIES_ANY_PEER, "a repair copies any peer, and the copy counts as evidence against other members")

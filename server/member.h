@@ -35,7 +35,6 @@ struct member {
     struct backend *backend;
     struct wal_contents contents;
     unsigned marks; /* enum repair_mark */
-    bool healing;   /* the repair procedure is running */
 };
 
 /* Opens or creates the data directory and starts the member on the loop. On any error, logs the cause and the path
@@ -44,18 +43,13 @@ void member_start(struct member *member, struct config *config, struct loop *loo
 /* After core_stopped. */
 void member_stop(struct member *member);
 
-/* Opens the database, or creates an empty one. This locks the data directory. */
-void member_open_store(struct member *member);
-
-/* The steps of a start, for the repair procedure. Those that return an error set *reason to a heap-allocated text or to
- * NULL; the others exit if they fail. */
+/* For the host of the start procedure (server/startup/host.h). Those that return an error set *reason to a
+ * heap-allocated text or to NULL; the others exit if they fail. */
 struct wal_config member_wal_settings(const struct member *member);
 bool member_needs_conversion(const struct member *member);
-int member_try_convert(struct member *member, const struct wal_contents *log, char **reason);
-void member_convert(struct member *member, bool have_log);
-int member_try_open_store(struct member *member, char **reason);
-__attribute__((noreturn)) void member_refuse_store(struct member *member, int error, const char *reason);
-int member_try_open_state(struct member *member, char **reason);
+bool member_has_spare(const struct member *member);          /* --etcd-readable has written its copy of the database */
+int member_open_store(struct member *member, char **reason); /* or creates an empty one; this locks it */
+int member_open_state(struct member *member, char **reason);
 void member_set_generation(struct member *member);
 /* Installs the snapshot that the WAL records, if the last run ended before it had done so. */
 void member_take_snapshot(struct member *member, const struct wal_contents *log);

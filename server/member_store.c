@@ -7,7 +7,6 @@
 #include "base/version.h"
 #include "core/member/history.h"
 #include "server/heal/restart.h"
-#include "server/startup/data_dir_check.h"
 #include "server/startup/refuse.h"
 #include "server/storage/index_cache_file.h"
 #include <stdlib.h>
@@ -33,7 +32,7 @@ static struct backend_lmdb_config store_settings(struct member *member)
     };
 }
 
-int member_try_open_store(struct member *member, char **reason)
+int member_open_store(struct member *member, char **reason)
 {
     struct backend_lmdb_config config = store_settings(member);
     struct index_cache_reading *saved = index_cache_file_begin(member->snap_dir);
@@ -47,21 +46,6 @@ int member_try_open_store(struct member *member, char **reason)
         member_close_store(member);
     }
     return error;
-}
-
-void member_refuse_store(struct member *member, int error, const char *reason)
-{
-    refuse_start("failed to open the database", member->store_path, reason != NULL ? reason : error_text(error),
-                 data_dir_advice_without_store(member, error));
-}
-
-void member_open_store(struct member *member)
-{
-    char *reason = NULL;
-    int error = member_try_open_store(member, &reason);
-    if (error != 0) {
-        member_refuse_store(member, error, reason);
-    }
 }
 
 void member_close_store(struct member *member)
@@ -104,7 +88,7 @@ static struct kv_config state_settings(const struct member *member)
     };
 }
 
-int member_try_open_state(struct member *member, char **reason)
+int member_open_state(struct member *member, char **reason)
 {
     struct kv_config settings = state_settings(member);
     settings.rows = member->rows;
@@ -159,7 +143,7 @@ static int build_image(struct history_snapshots *images, struct core_install *in
                  log_uint("snapshot-index", install->at.index),
                  log_uint("store-applied-index", kv_applied_index(member->kv)));
         error = generation_build(&member->generation, install->at, NULL, &received->built, &reason);
-        if (error == ERR_CORRUPT_DATA && member->healing) {
+        if (error == ERR_CORRUPT_DATA && member->config->self_heal != SELF_HEAL_OFF) {
             log_warn("the received snapshot is corrupt", log_str("path", image), log_str("error", reason));
             free(reason);
             error = ERR_ABSENT; /* the repair fetches another */

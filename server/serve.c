@@ -9,11 +9,11 @@
 #include "grpc/http/health_endpoint.h"
 #include "server/fd_limits.h"
 #include "server/heal/restart.h"
-#include "server/heal/start.h"
 #include "server/notify.h"
 #include "server/report/log_maintenance.h"
 #include "server/report/log_settings.h"
 #include "server/serve_impl.h"
+#include "server/startup/host.h"
 #include "server/startup/local_address.h"
 #include "server/startup/lock_memory.h"
 #include <errno.h>
@@ -191,7 +191,7 @@ static void removed(void *owner)
     struct serving *serving = owner;
     log_warn("this member was removed from the cluster; stopping", log_hex("local-member-id", serving->member.id));
     serving->removed_ms = loop_now_ms(&serving->loop);
-    heal_note_removal(&serving->member);
+    host_note_outcast(&serving->member, REPAIR_MARK_REMOVED);
     serving->removal.fire = removal_due;
     loop_timer_set(&serving->loop, &serving->removal, loop_now_ms(&serving->loop) + REMOVED_STOP_MS);
 }
@@ -447,7 +447,7 @@ int serve(struct config *config)
     server_free(serving->server);
     services_free(&serving->services);
     etcd_readable_end(&serving->readable);
-    const bool rejoins = serving->removed_ms != 0 && serving->stop_signal == 0 && heal_can_rejoin(&serving->member);
+    const bool rejoins = serving->removed_ms != 0 && serving->stop_signal == 0 && host_can_rejoin(&serving->member);
     member_stop(&serving->member);
     audit_log_end(&serving->audit);
     log_info("closed etcd server", log_str("name", config->name), log_str("data-dir", config->data_dir));

@@ -3,10 +3,10 @@
 
 #include "base/check.h"
 #include "raft/ids.h"
-#include "server/startup/force_new.h"
 #include "snapshot/install.h"
 #include "tests/support/core_fixture.h"
 #include "tests/support/memory_fs.h"
+#include "tests/support/memory_start.h"
 
 struct volume volume_new(void)
 {
@@ -152,14 +152,17 @@ struct volume volume_join(const struct cluster *c, uint64_t id)
 
 void volume_force_new(struct world *w, struct volume *volume)
 {
-    const struct wal_config config = volume_wal(w, volume);
-    struct member member = {.wal_dir = config.dir};
-    CHECK(wal_open(&config, &member.wal, &member.contents, NULL) == 0);
-    member.id = member.contents.metadata.node_id;
-    member.cluster_id = member.contents.metadata.cluster_id;
-    CHECK(kv_open(&(struct kv_config){.member_id = member.id}, volume->store, &member.kv, NULL) == 0);
-    force_new_cluster(&member, random_next(&w->random) | 1, (WORLD_EPOCH_MS + (int64_t)w->now_ms) / 1000);
-    kv_close(member.kv);
-    wal_close(member.wal);
-    wal_contents_free(&member.contents);
+    const struct wal_config wal = volume_wal(w, volume);
+    const struct start_settings settings = {.self = {.name = "member"},
+                                            .force_new_cluster = true,
+                                            .lineage_id = random_next(&w->random) | 1,
+                                            .log = {.fs = wal.fs, .data_dir = "data"},
+                                            .wal = wal,
+                                            .snap_dir = "snap"};
+    struct memory_start m;
+    memory_start_init(&m, &settings, &volume->store);
+    m.wall_ms = WORLD_EPOCH_MS + (int64_t)w->now_ms;
+    CHECK(start_run(&m.start) == START_READY, "%s", m.start.why);
+    CHECK(repair_marks_clear(&settings.log, REPAIR_MARK_FORCED) == 0);
+    memory_start_free(&m);
 }

@@ -149,6 +149,10 @@ void sim_check_repair_count(struct sim_member *m)
 static bool may_stop(const struct sim_member *m)
 {
     const struct sim *s = m->sim;
+    /* A member that was added exits if it finds no peer that lists it. */
+    if (!s->config.damage) {
+        return m->repair.start.facts.files.damage == START_EMPTY;
+    }
     return (s->member_count == 1 && m->damage.needs_peer) ||
            (m->damage.may_lose_id && (s->episodes.mode == SELF_HEAL_REPAIR || s->episodes.quorum_at_risk));
 }
@@ -158,39 +162,41 @@ static const char *objection(struct sim_member *m, const struct sim_files *befor
 {
     const struct sim_repair *r = &m->repair;
     const struct sim_files after = sim_check_files(m);
-    bool starts = r->result == HEAL_READY || r->result == HEAL_JOINED;
+    bool starts = r->result == START_READY;
     bool doomed = m->sim->episodes.majority_lost && m->damage.hit;
-    if (r->damage != HEAL_INTACT && !m->damage.hit) {
+    if (r->damage != START_INTACT && !m->damage.hit) {
         return "finds damage where there is none";
     }
-    if (r->damage >= HEAL_WAL_END && !m->damage.may_lose_id) {
+    if (r->damage >= START_WAL_END && !m->damage.may_lose_id) {
         return "gives up its ID although the end of its WAL is intact";
     }
-    if ((r->damage == HEAL_WAL_HOLE || r->damage >= HEAL_WAL_END) &&
+    if ((r->damage == START_WAL_GAP || r->damage >= START_WAL_END) &&
         (after.segments < before->segments || after.damaged_segments < before->damaged_segments)) {
         return "deletes a segment of its damaged WAL";
     }
     if (starts) {
         return doomed ? "starts although a majority has lost its logs" : NULL;
     }
-    if (r->heal.why == NULL || r->heal.why[0] == '\0') {
+    if (r->start.why == NULL || r->start.why[0] == '\0') {
         return "does not start, and does not say why";
     }
-    if ((r->result == HEAL_STOP || r->result == HEAL_LIMIT || doomed) && after.digest != before->digest) {
+    if ((r->result == START_REFUSED || doomed) && after.digest != before->digest) {
         return "cannot repair itself, but changes its files";
     }
-    bool allowed = r->result == HEAL_WAIT || (r->result == HEAL_STOP && may_stop(m)) ||
-                   (r->result == HEAL_LIMIT && m->damage.hits_today > REPAIR_LIMIT) ||
-                   (r->result == HEAL_FAILED && m->full);
+    const bool limited = r->start.decision.reason == START_RATE_LIMIT;
+    bool allowed = r->result == START_WAITING ||
+                   (r->result == START_REFUSED && (limited ? m->damage.hits_today > REPAIR_LIMIT : may_stop(m))) ||
+                   (r->result == START_FAILED && m->full);
     return allowed ? NULL : "stops although a repair is safe";
 }
 
 void sim_check_attempt(struct sim_member *m, const struct sim_files *before)
 {
-    const struct heal *heal = &m->repair.heal;
+    const struct start *start = &m->repair.start;
     const char *wrong = objection(m, before);
     if (wrong != NULL) {
         sim_fail(m->sim, "member %u %s (result %d, damage %d): %s; %s", m->slot, wrong, (int)m->repair.result,
-                 (int)heal->damage, heal->cause == NULL ? "no cause" : heal->cause, heal->why == NULL ? "" : heal->why);
+                 (int)m->repair.damage, start->cause == NULL ? "no cause" : start->cause,
+                 start->why == NULL ? "" : start->why);
     }
 }

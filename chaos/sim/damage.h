@@ -3,8 +3,8 @@
  *   damage.c        episodes: which members are hit, and what must come of it
  *   damage_disk.c   damage to files and to the store
  *   damage_map.c    where in a WAL damage can be detected, and where it can be repaired locally
- *   repair.c        the host of core/member/heal.h, the scrub, and the restart of a damaged member
- *   repair_peers.c  a damaged member's requests to its peers
+ *   repair.c        the host of core/start/start.h, the scrub, and the restart of a damaged member
+ *   repair_peers.c  a starting member's requests to its peers
  *   check_damage.c  the rules for repairs */
 #ifndef CHAOS_SIM_DAMAGE_H
 #define CHAOS_SIM_DAMAGE_H
@@ -12,7 +12,7 @@
 #include "chaos/sim/sim.h"
 #include "chaos/sim/table.h"
 #include "core/heal.h"
-#include "core/member/heal.h"
+#include "core/start/start.h"
 
 struct sim;
 struct sim_member;
@@ -53,20 +53,19 @@ struct sim_damage {
     uint64_t old_id;
 };
 
-/* A member's repair at startup. While it waits for its peers, the member is SIM_DOWN. */
+/* A member's start procedure. While it waits for its peers, the member is SIM_DOWN. */
 struct sim_repair {
-    struct heal heal;
-    bool open;               /* heal is in use */
-    enum heal_result result; /* of the last attempt */
-    enum heal_damage damage; /* the same */
-    bool peer_answered;      /* in the last attempt */
-    unsigned marks;          /* for this run's core */
-    struct kv *fetched;      /* built, and not placed yet */
+    struct start start;
+    bool open;                /* start is in use */
+    enum start_result result; /* of the last attempt */
+    enum start_damage damage; /* the worst that it found */
+    bool peer_answered;       /* a peer has told this process that the member has run before */
+    unsigned marks;           /* for this run's core */
+    struct kv *fetched;       /* built, and not placed yet */
     struct sim_image *download;
     struct raft_position downloaded; /* index 0: nothing has arrived */
     struct core_replacement replacement;
     struct sim_member *asked; /* the peer that works on it */
-    bool replaced;            /* that peer has answered that it is done */
     uint64_t replacing;       /* the ID that the operator replaces */
     struct repair_log log;    /* for log_jobs */
     uint64_t scrub_ms;
@@ -126,10 +125,15 @@ bool sim_repair_plan_crash(struct sim_member *m,
 void sim_repair_end(struct sim_member *m);  /* its process ends */
 struct repair_log sim_repair_log(const struct sim_member *m);
 
-/* repair_peers.c: three functions of struct heal_host */
-int sim_repair_look(struct heal *heal, struct heal_cluster *out, char **reason);
-int sim_repair_fetch(struct heal *heal, uint64_t min_index, struct raft_position *at, struct kv **kv, char **reason);
-int sim_repair_replace(struct heal *heal, uint64_t old_id, char **reason);
+/* repair_peers.c: four functions of struct start_host, and their helpers */
+void sim_repair_ask(struct start *start, const struct survey_asker *asker, struct survey_reply *replies, size_t count,
+                    bool patient);
+void sim_repair_find_peers(struct start *start);
+int sim_repair_download(struct start *start, const struct survey_peer *from, uint64_t min_index,
+                        struct raft_position *at, struct kv **kv, char **reason);
+int sim_repair_replace(struct start *start, const struct survey_peer *from, uint64_t old_id, char **reason);
+void sim_repair_request_replacement(struct sim_member *m, struct sim_member *peer, uint64_t old_id);
+void sim_repair_drop_download(struct sim_member *m);
 void sim_repair_cut(struct sim_member *m); /* its core ends, with the requests that it serves */
 
 /* check_damage.c */
@@ -138,7 +142,7 @@ struct sim_files {
     size_t segments, damaged_segments;
 };
 struct sim_files sim_check_files(struct sim_member *m);
-void sim_check_attempt(struct sim_member *m, const struct sim_files *before); /* after heal_run */
+void sim_check_attempt(struct sim_member *m, const struct sim_files *before); /* after start_run */
 void sim_check_set_aside(struct sim_member *m);                               /* after a repair in place */
 void sim_check_repair_count(struct sim_member *m);                            /* at the end of an episode */
 void sim_check_identity(struct sim_member *m, uint64_t id, bool new_log);     /* before its log is checked */

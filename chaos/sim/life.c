@@ -1,11 +1,10 @@
-/* A member's life: put together from its disk by the code that the server starts with (core/member/), taken apart by a
+/* A member's life: put together from its disk by the code that the server starts with (core/start/), taken apart by a
  * crash. */
 #include "base/error.h"
 #include "chaos/sim/sim_impl.h"
 #include "chaos/sim/snapshot.h"
 #include "core/member/assemble.h"
 #include "core/member/history.h"
-#include "raft/ids.h"
 #include "tests/support/memory_fs.h"
 #include <inttypes.h>
 #include <stdlib.h>
@@ -43,66 +42,6 @@ struct wal_config sim_wal_config(const struct sim_member *m)
                                .dir = SIM_WAL_DIR,
                                .segment_bytes = short_log(m) ? 512 : 8192 << (m->sim->config.seed % 4),
                                .reserve_bytes = 1024};
-}
-
-/* What a new cluster's log begins with: its members, committed. One that joins begins with nothing. */
-static bool bootstrap(struct sim_member *m)
-{
-    struct arena arena = {0};
-    struct raft_entry entries[SIM_MEMBERS_MAX];
-    size_t count = 0;
-    for (unsigned i = 0; m->first && i < m->sim->config.members; i++) {
-        char url[SIM_URL_BYTES];
-        sim_peer_url(i, url);
-        const char *const urls[] = {url};
-        struct bytes change = kv_bootstrap_conf_change(m->sim->first_ids[i], "sim", urls, 1, &arena);
-        entries[count] = (struct raft_entry){
-            .index = count + 1, .term = 1, .type = RAFT_ENTRY_CONF_CHANGE, .data = shared_copy(change)};
-        count++;
-    }
-    const struct raft_hard_state state = {.term = count == 0 ? 0 : 1, .commit = count};
-    struct wal_config settings = sim_wal_config(m);
-    char *reason = NULL;
-    struct wal *wal = NULL;
-    int error = wal_create(&settings, (struct wal_metadata){m->id, SIM_CLUSTER_ID}, count == 0 ? NULL : entries, count,
-                           &state, &wal, &reason);
-    for (size_t i = 0; i < count; i++) {
-        shared_unref(entries[i].data);
-    }
-    arena_free(&arena);
-    if (wal != NULL) {
-        wal_abandon(wal);
-    }
-    return went_well(m, error, "the log cannot be made", reason);
-}
-
-static bool open_log(struct sim_member *m)
-{
-    struct wal_config settings = sim_wal_config(m);
-    bool exists = false;
-    char *reason = NULL;
-    if (m->wal != NULL) { /* the repair has read it */
-        int error = wal_open_finish(m->wal, &m->contents, &reason);
-        m->wal = error == 0 ? m->wal : NULL;
-        return went_well(m, error, "the log cannot be opened", reason);
-    }
-    int error = wal_exists(settings.fs, SIM_WAL_DIR, &exists, &reason);
-    if (!went_well(m, error, "the log cannot be listed", reason)) {
-        return false;
-    }
-    if (!exists && m->sim->config.damage) {
-        sim_check_identity(m, m->sim->first_ids[m->slot], true);
-    }
-    if (!exists && m->shadow.durable > 0) {
-        sim_fail(m->sim, "the log of member %u is gone, %" PRIu64 " entries were synced", m->slot, m->shadow.durable);
-        return false;
-    }
-    if (!exists && !bootstrap(m)) {
-        return false;
-    }
-    reason = NULL;
-    error = wal_open(&settings, &m->wal, &m->contents, &reason);
-    return went_well(m, error, "the log cannot be opened", reason);
 }
 
 /* Every entry that the segments still have goes to the checker. */
@@ -168,43 +107,25 @@ static int place_image(struct history_snapshots *images, const struct core_insta
     return 0;
 }
 
-int sim_life_open_store(struct sim_member *m, const struct wal_contents *log)
+int sim_life_open_store(struct sim_member *m, uint64_t id)
 {
     struct kv_config settings = sim_kv_config(m);
-    struct received_images received = {.images = {.build = build_image, .place = place_image}, .member = m};
     char *reason = NULL;
+    settings.member_id = id;
     settings.rows = sim_index_rows(m);
     int error = kv_open(&settings, m->backend, &m->kv, &reason);
     if (error == 0) {
         sim_index_judge(m);
     }
-    if (!went_well(m, error, "the store cannot be used", reason)) {
-        return ERR_IO;
-    }
-    error = log == NULL ? 0 : history_take_snapshot(&m->kv, log, &received.images);
-    m->backend = kv_backend(m->kv);
-    return error;
+    return went_well(m, error, "the store cannot be used", reason) ? 0 : ERR_IO;
 }
 
-static bool open_state(struct sim_member *m)
+int sim_life_take_snapshot(struct sim_member *m, const struct wal_contents *log)
 {
-    if (m->backend == NULL) {
-        m->backend = backend_open_memory();
-    }
-    if (m->kv == NULL && sim_life_open_store(m, &m->contents) != 0) {
-        return false;
-    }
-    m->sim->result->indexes += m->left_index.len > 0;
-    m->sim->result->indexes_used += kv_index_cache_exists(m->kv);
-    sim_image_remove_files(m);
-    enum history history = history_check(m->kv, &m->contents, m->wal);
-    if (history != HISTORY_ONE) {
-        sim_fail(m->sim,
-                 "store and log of member %u are not of one history (%d): the log has entries %" PRIu64 " to %" PRIu64
-                 ", the store has applied %" PRIu64,
-                 m->slot, (int)history, m->contents.first_index, m->contents.last_index, kv_applied_index(m->kv));
-    }
-    return history == HISTORY_ONE;
+    struct received_images received = {.images = {.build = build_image, .place = place_image}, .member = m};
+    const int error = history_take_snapshot(&m->kv, log, &received.images);
+    m->backend = kv_backend(m->kv);
+    return error;
 }
 
 static struct raft_config raft_settings(struct sim_member *m)
@@ -244,7 +165,7 @@ static struct core_config core_settings(struct sim_member *m)
     struct random *random = &m->sim->random;
     return (struct core_config){
         .member_id = m->id,
-        .cluster_id = SIM_CLUSTER_ID,
+        .cluster_id = m->sim->cluster_id,
         .heartbeat_ms = SIM_HEARTBEAT_MS,
         .election_ms = SIM_ELECTION_MS,
         .batch_interval_ms = 20 + (uint32_t)random_below(random, 200),
@@ -257,8 +178,9 @@ static struct core_config core_settings(struct sim_member *m)
         .compact_hash_check_ms = 700,
         .self_heal = m->sim->episodes.mode,
         .promote_self = (m->repair.marks & REPAIR_MARK_PROMOTE) != 0,
+        .store_replayed = (m->repair.marks & REPAIR_MARK_REPLAYED) != 0,
         .hash_rebuilt = (m->repair.marks & REPAIR_MARK_REBUILT) != 0,
-        .name = "sim",
+        .name = m->self.name,
         .client_urls = urls,
         .client_url_count = 1,
     };
@@ -308,9 +230,12 @@ void sim_life_start(struct sim_member *m)
     memset(m->unreachable, 0, sizeof m->unreachable);
     new_clock(m);
     sim_nemesis_life(m);
-    if ((m->sim->config.damage && !sim_repair_start(m)) || !open_log(m) || !show_log(m) || !open_state(m)) {
+    if (!sim_repair_start(m) || !show_log(m)) {
         return;
     }
+    m->sim->result->indexes += m->left_index.len > 0;
+    m->sim->result->indexes_used += kv_index_cache_exists(m->kv);
+    sim_image_remove_files(m);
     m->shadow.applied = kv_applied_index(m->kv);
     if (!make_core(m)) {
         return;

@@ -3,17 +3,18 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "chaos/sim/sim_impl.h"
+#include "raft/ids.h"
 #include "tests/support/memory_fs.h"
-#include <stdio.h>
+#include "tests/support/memory_start.h"
+#include <inttypes.h>
 #include <stdlib.h>
 
 #define WALL_BASE_MS INT64_C(1700000000000)
-#define MEMBER_ID UINT64_C(0x8e9e05c521640000)
 #define TURNS_MAX 100000 /* turns without time passing: the core spins */
 
-void sim_peer_url(unsigned slot, char out[SIM_URL_BYTES])
+const char *sim_member_url(const struct sim_member *m)
 {
-    snprintf(out, SIM_URL_BYTES, "http://10.0.0.%u:2380", slot + 1);
+    return m->self.peer_urls.items[0].text;
 }
 
 struct sim_member *sim_member_of(struct sim *s, uint64_t id)
@@ -36,7 +37,7 @@ static struct sim_member *free_slot(struct sim *s)
     return s->member_count < SIM_MEMBERS_MAX ? &s->members[s->member_count++] : NULL;
 }
 
-struct sim_member *sim_member_new(struct sim *s, uint64_t id)
+struct sim_member *sim_member_new(struct sim *s, const struct kv_member *added)
 {
     struct sim_member *m = free_slot(s);
     if (m == NULL) {
@@ -47,14 +48,17 @@ struct sim_member *sim_member_new(struct sim *s, uint64_t id)
         .slot = (unsigned)(m - s->members),
         .serial = ++s->serials_given,
         .state = SIM_DOWN,
-        .first = id == 0,
+        .first = added == NULL,
         .start_ms = s->now_ms,
         .disk = memory_fs_new(),
         .rate = 1000,
         .clock_base = 1000 + random_below(&s->random, 100000),
         .clock_from = s->now_ms,
     };
-    m->id = id != 0 ? id : MEMBER_ID + m->serial;
+    const char *url =
+        added != NULL ? added->peer_urls[0] : arena_printf(&s->arena, "http://10.0.0.%u:2380", m->slot + 1);
+    m->self = memory_start_member(&s->arena, arena_printf(&s->arena, "m%" PRIu64, m->serial), url);
+    m->id = added != NULL ? added->id : ids_member(&url, 1, SIM_TOKEN);
     *sim_table_at(&s->born, m->id) = 1;
     for (unsigned i = 0; i < SIM_MEMBERS_MAX; i++) {
         sim_net_cut(s, m->slot, i, false);

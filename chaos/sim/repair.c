@@ -1,4 +1,4 @@
-/* The simulated host of self-repair: runs core/member/heal.h at each start, scrubs a running member, and restarts a
+/* The simulated host of the start procedure and of self-repair: runs core/start/start.h, scrubs a running member, and restarts a
  * member that has found damage. A supervisor starts a member that has stopped again and again. */
 #include "base/error.h"
 #include "chaos/sim/sim_impl.h"
@@ -8,6 +8,7 @@
 #include "raft/wal/wal_salvage.h"
 #include "tests/support/memory_fs.h"
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -16,9 +17,9 @@
 #define SCRUB_MS 4000
 #define START_CALLS 120 /* to the disk, in a typical repair at a start */
 
-static struct sim_member *member_of(struct heal *heal)
+static struct sim_member *member_of(struct start *start)
 {
-    return container_of(heal, struct sim_member, repair.heal);
+    return container_of(start, struct sim_member, repair.start);
 }
 
 struct repair_log sim_repair_log(const struct sim_member *m)
@@ -35,34 +36,45 @@ static int reach_disk(struct sim_member *m)
     return fs->make_dir(fs, SIM_SNAP_DIR) == -EIO ? ERR_IO : 0;
 }
 
-static void close_store(struct heal *heal)
+static void close_store(struct start *start)
 {
-    struct sim_member *m = member_of(heal);
+    struct sim_member *m = member_of(start);
     if (m->kv != NULL) {
         kv_close(m->kv);
         m->kv = NULL;
     }
 }
 
-static int open_store(struct heal *heal, const struct wal_contents *log, struct kv **kv, char **reason)
+static int open_store(struct start *start, bool create, struct kv **kv, char **reason)
 {
-    struct sim_member *m = member_of(heal);
-    if (m->backend == NULL) {
+    struct sim_member *m = member_of(start);
+    if (m->backend == NULL && !create) {
         return ERR_ABSENT;
     }
-    int error = m->damage.store == SIM_STORE_BAD_OPEN ? ERR_CORRUPT_DATA : sim_life_open_store(m, log);
+    m->backend = m->backend != NULL ? m->backend : backend_open_memory();
+    const int error = m->damage.store == SIM_STORE_BAD_OPEN ? ERR_CORRUPT_DATA
+                                                            : sim_life_open_store(m, start->facts.files.self.node_id);
     if (error != 0) {
-        close_store(heal);
+        close_store(start);
         *reason = mem_strdup("db: a page is corrupt");
     }
     *kv = m->kv;
     return error;
 }
 
-static int set_store_aside(struct heal *heal, const char *dir, bool keep_spare, char **reason)
+/* A snapshot that cannot be installed is as good as none. */
+static int take_snapshot(struct start *start, struct kv **kv, char **reason)
+{
+    (void)reason;
+    (void)sim_life_take_snapshot(member_of(start), &start->contents);
+    *kv = member_of(start)->kv;
+    return 0;
+}
+
+static int set_store_aside(struct start *start, const char *dir, bool keep_spare, char **reason)
 {
     (void)keep_spare, (void)reason;
-    struct sim_member *m = member_of(heal);
+    struct sim_member *m = member_of(start);
     int error = reach_disk(m);
     if (error == 0 && m->backend != NULL) {
         char *path = mem_printf("%s/db", dir);
@@ -77,17 +89,17 @@ static int set_store_aside(struct heal *heal, const char *dir, bool keep_spare, 
     return error;
 }
 
-static int place(struct heal *heal, struct raft_position at, char **reason)
+static int place(struct start *start, struct raft_position at, char **reason)
 {
     (void)reason;
-    struct sim_member *m = member_of(heal);
+    struct sim_member *m = member_of(start);
     if (reach_disk(m) != 0) {
         return ERR_IO;
     }
     if (m->damage.store != SIM_STORE_SOUND || sim_damage_has_row(m)) {
         sim_fail(m->sim, "member %u overwrites its damaged store", m->slot);
     }
-    close_store(heal);
+    close_store(start);
     backend_close(m->backend);
     m->backend = m->built;
     m->kv = m->repair.fetched;
@@ -99,45 +111,59 @@ static int place(struct heal *heal, struct raft_position at, char **reason)
 
 /* --- at a start --------------------------------------------------------------------------------------------------- */
 
-static int64_t wall_ms(struct heal *heal)
+static int64_t wall_ms(struct start *start)
 {
-    return sim_member_wall(member_of(heal));
+    return sim_member_wall(member_of(start));
 }
 
-static void report(struct heal *heal, const struct repair_record *record)
+static void report(struct start *start, const struct repair_record *record)
 {
     static const enum sim_damage_count counts[REPAIR_KINDS] = {[REPAIR_WAL] = SIM_REPAIR_WAL,
                                                                [REPAIR_DATABASE] = SIM_REPAIR_STORE,
                                                                [REPAIR_HASH] = SIM_REPAIR_HASH,
                                                                [REPAIR_REPLACE] = SIM_REPAIR_REPLACE};
-    if (record->state == REPAIR_FINISHED && !sim_disk_dead(member_of(heal))) {
-        sim_damage_count(member_of(heal), counts[record->kind]);
+    if (record->state == REPAIR_FINISHED && !sim_disk_dead(member_of(start))) {
+        sim_damage_count(member_of(start), counts[record->kind]);
     }
 }
 
-static const struct heal_host host = {.open_store = open_store,
-                                      .close_store = close_store,
-                                      .set_store_aside = set_store_aside,
-                                      .look = sim_repair_look,
-                                      .fetch = sim_repair_fetch,
-                                      .replace = sim_repair_replace,
-                                      .place = place,
-                                      .wall_ms = wall_ms,
-                                      .report = report};
+static void note_damage(struct sim_member *m)
+{
+    struct sim_repair *r = &m->repair;
+    const struct start_facts *facts = &r->start.facts;
+    const bool harmless = facts->files.snapshot_pending || facts->files.damage == START_OUTCAST ||
+                          (facts->files.damage == START_EMPTY && !facts->known_as_started);
+    r->damage = !harmless && facts->files.damage > r->damage ? facts->files.damage : r->damage;
+    r->peer_answered |= facts->survey.started;
+}
+
+static void acted(struct start *start, enum start_action action)
+{
+    sim_trace(member_of(start)->sim, "start action", member_of(start)->slot, action);
+    note_damage(member_of(start));
+}
+
+static const struct start_host host = {.open_store = open_store,
+                                       .close_store = close_store,
+                                       .take_snapshot = take_snapshot,
+                                       .set_store_aside = set_store_aside,
+                                       .place = place,
+                                       .ask = sim_repair_ask,
+                                       .find_peers = sim_repair_find_peers,
+                                       .replace = sim_repair_replace,
+                                       .download = sim_repair_download,
+                                       .wall_ms = wall_ms,
+                                       .report = report,
+                                       .acted = acted};
 
 static void release(struct sim_member *m)
 {
     struct sim_repair *r = &m->repair;
     if (r->open) {
-        heal_free(&r->heal);
+        start_free(&r->start);
     }
-    if (r->fetched != NULL) {
-        kv_close(r->fetched);
-        backend_close(m->built);
-        m->built = NULL;
-    }
-    r->open = r->replaced = false;
-    r->fetched = NULL;
+    sim_repair_drop_download(m);
+    r->open = false;
     r->download = NULL;
     r->downloaded.index = 0;
 }
@@ -159,35 +185,61 @@ bool sim_repair_plan_crash(struct sim_member *m, uint64_t calls)
     return true;
 }
 
+static struct start_settings settings_of(struct sim_member *m)
+{
+    const struct sim *s = m->sim;
+    return (struct start_settings){.self = m->self,
+                                   .initial = m->first ? s->founders : &m->self,
+                                   .initial_count = m->first ? s->config.members : 1,
+                                   .token = SIM_TOKEN,
+                                   .joins = !m->first,
+                                   .self_heal = s->episodes.mode,
+                                   .log = sim_repair_log(m),
+                                   .wal = sim_wal_config(m),
+                                   .snap_dir = SIM_SNAP_DIR};
+}
+
+/* A crash may have interrupted the action, so this cannot wait for its end. */
+static void check_new_wal(struct sim_member *m)
+{
+    const struct start *start = &m->repair.start;
+    const bool founded = start->decision.action == START_FOUND || (start->is_new && !start->joined);
+    if (founded && m->sim->config.damage) {
+        sim_check_identity(m, m->sim->first_ids[m->slot], true);
+    }
+    if ((founded || (start->is_new && !m->sim->config.damage)) && m->shadow.durable > 0) {
+        sim_fail(m->sim, "the log of member %u is gone, %" PRIu64 " entries were synced", m->slot, m->shadow.durable);
+    }
+}
+
 static void attempt(struct sim_member *m)
 {
     struct sim *s = m->sim;
     struct sim_repair *r = &m->repair;
     if (!r->open) {
-        r->heal = (struct heal){.host = &host,
-                                .mode = s->episodes.mode,
-                                .log = sim_repair_log(m),
-                                .wal_config = sim_wal_config(m),
-                                .snap_dir = SIM_SNAP_DIR};
+        r->start = (struct start){.host = &host, .settings = settings_of(m)};
         r->open = true;
         r->peer_answered = false;
     }
     bool planned = sim_repair_plan_crash(m, START_CALLS);
     const struct sim_files before = sim_check_files(m);
-    r->result = heal_run(&r->heal);
-    r->damage = r->heal.damage;
-    sim_trace(s, "heal", m->slot, (uint64_t)r->result << 8 | r->damage);
-    if (s->config.verbose && r->damage != HEAL_INTACT) {
-        fprintf(stderr, "    %s; %s\n", r->heal.cause, r->heal.why == NULL ? "" : r->heal.why);
+    r->damage = START_INTACT;
+    r->result = start_run(&r->start);
+    note_damage(m);
+    check_new_wal(m);
+    sim_trace(s, "start", m->slot, (uint64_t)r->result << 8 | r->damage);
+    if (s->config.verbose && r->damage != START_INTACT) {
+        fprintf(stderr, "    %s; %s\n", r->start.cause, r->start.why == NULL ? "" : r->start.why);
     }
-    m->crashed = sim_disk_dead(m);
-    if (planned && !m->crashed) {
+    /* A supervisor restarts a member that finds no free space until there is some. */
+    m->crashed = sim_disk_dead(m) || (r->result == START_FAILED && r->start.error == ERR_DISK_FULL);
+    if (planned && !sim_disk_dead(m)) {
         memory_fs_fail(m->disk, 0, 0, false);
         m->damage.interruptions++;
     }
     if (!m->crashed) {
         sim_check_attempt(m, &before);
-    } else if (m->damage.hit && r->damage != HEAL_INTACT) {
+    } else if (m->damage.hit && r->damage != START_INTACT) {
         sim_damage_count(m, SIM_REPAIR_INTERRUPTED);
     }
 }
@@ -196,49 +248,61 @@ static void attempt(struct sim_member *m)
 static void operate(struct sim_member *m)
 {
     struct sim_repair *r = &m->repair;
-    struct heal_cluster cluster;
-    bool unusable = r->result == HEAL_STOP || (m->damage.excuse == SIM_BOOTSTRAPPED_ALONE && r->result == HEAL_READY);
-    if (unusable && m->sim->episodes.operator_replaces && sim_repair_look(&r->heal, &cluster, NULL) == 0) {
-        r->replacing = cluster.id != 0 && cluster.started ? cluster.id : r->replacing;
-        sim_repair_replace(&r->heal, r->replacing, NULL);
+    const bool advised =
+        r->result == START_REFUSED && (r->start.decision.advice & (ADVICE_REPLACE | ADVICE_REJOIN)) != 0;
+    const bool unusable = advised || (m->damage.excuse == SIM_BOOTSTRAPPED_ALONE && r->result == START_READY);
+    struct sim_member *peer = NULL;
+    for (unsigned i = 0; unusable && m->sim->episodes.operator_replaces && i < m->sim->member_count; i++) {
+        struct sim_member *other = &m->sim->members[i];
+        if (other != m && sim_member_awake(other) && (peer == NULL || other->shadow.applied > peer->shadow.applied)) {
+            peer = other;
+        }
+    }
+    if (peer != NULL) {
+        size_t count;
+        const struct kv_member *members = kv_members(peer->kv, &count);
+        const struct kv_member *old = survey_find(members, count, 0, &m->self.peer_urls);
+        r->replacing = old != NULL && old->client_url_count > 0 ? old->id : r->replacing;
+        sim_repair_request_replacement(m, peer, r->replacing);
     }
 }
 
-static void stay_down(struct sim_member *m, enum heal_result before)
+static void stay_down(struct sim_member *m, enum start_result before)
 {
     struct sim *s = m->sim;
     struct sim_repair *r = &m->repair;
-    if (r->result != before && (r->result == HEAL_STOP || r->result == HEAL_LIMIT)) {
-        sim_damage_count(m, r->result == HEAL_STOP ? SIM_REPAIR_REFUSED : SIM_REPAIR_LIMITED);
+    if (r->result == START_REFUSED && before != START_REFUSED && s->config.damage) {
+        sim_damage_count(m, r->start.decision.reason == START_RATE_LIMIT ? SIM_REPAIR_LIMITED : SIM_REPAIR_REFUSED);
     }
-    if (r->result != HEAL_WAIT) {
+    if (r->result != START_WAITING) {
         sim_life_stop(m);
         sim_nemesis_fill(m, false);
     }
     m->state = SIM_DOWN;
     m->crash_ms = SIM_NEVER;
-    m->start_ms = s->now_ms + sim_between(s, 50, r->result == HEAL_WAIT ? RETRY_MS : SUPERVISOR_MS);
+    m->start_ms = s->now_ms + sim_between(s, 50, r->result == START_WAITING || !m->first ? RETRY_MS : SUPERVISOR_MS);
 }
 
 bool sim_repair_start(struct sim_member *m)
 {
     struct sim_repair *r = &m->repair;
-    enum heal_result before = r->result;
+    const enum start_result before = r->result;
     attempt(m);
     if (m->crashed || m->sim->result->failed) {
         return false;
     }
     operate(m);
-    if (r->result != HEAL_READY && r->result != HEAL_JOINED) {
+    if (r->result != START_READY) {
         stay_down(m, before);
         return false;
     }
-    m->sim->episodes.milestone |= r->result == HEAL_JOINED;
-    r->marks = r->heal.marks & (REPAIR_MARK_PROMOTE | REPAIR_MARK_REBUILT);
-    m->wal = r->heal.wal;
-    m->contents = r->heal.contents;
-    r->heal.wal = NULL;
-    r->heal.contents = (struct wal_contents){0};
+    m->sim->episodes.milestone |= r->start.joined;
+    m->commits_told = backend_memory_commits(m->backend);
+    r->marks = r->start.facts.files.marks & (REPAIR_MARK_PROMOTE | REPAIR_MARK_REBUILT | REPAIR_MARK_REPLAYED);
+    m->wal = r->start.wal;
+    m->contents = r->start.contents;
+    r->start.wal = NULL;
+    r->start.contents = (struct wal_contents){0};
     release(m);
     return true;
 }
@@ -282,7 +346,7 @@ static void healed(void *arg, enum core_heal_outcome outcome)
 {
     struct sim_member *m = arg;
     const struct repair_log log = sim_repair_log(m);
-    unsigned mark = outcome == CORE_HEAL_PROMOTED ? REPAIR_MARK_PROMOTE : REPAIR_MARK_REBUILT;
+    unsigned mark = outcome == CORE_HEAL_PROMOTED ? REPAIR_MARK_PROMOTE : REPAIR_MARK_REBUILT | REPAIR_MARK_REPLAYED;
     if (outcome == CORE_HEAL_HASH_DIFFERS_AGAIN) {
         sim_fail(m->sim, "the hash of member %u differs again after a rebuild", m->slot);
     } else if (!m->dying && repair_marks_clear(&log, mark) == 0) {

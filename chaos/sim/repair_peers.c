@@ -1,96 +1,90 @@
-/* A damaged member's requests to its peers, as server/heal/peer_client.h makes them. A real request blocks. Here one
- * that takes time answers "later", and a later attempt gets its result. */
+/* A starting member's requests to its peers. A real request blocks. Here one that takes time answers "later", and a
+ * later attempt gets its result. */
 #include "base/error.h"
 #include "chaos/sim/sim_impl.h"
 #include "chaos/sim/snapshot.h"
-#include "core/repair_service.h"
+#include "tests/support/memory_start.h"
 #include <stdlib.h>
 
-static struct sim_member *member_of(struct heal *heal)
+static struct sim_member *member_of(struct start *start)
 {
-    return container_of(heal, struct sim_member, repair.heal);
+    return container_of(start, struct sim_member, repair.start);
 }
 
-static int answer(int error, char **reason, const char *text)
+static int later(char **reason, const char *text)
 {
-    if (reason != NULL) {
-        free(*reason);
-        *reason = mem_strdup(text);
-    }
-    return error;
+    *reason = mem_strdup(text);
+    return ERR_AGAIN;
 }
 
-/* The peers that answer, starting with a random one. Returns 0 if there are any. */
-static int find_peers(struct sim_member *m, struct sim_member **peers, size_t *count, char **reason)
+/* The member that answers at this URL, or NULL. */
+static struct sim_member *peer_at(struct sim_member *m, const char *url)
 {
     struct sim *s = m->sim;
-    size_t first = random_below(&s->random, s->member_count);
-    *count = 0;
-    if (sim_disk_dead(m)) {
-        return answer(ERR_IO, reason, "the process has crashed");
-    }
-    if (s->config.members == 1) {
-        return answer(ERR_ABSENT, reason, "there is no other member");
-    }
-    for (size_t i = 0; i < s->member_count; i++) {
-        struct sim_member *peer = &s->members[(first + i) % s->member_count];
-        size_t listed = 0;
-        if (peer != m && sim_member_awake(peer) && !peer->crashed && !s->net.cut[m->slot][peer->slot] &&
-            !s->net.cut[peer->slot][m->slot]) {
-            kv_members(peer->kv, &listed);
-        }
-        if (listed > 0) {
-            peers[(*count)++] = peer;
+    for (struct sim_member *peer = s->members; peer < s->members + s->member_count && !sim_disk_dead(m); peer++) {
+        if (peer != m && sim_member_awake(peer) && peer->core != NULL && !peer->crashed &&
+            strcmp(sim_member_url(peer), url) == 0) {
+            return s->net.cut[m->slot][peer->slot] || s->net.cut[peer->slot][m->slot] ? NULL : peer;
         }
     }
-    return *count > 0 ? 0 : answer(ERR_AGAIN, reason, "no peer answers");
+    return NULL;
 }
 
-/* --- the cluster -------------------------------------------------------------------------------------------------- */
+/* --- the survey --------------------------------------------------------------------------------------------------- */
 
-static void describe(const struct sim_member *m, const struct kv *kv, struct heal_cluster *out, size_t *voters)
+void sim_repair_ask(struct start *start, const struct survey_asker *asker, struct survey_reply *replies, size_t count,
+                    bool patient)
 {
-    char url[SIM_URL_BYTES];
-    size_t count;
-    const struct kv_member *members = kv_members(kv, &count);
-    sim_peer_url(m->slot, url);
-    for (size_t i = 0; i < count; i++) {
-        *voters += !members[i].learner;
-        if (strcmp(members[i].peer_urls[0], url) == 0) {
-            out->id = members[i].id;
+    (void)patient;
+    struct sim_member *m = member_of(start);
+    for (struct survey_reply *reply = replies; reply < replies + count; reply++) {
+        const struct sim_member *peer = peer_at(m, reply->url);
+        if (peer == NULL) {
+            reply->failure = "it does not answer";
+        } else {
+            memory_start_reply(peer->core, m->sim->cluster_id, asker->member_id, &start->arena, reply);
         }
     }
 }
 
-int sim_repair_look(struct heal *heal, struct heal_cluster *out, char **reason)
+/* The founders may all be gone by the time that a member joins. */
+void sim_repair_find_peers(struct start *start)
 {
-    struct sim_member *m = member_of(heal), *peers[SIM_MEMBERS_MAX];
-    size_t count, voters = 0, answering = 0;
-    int error = find_peers(m, peers, &count, reason);
-    if (error != 0) {
-        return error;
+    const struct sim *s = member_of(start)->sim;
+    for (const struct sim_member *peer = s->members; peer < s->members + s->member_count; peer++) {
+        if (peer->state != SIM_ABSENT) {
+            peer_urls_add(&start->urls, sim_member_url(peer));
+        }
     }
-    const struct kv *newest = peers[0]->kv;
-    for (size_t i = 1; i < count; i++) {
-        newest = kv_applied_index(peers[i]->kv) > kv_applied_index(newest) ? peers[i]->kv : newest;
-    }
-    *out = (struct heal_cluster){.cluster_id = SIM_CLUSTER_ID};
-    describe(m, newest, out, &voters);
-    out->learner = out->id != 0;
-    for (size_t i = 0; i < count; i++) {
-        const struct kv_member *self = kv_member(peers[i]->kv, out->id), *peer = kv_member(newest, peers[i]->id);
-        out->learner &= self == NULL || self->learner;
-        out->started |= self != NULL && self->client_url_count > 0;
-        answering += peer != NULL && !peer->learner;
-    }
-    out->quorum = answering > voters / 2;
-    m->repair.peer_answered |= out->started;
-    return 0;
 }
 
 /* --- snapshots ---------------------------------------------------------------------------------------------------- */
 
-static void drop_fetched(struct sim_member *m)
+int sim_repair_download(struct start *start, const struct survey_peer *from, uint64_t min_index,
+                        struct raft_position *at, struct kv **kv, char **reason)
+{
+    struct sim_member *m = member_of(start), *peer = peer_at(m, from->url);
+    struct sim_repair *r = &m->repair;
+    if (peer == NULL) {
+        return later(reason, "it does not answer");
+    }
+    sim_repair_drop_download(m);
+    *at = r->downloaded;
+    r->downloaded.index = 0;
+    if (at->index != 0 && at->index >= min_index && sim_image_build(m, *at, &r->fetched) == 0) {
+        *kv = r->fetched;
+        return 0;
+    }
+    if (r->download != NULL || peer->damage.store != SIM_STORE_SOUND) {
+        return later(reason, "it has not sent a snapshot yet");
+    }
+    const char *obstacle = core_repair_obstacle(peer->core, start->facts.files.self.node_id, min_index);
+    peer->dirty = true;
+    r->download = obstacle == NULL ? sim_image_download(peer, m) : NULL;
+    return later(reason, obstacle != NULL ? obstacle : "it has not sent a snapshot yet");
+}
+
+void sim_repair_drop_download(struct sim_member *m)
 {
     if (m->repair.fetched != NULL) {
         kv_close(m->repair.fetched);
@@ -100,72 +94,41 @@ static void drop_fetched(struct sim_member *m)
     }
 }
 
-int sim_repair_fetch(struct heal *heal, uint64_t min_index, struct raft_position *at, struct kv **kv, char **reason)
-{
-    struct sim_member *m = member_of(heal), *peers[SIM_MEMBERS_MAX];
-    struct sim_repair *r = &m->repair;
-    size_t count;
-    int error = find_peers(m, peers, &count, reason);
-    if (error != 0) {
-        return error;
-    }
-    drop_fetched(m);
-    *at = r->downloaded;
-    r->downloaded.index = 0;
-    if (at->index != 0 && at->index >= min_index && sim_image_build(m, *at, &r->fetched) == 0) {
-        *kv = r->fetched;
-        return 0;
-    }
-    for (size_t i = 0; i < count && r->download == NULL; i++) {
-        struct sim_member *peer = peers[i];
-        peer->dirty = true;
-        if (peer->damage.store == SIM_STORE_SOUND && core_repair_obstacle(peer->core, m->id, min_index) == NULL) {
-            r->download = sim_image_download(peer, m);
-        }
-    }
-    return answer(ERR_AGAIN, reason, "no peer has sent a snapshot yet");
-}
-
 /* --- replacement -------------------------------------------------------------------------------------------------- */
 
 static void replaced(struct core_replacement *replacement)
 {
     struct sim_member *m = replacement->owner;
     m->repair.asked = NULL;
-    m->repair.replaced = replacement->result == CORE_REPLACE_DONE && m->repair.open;
     sim_trace(m->sim, replacement->result == CORE_REPLACE_DONE ? "replaced" : replacement->reason, m->slot, 0);
 }
 
-int sim_repair_replace(struct heal *heal, uint64_t old_id, char **reason)
+void sim_repair_request_replacement(struct sim_member *m, struct sim_member *peer, uint64_t old_id)
 {
-    struct sim_member *m = member_of(heal), *peers[SIM_MEMBERS_MAX];
     struct sim_repair *r = &m->repair;
-    char url[SIM_URL_BYTES], *urls[] = {url};
-    size_t count;
-    int error = find_peers(m, peers, &count, reason);
-    if (error != 0) {
-        return error;
+    char *urls[] = {(char *)sim_member_url(m)};
+    if (r->asked != NULL) {
+        return;
     }
-    for (size_t i = 0; i < count; i++) {
-        if (core_heard_recently(peers[i]->core, old_id)) {
-            return answer(ERR_AGAIN, reason, "a peer has heard the old ID recently");
-        }
+    r->replacement = (struct core_replacement){
+        .old_id = old_id, .peer_urls = urls, .peer_url_count = 1, .done = replaced, .owner = m};
+    r->asked = peer;
+    peer->dirty = true;
+    if (core_replace(peer->core, &r->replacement)) {
+        m->sim->episodes.milestone = true;
+    } else {
+        replaced(&r->replacement);
     }
-    if (r->asked == NULL && !r->replaced) {
-        sim_peer_url(m->slot, url);
-        r->replacement = (struct core_replacement){
-            .old_id = old_id, .peer_urls = urls, .peer_url_count = 1, .done = replaced, .owner = m};
-        r->asked = peers[0];
-        peers[0]->dirty = true;
-        if (core_replace(peers[0]->core, &r->replacement)) {
-            m->sim->episodes.milestone = true;
-        } else {
-            replaced(&r->replacement);
-        }
+}
+
+/* The next survey shows whether it has worked. */
+int sim_repair_replace(struct start *start, const struct survey_peer *from, uint64_t old_id, char **reason)
+{
+    struct sim_member *m = member_of(start), *peer = peer_at(m, from->url);
+    if (peer != NULL) {
+        sim_repair_request_replacement(m, peer, old_id);
     }
-    bool done = r->replaced;
-    r->replaced = false;
-    return done ? 0 : answer(ERR_AGAIN, reason, "the peer has not replaced this member yet");
+    return later(reason, "it has not replaced this member yet");
 }
 
 void sim_repair_cut(struct sim_member *m)

@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "chaos/sim/sim_impl.h"
 #include "chaos/sim/snapshot.h"
+#include "raft/ids.h"
 #include "tests/support/memory_fs.h"
 #include <stdarg.h>
 #include <stdio.h>
@@ -377,10 +378,12 @@ static void set_up(struct sim *s)
     s->archive = sim_archive_new(s);
     sim_nemesis_init(s);
     for (unsigned i = 0; i < s->config.members; i++) {
-        struct sim_member *m = sim_member_new(s, 0);
+        struct sim_member *m = sim_member_new(s, NULL);
         s->first_ids[i] = m->id;
+        s->founders[i] = m->self;
         plant(s, m);
     }
+    s->cluster_id = ids_cluster(s->first_ids, s->config.members);
     s->short_logs = sim_chance(s, 2);
     s->client_count = s->short_logs ? SIM_CROWD : SIM_CLIENTS;
     s->lease_checkpoints = sim_chance(s, 3);
@@ -413,6 +416,7 @@ static void tear_down(struct sim *s)
     sim_images_free(s);
     sim_archive_free(s->archive);
     sim_check_free(s);
+    arena_free(&s->arena);
 }
 
 struct sim *sim_new(const struct sim_config *config, struct sim_result *result)

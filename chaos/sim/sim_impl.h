@@ -34,12 +34,11 @@
 
 enum { SIM_CLIENTS = 6, SIM_CROWD = 40, SIM_WATCHERS = 3, SIM_WATCHES = 4 };
 #define SIM_NEVER UINT64_MAX
-#define SIM_CLUSTER_ID UINT64_C(0xcdf818194e3a8c32)
+#define SIM_TOKEN "etcd-cluster"
 #define SIM_DATA_DIR "data"
 #define SIM_WAL_DIR SIM_DATA_DIR "/member/wal"
 #define SIM_SNAP_DIR SIM_DATA_DIR "/member/snap"
 #define SIM_REPAIR_LOG SIM_DATA_DIR "/damaged/repairs.log"
-#define SIM_URL_BYTES 64
 #define SIM_HEARTBEAT_MS 100
 #define SIM_ELECTION_MS 1000
 /* Speed of clocks, in thousandths. */
@@ -124,8 +123,9 @@ struct sim_member {
     unsigned slot;
     uint64_t id, serial; /* serial: one of its own, also among those that were removed */
     enum sim_member_state state;
-    bool first;   /* one of those that the cluster began with */
-    bool leaving; /* it was removed: to be stopped */
+    bool first;               /* one of those that the cluster began with */
+    bool leaving;             /* it was removed: to be stopped */
+    struct start_member self; /* its name and its one peer URL, in the simulator's arena */
     uint64_t start_ms;
     struct memory_fs *disk;
     struct backend *backend;
@@ -209,7 +209,9 @@ struct sim {
     unsigned member_count; /* slots that were ever used */
     struct sim_table born; /* ids of members that were ever started: 1 */
     uint64_t serials_given, urls_given;
-    uint64_t first_ids[SIM_MEMBERS_MAX];
+    uint64_t cluster_id, first_ids[SIM_MEMBERS_MAX];
+    struct start_member founders[SIM_MEMBERS_MAX];
+    struct arena arena;
     struct sim_net net;
     struct list calls;  /* of struct sim_call */
     struct list images; /* of struct sim_image */
@@ -246,10 +248,10 @@ bool sim_pass(struct sim *s, uint64_t until, bool (*enough)(struct sim *s));
 void sim_must(struct sim *s, bool (*enough)(struct sim *s), uint64_t within_ms, const char *failure);
 
 /* member.c */
-void sim_peer_url(unsigned slot, char out[SIM_URL_BYTES]);
+const char *sim_member_url(const struct sim_member *m);
 struct sim_member *sim_member_of(struct sim *s, uint64_t id); /* NULL if there is none */
-/* In a free slot, down; NULL if there is none. id 0: one of those that the cluster begins with. */
-struct sim_member *sim_member_new(struct sim *s, uint64_t id);
+/* In a free slot, and down; NULL if there is none. It is a founder if `added` is NULL. */
+struct sim_member *sim_member_new(struct sim *s, const struct kv_member *added);
 void sim_member_leave(struct sim_member *m); /* it was removed: it ends, soon */
 uint64_t sim_member_clock(const struct sim_member *m);
 int64_t sim_member_wall(const struct sim_member *m);
@@ -266,8 +268,9 @@ void sim_member_quiet(struct sim_member *m);       /* nothing will happen to it 
 /* life.c */
 struct kv_config sim_kv_config(const struct sim_member *m);
 struct wal_config sim_wal_config(const struct sim_member *m);
-/* Opens m->kv. With a log, it also finishes the installation of a received snapshot. 0, or that snapshot's error. */
-int sim_life_open_store(struct sim_member *m, const struct wal_contents *log);
+int sim_life_open_store(struct sim_member *m, uint64_t id); /* opens m->kv */
+/* Finishes the installation of a received snapshot. 0, or that snapshot's error. */
+int sim_life_take_snapshot(struct sim_member *m, const struct wal_contents *log);
 void sim_life_cut_clients(struct sim_member *m);
 void sim_life_start(struct sim_member *m); /* m->crashed when the disk gave out; failures are reported */
 void sim_life_crash(struct sim_member *m);

@@ -7,7 +7,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define PREFIX "history-"
 #define DIGITS 16
 
 struct found {
@@ -18,10 +17,10 @@ struct found {
 static void note_name(void *arg, const char *name)
 {
     struct found *found = arg;
-    if (!bytes_has_prefix(bytes_str(name), bytes_str(PREFIX))) {
+    if (!bytes_has_prefix(bytes_str(name), bytes_str(HISTORY_FILE_PREFIX))) {
         return;
     }
-    const char *digits = name + strlen(PREFIX);
+    const char *digits = name + strlen(HISTORY_FILE_PREFIX);
     if (strspn(digits, "0123456789abcdef") == DIGITS && digits[DIGITS] == '\0') {
         found->id = strtoull(digits, NULL, 16);
         found->count++;
@@ -48,8 +47,8 @@ static int create(const struct wal_fs *fs, const char *path)
 
 static int replace_one(const struct wal_fs *fs, const char *wal_dir, const struct found *found, uint64_t id)
 {
-    char *from = mem_printf("%s/" PREFIX "%016" PRIx64, wal_dir, found->id);
-    char *to = mem_printf("%s/" PREFIX "%016" PRIx64, wal_dir, id);
+    char *from = mem_printf("%s/" HISTORY_FILE_PREFIX "%016" PRIx64, wal_dir, found->id);
+    char *to = mem_printf("%s/" HISTORY_FILE_PREFIX "%016" PRIx64, wal_dir, id);
     int error = 0;
     if (found->count > 1 || id == 0) {
         error = fs->unlink(fs, from);

@@ -9,6 +9,8 @@
 #include "kv/kv.h"
 #include "raft/wal/wal_fs.h"
 
+#define HISTORY_FILE_PREFIX "history-"
+
 /* *id is 0 if there is no such file, or no directory. Returns 0, ERR_IO, or ERR_CORRUPT_DATA if there are several. */
 int history_file_read(const struct wal_fs *fs, const char *wal_dir, uint64_t *id);
 

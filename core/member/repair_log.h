@@ -79,14 +79,17 @@ int repair_log_set_aside(const struct repair_log *log, const char *from_dir, con
 /* --- marks -------------------------------------------------------------------------------------------------------- */
 
 enum repair_mark {
-    REPAIR_MARK_DATABASE = 1,  /* the database is corrupt, even if it opens */
-    REPAIR_MARK_HASH = 2,      /* the database differs from those of a majority */
-    REPAIR_MARK_LOST = 4,      /* the WAL lacks acknowledged entries: the member must never use its ID again */
-    REPAIR_MARK_REMOVED = 8,   /* the cluster has removed this member */
-    REPAIR_MARK_ASKED = 16,    /* the member has asked to be replaced */
-    REPAIR_MARK_JOINING = 32,  /* the old data is set aside, and the new WAL may not exist yet */
-    REPAIR_MARK_PROMOTE = 64,  /* this learner promotes itself; the host clears the mark when it is a voter */
-    REPAIR_MARK_REBUILT = 128, /* rebuilt because of its hash; the host clears the mark when the hashes agree */
+    REPAIR_MARK_DATABASE = 1,   /* the database is corrupt, even if it opens */
+    REPAIR_MARK_HASH = 2,       /* the database differs from those of a majority */
+    REPAIR_MARK_LOST = 4,       /* the WAL lacks acknowledged entries: the member must never use its ID again */
+    REPAIR_MARK_REMOVED = 8,    /* the cluster has removed this member */
+    REPAIR_MARK_ASKED = 16,     /* the member has asked to be replaced */
+    REPAIR_MARK_JOINING = 32,   /* the old data is set aside, and the new WAL may not exist yet */
+    REPAIR_MARK_PROMOTE = 64,   /* this learner promotes itself; the host clears the mark when it is a voter */
+    REPAIR_MARK_REBUILT = 128,  /* the database was rebuilt; the host clears the mark when the hashes agree */
+    REPAIR_MARK_REPLAYED = 256, /* and it was rebuilt from the member's own files; cleared with that mark */
+    REPAIR_MARK_CONFLICT = 512, /* the last run met a member of another history */
+    REPAIR_MARK_FORCED = 1024,  /* --force-new-cluster has taken effect; a start without it clears the mark */
 };
 
 const char *repair_mark_name(enum repair_mark mark); /* of its file */

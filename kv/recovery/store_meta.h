@@ -1,5 +1,5 @@
 /* Metadata that ties a backend to its member and WAL. It is kept in the table `kedge`, which no snapshot or hash
- * includes. At startup it shows whether backend and WAL belong together (server/startup/data_dir_check.h). A backend
+ * includes. At startup it shows whether backend and WAL belong together (core/start/identity.c). A backend
  * without it (one just built from a snapshot, or by an early kedge 0.1) is accepted with any WAL that fits its
  * position. */
 #ifndef KV_RECOVERY_STORE_META_H

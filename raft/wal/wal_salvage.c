@@ -162,6 +162,7 @@ static bool take_snapshot(struct salvaging *s, struct bytes data)
         return false;
     }
     raft_conf_state_free(&conf);
+    s->out->has_first_term_checkpoint |= at.term == 1;
     if (wal_begins_log(s->records, s->head_crc)) {
         free(s->out->damage); /* any earlier segments are left over from a rebase */
         s->out->damage = NULL;

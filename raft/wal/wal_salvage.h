@@ -22,6 +22,8 @@ struct wal_salvage {
     /* The newest readable checkpoint that the commit index covers; index 0 if there is none. It may be below the run. */
     struct raft_position snapshot;
 
+    bool has_first_term_checkpoint; /* as a restore writes it: its data is in no entry */
+
     struct wal *log; /* private */
 };
 

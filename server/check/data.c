@@ -1,15 +1,15 @@
 /* Checks the data directory without writing to it. */
-#include "base/check.h"
 #include "base/error.h"
+#include "base/os/read_error.h"
 #include "raft/ids.h"
 #include "server/check/steps.h"
-#include "server/startup/advice.h"
 #include "server/startup/bootstrap.h"
 #include "server/startup/data_dir.h"
-#include "server/startup/data_dir_check.h"
-#include "server/startup/identity_check.h"
-#include "server/startup/refuse.h"
+#include "server/startup/host.h"
+#include "server/startup/verdict.h"
+
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <sys/stat.h>
@@ -55,51 +55,69 @@ static void check_user(struct config *c)
     }
 }
 
-/* Whether a repair succeeds depends on the peers. */
-static void report_damage(struct member *member, int error, const char *what, const char *path, const char *reason)
+/* --- a host that only reads --------------------------------------------------------------------------------------- */
+
+struct checking {
+    struct start start;
+    struct member *member;
+    struct wal_fs fs;
+};
+
+/* The WAL is inspected as at a start, but its files are neither opened for writing nor locked. */
+static int open_for_reading(const struct wal_fs *fs, const char *path, unsigned flags, struct wal_file **out)
 {
-    reason = reason != NULL ? reason : error_text(error);
-    if (error != ERR_CORRUPT_DATA && error != ERR_ABSENT) {
-        refuse_start(what, path, reason, NULL);
-    }
-    if (member->config->self_heal == SELF_HEAL_OFF || member->config->force_new_cluster) {
-        refuse_start(what, path, reason,
-                     "start the member to get the recovery commands, or let it repair itself with --self-heal=repair");
-    }
-    log_warn(what, log_str("path", path), log_str("error", reason),
-             log_str("advice", "the member will try to repair this when it starts, which may need its peers"));
+    (void)fs;
+    return (flags & (WAL_FS_CREATE | WAL_FS_TRUNCATE)) != 0 ? -EROFS
+                                                            : wal_fs_posix()->open(wal_fs_posix(), path, 0, out);
 }
 
-/* Returns 0 or the error. The database logs corruption as an error, but here that need not stop the start. */
-static int open_store(struct member *member, char **reason)
+static int skip_lock(struct wal_file *file)
 {
+    (void)file;
+    return 0;
+}
+
+static struct member *member_in(struct start *start)
+{
+    return container_of(start, struct checking, start)->member;
+}
+
+/* The database logs corruption as an error, but here that need not stop the start. */
+static int open_store(struct start *start, bool create, struct kv **kv, char **reason)
+{
+    (void)create;
+    struct member *member = member_in(start);
     const struct backend_lmdb_config settings = {
         .path = member->store_path, .map_bytes = member->config->backend_map_bytes, .read_only = true};
+    if (member_needs_conversion(member)) {
+        return ERR_NOT_CAPABLE;
+    }
+    member->id = start->facts.files.self.node_id;
     log_configure(LOG_FATAL, LOG_JSON);
-    const int error = backend_open_lmdb(&settings, &member->backend, reason);
+    int error = backend_open_lmdb(&settings, &member->backend, reason);
+    error = error != 0 ? error : kv_open(&(struct kv_config){.member_id = member->id}, member->backend, kv, reason);
     log_configure(LOG_WARN, LOG_JSON);
-    return error;
+    return read_error_reports_corruption(error, *reason) ? ERR_CORRUPT_DATA : error;
 }
 
-static void check_without_log(struct member *member)
+/* Each step of the check is a process of its own, and frees nothing. */
+static void close_store(struct start *start)
 {
-    char *reason = NULL;
-    if (member_needs_conversion(member)) {
-        data_dir_refuse_etcds_store(member);
-    }
-    const int error = open_store(member, &reason);
-    if (error == ERR_ABSENT) {
-        report_note(arena_printf(&member->arena, "%s has no data, so this would be the member's first start",
-                                 member->config->data_dir));
-    } else if (error != 0) {
-        report_damage(member, error, "failed to open the database", member->store_path, reason);
-    } else if (member->config->self_heal == SELF_HEAL_REPLACE && data_dir_unused_log(member) == NULL) {
-        log_warn("there is a database but no write-ahead log, so the member would rejoin under a new ID",
-                 log_str("path", member->wal_dir), log_str("advice", data_dir_where_log_may_be(member)));
-    } else {
-        data_dir_check_unused(member);
-    }
+    (void)start;
 }
+
+static bool has_spare(struct start *start)
+{
+    return member_has_spare(member_in(start));
+}
+
+static int64_t wall_ms(struct start *start)
+{
+    (void)start;
+    return member_wall_ms();
+}
+
+/* --- the decision ------------------------------------------------------------------------------------------------- */
 
 /* The member list is in the database, which cannot be read now. The ID of an initial member also follows from the flags. */
 static void check_initial_identity(struct member *member)
@@ -116,89 +134,89 @@ static void check_initial_identity(struct member *member)
     }
 }
 
-/* Only peers can give a member the entries that its WAL has lost. */
-static void check_log_end(struct member *member)
+static void note_ids(struct member *member, struct wal_metadata ids)
 {
-    struct backend_read *read;
-    struct bytes value;
-    CHECK(backend_read_begin(member->backend, &read) == 0);
-    const bool found = backend_get(read, BACKEND_META, bytes_str("consistent_index"), &value) == 0 && value.len == 8;
-    const uint64_t applied = found ? get_be64(value.data) : 0, members = backend_count(read, BACKEND_MEMBERS);
-    backend_read_end(read);
-    if (applied <= member->contents.last_index) {
-        return;
-    }
-    const char *what = "the write-ahead log ends before the database's last applied entry";
-    const char *reason =
-        arena_printf(&member->arena, "the WAL ends at index %" PRIu64 ", but the database has applied index %" PRIu64,
-                     member->contents.last_index, applied);
-    if (members <= 1) {
-        refuse_start(what, member->wal_dir, reason,
-                     advice_lost(&member->arena, member->config, member->id, false, member->store_path));
-    }
-    report_damage(member, ERR_CORRUPT_DATA, what, member->wal_dir, reason);
-}
-
-static void check_store(struct member *member)
-{
-    char *reason = NULL;
-    const int error = open_store(member, &reason);
-    if (error == 0) {
-        data_dir_check_ids(member);
-        identity_check(member);
-        check_log_end(member);
-    } else if (error != ERR_ABSENT || member->contents.first_index > 1) {
-        report_damage(member, error, "failed to open the database", member->store_path, reason);
-    }
-}
-
-static void check_with_log(struct member *member)
-{
-    const bool running = check_member_is_running(member->config);
-    const struct wal_config settings = member_wal_settings(member);
-    char *reason = NULL;
-    if (member->config->force_new_cluster) {
-        log_warn("--force-new-cluster would remove all other members from the cluster",
-                 log_str("advice", "remove the flag, unless the cluster has permanently lost its quorum"));
-    }
-    if (running) {
-        report_note("a running member uses it; its database was not read, and a second member could not start on it");
-    }
-    const int error = wal_verify(&settings, &member->contents, &reason);
-    if (error != 0) {
-        if (!running) { /* a running member may have changed the WAL while it was read */
-            report_damage(member, error, "failed to read the write-ahead log", member->wal_dir, reason);
-        }
-        return;
-    }
-    member->id = member->contents.metadata.node_id;
-    member->cluster_id = member->contents.metadata.cluster_id;
+    member->id = ids.node_id;
     report_note(arena_printf(&member->arena, "%s holds member %" PRIx64 " of cluster %" PRIx64,
-                             member->config->data_dir, member->id, member->cluster_id));
-    if (running) {
+                             member->config->data_dir, ids.node_id, ids.cluster_id));
+}
+
+/* A running member may change the WAL while it is read, so an error means nothing. */
+static void check_running(struct member *member)
+{
+    const struct wal_config settings = member_wal_settings(member);
+    report_note("a running member uses it; its database was not read, and a second member could not start on it");
+    if (wal_verify(&settings, &member->contents, NULL) == 0) {
+        note_ids(member, member->contents.metadata);
         check_initial_identity(member);
-    } else if (member_needs_conversion(member)) {
+    }
+}
+
+static void report_decision(struct member *member, const struct start *start)
+{
+    const struct start_files *files = &start->facts.files;
+    if (files->damage == START_EMPTY) {
+        const bool waits = start->settings.must_not_found && !start->settings.joins;
+        report_note(arena_printf(&member->arena, "%s has no data, so %s", member->config->data_dir,
+                                 waits ? "the member would wait for its cluster, because the bootstrap file is gone"
+                                       : "this would be the member's first start"));
+    } else if (start->decision.action == START_CONVERT) {
         report_note("the database is etcd's and would be converted; the conversion was not tried");
         check_initial_identity(member);
+    } else if (files->damage != START_INTACT && files->damage != START_OUTCAST && !files->snapshot_pending) {
+        log_warn(
+            verdict_problem(start), log_str("path", verdict_path(member, start)), log_str("error", start->cause),
+            log_str("advice", files->damage >= START_WAL_END
+                                  ? "the member would rejoin under a new ID, if its peers have a quorum"
+                                  : "the member will try to repair this when it starts, which may need its peers"));
+    }
+}
+
+static void check_stopped(struct member *member)
+{
+    static const struct start_host host = {
+        .open_store = open_store, .close_store = close_store, .has_spare = has_spare, .wall_ms = wall_ms};
+    struct checking checking = {
+        .start = {.host = &host, .settings = host_settings(member)}, .member = member, .fs = *wal_fs_posix()};
+    struct start *start = &checking.start;
+    checking.fs.open = open_for_reading;
+    checking.fs.lock = skip_lock;
+    start->settings.wal.fs = &checking.fs;
+    const enum start_result result = start_preview(start);
+    if (start->facts.files.has_wal) {
+        note_ids(member, start->facts.files.self);
+    }
+    if (result == START_REFUSED || result == START_FAILED) {
+        verdict_refuse(member, start, result);
+    }
+    report_decision(member, start);
+}
+
+static void check_forcing(struct member *member)
+{
+    unsigned marks;
+    if (!member->config->force_new_cluster || !check_member_has_log(member->config) ||
+        repair_marks_read(member->repairs, &marks) != 0) {
+        return;
+    }
+    if ((marks & REPAIR_MARK_FORCED) != 0) {
+        log_warn("--force-new-cluster has taken effect already, and would be ignored", log_str("advice", "remove it"));
     } else {
-        check_store(member);
+        log_warn("--force-new-cluster would remove all other members from the cluster",
+                 log_str("advice", "remove the flag, unless the cluster has permanently lost its quorum"));
     }
 }
 
 void check_data_dir(struct config *c)
 {
     struct member *member = member_of(c);
-    bool have_log = false;
-    char *reason = NULL;
     check_user(c);
     data_dir_inspect(member);
-    if (wal_exists(wal_fs_posix(), member->wal_dir, &have_log, &reason) != 0) {
-        refuse_start("cannot read directory", member->wal_dir, reason, NULL);
-    }
-    if (have_log) {
-        check_with_log(member);
+    check_forcing(member);
+    if (check_member_is_running(c)) {
+        check_running(member);
     } else {
-        check_without_log(member);
+        check_stopped(member);
     }
 }
 

@@ -13,6 +13,7 @@
 #include "server/cluster/snapshot_send.h"
 #include "server/security/certificates.h"
 #include "server/startup/advice.h"
+#include "server/startup/host.h"
 #include <stdlib.h>
 
 #define MIN_CLUSTER_VERSION "3.0.0"
@@ -264,6 +265,7 @@ static void conflict(void *owner, struct bytes description)
         (const Kedgepb__History *)pb_unpack(&kedgepb__history__descriptor, description, &arena, NULL);
     if (other != NULL && core_history_conflict(peers->member->core, other)) {
         log_conflict(peers->member, other, &arena);
+        host_note_outcast(peers->member, REPAIR_MARK_CONFLICT);
     }
     arena_free(&arena);
 }

@@ -1,256 +1,154 @@
-/* Chooses the peers to ask for a snapshot or a replacement, and decides whether trying again can help. */
+/* Sends a starting member's requests to its peers, and reads their responses. */
 #include "server/heal/peer_client.h"
 
-#include "base/check.h"
+#include "base/error.h"
 #include "base/log.h"
+#include "base/version.h"
+#include "kv/cluster/members_json.h"
 #include "server/heal/peer_download.h"
 #include "server/heal/peer_protocol.h"
-#include "server/heal/peer_survey.h"
+
 #include <inttypes.h>
-#include <stdlib.h>
 
-struct peer_client {
-    struct peer_client_config config;
-    struct peer_urls urls;
-    struct arena arena; /* of the last call */
-    const char *reason;
-    struct peer_survey survey;
-    struct peer_frame fetched;
-};
+#define PATIENT_MS 10000 /* as etcd waits for the member list when it joins */
+#define MAX_REASON_BYTES 500
+#define HISTORY_HEADER "X-Kedge-History"
 
-struct peer_client *peer_client_new(const struct peer_client_config *config)
+static const char *headers(struct arena *arena, uint64_t cluster_id, uint64_t from, uint64_t to)
 {
-    struct peer_client *client = mem_alloc(sizeof *client);
-    *client = (struct peer_client){
-        .config = *config, .urls = {.own = &config->config->initial_advertise_peer_urls}, .reason = ""};
-    peer_urls_add_flags(&client->urls, config->config);
-    peer_urls_add_files(&client->urls, config->snap_dir, config->wal_dir);
-    return client;
+    return arena_printf(arena,
+                        "User-Agent: kedge\r\nX-Server-Version: " VERSION_ETCD "\r\nX-Etcd-Cluster-Id: %" PRIx64
+                        "\r\nX-Server-From: %" PRIx64 "\r\nX-Raft-To: %" PRIx64 "\r\n",
+                        cluster_id, from, to);
 }
 
-void peer_client_free(struct peer_client *client)
+/* The reason of a refusal, or the failure of a request that got no response. */
+static const char *refusal(const struct question *question, struct arena *arena)
 {
-    if (client != NULL) {
-        peer_urls_free(&client->urls);
-        peer_frame_free(&client->fetched);
-        arena_free(&client->arena);
-        free(client);
+    const struct bytes text = question->answer;
+    size_t len = 0;
+    while (len < text.len && len < MAX_REASON_BYTES && text.data[len] >= ' ' && text.data[len] <= '~') {
+        len++;
+    }
+    return len == 0 ? question->failure : arena_printf(arena, "%.*s", (int)len, (const char *)text.data);
+}
+
+/* --- the survey --------------------------------------------------------------------------------------------------- */
+
+static const char *read_members(const struct question *question, struct arena *arena, struct survey_reply *reply)
+{
+    struct kv_member *members = NULL;
+    if (question->failure != NULL) {
+        return question->failure;
+    }
+    if (members_json_read_list(question->answer, arena, &members, &reply->member_count) != 0) {
+        return "the response is not a member list";
+    }
+    reply->cluster_id = question_number(question, "x-etcd-cluster-id");
+    reply->members = members;
+    return reply->cluster_id == 0 ? "the response has no cluster ID" : NULL;
+}
+
+static void read_status(const struct question *question, struct arena *arena, struct survey_reply *reply)
+{
+    reply->has_status = question->status == 200;
+    reply->status_failure = reply->has_status || question->status == 404 ? NULL : refusal(question, arena);
+    if (reply->has_status) {
+        reply->status =
+            (struct core_repair_status){.member_id = question_number(question, REPAIR_MEMBER_HEADER),
+                                        .applied = question_number(question, REPAIR_APPLIED_HEADER),
+                                        .leader = question_number(question, REPAIR_LEADER_HEADER),
+                                        .history = question_number(question, HISTORY_HEADER),
+                                        .serves = question_number(question, REPAIR_SERVES_HEADER) != 0,
+                                        .heard = question_number(question, REPAIR_HEARD_HEADER) != 0,
+                                        .removed = question_number(question, REPAIR_REMOVED_HEADER) != 0,
+                                        .replaces_voter = question_number(question, REPAIR_REPLACES_VOTER_HEADER) != 0};
     }
 }
 
-void peer_client_add_members(struct peer_client *client, const struct kv_member *members, size_t count)
+static bool wants_status(const struct survey_asker *asker, const struct survey_reply *reply)
 {
-    peer_urls_add_members(&client->urls, members, count);
+    return reply->failure == NULL && (asker->cluster_id == 0 || asker->cluster_id == reply->cluster_id);
 }
 
-void peer_client_add_entry(struct peer_client *client, const struct raft_entry *entry)
+void peer_client_ask(const struct config *config, struct start *start, const struct survey_asker *asker,
+                     struct survey_reply *replies, size_t count, bool patient)
 {
-    peer_urls_add_entry(&client->urls, entry);
-}
-
-const char *peer_client_reason(const struct peer_client *client)
-{
-    return client->reason;
-}
-
-static enum peer_outcome survey(struct peer_client *client, const struct peer_client_config *as)
-{
-    arena_reset(&client->arena);
-    peer_survey_run(as, &client->urls, &client->arena, &client->survey);
-    client->reason = client->survey.failure != NULL ? client->survey.failure : "";
-    if (client->survey.failure == NULL) {
-        return PEER_DONE;
+    struct arena *arena = &start->arena;
+    struct question *questions = arena_alloc(arena, count * sizeof *questions);
+    const uint64_t timeout_ms = config->election_timeout_ms + (patient ? PATIENT_MS : 1000);
+    size_t asked = 0;
+    for (size_t i = 0; i < count; i++) {
+        questions[i] = (struct question){.url = replies[i].url, .path = "/members"};
     }
-    return client->urls.count == 0 && *as->config->discovery.srv == '\0' ? PEER_NEVER : PEER_LATER;
-}
-
-enum peer_outcome peer_client_look(struct peer_client *client, struct peer_cluster *out)
-{
-    enum peer_outcome outcome = survey(client, &client->config);
-    *out = client->survey.cluster;
-    return outcome;
-}
-
-/* --- asking the helpers in turn ----------------------------------------------------------------------------------- */
-
-static const char *name_of(struct peer_client *client, const struct kv_member *member)
-{
-    return member->name[0] != '\0' ? member->name : arena_printf(&client->arena, "%" PRIx64, member->id);
-}
-
-/* Followers first, to spare the leader; among them the most advanced. */
-static int by_preference(const void *a, const void *b)
-{
-    const struct surveyed_peer *x = a, *y = b;
-    if (x->leads != y->leads) {
-        return x->leads ? 1 : -1;
-    }
-    return (x->applied < y->applied) - (x->applied > y->applied);
-}
-
-static struct question question_for(struct peer_client *client, const struct peer_client_config *as,
-                                    const struct surveyed_peer *peer, const char *path)
-{
-    uint64_t cluster_id = client->survey.cluster.cluster.cluster_id;
-    return (struct question){.url = peer->url,
-                             .path = path,
-                             .headers = peer_survey_headers(as, &client->arena, cluster_id, peer->member->id)};
-}
-
-static void note_refusal(struct peer_client *client, struct surveyed_peer *peer, const struct question *question)
-{
-    peer->problem = peer_survey_refusal(question, &client->arena);
-    if (question->status == REFUSAL_OFF || question->status == REFUSAL_DECLINED) {
-        peer->kind = PEER_KIND_DECLINES;
-    }
-}
-
-/* After every helper has refused. */
-static enum peer_outcome give_up(struct peer_client *client, const char *what)
-{
-    const struct peer_survey *found = &client->survey;
-    bool hopeless = true;
-    client->reason = found->peer_count == 0 ? "the cluster has no other member" : what;
-    for (size_t i = 0; i < found->peer_count; i++) {
-        const struct surveyed_peer *peer = &found->peers[i];
-        hopeless &= peer->kind == PEER_KIND_FOREIGN || peer->kind == PEER_KIND_DECLINES;
-        client->reason = arena_printf(&client->arena, "%s%s %s: %s", client->reason, i == 0 ? ":" : ";",
-                                      name_of(client, peer->member), peer->problem);
-    }
-    return hopeless ? PEER_NEVER : PEER_LATER;
-}
-
-/* --- snapshots ---------------------------------------------------------------------------------------------------- */
-
-static enum peer_outcome removed(struct peer_client *client)
-{
-    client->reason =
-        arena_printf(&client->arena, "member %" PRIx64 " was removed from the cluster", client->config.member_id);
-    return PEER_REMOVED;
-}
-
-enum peer_outcome peer_client_fetch(struct peer_client *client, uint64_t min_index, struct peer_fetched *out)
-{
-    struct peer_survey *found = &client->survey;
-    CHECK(client->config.member_id != RAFT_NONE);
-    peer_frame_free(&client->fetched);
-    enum peer_outcome outcome = survey(client, &client->config);
-    if (outcome != PEER_DONE || found->cluster.removed) {
-        return outcome != PEER_DONE ? outcome : removed(client);
-    }
-    const char *path = arena_printf(&client->arena, REPAIR_SNAPSHOT_PATH "?min-index=%" PRIu64, min_index);
-    qsort(found->peers, found->peer_count, sizeof *found->peers, by_preference);
-    for (struct surveyed_peer *peer = found->peers; peer < &found->peers[found->peer_count]; peer++) {
-        if (peer->kind != PEER_KIND_HELPER) {
-            continue;
+    ask_peers(config, arena, questions, count, timeout_ms, NULL);
+    for (size_t i = 0; i < count; i++) {
+        struct survey_reply *reply = &replies[i];
+        reply->failure = read_members(&questions[i], arena, reply);
+        if (reply->failure != NULL && patient) {
+            log_warn("failed to get cluster response",
+                     log_str("address", arena_printf(arena, "%s/members", reply->url)),
+                     log_str("error", reply->failure));
         }
-        struct question question = question_for(client, &client->config, peer, path);
-        struct peer_download download = {.config = client->config.config,
-                                         .snap_dir = client->config.snap_dir,
-                                         .min_index = min_index,
-                                         .arena = &client->arena};
-        peer_download_run(&download, &question);
-        if (question.failure == NULL) {
-            const struct peer_frame *frame = &download.frame;
-            *out =
-                (struct peer_fetched){frame->at, frame->conf, frame->v2_json, peer->member->id, frame->database_bytes};
-            client->fetched = download.frame;
-            return PEER_DONE;
-        }
-        if (download.frame.part >= FRAME_DATABASE && !download.failed_locally) {
-            log_warn("failed to download a snapshot", log_hex("remote-peer-id", peer->member->id),
-                     log_str("error", question.failure));
-        }
-        peer_frame_free(&download.frame);
-        if (download.failed_locally) {
-            client->reason = question.failure;
-            return PEER_LATER;
-        }
-        note_refusal(client, peer, &question);
-    }
-    return give_up(client, "no peer provides a snapshot");
-}
-
-/* --- replacement -------------------------------------------------------------------------------------------------- */
-
-static bool is_replaced(const struct peer_cluster *cluster, uint64_t old_id)
-{
-    return cluster->awaited && cluster->self->id != old_id;
-}
-
-static bool vetoed(struct peer_client *client, uint64_t old_id)
-{
-    const struct peer_survey *found = &client->survey;
-    for (size_t i = 0; i < found->peer_count && !found->cluster.removed; i++) {
-        if (found->peers[i].heard) {
-            client->reason = arena_printf(&client->arena,
-                                          "%s has heard from member %" PRIx64 " recently, so it may still be running",
-                                          name_of(client, found->peers[i].member), old_id);
-            return true;
+        if (wants_status(asker, reply)) {
+            questions[asked++] = (struct question){.url = reply->url,
+                                                   .path = REPAIR_STATUS_PATH,
+                                                   .headers = headers(arena, reply->cluster_id, asker->member_id, 0)};
         }
     }
-    return false;
-}
-
-/* This process has no peer port yet, so an answer at its peer URLs comes from another one. To wait for that one's silence
- * would turn its next restart into its removal. */
-static bool is_duplicate(struct peer_client *client)
-{
-    const struct config *config = client->config.config;
-    const struct url_list *own = &config->initial_advertise_peer_urls;
-    struct question *questions = arena_alloc(&client->arena, (own->count + 1) * sizeof *questions);
-    for (size_t i = 0; i < own->count; i++) {
-        questions[i] = (struct question){.url = own->items[i].text, .path = "/members"};
-    }
-    ask_peers(config, &client->arena, questions, own->count, config->election_timeout_ms + 1000, NULL);
-    for (size_t i = 0; i < own->count; i++) {
-        struct join_cluster cluster;
-        if (join_read_cluster(&questions[i], &client->arena, &cluster) == NULL) {
-            client->reason = arena_printf(&client->arena,
-                                          "a running member already answers at %s: do not start a member twice, and "
-                                          "give a new member peer URLs of its own",
-                                          questions[i].url);
-            return true;
+    ask_peers(config, arena, questions, asked, timeout_ms, NULL);
+    for (size_t i = 0; i < count; i++) {
+        if (wants_status(asker, &replies[i])) {
+            read_status(questions++, arena, &replies[i]);
         }
     }
-    return false;
 }
 
-static enum peer_outcome ask_to_replace(struct peer_client *client, const struct peer_client_config *as)
+/* --- requests for help -------------------------------------------------------------------------------------------- */
+
+/* The request names the history that the survey found, in case another process has taken the peer's place since. */
+static struct question request_to(struct start *start, const struct survey_peer *peer, uint64_t from, const char *path)
 {
-    struct peer_survey *found = &client->survey;
-    const struct config *config = as->config;
-    uint64_t request_timeout_ms = 5000 + 2 * config->election_timeout_ms;
-    for (struct surveyed_peer *peer = found->peers; peer < &found->peers[found->peer_count]; peer++) {
-        if (peer->kind != PEER_KIND_HELPER) {
-            continue;
-        }
-        struct question question = question_for(client, as, peer, REPAIR_REPLACE_PATH);
-        question.body = url_list_text(&client->arena, &config->initial_advertise_peer_urls);
-        ask_peers(config, &client->arena, &question, 1, 3 * request_timeout_ms, NULL); /* it takes two proposals */
-        if (question.failure == NULL) {
-            return PEER_DONE;
-        }
-        note_refusal(client, peer, &question);
-    }
-    return give_up(client, "no peer replaces this member");
+    const uint64_t fingerprint = start->kv != NULL ? kv_lineage(start->kv)->fingerprint : 0;
+    const char *lines = arena_printf(
+        &start->arena, "%sX-Kedge-Fingerprint: %" PRIx64 "\r\n" HISTORY_HEADER ": %" PRIx64 "\r\n",
+        headers(&start->arena, start->facts.survey.cluster_id, from, peer->member->id), fingerprint, peer->history);
+    return (struct question){.url = peer->url, .path = path, .headers = lines};
 }
 
-enum peer_outcome peer_client_replace(struct peer_client *client, uint64_t old_id, struct peer_cluster *out)
+static int refused(struct start *start, const struct question *question, char **reason)
 {
-    const struct peer_cluster *cluster = &client->survey.cluster;
-    struct peer_client_config as = client->config;
-    as.member_id = old_id;
-    enum peer_outcome outcome = survey(client, &as);
-    outcome = outcome == PEER_DONE && is_duplicate(client) ? PEER_NEVER : outcome;
-    if (outcome == PEER_DONE && !is_replaced(cluster, old_id)) {
-        outcome = vetoed(client, old_id) ? PEER_LATER : ask_to_replace(client, &as);
-        outcome = outcome == PEER_DONE ? survey(client, &as) : outcome;
+    *reason = mem_strdup(refusal(question, &start->arena));
+    return question->status == REFUSAL_OFF || question->status == REFUSAL_DECLINED ? ERR_NOT_CAPABLE : ERR_AGAIN;
+}
+
+int peer_client_download(const struct config *config, struct start *start, const struct survey_peer *peer,
+                         uint64_t min_index, struct raft_position *at, char **reason)
+{
+    const char *path = arena_printf(&start->arena, REPAIR_SNAPSHOT_PATH "?min-index=%" PRIu64, min_index);
+    struct question question = request_to(start, peer, start->facts.files.self.node_id, path);
+    struct peer_download download = {
+        .config = config, .snap_dir = start->settings.snap_dir, .min_index = min_index, .arena = &start->arena};
+    peer_download_run(&download, &question);
+    if (question.failure != NULL && download.frame.part >= FRAME_DATABASE && !download.failed_locally) {
+        log_warn("failed to download a snapshot", log_hex("remote-peer-id", peer->member->id),
+                 log_str("error", question.failure));
     }
-    if (outcome == PEER_DONE && !is_replaced(cluster, old_id)) {
-        client->reason = "the new learner is not confirmed by a quorum yet";
-        outcome = PEER_LATER;
+    *at = download.frame.at;
+    peer_frame_free(&download.frame);
+    if (download.failed_locally) {
+        *reason = mem_strdup(question.failure);
+        return ERR_NO_SPACE;
     }
-    *out = *cluster;
-    return outcome;
+    return question.failure == NULL ? 0 : refused(start, &question, reason);
+}
+
+int peer_client_replace(const struct config *config, struct start *start, const struct survey_peer *peer,
+                        uint64_t old_id, char **reason)
+{
+    const uint64_t request_timeout_ms = 5000 + 2 * config->election_timeout_ms;
+    struct question question = request_to(start, peer, old_id, REPAIR_REPLACE_PATH);
+    question.body = url_list_text(&start->arena, &config->initial_advertise_peer_urls);
+    ask_peers(config, &start->arena, &question, 1, 3 * request_timeout_ms, NULL); /* it takes two proposals */
+    return question.failure == NULL ? 0 : refused(start, &question, reason);
 }

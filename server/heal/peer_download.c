@@ -9,7 +9,9 @@
 #include "base/os/write_all.h"
 #include "base/os/writeback.h"
 #include "base/text/human.h"
+#include "core/restart.h"
 #include "server/storage/generation.h"
+#include "server/storage/wal_settings.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -42,8 +44,8 @@ static const char *begin_database(struct peer_download *download)
     if (download->file < 0) {
         return disk_failure(download, errno);
     }
-    /* The database that is built from the snapshot is a little larger than the snapshot. */
-    uint64_t needed = 2 * frame->database_bytes + frame->database_bytes / 8, available = dir_free_bytes(download->file);
+    const uint64_t needed = restart_download_bytes(frame->database_bytes, wal_settings_segment_bytes());
+    const uint64_t available = dir_free_bytes(download->file);
     if (available < needed) {
         download->failed_locally = true;
         return arena_printf(

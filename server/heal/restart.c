@@ -95,7 +95,7 @@ static void execute(void)
 /* The mark need not be synced: a crash of the machine also empties the page cache, so the next start reads the disk. */
 static void restart_after_memory_fault(void)
 {
-    if (process.member == NULL || process.database_exempt) {
+    if (!heal_restart_allowed(REPAIR_DATABASE)) {
         return;
     }
     if (open(process.mark_path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) >= 0 && !process.cancelled) {
@@ -141,7 +141,10 @@ void heal_restart_cancel(void)
 
 bool heal_restart_allowed(enum repair_kind kind)
 {
-    return process.member != NULL && (kind != REPAIR_DATABASE || !process.database_exempt);
+    const struct member *member = process.member;
+    /* A member that has lost entries records that in every mode. The start procedure then decides what follows. */
+    return member != NULL && (kind == REPAIR_REPLACE || member->config->self_heal != SELF_HEAL_OFF) &&
+           (kind != REPAIR_DATABASE || !process.database_exempt);
 }
 
 /* Without the mark, the next start would not know what to repair. The record matters less. */

@@ -1,4 +1,4 @@
-/* Restarts a running member that has found damage, so that the next start repairs it (core/member/heal.h). The process
+/* Restarts a running member that has found damage, so that the next start repairs it (core/start/start.h). The process
  * executes itself again, with the same process ID, arguments and environment. */
 #ifndef SERVER_HEAL_RESTART_H
 #define SERVER_HEAL_RESTART_H
@@ -11,7 +11,8 @@ struct member;
 
 /* Copies the arguments and the environment, and notes the inherited descriptors. Call it first in main. */
 void heal_restart_remember(int argc, char **argv);
-/* Allows restarts for this member, or with NULL forbids them. They are forbidden at first, and with --self-heal=off. */
+/* Allows restarts for this member, or with NULL forbids them. They are forbidden at first. With --self-heal=off, only
+ * lost entries cause one. */
 void heal_restart_allow(struct member *member);
 /* A restart has already failed to repair this database, so the next fault in it ends the process. */
 void heal_restart_exempt_database(void);

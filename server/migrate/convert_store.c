@@ -70,7 +70,7 @@ static int read_version(struct backend_read *read, struct convert_position *at, 
     return 0;
 }
 
-/* As in data_dir_check.c: keys where the log has only had members come from a restore. members: how many there are. */
+/* As in core/member/history.c: keys where the log has only had members come from a restore. members: how many there are. */
 static int check_log(const struct convert_position *at, uint64_t members, const struct wal_contents *log, char **reason)
 {
     if (at->rows > 0 && at->index <= members && log->snapshot.index < at->index) {

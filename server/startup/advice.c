@@ -59,18 +59,12 @@ const char *advice_restore_command(struct arena *arena, const struct config *c, 
         token ? " --initial-cluster-token=" : "", token ? advice_shell_quote(arena, c->initial_cluster_token) : "");
 }
 
-const char *advice_lost(struct arena *arena, const struct config *c, uint64_t id, bool others, const char *file)
+const char *advice_restore(struct arena *arena, const struct config *c, const char *file)
 {
-    const char *data_dir = restored_dir(arena, c), *join = "";
-    if (others) {
-        join =
-            arena_printf(arena, "if the other members are running, they have all the data: %s; if they are lost too, ",
-                         advice_rejoin(arena, c, id));
-    }
     return arena_printf(
-        arena, "%s%s `%s`%s, then start with `--data-dir=%s`%s", join,
+        arena, "%s `%s`%s, then start with `--data-dir=%s`%s",
         file == NULL ? "restore a backup with" : "rebuild the data directory from this member's data with",
         advice_restore_command(arena, c, file),
         c->initial_member_count > 1 ? ", do the same on every other member with a copy of the same source" : "",
-        advice_shell_quote(arena, data_dir), *c->wal_dir != '\0' ? " and without --wal-dir" : "");
+        advice_shell_quote(arena, restored_dir(arena, c)), *c->wal_dir != '\0' ? " and without --wal-dir" : "");
 }

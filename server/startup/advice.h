@@ -16,8 +16,7 @@ const char *advice_rejoin(struct arena *arena, const struct config *c, uint64_t 
  * c->data_dir itself stands for the member's database together with its WAL, which keeps the latest writes. */
 const char *advice_restore_command(struct arena *arena, const struct config *c, const char *file);
 
-/* How to recover when data is lost or mismatched. If others is true, rejoining the other members is suggested first.
- * file is c->data_dir, an intact database that has no WAL of its own, or NULL if a backup is needed. The text starts with a lowercase letter. */
-const char *advice_lost(struct arena *arena, const struct config *c, uint64_t id, bool others, const char *file);
+/* How to start a new cluster from `file`, which is as for advice_restore_command. The text starts with a verb. */
+const char *advice_restore(struct arena *arena, const struct config *c, const char *file);
 
 #endif

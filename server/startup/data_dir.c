@@ -136,6 +136,14 @@ static bool wal_is_apart(const struct member *member)
                                                 stat(member->wal_dir, &wal) == 0 && data.st_dev != wal.st_dev);
 }
 
+const char *data_dir_unused_wal(struct member *member)
+{
+    bool there = false;
+    const char *usual = arena_printf(&member->arena, "%s/wal", member->member_dir);
+    return *member->config->wal_dir != '\0' && wal_exists(wal_fs_posix(), usual, &there, NULL) == 0 && there ? usual
+                                                                                                             : NULL;
+}
+
 void data_dir_set_paths(struct member *member)
 {
     const struct config *config = member->config;
@@ -146,6 +154,10 @@ void data_dir_set_paths(struct member *member)
     member->db_path = arena_printf(arena, "%s/db", member->snap_dir);
     member->store_path =
         config->etcd_readable ? arena_printf(arena, "%s/" READABLE_STORE, member->snap_dir) : member->db_path;
+    struct repair_log *repairs = arena_alloc(arena, sizeof *repairs);
+    member->repairs = repairs;
+    *repairs = (struct repair_log){
+        .fs = wal_fs_posix(), .data_dir = config->data_dir, .wal_dir = wal_is_apart(member) ? member->wal_dir : NULL};
 }
 
 void data_dir_inspect(struct member *member)
@@ -164,7 +176,6 @@ void data_dir_inspect(struct member *member)
 void data_dir_prepare(struct member *member)
 {
     const struct config *config = member->config;
-    struct arena *arena = &member->arena;
     data_dir_set_paths(member);
     check_permissions(member);
     check_level(member);
@@ -173,10 +184,6 @@ void data_dir_prepare(struct member *member)
     make_above(member->wal_dir);
     make_dir(member->member_dir);
     make_dir(member->snap_dir);
-    struct repair_log *repairs = arena_alloc(arena, sizeof *repairs);
-    member->repairs = repairs;
-    *repairs = (struct repair_log){
-        .fs = wal_fs_posix(), .data_dir = config->data_dir, .wal_dir = wal_is_apart(member) ? member->wal_dir : NULL};
 }
 
 void data_dir_remove_leftovers(const struct member *member)

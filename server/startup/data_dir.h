@@ -6,6 +6,9 @@
 #include "server/member.h"
 
 void data_dir_set_paths(struct member *member);
+/* The data directory's own WAL directory, if it has a WAL although --wal-dir is set; otherwise NULL. */
+const char *data_dir_unused_wal(struct member *member);
+
 /* After data_dir_set_paths: the checks of data_dir_prepare, without creating anything. */
 void data_dir_inspect(struct member *member);
 /* Sets the member's paths and creates its directories. The WAL directory is created later, with the WAL. */

@@ -1,6 +1,8 @@
-/* Any bytes as the JSON of a .snap file and as a membership entry, from which a member collects peer URLs. */
+/* Any bytes as the JSON of a .snap file, as a membership entry and as a recorded cause, from which a member collects peer URLs. */
 #include "base/check.h"
-#include "server/heal/peer_urls.h"
+#include "core/start/peer_urls.h"
+
+#include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -13,6 +15,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     size_t count = urls.count;
     peer_urls_add_v2_json(&urls, bytes_of(data, size));
     CHECK(urls.count == count && count <= size);
+    char *text = mem_printf("%.*s", (int)size, (const char *)data);
+    peer_urls_add_text(&urls, text);
+    free(text);
     shared_unref(entry.data);
     peer_urls_free(&urls);
     return 0;

@@ -1,12 +1,11 @@
 /* The repair client against scripted peers on loopback. tests/e2e/repair_requests_test.py has the real server. */
 #include "base/check.h"
+#include "base/error.h"
 #include "base/os/write_all.h"
 #include "kv/cluster/members_json.h"
-#include "raft/wal/snap_file.h"
 #include "raft/wal/wal.h"
 #include "server/heal/peer_client.h"
 #include "server/heal/peer_frame.h"
-#include "server/startup/bootstrap.h"
 #include "tests/support/loopback.h"
 #include "tests/support/test_file.h"
 #include <ftw.h>
@@ -52,7 +51,8 @@ static struct world {
     pthread_t thread;
     char dir[64];
     struct config config;
-    struct peer_client *client;
+    struct start start;
+    struct survey_reply replies[PEERS];
 } world;
 
 static uint8_t database[DATABASE_BYTES];
@@ -71,12 +71,12 @@ static void respond(int fd, int status, const char *headers, struct bytes body)
 
 static void send_members(int fd, enum behavior behavior)
 {
-    struct kv_member members[] = {{1, "m1", world.peers[0].urls, 1, world.peers[0].urls, 1, false},
-                                  {2, "m2", world.peers[1].urls, 1, world.peers[1].urls, 1, false},
-                                  {SELF, "m3", world.own_urls, 1, world.own_urls, 1, false}};
+    struct kv_member members[] = {{1, "m1", world.peers[0].urls, 1, world.peers[0].urls, 1, false, 0},
+                                  {2, "m2", world.peers[1].urls, 1, world.peers[1].urls, 1, false, 0},
+                                  {SELF, "m3", world.own_urls, 1, world.own_urls, 1, false, 0}};
     struct buffer json = {0};
     if (world.replaced) {
-        members[2] = (struct kv_member){NEW_ID, "", world.own_urls, 1, NULL, 0, true};
+        members[2] = (struct kv_member){NEW_ID, "", world.own_urls, 1, NULL, 0, true, 0};
     }
     members_json_list(&json, members, 3);
     respond(fd, 200, behavior == OTHER_CLUSTER ? "X-Etcd-Cluster-Id: c2\r\n" : "X-Etcd-Cluster-Id: c1\r\n",
@@ -201,23 +201,32 @@ static int tear_down(void **state)
     if (world.stalled >= 0) {
         close(world.stalled);
     }
-    peer_client_free(world.client);
+    start_free(&world.start);
     config_free(&world.config);
     return nftw(world.dir, remove_path, 4, FTW_DEPTH | FTW_PHYS);
 }
 
-/* knows_leader: --initial-cluster names the leader; otherwise only this member. */
-static void start(bool knows_leader, uint64_t member_id, uint64_t cluster_id)
+static void configure(void)
 {
     char cluster[128], advertise[128];
-    snprintf(cluster, sizeof cluster, "--initial-cluster=m3=%s%s%s", world.own_url, knows_leader ? ",m1=" : "",
-             knows_leader ? world.peers[LEADER].url : "");
+    snprintf(cluster, sizeof cluster, "--initial-cluster=m3=%s", world.own_url);
     snprintf(advertise, sizeof advertise, "--initial-advertise-peer-urls=%s", world.own_url);
     char *argv[] = {"kedge", "--name=m3", "--election-timeout=30000", cluster, advertise, NULL};
     config_load(&world.config, 5, argv, (char *[]){NULL});
-    assert_int_equal(world.config.election_timeout_ms, 30000);
-    world.client =
-        peer_client_new(&(struct peer_client_config){&world.config, world.dir, world.dir, member_id, cluster_id, 0});
+    world.start.settings = (struct start_settings){
+        .self = {"m3", world.config.initial_advertise_peer_urls}, .token = "etcd-cluster", .snap_dir = world.dir};
+    world.start.facts.files.self = (struct wal_metadata){SELF, CLUSTER};
+}
+
+static const struct survey *survey(void)
+{
+    const struct survey_asker asker = {.member_id = SELF, .cluster_id = CLUSTER};
+    for (size_t i = 0; i < PEERS; i++) {
+        world.replies[i] = (struct survey_reply){.url = world.peers[i].url};
+    }
+    peer_client_ask(&world.config, &world.start, &asker, world.replies, PEERS, false);
+    world.start.facts.survey = survey_combine(&world.start.settings, &asker, world.replies, PEERS, &world.start.arena);
+    return &world.start.facts.survey;
 }
 
 static void behave(enum behavior leader, enum behavior follower)
@@ -239,219 +248,131 @@ static size_t file_count(void)
     return count;
 }
 
-static void assert_reason(const char *part)
+static void assert_contains(const char *text, const char *part)
 {
-    if (strstr(peer_client_reason(world.client), part) == NULL) {
-        fail_msg("no \"%s\" in \"%s\"", part, peer_client_reason(world.client));
+    if (text == NULL || strstr(text, part) == NULL) {
+        fail_msg("no \"%s\" in \"%s\"", part, text == NULL ? "" : text);
     }
 }
 
-static void assert_fetched(const struct peer_fetched *fetched, size_t from)
-{
-    char path[128];
-    assert_int_equal(fetched->from, from + 1);
-    assert_int_equal(fetched->at.index, INDEX);
-    assert_int_equal(fetched->at.term, 7);
-    assert_true(raft_ids_has(&fetched->conf.voters, SELF));
-    assert_true(bytes_equal(fetched->v2_json, bytes_str("{}")));
-    snprintf(path, sizeof path, "%s/0000000000000064.snap.db", world.dir);
-    struct buffer file = test_file_read(path);
-    assert_true(bytes_equal(buffer_bytes(&file), bytes_of(database, sizeof database)));
-    buffer_free(&file);
-    assert_int_equal(unlink(path), 0);
-    assert_int_equal(file_count(), 0);
-}
+/* --- the survey --------------------------------------------------------------------------------------------------- */
 
-static void assert_fetches_from(size_t from)
-{
-    struct peer_fetched fetched;
-    assert_int_equal(peer_client_fetch(world.client, INDEX, &fetched), PEER_DONE);
-    assert_fetched(&fetched, from);
-}
-
-static void assert_no_snapshot(enum peer_outcome outcome, const char *reason)
-{
-    struct peer_fetched fetched;
-    assert_int_equal(peer_client_fetch(world.client, INDEX, &fetched), outcome);
-    assert_reason(reason);
-    assert_int_equal(file_count(), 0);
-}
-
-/* --- snapshots ---------------------------------------------------------------------------------------------------- */
-
-static void prefers_a_follower_that_only_the_leader_names(void **state)
+static void reads_the_members_and_the_status(void **state)
 {
     (void)state;
-    start(true, SELF, CLUSTER);
-    assert_fetches_from(FOLLOWER);
-    assert_int_equal(world.peers[LEADER].snapshots, 0);
+    configure();
+    behave(GOOD, HEARS);
+    const struct survey *found = survey();
+    assert_int_equal(found->cluster_id, CLUSTER);
+    assert_int_equal(found->self->id, SELF);
+    assert_true(found->started && found->quorum && !found->awaited && !found->removed);
+    assert_string_equal(found->peers[0].member->name, "m2");
+    assert_true(found->peers[0].heard && !found->peers[0].leads && found->peers[1].leads);
+    assert_int_equal(found->peers[0].applied, INDEX);
+    behave(GOOD, REMOVED_IT);
+    assert_true(survey()->removed);
 }
 
-static void turns_to_the_next_peer_and_keeps_no_bad_file(void **state)
+static void tells_why_a_peer_cannot_help(void **state)
 {
     (void)state;
     static const struct {
         enum behavior behavior;
+        enum survey_peer_kind kind;
+        const char *problem;
+    } peers[] = {{ETCD, SURVEY_DECLINES, "it runs etcd"},
+                 {OFF, SURVEY_DECLINES, "it runs with --self-heal=off"},
+                 {OTHER_CLUSTER, SURVEY_SILENT, "it belongs to cluster c2, not c1"},
+                 {DOWN, SURVEY_SILENT, "EOF"}};
+    configure();
+    for (size_t i = 0; i < sizeof peers / sizeof peers[0]; i++) {
+        behave(GOOD, peers[i].behavior);
+        assert_int_equal(survey()->peers[0].kind, peers[i].kind);
+        assert_contains(survey()->peers[0].problem, peers[i].problem);
+    }
+    behave(DOWN, DOWN);
+    assert_contains(survey()->failure, "no other member answers");
+}
+
+/* --- snapshots ---------------------------------------------------------------------------------------------------- */
+
+/* From the follower. Returns the error; *reason is in the arena. */
+static int download(const char **reason)
+{
+    struct raft_position at;
+    char *text = NULL;
+    const struct kv_member member = {.id = FOLLOWER + 1};
+    const struct survey_peer peer = {.member = &member, .url = world.peers[FOLLOWER].url};
+    const int error = peer_client_download(&world.config, &world.start, &peer, INDEX, &at, &text);
+    *reason = arena_printf(&world.start.arena, "%s", text != NULL ? text : "");
+    free(text);
+    assert_true(error != 0 || (at.index == INDEX && at.term == 7));
+    return error;
+}
+
+static void downloads_a_snapshot(void **state)
+{
+    (void)state;
+    char path[128];
+    const char *reason;
+    configure();
+    assert_int_equal(download(&reason), 0);
+    snprintf(path, sizeof path, "%s/0000000000000064.snap.db", world.dir);
+    struct buffer file = test_file_read(path);
+    assert_true(bytes_equal(buffer_bytes(&file), bytes_of(database, sizeof database)));
+    buffer_free(&file);
+    assert_int_equal(file_count(), 1);
+}
+
+static void keeps_no_bad_file(void **state)
+{
+    (void)state;
+    static const struct {
+        enum behavior behavior;
+        int error;
         const char *reason;
-    } faults[] = {{CUT, "m2: the snapshot is incomplete"},
-                  {FLIPS, "m2: the snapshot's checksum does not match"},
-                  {TOO_OLD, "m2: the snapshot is at index 99, but 100 is needed"},
-                  {BUSY, "m2: it is busy"},
-                  {OTHER_CLUSTER, "m2: it belongs to cluster c2, not c1"},
-                  {DOWN, "m2: EOF"}};
-    start(true, SELF, CLUSTER);
+    } faults[] = {{CUT, ERR_AGAIN, "the snapshot is incomplete"},
+                  {FLIPS, ERR_AGAIN, "the snapshot's checksum does not match"},
+                  {TOO_OLD, ERR_AGAIN, "the snapshot is at index 99, but 100 is needed"},
+                  {BUSY, ERR_AGAIN, "it is busy"},
+                  {DOWN, ERR_AGAIN, "EOF"},
+                  {TOO_LARGE, ERR_NO_SPACE, "free some space"}};
+    const char *reason;
+    configure();
     for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++) {
         behave(GOOD, faults[i].behavior);
-        assert_fetches_from(LEADER);
-        behave(ETCD, faults[i].behavior);
-        assert_no_snapshot(PEER_LATER, faults[i].reason);
+        assert_int_equal(download(&reason), faults[i].error);
+        assert_contains(reason, faults[i].reason);
+        assert_int_equal(file_count(), 0);
     }
 }
 
 static void leaves_a_peer_that_stalls(void **state)
 {
     (void)state;
-    struct peer_fetched fetched;
-    start(true, SELF, CLUSTER);
+    const char *reason;
+    configure();
     behave(GOOD, STALLS);
-    world.config.election_timeout_ms = 20;
-    /* On a busy machine, a good peer can miss such short timeouts too. */
-    while (peer_client_fetch(world.client, INDEX, &fetched) != PEER_DONE || world.peers[FOLLOWER].snapshots == 0) {
-        world.config.election_timeout_ms *= 2;
+    /* On a busy machine, the request can miss so short a timeout before it has reached the peer. */
+    for (world.config.election_timeout_ms = 20; world.peers[FOLLOWER].snapshots == 0;
+         world.config.election_timeout_ms *= 2) {
         assert_in_range(world.config.election_timeout_ms, 0, 10000);
+        assert_int_equal(download(&reason), ERR_AGAIN);
     }
-    assert_fetched(&fetched, LEADER);
-}
-
-static void checks_the_free_space_first(void **state)
-{
-    (void)state;
-    start(true, SELF, CLUSTER);
-    behave(GOOD, TOO_LARGE);
-    assert_no_snapshot(PEER_LATER, "free some space");
-    assert_int_equal(world.peers[LEADER].snapshots, 0);
-}
-
-static void gives_up_only_if_every_peer_answers_and_none_can_help(void **state)
-{
-    (void)state;
-    start(true, SELF, CLUSTER);
-    behave(DOWN, DOWN);
-    assert_no_snapshot(PEER_LATER, "no other member answers");
-    behave(ETCD, DOWN);
-    assert_no_snapshot(PEER_LATER, "m1: it runs etcd");
-    behave(ETCD, OFF);
-    assert_no_snapshot(PEER_NEVER, "m2: it runs with --self-heal=off");
-    behave(GOOD, REMOVED_IT);
-    assert_no_snapshot(PEER_REMOVED, "member 3 was removed");
-}
-
-/* --- finding the cluster ------------------------------------------------------------------------------------------ */
-
-static void a_member_that_knows_no_peer_gives_up(void **state)
-{
-    (void)state;
-    start(false, SELF, CLUSTER);
-    assert_no_snapshot(PEER_NEVER, "no other member is known");
-}
-
-static void assert_finds_itself(void)
-{
-    struct peer_cluster cluster;
-    assert_int_equal(peer_client_look(world.client, &cluster), PEER_DONE);
-    assert_int_equal(cluster.cluster.cluster_id, CLUSTER);
-    assert_int_equal(cluster.cluster.member_id, SELF);
-    assert_int_equal(cluster.helpers, PEERS);
-    assert_true(cluster.started && cluster.quorum && cluster.has_leader && !cluster.awaited);
-}
-
-static void a_member_without_data_learns_its_ids(void **state)
-{
-    (void)state;
-    start(true, 0, 0);
-    assert_finds_itself();
-}
-
-static void finds_peers_in_snap_files(void **state)
-{
-    (void)state;
-    struct buffer json = {0};
-    const struct snap_file_member member = {
-        .id = 2, .peer_urls = (const char *const *)world.peers[1].urls, .peer_url_count = 1};
-    snap_file_v2_json(&json, &member, 1, NULL, 0, "3.7.0");
-    assert_int_equal(snap_file_write(wal_fs_posix(), world.dir, (struct raft_position){5, 2},
-                                     &(struct raft_conf_state){0}, buffer_bytes(&json), NULL),
-                     0);
-    buffer_free(&json);
-    start(false, SELF, CLUSTER);
-    assert_finds_itself();
-}
-
-static void finds_peers_in_the_wal(void **state)
-{
-    (void)state;
-    struct arena arena = {0};
-    struct wal *wal;
-    struct bytes change = kv_bootstrap_conf_change(2, "m2", (const char *const *)world.peers[1].urls, 1, &arena);
-    const struct raft_entry entry = {
-        .index = 1, .term = 1, .type = RAFT_ENTRY_CONF_CHANGE, .data = shared_copy(change)};
-    const struct wal_config config = {.fs = wal_fs_posix(), .dir = world.dir, .segment_bytes = 1 << 21};
-    assert_int_equal(wal_create(&config, (struct wal_metadata){SELF, CLUSTER}, &entry, 1,
-                                &(struct raft_hard_state){.term = 1, .commit = 1}, &wal, NULL),
-                     0);
-    wal_close(wal);
-    shared_unref(entry.data);
-    arena_free(&arena);
-    start(false, SELF, CLUSTER);
-    assert_finds_itself();
+    assert_int_equal(file_count(), 0);
 }
 
 /* --- replacement -------------------------------------------------------------------------------------------------- */
 
-static void any_peer_that_hears_the_old_member_vetoes(void **state)
+static void asks_for_a_replacement(void **state)
 {
     (void)state;
-    struct peer_cluster cluster;
-    start(true, 0, 0);
-    behave(GOOD, HEARS);
-    assert_int_equal(peer_client_replace(world.client, SELF, &cluster), PEER_LATER);
-    assert_reason("m2 has heard from member 3");
-    assert_false(world.replaced);
-}
-
-static void joins_as_the_replacement_with_the_reported_members(void **state)
-{
-    (void)state;
-    struct peer_cluster cluster;
-    struct bootstrap joined;
-    start(true, 0, 0);
-    behave(ETCD, GOOD);
-    for (int round = 0; round < 2; round++) {
-        assert_int_equal(peer_client_replace(world.client, SELF, &cluster), PEER_DONE);
-        assert_int_equal(world.peers[FOLLOWER].replacements, 1);
-    }
-    assert_null(bootstrap_join(&world.config, &cluster.cluster, &joined));
-    peer_client_free(world.client);
-    world.client = NULL;
-    assert_int_equal(joined.member_id, NEW_ID);
-    assert_int_equal(joined.cluster_id, CLUSTER);
-    assert_int_equal(joined.entry_count, 0);
-    assert_int_equal(joined.remote_count, 3);
-    assert_string_equal(joined.remotes[1].peer_urls[0], world.peers[1].url);
-}
-
-static void does_not_join_on_the_word_of_a_minority(void **state)
-{
-    (void)state;
-    struct peer_cluster cluster;
-    start(true, 0, 0);
-    world.replaced = true;
-    behave(GOOD, DOWN);
-    assert_int_equal(peer_client_look(world.client, &cluster), PEER_DONE);
-    assert_false(cluster.quorum || cluster.awaited);
-    behave(GOOD, GOOD);
-    assert_int_equal(peer_client_look(world.client, &cluster), PEER_DONE);
-    assert_true(cluster.awaited);
+    char *reason = NULL;
+    configure();
+    assert_int_equal(peer_client_replace(&world.config, &world.start, &survey()->peers[0], SELF, &reason), 0);
+    assert_int_equal(world.peers[FOLLOWER].replacements, 1);
+    assert_true(survey()->awaited);
+    assert_int_equal(survey()->self->id, NEW_ID);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -459,18 +380,12 @@ static void does_not_join_on_the_word_of_a_minority(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(prefers_a_follower_that_only_the_leader_names),
-        TEST(turns_to_the_next_peer_and_keeps_no_bad_file),
+        TEST(reads_the_members_and_the_status),
+        TEST(tells_why_a_peer_cannot_help),
+        TEST(downloads_a_snapshot),
+        TEST(keeps_no_bad_file),
         TEST(leaves_a_peer_that_stalls),
-        TEST(checks_the_free_space_first),
-        TEST(gives_up_only_if_every_peer_answers_and_none_can_help),
-        TEST(a_member_that_knows_no_peer_gives_up),
-        TEST(a_member_without_data_learns_its_ids),
-        TEST(finds_peers_in_snap_files),
-        TEST(finds_peers_in_the_wal),
-        TEST(any_peer_that_hears_the_old_member_vetoes),
-        TEST(joins_as_the_replacement_with_the_reported_members),
-        TEST(does_not_join_on_the_word_of_a_minority),
+        TEST(asks_for_a_replacement),
     };
     signal(SIGPIPE, SIG_IGN);
     for (size_t i = 0; i < sizeof database; i++) {

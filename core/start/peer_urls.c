@@ -1,5 +1,5 @@
-/* Collects peer URLs from flags, DNS, .snap files and log entries. */
-#include "server/heal/peer_urls.h"
+/* Collects peer URLs from member lists, .snap files and log entries. */
+#include "core/start/peer_urls.h"
 
 #include "base/text/json_scan.h"
 #include "base/text/json_value.h"
@@ -7,12 +7,11 @@
 #include "raft/codec.h"
 #include "raft/wal/snap_file.h"
 #include "raft/wal/wal.h"
-#include "server/startup/discover.h"
 #include <stdlib.h>
 
 #define MAX_SNAP_FILE_BYTES ((uint64_t)64 << 20)
 
-static void add(struct peer_urls *urls, const char *url)
+void peer_urls_add(struct peer_urls *urls, const char *url)
 {
     bool known = urls->own != NULL && url_list_has(urls->own, url);
     for (size_t i = 0; i < urls->count && !known; i++) {
@@ -37,32 +36,24 @@ void peer_urls_add_members(struct peer_urls *urls, const struct kv_member *membe
 {
     for (size_t i = 0; i < count; i++) {
         for (size_t j = 0; j < members[i].peer_url_count; j++) {
-            add(urls, members[i].peer_urls[j]);
+            peer_urls_add(urls, members[i].peer_urls[j]);
         }
     }
 }
 
-void peer_urls_add_flags(struct peer_urls *urls, const struct config *config)
+void peer_urls_add_text(struct peer_urls *urls, const char *text)
 {
-    for (size_t i = 0; i < config->initial_member_count; i++) {
-        const struct config_member *member = &config->initial_members[i];
-        for (size_t j = 0; j < member->peer_urls.count && strcmp(member->name, config->name) != 0; j++) {
-            add(urls, member->peer_urls.items[j].text);
+    struct arena arena = {0};
+    while ((text = strstr(text, "http")) != NULL) {
+        const size_t length = strcspn(text, " ,;()`");
+        char *word = arena_printf(&arena, "%.*s", (int)length, text);
+        struct url_list parsed;
+        if (url_list_of(&arena, &word, 1, &parsed) == NULL) {
+            peer_urls_add(urls, parsed.items[0].text);
         }
+        text += length;
     }
-}
-
-void peer_urls_add_dns(struct peer_urls *urls, const struct config *config)
-{
-    if (*config->discovery.srv == '\0') {
-        return;
-    }
-    struct config copy = *config; /* discovery overwrites the initial cluster */
-    copy.arena = (struct arena){0};
-    if (discover_by_dns(&copy) == NULL) {
-        peer_urls_add_flags(urls, &copy);
-    }
-    arena_free(&copy.arena);
+    arena_free(&arena);
 }
 
 static void add_member_json(struct peer_urls *urls, struct bytes json)
@@ -107,9 +98,8 @@ void peer_urls_add_v2_json(struct peer_urls *urls, struct bytes json)
     arena_free(&arena);
 }
 
-static void read_snap_file(const char *path, struct buffer *out)
+static void read_snap_file(const struct wal_fs *fs, const char *path, struct buffer *out)
 {
-    const struct wal_fs *fs = wal_fs_posix();
     struct wal_file *file;
     uint64_t size;
     size_t got;
@@ -125,6 +115,7 @@ static void read_snap_file(const char *path, struct buffer *out)
 
 struct snap_search {
     struct peer_urls *urls;
+    const struct wal_fs *fs;
     const char *dir;
 };
 
@@ -140,7 +131,7 @@ static void add_snap_file(void *arg, const char *name)
     struct raft_conf_state conf;
     struct bytes json;
     char *path = mem_printf("%s/%s", search->dir, name);
-    read_snap_file(path, &content);
+    read_snap_file(search->fs, path, &content);
     if (snap_file_decode(buffer_bytes(&content), &at, &conf, &json, NULL) == 0) {
         peer_urls_add_v2_json(search->urls, json);
         raft_conf_state_free(&conf);
@@ -149,17 +140,7 @@ static void add_snap_file(void *arg, const char *name)
     free(path);
 }
 
-static int add_wal_entry(void *arg, const struct raft_entry *entry)
+void peer_urls_add_snap_files(struct peer_urls *urls, const struct wal_fs *fs, const char *snap_dir)
 {
-    peer_urls_add_entry(arg, entry);
-    return 0;
-}
-
-void peer_urls_add_files(struct peer_urls *urls, const char *snap_dir, const char *wal_dir)
-{
-    const struct wal_fs *fs = wal_fs_posix();
-    struct wal_contents contents = {0};
-    fs->list(fs, snap_dir, add_snap_file, &(struct snap_search){urls, snap_dir});
-    wal_verify_entries(&(struct wal_config){.fs = fs, .dir = wal_dir}, &contents, add_wal_entry, urls, NULL);
-    wal_contents_free(&contents);
+    fs->list(fs, snap_dir, add_snap_file, &(struct snap_search){urls, fs, snap_dir});
 }

@@ -1,7 +1,6 @@
 /* What a member's log holds after --force-new-cluster. */
 #include "raft/codec.h"
-#include "server/startup/force_new.h"
-#include "tests/support/kv_fixture.h"
+#include "tests/support/memory_start.h"
 #include "tests/support/wal_fixture.h"
 #include <setjmp.h>
 #include <stdarg.h>
@@ -24,10 +23,15 @@ static void save_change(struct wal_fixture *f, uint64_t index, uint64_t term, en
     buffer_free(&data);
 }
 
+static void create_empty(struct wal_fixture *f)
+{
+    assert_int_equal(wal_create(&f->config, (struct wal_metadata){1, 7}, NULL, 0, NULL, &f->w, NULL), 0);
+}
+
 /* A log of three members that no store has anything of. */
 static void create(struct wal_fixture *f)
 {
-    wal_fixture_create(f);
+    create_empty(f);
     for (uint64_t id = 1; id <= 3; id++) {
         save_change(f, id, 1, RAFT_ADD_NODE, id);
     }
@@ -35,16 +39,29 @@ static void create(struct wal_fixture *f)
     assert_int_equal(wal_test_save(f->w, 4, 1, "kept"), 0);
 }
 
-/* Opens the log as member 1, and again afterwards. */
+/* Starts member 1 with the flag, and opens its log afterwards. */
+static void start_with(struct wal_fixture *f, bool flag)
+{
+    const struct start_settings settings = {.self = {.name = "m1"},
+                                            .force_new_cluster = flag,
+                                            .lineage_id = 9,
+                                            .log = {.fs = f->config.fs, .data_dir = "data"},
+                                            .wal = f->config,
+                                            .snap_dir = "snap"};
+    struct backend *store = NULL;
+    struct memory_start m;
+    wal_close(f->w);
+    f->w = NULL;
+    memory_start_init(&m, &settings, &store);
+    assert_int_equal(start_run(&m.start), START_READY);
+    memory_start_free(&m);
+    backend_close(store);
+    assert_int_equal(wal_fixture_reopen(f), 0);
+}
+
 static void force(struct wal_fixture *f)
 {
-    struct kv_fixture store;
-    kv_fixture_open(&store, &(struct kv_config){.member_id = 1});
-    assert_int_equal(wal_fixture_reopen(f), 0);
-    struct member member = {.id = 1, .cluster_id = 7, .kv = store.kv, .wal = f->w, .contents = f->c, .wal_dir = "wal"};
-    force_new_cluster(&member, 9, 1000);
-    assert_int_equal(wal_fixture_reopen(f), 0);
-    kv_fixture_close(&store);
+    start_with(f, true);
 }
 
 struct replayed {
@@ -106,14 +123,25 @@ static void test_a_log_ends_before_the_own_removal(void **state)
 static void test_a_removal_that_leaves_nobody_is_dropped(void **state)
 {
     struct wal_fixture *f = *state;
-    wal_fixture_create(f);
+    create_empty(f);
     save_change(f, 1, 1, RAFT_ADD_NODE, 1);
     wal_fixture_save_state(f, 1, 1, 1);
     save_change(f, 2, 1, RAFT_REMOVE_NODE, 1);
     force(f);
     assert_alone(f, 2, 1);
-    force(f); /* a member that is alone already still starts a lineage */
-    assert_alone(f, 3, 1);
+}
+
+static void test_the_flag_takes_effect_once(void **state)
+{
+    struct wal_fixture *f = *state;
+    create(f);
+    force(f);
+    save_change(f, 8, 1, RAFT_ADD_NODE, 4);
+    force(f);
+    assert_int_equal(f->c.last_index, 8);
+    start_with(f, false);
+    force(f);
+    assert_alone(f, 10, 1);
 }
 
 /* Power was lost while the first entries of a new term were written: they are there, the term is not. */
@@ -129,7 +157,7 @@ static void test_no_entry_is_of_an_earlier_term_than_the_one_before(void **state
 static void test_a_log_without_entries_begins_with_this_member(void **state)
 {
     struct wal_fixture *f = *state;
-    wal_fixture_create(f);
+    create_empty(f);
     force(f);
     assert_alone(f, 2, 1);
 }
@@ -142,6 +170,7 @@ int main(void)
         TEST(test_all_of_the_log_is_kept),
         TEST(test_a_log_ends_before_the_own_removal),
         TEST(test_a_removal_that_leaves_nobody_is_dropped),
+        TEST(test_the_flag_takes_effect_once),
         TEST(test_no_entry_is_of_an_earlier_term_than_the_one_before),
         TEST(test_a_log_without_entries_begins_with_this_member),
     };

@@ -1,0 +1,344 @@
+/* Decides what a starting member does next. It reads only its argument. */
+#include "core/start/decide.h"
+
+#include "base/canary.h"
+
+static struct start_decision act(enum start_action action)
+{
+    return (struct start_decision){.action = action};
+}
+
+static struct start_decision wait_for(enum start_reason reason, unsigned advice)
+{
+    return (struct start_decision){START_WAIT, reason, advice};
+}
+
+static struct start_decision refuse(enum start_reason reason, unsigned advice)
+{
+    return (struct start_decision){START_REFUSE, reason, advice};
+}
+
+bool start_forces(const struct start_settings *settings, unsigned marks)
+{
+    return settings->force_new_cluster && (marks & REPAIR_MARK_FORCED) == 0;
+}
+
+static bool repairs(const struct start_facts *f)
+{
+    return f->settings->self_heal != SELF_HEAL_OFF;
+}
+
+static bool forces(const struct start_facts *f)
+{
+    return start_forces(f->settings, f->files.marks);
+}
+
+/* --- advice ------------------------------------------------------------------------------------------------------- */
+
+static unsigned last_resort(const struct start_facts *f)
+{
+    return f->files.store_intact || f->files.etcd_store ? ADVICE_RESTORE_FILES : ADVICE_RESTORE_BACKUP;
+}
+
+/* For a member that cannot use its data as it is. */
+static unsigned recovery_advice(const struct start_facts *f)
+{
+    const bool keeps_own = f->files.damage == START_ENTRIES_LOST && f->files.store_intact && f->files.wal_intact &&
+                           (f->survey.foreign || !f->files.has_peers);
+    const unsigned own = keeps_own ? ADVICE_FORCE_HERE : last_resort(f);
+    /* Only another member can have told a member of one that it has lost entries. */
+    const bool alone = !f->files.has_peers && f->survey.members == NULL && f->files.damage != START_ENTRIES_LOST;
+    if (alone || forces(f)) {
+        return own;
+    }
+    const bool is_member = f->survey.members == NULL || f->survey.self != NULL;
+    const bool rejoins_by_itself = repairs(f) && is_member && f->files.mixup == START_NO_MIXUP && !f->files.etcd_store;
+    return (rejoins_by_itself ? ADVICE_REPLACE : ADVICE_REJOIN) | (f->survey.quorum ? 0 : ADVICE_FORCE_SURVIVOR) | own;
+}
+
+static unsigned waiting_advice(const struct start_facts *f)
+{
+    return f->survey.quorum ? 0 : ADVICE_START_OTHERS | ADVICE_FORCE_SURVIVOR | last_resort(f);
+}
+
+/* --- joining ------------------------------------------------------------------------------------------------------ */
+
+/* An operator, or an earlier request of this member, has added a learner for it. A minority may not know that this
+ * learner has started and been promoted since they were cut off. */
+static struct start_decision join_as_learner(const struct start_facts *f)
+{
+    if (!f->survey.quorum) {
+        return wait_for(START_UNCONFIRMED_LEARNER, waiting_advice(f));
+    }
+    return act(f->checked ? START_JOIN : START_CHECK_CLUSTER);
+}
+
+static struct start_decision join_by_flags(const struct start_facts *f)
+{
+    if (f->survey.failure != NULL) {
+        return f->surveys < 2 ? act(START_SURVEY) : refuse(START_NO_CLUSTER, ADVICE_CORRECT | ADVICE_START_OTHERS);
+    }
+    if (!f->checked) {
+        return act(START_CHECK_CLUSTER);
+    }
+    /* The host compares peer URLs after resolving them, so it may have found a member that the survey did not. */
+    const struct kv_member *self =
+        survey_find(f->survey.members, f->survey.member_count, f->joiner_id, &f->settings->self.peer_urls);
+    return self->client_url_count > 0 ? refuse(START_ALREADY_STARTED, ADVICE_CORRECT | ADVICE_REJOIN) : act(START_JOIN);
+}
+
+/* --- a new member ID ---------------------------------------------------------------------------------------------- */
+
+/* Whether giving up this member's data could lose the only copy of another history. */
+static enum start_reason doubt_about_history(const struct start_facts *f)
+{
+    if (CANARY(REPAIR_ACROSS_HISTORIES)) {
+        return START_NO_REASON;
+    }
+    if (f->survey.foreign) {
+        return START_FOREIGN_CLUSTER;
+    }
+    return f->files.has_keys && f->files.history == 0 && f->survey.history != 0 ? START_UNPROVEN_CLUSTER
+                                                                                : START_NO_REASON;
+}
+
+/* Why the member must not ask for a replacement. */
+static enum start_reason obstacle_to_replacement(const struct start_facts *f)
+{
+    const struct survey *survey = &f->survey;
+    const struct kv_member *self = survey->self;
+    if (self != NULL && !survey->started && !self->learner && self->id != f->files.self.node_id) {
+        return START_VOTER_EXPECTED;
+    }
+    if (doubt_about_history(f) != START_NO_REASON) {
+        return doubt_about_history(f);
+    }
+    if (survey->alone || f->help == START_HELP_NEVER) {
+        return START_NO_REPLACEMENT;
+    }
+    if (f->settings->self_heal != SELF_HEAL_REPLACE) {
+        return START_NEEDS_NEW_ID;
+    }
+    if (f->files.damage == START_WAL_MISSING && f->settings->has_unused_wal) {
+        return START_WRONG_WAL_DIR;
+    }
+    const bool asked_before = (f->files.marks & REPAIR_MARK_ASKED) != 0;
+    return survey->failure == NULL && self == NULL && !asked_before ? START_NOT_A_MEMBER : START_NO_REASON;
+}
+
+static struct start_decision get_new_id(const struct start_facts *f)
+{
+    if (f->survey.awaited) {
+        return join_as_learner(f);
+    }
+    if (CANARY(OLD_ID_KEPT) && f->survey.self != NULL) {
+        return act(f->checked ? START_JOIN : START_CHECK_CLUSTER);
+    }
+    const enum start_reason obstacle = obstacle_to_replacement(f);
+    if (obstacle != START_NO_REASON) {
+        return refuse(obstacle, recovery_advice(f));
+    }
+    if (!f->survey.quorum) {
+        return wait_for(START_NO_QUORUM, waiting_advice(f));
+    }
+    if (!f->files.may_repair) {
+        return refuse(START_RATE_LIMIT, ADVICE_LIFT_LIMIT);
+    }
+    return f->help == START_NOT_ASKED ? act(START_ASK_REPLACEMENT) : wait_for(START_NO_REPLACEMENT, 0);
+}
+
+/* The data is intact. It is given up only for a learner that waits for this member, or if the cluster shows that it
+ * is an old copy: a member of the same history with these peer URLs has started since. */
+static struct start_decision decide_outcast(const struct start_facts *f)
+{
+    const struct survey *survey = &f->survey;
+    const bool has_successor = survey->started && survey->self->id != f->files.self.node_id && !survey->foreign;
+    return survey->quorum && (survey->awaited || has_successor) ? get_new_id(f) : act(START_RESUME);
+}
+
+/* --- an empty data directory -------------------------------------------------------------------------------------- */
+
+static struct start_decision found(const struct start_facts *f)
+{
+    const struct survey *survey = &f->survey;
+    const bool is_founder = survey->self != NULL && survey->self->id == f->files.self.node_id;
+    /* As a founder it would stay alone, or exit as a removed member, and leave a WAL that is of no use. */
+    if (survey->serves && !is_founder) {
+        return survey->self != NULL ? refuse(START_ADDED_NOT_FOUNDER, ADVICE_JOIN_FLAGS)
+                                    : refuse(START_NOT_A_MEMBER, ADVICE_REJOIN);
+    }
+    /* A founder that is late only joins the history that the others have started. */
+    if (f->settings->must_not_found && !survey->serves) {
+        return wait_for(START_FOUNDED_BEFORE,
+                        ADVICE_START_OTHERS | ADVICE_FORCE_SURVIVOR | ADVICE_RESTORE_BACKUP | ADVICE_ALLOW_FOUNDING);
+    }
+    return act(f->checked || survey->failure != NULL ? START_FOUND : START_CHECK_CLUSTER);
+}
+
+/* A replaced member's flags may be outdated, but they describe the member itself. */
+static bool flags_list_self(const struct start_settings *settings)
+{
+    for (const struct start_member *m = settings->initial; m < settings->initial + settings->initial_count; m++) {
+        if (strcmp(m->name, settings->self.name) == 0) {
+            return url_list_has(&m->peer_urls, settings->self.peer_urls.items[0].text);
+        }
+    }
+    return false;
+}
+
+static struct start_decision decide_empty(const struct start_facts *f)
+{
+    const struct start_settings *settings = f->settings;
+    if (f->surveys == 0) {
+        return act(START_SURVEY);
+    }
+    if (repairs(f) && f->survey.awaited && (!settings->joins || (f->survey.quorum && flags_list_self(settings)))) {
+        return join_as_learner(f);
+    }
+    if (f->known_as_started && !f->survey.awaited) {
+        return repairs(f) ? get_new_id(f) : refuse(START_ALREADY_STARTED, ADVICE_CORRECT | recovery_advice(f));
+    }
+    if (!f->prepared) {
+        return act(START_PREPARE);
+    }
+    return settings->joins ? join_by_flags(f) : found(f);
+}
+
+/* --- the same member ID ------------------------------------------------------------------------------------------- */
+
+/* A replay depends on today's flags and on today's release, and the spare database has no checksums. So a peer that
+ * can help is preferred to both. Only a short WAL is applied again without waiting for peers that are down. */
+static struct start_decision without_peer(const struct start_facts *f, bool hopeless)
+{
+    const struct start_files *files = &f->files;
+    const bool helper = !hopeless && !f->survey.foreign && survey_has_helper(&f->survey);
+    const bool gave_up = hopeless || f->out_of_patience;
+    if (files->wal_complete && (files->damage != START_STORE_DIFFERS || hopeless)) {
+        return gave_up || (!helper && !files->has_checkpoint) ? act(START_REPLAY)
+                                                              : wait_for(START_PREFERS_PEER, waiting_advice(f));
+    }
+    if (files->damage == START_STORE_CORRUPT && files->wal_intact && files->has_spare && gave_up && !helper) {
+        return act(START_USE_SPARE);
+    }
+    /* A passing fault of shared storage marks the databases of all members, which must not wait for each other. */
+    if (files->damage == START_STORE_CORRUPT && (files->marks & REPAIR_MARK_DATABASE) != 0 && !f->reverifying &&
+        gave_up) {
+        return act(START_REVERIFY);
+    }
+    if (f->survey.foreign) {
+        return wait_for(START_FOREIGN_CLUSTER, recovery_advice(f));
+    }
+    if (hopeless) {
+        return refuse(forces(f) ? START_FORCED_ALONE : START_NO_SNAPSHOT, recovery_advice(f));
+    }
+    return wait_for(START_NO_SNAPSHOT, waiting_advice(f));
+}
+
+static struct start_decision keep_id(const struct start_facts *f)
+{
+    const struct survey *survey = &f->survey;
+    if (f->files.damage == START_WAL_GAP && f->files.gap_covered && f->files.may_repair) {
+        return act(START_REBASE);
+    }
+    if (f->surveys == 0 && !forces(f)) {
+        return act(START_SURVEY);
+    }
+    if (survey->awaited) {
+        return join_as_learner(f);
+    }
+    if (!f->files.may_repair) {
+        return refuse(START_RATE_LIMIT, ADVICE_LIFT_LIMIT);
+    }
+    if (survey->removed) {
+        return refuse(START_NOT_A_MEMBER, recovery_advice(f));
+    }
+    const bool same_history = !survey->foreign || CANARY(REPAIR_ACROSS_HISTORIES);
+    if (survey_has_helper(survey) && same_history && f->help == START_NOT_ASKED) {
+        return act(START_DOWNLOAD);
+    }
+    return without_peer(f, forces(f) || survey_is_hopeless(survey));
+}
+
+/* --- the decision ------------------------------------------------------------------------------------------------- */
+
+static struct start_decision decide_damaged(const struct start_facts *f)
+{
+    const struct start_files *files = &f->files;
+    if (!repairs(f)) {
+        const bool rebuilds = files->damage == START_STORE_CORRUPT && files->wal_intact &&
+                              (files->has_spare || (files->wal_complete && !files->has_checkpoint));
+        return refuse(START_REPAIRS_OFF, rebuilds ? ADVICE_REMOVE_DATABASE : recovery_advice(f));
+    }
+    if (files->damage < START_WAL_END) {
+        return keep_id(f);
+    }
+    if (forces(f)) {
+        return refuse(START_FORCED_ALONE, recovery_advice(f));
+    }
+    if (f->surveys == 0) {
+        return act(START_SURVEY);
+    }
+    return files->damage == START_OUTCAST ? decide_outcast(f) : get_new_id(f);
+}
+
+/* A member that should have joined was first started with --initial-cluster-state=new. */
+static bool is_awaited_under_other_id(const struct start_facts *f)
+{
+    const struct survey *survey = &f->survey;
+    return survey->serves && survey->self != NULL && survey->self->id != f->files.self.node_id && !survey->started;
+}
+
+struct start_decision start_decide(const struct start_facts *f)
+{
+    const struct start_files *files = &f->files;
+    if (files->mixup != START_NO_MIXUP) {
+        const bool has_own_data = files->mixup == START_OTHER_DATABASE || files->mixup == START_OTHER_HISTORY;
+        const unsigned rejoin = files->mixup == START_OTHER_DIRECTORY ? ADVICE_REJOIN : 0;
+        return refuse(START_MIXED_UP, ADVICE_CORRECT | (has_own_data ? recovery_advice(f) : rejoin));
+    }
+    if (files->etcd_store) {
+        return files->wal_intact ? act(START_CONVERT) : refuse(START_NOT_CONVERTIBLE, recovery_advice(f));
+    }
+    if (files->snapshot_pending) {
+        return act(START_TAKE_SNAPSHOT);
+    }
+    if (files->failed_bootstrap && (f->surveys == 0 || is_awaited_under_other_id(f))) {
+        return act(f->surveys == 0 ? START_SURVEY : START_DISCARD_BOOTSTRAP);
+    }
+    if (files->damage == START_INTACT) {
+        return act(forces(f) ? START_FORCE : START_RESUME);
+    }
+    return files->damage == START_EMPTY ? decide_empty(f) : decide_damaged(f);
+}
+
+const char *start_reason_text(enum start_reason reason)
+{
+    static const char *const texts[START_BAD_FLAGS + 1] = {
+        [START_MIXED_UP] = "the files do not belong together, or not to this member",
+        [START_NOT_CONVERTIBLE] = "a data directory of etcd is not repaired before it is converted",
+        [START_REPAIRS_OFF] = "the member runs with --self-heal=off",
+        [START_FORCED_ALONE] = "with --force-new-cluster, the member takes no help from its old peers",
+        [START_RATE_LIMIT] = "too many repairs in 24 hours: the disk is probably failing",
+        [START_PREFERS_PEER] =
+            "no peer has sent a snapshot yet; if none does within ten seconds, the member rebuilds its "
+            "database from its WAL",
+        [START_NO_QUORUM] = "the other members have no quorum",
+        [START_UNCONFIRMED_LEARNER] = "a learner was added for this member, but no quorum of the cluster confirms it",
+        [START_NEEDS_NEW_ID] =
+            "the member may have lost its vote or entries that it acknowledged, so it needs a new ID",
+        [START_WRONG_WAL_DIR] = "the data directory has a WAL, so --wal-dir may be wrong",
+        [START_FOREIGN_CLUSTER] = "the other members belong to another history: they were restored, forced or "
+                                  "bootstrapped again, and do not have this member's data",
+        [START_UNPROVEN_CLUSTER] = "this member's files do not tell which history they belong to, so the other members "
+                                   "may not have its data",
+        [START_VOTER_EXPECTED] = "the cluster expects a new voting member with these peer URLs, which must start with "
+                                 "an empty data directory",
+        [START_NOT_A_MEMBER] = "this member was removed from the cluster, or was never added to it",
+        [START_ADDED_NOT_FOUNDER] = "this member was added to a running cluster, but is told to found a new one",
+        [START_ALREADY_STARTED] = "the member has run before, but its data directory is empty",
+        [START_REMOVED_CANNOT_FORCE] =
+            "this member was removed from its cluster and cannot start a new cluster with its old ID",
+        [START_FOUNDED_BEFORE] = "the cluster was founded before, and no member that knows it answers",
+    };
+    return texts[reason];
+}

@@ -1,0 +1,173 @@
+/* The decision of the start procedure (core/start/start.h): a pure function from facts to the next action.
+ *
+ * A member acts under its ID only if it still knows its term, its vote and every entry that it acknowledged:
+ *
+ *     what is corrupt or lost             repair
+ *     the WAL, below the applied index    the WAL gets a checkpoint at the database's position
+ *     the WAL, above the applied index    a peer's snapshot covers the gap
+ *     the database                        a peer's snapshot replaces it, or else the whole WAL is applied again
+ *     the end of the WAL, or everything   the member joins under a new ID */
+#ifndef CORE_START_DECIDE_H
+#define CORE_START_DECIDE_H
+
+#include "core/member/history.h"
+#include "core/start/survey.h"
+
+/* --- facts -------------------------------------------------------------------------------------------------------- */
+
+/* In the order of severity. The worst damage decides. */
+enum start_damage {
+    START_INTACT,
+    START_WAL_GAP, /* the WAL is corrupt, but its end is intact */
+    START_STORE_CORRUPT,
+    START_STORE_MISSING,
+    START_STORE_OLD,     /* the WAL starts after the database's last applied entry */
+    START_STORE_DIFFERS, /* REPAIR_MARK_HASH */
+    START_WAL_END,       /* from here on, the member cannot keep its ID */
+    START_WAL_OLD,       /* the WAL ends before the database's last applied entry */
+    START_WAL_MISSING,
+    START_ENTRIES_LOST, /* REPAIR_MARK_LOST */
+    START_EMPTY,        /* there is no data */
+    START_OUTCAST,      /* the data is intact, but the last run was removed, or met another history */
+};
+
+/* Files that are intact, but mixed up. That is an operator's mistake, so it is never repaired. */
+enum start_mixup {
+    START_NO_MIXUP,
+    START_OTHER_DATABASE,  /* the database has other IDs than the WAL */
+    START_OTHER_DIRECTORY, /* the flags describe another member of this data's cluster */
+    START_OTHER_CLUSTER,   /* the data is a cluster of one, and the flags describe a member of a larger cluster */
+    START_OTHER_HISTORY,   /* the database and the WAL disagree: start_files.agreement says how */
+};
+
+/* What the inspection found. */
+struct start_files {
+    unsigned marks; /* enum repair_mark */
+    enum start_damage damage;
+    enum start_mixup mixup;
+    enum history agreement;
+
+    /* 0 = unknown. */
+    struct wal_metadata self, stored; /* stored: the IDs in the database */
+    uint64_t configured_id;           /* the member of the database's list that fits the flags best */
+    uint64_t history;
+
+    bool has_wal, wal_intact;
+    bool wal_complete; /* it still has every entry that the database was built from */
+    bool has_checkpoint;
+    bool failed_bootstrap; /* it has only what a founder writes before any peer or client has reached it */
+    bool etcd_store;       /* the database is still etcd's */
+    bool store_intact, has_keys;
+    bool gap_covered;      /* the database has applied everything that the gap in the WAL took */
+    bool snapshot_pending; /* the WAL records a received snapshot that the database is older than */
+    bool has_spare;        /* start_host.has_spare */
+    bool has_peers;        /* the database, or failing that the flags or the WAL, name another member */
+    bool may_repair;       /* the rate limit has room */
+};
+
+/* How asking the peers for a snapshot or a replacement ended. */
+enum start_help { START_NOT_ASKED, START_HELP_LATER, START_HELP_NEVER };
+
+struct start_facts {
+    const struct start_settings *settings;
+    struct start_files files;
+
+    /* These are forgotten after each wait. */
+    unsigned surveys;
+    struct survey survey;
+    enum start_help help;
+    bool checked;       /* start_host.check_cluster has accepted the cluster */
+    uint64_t joiner_id; /* and found this member under this ID */
+
+    bool prepared;         /* start_host.prepare has accepted the flags */
+    bool known_as_started; /* some survey showed this member as started, so an empty directory means a loss */
+    bool out_of_patience;  /* the member has waited long for a peer's snapshot */
+    bool reverifying;      /* the database is verified again, in spite of REPAIR_MARK_DATABASE */
+};
+
+/* --- the decision ------------------------------------------------------------------------------------------------- */
+
+enum start_action {
+    /* These collect more facts. */
+    START_SURVEY,
+    START_PREPARE,
+    START_CHECK_CLUSTER,
+    START_REVERIFY,
+    /* These change files. Each is safe against a crash, and the files are inspected again afterwards. */
+    START_CONVERT,
+    START_TAKE_SNAPSHOT,
+    START_FOUND,
+    START_JOIN, /* sets any old data aside first */
+    START_DISCARD_BOOTSTRAP,
+    START_FORCE,
+    START_REBASE,
+    START_DOWNLOAD,
+    START_REPLAY,
+    START_USE_SPARE,
+    START_ASK_REPLACEMENT,
+    /* These end a run of the procedure. */
+    START_RESUME,
+    START_WAIT,
+    START_REFUSE,
+};
+
+/* Why the member waits or refuses. */
+enum start_reason {
+    START_NO_REASON,
+    START_MIXED_UP,
+    START_NOT_CONVERTIBLE,
+    START_REPAIRS_OFF,
+    START_FORCED_ALONE,
+    START_RATE_LIMIT,
+    START_PREFERS_PEER,
+    START_NO_SNAPSHOT,
+    START_NO_REPLACEMENT,
+    START_NO_QUORUM,
+    START_UNCONFIRMED_LEARNER,
+    START_NEEDS_NEW_ID,
+    START_WRONG_WAL_DIR,
+    START_FOREIGN_CLUSTER,
+    START_UNPROVEN_CLUSTER,
+    START_VOTER_EXPECTED,
+    START_NOT_A_MEMBER,
+    START_ADDED_NOT_FOUNDER,
+    START_ALREADY_STARTED,
+    START_NO_CLUSTER,
+    START_FOUNDED_BEFORE,
+    /* Only an action finds these. */
+    START_REMOVED_CANNOT_FORCE,
+    START_BAD_FLAGS,
+};
+
+/* What the operator can do. The server prints these steps, and the simulator's operator takes them. Of several, the
+ * operator takes the first whose condition holds. */
+enum start_advice {
+    ADVICE_CORRECT = 1,         /* correct the flags, or put the right files in place */
+    ADVICE_LIFT_LIMIT = 2,      /* move DATA_DIR/damaged elsewhere */
+    ADVICE_REMOVE_DATABASE = 4, /* move the database away, so that the next start applies the whole WAL */
+    ADVICE_START_OTHERS = 8,    /* start the other members */
+    ADVICE_JOIN_FLAGS = 16,     /* start with --initial-cluster-state=existing and the cluster's member list */
+    ADVICE_REPLACE = 32,        /* if the others have a quorum: `member replace`, and start with the same flags */
+    ADVICE_REJOIN = 64, /* if they have one: remove any old ID, `member add`, and join with an empty directory */
+    ADVICE_FORCE_SURVIVOR = 128, /* if a majority is lost for good: --force-new-cluster on a surviving member */
+    ADVICE_FORCE_HERE = 256,     /* to keep this member's history instead: --force-new-cluster on this member */
+    ADVICE_RESTORE_FILES = 512,  /* if the others are lost too: restore this member's files as a new cluster */
+    ADVICE_RESTORE_BACKUP = 1024,
+    ADVICE_ALLOW_FOUNDING = 2048, /* to found a new, empty cluster: create the --bootstrap-file */
+};
+
+struct start_decision {
+    enum start_action action;
+    enum start_reason reason; /* with START_WAIT and START_REFUSE */
+    unsigned advice;          /* the same; enum start_advice */
+};
+
+struct start_decision start_decide(const struct start_facts *facts);
+
+/* --force-new-cluster is set, and has not taken effect yet. */
+bool start_forces(const struct start_settings *settings, unsigned marks);
+
+/* One sentence without a full stop. NULL if only the peers' or the host's words can explain it. */
+const char *start_reason_text(enum start_reason reason);
+
+#endif

@@ -1,0 +1,133 @@
+/* Creates the WAL of a member that founds a cluster or joins one. */
+#include "base/check.h"
+#include "base/failpoint.h"
+#include "core/member/history_file.h"
+#include "core/start/start_impl.h"
+#include "raft/ids.h"
+
+/* These marks describe the member's place in the cluster and its configuration, not its data. */
+#define LASTING_MARKS (REPAIR_MARK_PROMOTE | REPAIR_MARK_FORCED)
+
+static int create_wal(struct start *start, struct wal_metadata ids, const struct raft_entry *entries, size_t count)
+{
+    const struct wal_config *config = &start->settings.wal;
+    const struct raft_hard_state state = {.term = 1, .commit = count};
+    struct wal *wal;
+    CHECK(start->kv == NULL && start->wal == NULL && !start->salvaged);
+    /* A new member has nothing to force, and must not force anything at its next start either. */
+    int error = start->settings.force_new_cluster ? start_set_marks(start, REPAIR_MARK_FORCED) : 0;
+    error = error != 0 ? error : history_file_write(config->fs, config->dir, 0);
+    error = error != 0 ? error : wal_create(config, ids, entries, count, count > 0 ? &state : NULL, &wal, &start->why);
+    if (error == 0) {
+        wal_abandon(wal);
+        start->is_new = true;
+    }
+    return error;
+}
+
+/* --- founding ----------------------------------------------------------------------------------------------------- */
+
+struct founder {
+    uint64_t id;
+    const char *name;
+    const char **urls;
+    size_t url_count;
+};
+
+static struct founder founder_of(const struct start_member *member, const char *token, struct arena *arena)
+{
+    const size_t count = member->peer_urls.count;
+    const char **urls = arena_alloc(arena, (count + 1) * sizeof *urls);
+    for (size_t i = 0; i < count; i++) {
+        urls[i] = member->peer_urls.items[i].text;
+    }
+    return (struct founder){ids_member(urls, count, token), member->name, urls, count};
+}
+
+uint64_t start_founder_id(const struct start_settings *settings)
+{
+    struct arena arena = {0};
+    uint64_t id = 0;
+    for (const struct start_member *m = settings->initial; m < settings->initial + settings->initial_count; m++) {
+        id = strcmp(m->name, settings->self.name) == 0 ? founder_of(m, settings->token, &arena).id : id;
+    }
+    arena_free(&arena);
+    return id;
+}
+
+static int by_id(const void *a, const void *b)
+{
+    const struct founder *x = a, *y = b;
+    return (x->id > y->id) - (x->id < y->id);
+}
+
+/* Every founder writes the same entries: one for each member, by ascending ID, committed in term 1. */
+int start_found(struct start *start)
+{
+    const struct start_settings *settings = &start->settings;
+    const size_t count = settings->initial_count;
+    struct arena *arena = &start->arena;
+    struct founder *founders = arena_alloc(arena, count * sizeof *founders);
+    struct raft_entry *entries = arena_alloc(arena, count * sizeof *entries);
+    uint64_t *ids = arena_alloc(arena, count * sizeof *ids);
+    CHECK(start->facts.files.damage == START_EMPTY && !start->facts.known_as_started);
+    for (size_t i = 0; i < count; i++) {
+        founders[i] = founder_of(&settings->initial[i], settings->token, arena);
+        ids[i] = founders[i].id;
+    }
+    qsort(founders, count, sizeof *founders, by_id);
+    for (size_t i = 0; i < count; i++) {
+        const struct founder *f = &founders[i];
+        const struct bytes change = kv_bootstrap_conf_change(f->id, f->name, f->urls, f->url_count, arena);
+        entries[i] =
+            (struct raft_entry){.index = i + 1, .term = 1, .type = RAFT_ENTRY_CONF_CHANGE, .data = shared_copy(change)};
+    }
+    const struct wal_metadata self = {start_founder_id(settings), ids_cluster(ids, count)};
+    int error = start_clear_marks(start, ~(unsigned)REPAIR_MARK_FORCED);
+    error = error != 0 ? error : create_wal(start, self, entries, count);
+    for (size_t i = 0; i < count; i++) {
+        shared_unref(entries[i].data);
+    }
+    return error;
+}
+
+/* --- joining ------------------------------------------------------------------------------------------------------ */
+
+/* REPAIR_MARK_LOST covers the time in which the old data is incomplete, and REPAIR_MARK_JOINING the time in which the
+ * directory is empty. With either, the member never founds a cluster. */
+static int set_old_data_aside(struct start *start)
+{
+    const struct repair_record *record;
+    int error = start_begin_repair(start, &record);
+    error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_LOST);
+    error = error != 0 ? error : start_set_store_aside(start, record, false);
+    FAILPOINT(healAfterStoreSetAside);
+    error = error != 0 ? error : start_set_wal_aside(start, record);
+    return error != 0 ? error : start_set_marks(start, REPAIR_MARK_JOINING);
+}
+
+int start_join(struct start *start)
+{
+    const struct start_facts *facts = &start->facts;
+    const bool is_new_member = facts->files.damage == START_EMPTY && start->settings.joins;
+    CHECK(facts->checked && facts->joiner_id != 0);
+    int error = is_new_member ? 0 : set_old_data_aside(start);
+    error = error != 0 ? error : start_clear_marks(start, ~(unsigned)(REPAIR_MARK_JOINING | LASTING_MARKS));
+    if (error == 0) {
+        error = create_wal(start, (struct wal_metadata){facts->joiner_id, facts->survey.cluster_id}, NULL, 0);
+    }
+    start->joined = error == 0;
+    return error;
+}
+
+/* The database goes first. Without it the WAL is still whole, and the next start comes here again. */
+int start_discard_bootstrap(struct start *start)
+{
+    const struct repair_record *record;
+    free(start->cause);
+    start->cause = mem_strdup("the member was first started with --initial-cluster-state=new, but should have joined");
+    int error = start_begin_repair(start, &record);
+    error = error != 0 ? error : start_set_store_aside(start, record, false);
+    error = error != 0 ? error : start_set_wal_aside(start, record);
+    return error != 0 ? error : start_clear_marks(start, ~(unsigned)LASTING_MARKS);
+}

@@ -1,0 +1,268 @@
+/* Surveys the peers, and asks them in turn for a snapshot or a replacement. */
+#include "base/canary.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "core/start/start_impl.h"
+
+#include <inttypes.h>
+
+#define MAX_URLS 256
+
+/* --- finding the peers -------------------------------------------------------------------------------------------- */
+
+static int add_entry(void *urls, const struct raft_entry *entry)
+{
+    peer_urls_add_entry(urls, entry);
+    return 0;
+}
+
+static void add_files(struct start *start)
+{
+    struct peer_urls *urls = &start->urls;
+    peer_urls_add_snap_files(urls, start->settings.wal.fs, start->settings.snap_dir);
+    if (start->wal != NULL) {
+        (void)wal_replay(start->wal, start->contents.first_index, add_entry, urls, NULL);
+    } else if (start->salvaged) {
+        (void)wal_salvage_replay(&start->salvage, start->salvage.first_index, add_entry, urls, NULL);
+    }
+}
+
+/* URLs are only ever added, because an action may set aside the files that named them. */
+void start_collect_urls(struct start *start)
+{
+    const struct start_settings *settings = &start->settings;
+    start->urls.own = &settings->self.peer_urls;
+    for (const struct start_member *m = settings->initial; m < settings->initial + settings->initial_count; m++) {
+        for (size_t i = 0; i < m->peer_urls.count && strcmp(m->name, settings->self.name) != 0; i++) {
+            peer_urls_add(&start->urls, m->peer_urls.items[i].text);
+        }
+    }
+    if (start->kv != NULL) {
+        size_t count;
+        const struct kv_member *members = kv_members(start->kv, &count);
+        for (size_t i = 0; i < count; i++) {
+            peer_urls_add_members(&start->urls, &members[i], members[i].id != start->facts.files.self.node_id);
+        }
+    }
+    if (!start->urls_read) {
+        start->urls_read = true;
+        add_files(start);
+    }
+    /* A member that founded a second cluster knows the first one only from the member that called it. */
+    if (start->facts.files.damage == START_ENTRIES_LOST) {
+        peer_urls_add_text(&start->urls, start->cause);
+    }
+}
+
+/* --- the survey --------------------------------------------------------------------------------------------------- */
+
+static void ask(struct start *start, const struct survey_asker *asker, struct survey_reply *replies, size_t count)
+{
+    if (start->host->ask == NULL) {
+        for (size_t i = 0; i < count; i++) {
+            replies[i].failure = "it was not contacted";
+        }
+    } else if (count > 0) {
+        start->host->ask(start, asker, replies, count, asker->empty && start->facts.surveys > 0);
+    }
+}
+
+/* Asks the URLs from `asked` on, and then those that their replies name. Returns how many replies there are. */
+static size_t ask_all(struct start *start, const struct survey_asker *asker, struct survey_reply *replies, size_t asked)
+{
+    while (asked < start->urls.count && asked < MAX_URLS) {
+        const size_t first = asked;
+        for (; asked < start->urls.count && asked < MAX_URLS; asked++) {
+            replies[asked] = (struct survey_reply){.url = start->urls.items[asked]};
+        }
+        ask(start, asker, &replies[first], asked - first);
+        for (const struct survey_reply *reply = &replies[first]; reply < &replies[asked]; reply++) {
+            if (survey_follows(&start->settings, asker, reply)) {
+                peer_urls_add_members(&start->urls, reply->members, reply->member_count);
+            }
+        }
+    }
+    return asked;
+}
+
+static struct survey survey_as(struct start *start, const struct survey_asker *asker)
+{
+    struct survey_reply *replies = arena_alloc(&start->arena, MAX_URLS * sizeof *replies);
+    size_t count = ask_all(start, asker, replies, 0);
+    const struct survey survey = survey_combine(&start->settings, asker, replies, count, &start->arena);
+    if (survey.failure == NULL || start->host->find_peers == NULL) {
+        return survey;
+    }
+    start->host->find_peers(start);
+    count = ask_all(start, asker, replies, count);
+    return survey_combine(&start->settings, asker, replies, count, &start->arena);
+}
+
+void start_survey(struct start *start)
+{
+    struct start_facts *facts = &start->facts;
+    const struct start_files *files = &facts->files;
+    const bool empty = files->damage == START_EMPTY;
+    /* The IDs of a failed bootstrap say nothing about the cluster that the member was meant to join. */
+    const struct survey_asker asker = {.member_id = files->self.node_id,
+                                       .cluster_id = files->failed_bootstrap ? 0 : files->self.cluster_id,
+                                       .history = files->history,
+                                       .empty = empty};
+    start_collect_urls(start);
+    facts->survey = survey_as(start, &asker);
+    facts->surveys++;
+    if (empty && facts->survey.started) {
+        facts->known_as_started = true;
+        free(start->cause);
+        start->cause = mem_printf("member %" PRIx64 " has already been bootstrapped, but its data directory is empty",
+                                  facts->survey.self->id);
+    } else if (files->damage == START_OUTCAST && facts->survey.started) {
+        free(start->cause);
+        start->cause =
+            mem_printf("the data is that of a removed member, not of its replacement %" PRIx64, facts->survey.self->id);
+    }
+}
+
+/* --- asking for help ---------------------------------------------------------------------------------------------- */
+
+static int no_help(struct start *start, enum start_help help, const char *why)
+{
+    start->facts.help = help;
+    start_because(start, why);
+    return 0;
+}
+
+/* Takes the reason. */
+static void note_refusal(struct start *start, struct survey_peer *peer, int error, char *reason)
+{
+    peer->problem = arena_printf(&start->arena, "%s", reason != NULL ? reason : error_text(error));
+    peer->kind = error == ERR_NOT_CAPABLE ? SURVEY_DECLINES : peer->kind;
+    free(reason);
+}
+
+static int all_refused(struct start *start, const struct survey *survey, const char *what)
+{
+    return no_help(start, survey_is_hopeless(survey) ? START_HELP_NEVER : START_HELP_LATER,
+                   survey_problems(survey, what, &start->arena));
+}
+
+/* Raft cannot tell the entries of two histories apart. So unless the peer is known to share this member's, its
+ * snapshot must cover the whole WAL, and then none of the old entries is applied to it. */
+static uint64_t needed_index(const struct start *start, const struct survey_peer *peer)
+{
+    const struct wal_salvage *salvage = &start->salvage;
+    if ((peer->history == 0 || peer->history != start->facts.files.history) && !CANARY(REPAIR_ACROSS_HISTORIES)) {
+        return start->salvaged ? salvage->last_index : start->contents.last_index;
+    }
+    if (!start->salvaged) {
+        return start->contents.snapshot.index;
+    }
+    return salvage->first_index > salvage->snapshot.index ? salvage->first_index - 1 : salvage->snapshot.index;
+}
+
+int start_download(struct start *start)
+{
+    struct survey *survey = &start->facts.survey;
+    CHECK(start->facts.files.self.node_id != 0);
+    for (struct survey_peer *peer = survey->peers; peer < survey->peers + survey->peer_count; peer++) {
+        if (peer->kind != SURVEY_HELPER) {
+            continue;
+        }
+        struct raft_position at;
+        struct kv *kv;
+        char *reason = NULL;
+        const int error = start->host->download(start, peer, needed_index(start, peer), &at, &kv, &reason);
+        if (error == 0) {
+            return start_install(start, kv, at);
+        }
+        note_refusal(start, peer, error, reason);
+        if (error != ERR_AGAIN && error != ERR_NOT_CAPABLE) {
+            no_help(start, START_HELP_LATER, peer->problem);
+            return error == ERR_NO_SPACE ? 0 : error;
+        }
+    }
+    return all_refused(start, survey, "no peer provides a snapshot");
+}
+
+/* This process has no peer port yet, so an answer at its peer URLs comes from another one. To wait for that one's
+ * silence would turn its next restart into its removal. Returns that URL, or NULL. */
+static const char *find_twin(struct start *start, const struct survey_asker *asker)
+{
+    const struct url_list *own = &start->settings.self.peer_urls;
+    struct survey_reply *replies = arena_alloc(&start->arena, own->count * sizeof *replies);
+    for (size_t i = 0; i < own->count; i++) {
+        replies[i] = (struct survey_reply){.url = own->items[i].text};
+    }
+    ask(start, asker, replies, own->count);
+    for (size_t i = 0; i < own->count; i++) {
+        if (replies[i].failure == NULL) {
+            return replies[i].url;
+        }
+    }
+    return NULL;
+}
+
+/* Whether a peer has heard an ID is only known to a survey in that ID's name. */
+static int request_replacement(struct start *start, const struct survey_asker *asker)
+{
+    struct arena *arena = &start->arena;
+    const char *twin = find_twin(start, asker);
+    if (twin != NULL) {
+        return no_help(start, START_HELP_NEVER,
+                       arena_printf(arena,
+                                    "a running member already answers at %s: do not start a member twice, and give a "
+                                    "new member peer URLs of its own",
+                                    twin));
+    }
+    struct survey survey = survey_as(start, asker);
+    for (const struct survey_peer *peer = survey.peers; peer < survey.peers + survey.peer_count; peer++) {
+        if (peer->heard && !survey.removed) {
+            return no_help(start, START_HELP_LATER,
+                           arena_printf(arena,
+                                        "%s has heard from member %" PRIx64 " recently, so it may still be running",
+                                        peer->member->name, asker->member_id));
+        }
+    }
+    const int unmarked = survey.replaces_voter ? start_set_marks(start, REPAIR_MARK_PROMOTE) : 0;
+    if (unmarked != 0) {
+        return unmarked;
+    }
+    for (struct survey_peer *peer = survey.peers; peer < survey.peers + survey.peer_count; peer++) {
+        char *reason = NULL;
+        if (peer->kind != SURVEY_HELPER) {
+            continue;
+        }
+        const int error = start->host->replace(start, peer, asker->member_id, &reason);
+        if (error == 0) {
+            return no_help(start, START_HELP_LATER, "the cluster has replaced this member, which is about to join");
+        }
+        note_refusal(start, peer, error, reason);
+    }
+    return all_refused(start, &survey, "no peer replaces this member");
+}
+
+int start_ask_replacement(struct start *start)
+{
+    struct start_files *files = &start->facts.files;
+    const struct survey *survey = &start->facts.survey;
+    const struct repair_record *record;
+    uint64_t old_id = survey->self != NULL ? survey->self->id : 0;
+    /* An earlier request may have removed the old ID without adding the learner. */
+    if (old_id == 0 && (!start_is_unfinished(start, REPAIR_REPLACE, &old_id) || old_id == 0)) {
+        old_id = files->self.node_id;
+    }
+    if (old_id == 0) {
+        return no_help(start, START_HELP_NEVER, start_reason_text(START_NOT_A_MEMBER));
+    }
+    /* A WAL that is missing may come back, with its volume or the right --wal-dir. Then nothing is lost. */
+    const unsigned lost = files->damage == START_WAL_MISSING ? 0 : REPAIR_MARK_LOST;
+    const unsigned promote = survey->self != NULL && !survey->self->learner ? REPAIR_MARK_PROMOTE : 0;
+    files->self = (struct wal_metadata){old_id, survey->cluster_id};
+    int error = start_begin_repair(start, &record);
+    error = error != 0 ? error : start_set_marks(start, lost | promote | REPAIR_MARK_ASKED);
+    if (error != 0) {
+        return error;
+    }
+    files->damage = files->damage >= START_EMPTY ? START_ENTRIES_LOST : files->damage;
+    return request_replacement(start, &(struct survey_asker){old_id, survey->cluster_id, survey->history, false});
+}

@@ -1,0 +1,323 @@
+/* Turns a data directory into facts, and changes no data. An intact WAL and database are read once, and stay open. */
+#include "base/error.h"
+#include "base/os/read_error.h"
+#include "core/member/history_file.h"
+#include "core/start/start_impl.h"
+
+#include <inttypes.h>
+
+void start_close_wal(struct start *start)
+{
+    if (start->wal != NULL) {
+        wal_abandon(start->wal);
+        start->wal = NULL;
+    }
+    wal_contents_free(&start->contents);
+    start->contents = (struct wal_contents){0};
+    if (start->salvaged) {
+        wal_salvage_free(&start->salvage);
+        start->salvaged = false;
+    }
+}
+
+void start_close_store(struct start *start)
+{
+    if (start->kv != NULL) {
+        start->host->close_store(start);
+        start->kv = NULL;
+    }
+}
+
+/* Takes the cause. */
+static void found(struct start *start, enum start_damage damage, char *cause)
+{
+    if (damage <= start->facts.files.damage) {
+        free(cause);
+        return;
+    }
+    free(start->cause);
+    start->facts.files.damage = damage;
+    start->cause = cause;
+}
+
+/* Takes the reason. */
+static int failed(struct start *start, enum start_subject subject, int error, char *reason)
+{
+    start_because(start, reason != NULL ? reason : error_text(error));
+    start->subject = subject;
+    free(reason);
+    return error;
+}
+
+/* The marks that ask for a repair. With --self-heal=off or --force-new-cluster, the operator wants the data as it is.
+ * But only a new cluster can excuse lost entries. */
+static unsigned binding_marks(const struct start *start)
+{
+    const unsigned marks = start->facts.files.marks;
+    const unsigned of_loss = REPAIR_MARK_LOST | REPAIR_MARK_JOINING | REPAIR_MARK_ASKED;
+    if (start_forces(&start->settings, marks) && start->facts.files.has_wal) {
+        return 0;
+    }
+    return start->settings.self_heal == SELF_HEAL_OFF ? marks & of_loss : marks;
+}
+
+/* --- the WAL ------------------------------------------------------------------------------------------------------ */
+
+int start_salvage(struct start *start)
+{
+    if (start->salvaged) {
+        return 0;
+    }
+    char *reason = NULL;
+    start_close_wal(start);
+    const int error = wal_salvage(&start->settings.wal, &start->salvage, &reason);
+    start->salvaged = error == 0;
+    return error == 0 ? 0 : failed(start, START_OF_WAL, error, reason);
+}
+
+/* Opening reads only the segments since the last checkpoint. The gap that an interrupted repair was about may be in an
+ * older one. */
+static void resume_wal_repair(struct start *start)
+{
+    struct wal_salvage salvage;
+    if (start->settings.self_heal == SELF_HEAL_OFF || !start_is_unfinished(start, REPAIR_WAL, NULL) ||
+        wal_salvage(&start->settings.wal, &salvage, NULL) != 0) {
+        return;
+    }
+    if (salvage.damage == NULL || !salvage.end_intact || !salvage.has_metadata) {
+        wal_salvage_free(&salvage);
+        return;
+    }
+    start_close_wal(start);
+    start->salvage = salvage;
+    start->salvaged = true;
+    found(start, START_WAL_GAP, mem_strdup(salvage.damage));
+}
+
+static int open_wal(struct start *start)
+{
+    struct start_files *files = &start->facts.files;
+    char *reason = NULL;
+    int error = wal_open_inspect(&start->settings.wal, &start->wal, &start->contents, &reason);
+    if (error == 0) {
+        files->self = start->contents.metadata;
+        return 0;
+    }
+    start->wal = NULL;
+    start_close_wal(start);
+    if (error != ERR_ABSENT && !read_error_reports_corruption(error, reason)) {
+        return failed(start, START_OF_WAL, error, reason);
+    }
+    error = error == ERR_ABSENT ? error : start_salvage(start);
+    if (error != 0) {
+        free(reason);
+        return error == ERR_ABSENT ? 0 : error;
+    }
+    const struct wal_salvage *salvage = &start->salvage;
+    files->self = salvage->has_metadata ? salvage->metadata : files->self;
+    found(start, salvage->end_intact && salvage->has_metadata ? START_WAL_GAP : START_WAL_END,
+          reason != NULL ? reason : mem_strdup(error_text(ERR_CORRUPT_DATA)));
+    return 0;
+}
+
+/* A restore writes a WAL that starts at index 1 too, but the restored data is not in it. */
+static bool wal_is_complete(const struct start *start)
+{
+    struct wal_salvage all;
+    if (start->wal == NULL || start->contents.first_index == 1) {
+        return start->wal != NULL;
+    }
+    if (wal_salvage(&start->settings.wal, &all, NULL) != 0) {
+        return false;
+    }
+    const bool complete =
+        all.damage == NULL && all.end_intact && all.first_index == 1 && !all.has_first_term_checkpoint;
+    wal_salvage_free(&all);
+    return complete;
+}
+
+/* --- the database ------------------------------------------------------------------------------------------------- */
+
+/* A first start creates the database after the WAL. And a replay begins by setting the database aside. */
+static bool may_lack_store(const struct start *start)
+{
+    const bool replays = start->settings.self_heal == SELF_HEAL_OFF || start->contents.last_term <= 1 ||
+                         (start->facts.files.marks & REPAIR_MARK_REPLAYED) != 0;
+    return !start->facts.files.has_wal || (start->wal != NULL && start->contents.first_index == 1 && replays);
+}
+
+static int open_store(struct start *start)
+{
+    struct start_files *files = &start->facts.files;
+    const unsigned marks = files->has_wal ? binding_marks(start) : 0;
+    if ((marks & REPAIR_MARK_HASH) != 0) {
+        found(start, START_STORE_DIFFERS,
+              start_recorded_cause(start, REPAIR_HASH, "the hash differs from the majority's"));
+        return 0;
+    }
+    if ((marks & REPAIR_MARK_DATABASE) != 0 && !start->facts.reverifying) {
+        found(start, START_STORE_CORRUPT,
+              start_recorded_cause(start, REPAIR_DATABASE, "the last run found corruption"));
+        return 0;
+    }
+    char *reason = NULL;
+    const int error = start->host->open_store(start, false, &start->kv, &reason);
+    if (error == 0) {
+        return 0;
+    }
+    start->kv = NULL;
+    if (error == ERR_CORRUPT_DATA) {
+        found(start, START_STORE_CORRUPT, mem_strdup(reason != NULL ? reason : error_text(error)));
+    } else if (error == ERR_NOT_CAPABLE) {
+        files->etcd_store = true;
+    } else if (error != ERR_ABSENT) {
+        return failed(start, START_OF_STORE, error, reason);
+    } else if (!may_lack_store(start)) {
+        found(start, START_STORE_MISSING, mem_strdup("the database is missing"));
+    }
+    free(reason);
+    return 0;
+}
+
+/* --- both together ------------------------------------------------------------------------------------------------ */
+
+struct raft_position start_applied(const struct start *start)
+{
+    const struct kv_stats stats = kv_stats(start->kv);
+    const uint64_t logged_term = wal_salvage_term(&start->salvage, stats.applied_index);
+    return (struct raft_position){stats.applied_index, stats.applied_term != 0 ? stats.applied_term : logged_term};
+}
+
+/* Whether the database has everything that the gap took, and belongs to the same history as the rest of the WAL. */
+static bool covers_gap(const struct start *start)
+{
+    const struct wal_salvage *salvage = &start->salvage;
+    const struct raft_position at = start_applied(start);
+    const uint64_t logged_term = wal_salvage_term(salvage, at.index);
+    return at.index + 1 >= salvage->first_index && at.index >= salvage->snapshot.index &&
+           (at.term != 0 || at.index == 0) && (logged_term == 0 || logged_term == at.term);
+}
+
+static void compare_positions(struct start *start)
+{
+    struct start_files *files = &start->facts.files;
+    const uint64_t applied = kv_applied_index(start->kv);
+    const uint64_t last = start->salvaged ? start->salvage.last_index : start->contents.last_index;
+    if (start->salvaged) {
+        files->gap_covered = covers_gap(start);
+    } else {
+        files->agreement = history_check(start->kv, &start->contents, start->wal);
+        files->snapshot_pending = start->contents.snapshot.index > applied && !start->snapshot_tried;
+    }
+    if (last < applied) {
+        found(start, START_WAL_OLD,
+              mem_printf("the WAL ends at index %" PRIu64 ", but the database has applied index %" PRIu64, last,
+                         applied));
+    } else if (files->agreement == HISTORY_LOG_BEGINS_ABOVE) {
+        found(start, START_STORE_OLD,
+              mem_printf("the WAL starts at index %" PRIu64 ", but the database has applied only index %" PRIu64,
+                         start->contents.first_index, applied));
+    } else if (files->agreement != HISTORY_ONE && files->mixup == START_NO_MIXUP) {
+        files->mixup = START_OTHER_HISTORY;
+    }
+}
+
+static void describe_store(struct start *start)
+{
+    struct start_files *files = &start->facts.files;
+    size_t members;
+    kv_members(start->kv, &members);
+    files->stored = start_stored_ids(start->kv);
+    files->self = files->self.node_id == 0 ? files->stored : files->self;
+    files->has_keys = kv_revision(start->kv) > 1;
+    if (!files->has_wal && files->stored.node_id == 0 && kv_applied_index(start->kv) == 0 && !files->has_keys) {
+        start_close_store(start); /* an older release's first start ended before it created the WAL */
+        return;
+    }
+    files->store_intact = true;
+    files->has_peers = members > 1;
+    start_find_mixup(&start->settings, start->kv, files);
+    if (files->has_wal) {
+        compare_positions(start);
+    }
+}
+
+static void apply_marks(struct start *start)
+{
+    const struct start_files *files = &start->facts.files;
+    const unsigned marks = binding_marks(start);
+    const bool empty = !files->has_wal && files->damage == START_INTACT;
+    const bool removed = start->kv != NULL && kv_member_removed(start->kv, files->self.node_id);
+    const bool may_rejoin = start->settings.self_heal != SELF_HEAL_OFF && !start_forces(&start->settings, files->marks);
+    if ((marks & REPAIR_MARK_LOST) != 0 || (empty && (marks & (REPAIR_MARK_JOINING | REPAIR_MARK_ASKED)) != 0)) {
+        found(start, START_ENTRIES_LOST,
+              start_recorded_cause(start, REPAIR_REPLACE, "the WAL lacks acknowledged entries"));
+    } else if (empty) {
+        found(start, START_EMPTY, mem_strdup("the data directory is empty"));
+    } else if (files->damage == START_INTACT && may_rejoin &&
+               (removed || (marks & (REPAIR_MARK_REMOVED | REPAIR_MARK_CONFLICT)) != 0)) {
+        found(start, START_OUTCAST, mem_strdup("the cluster has replaced this member"));
+    }
+}
+
+/* What only the choice of a repair needs. */
+static void describe_damage(struct start *start)
+{
+    struct start_files *files = &start->facts.files;
+    const bool of_store = files->damage >= START_STORE_CORRUPT && files->damage <= START_STORE_DIFFERS;
+    files->wal_complete = of_store && wal_is_complete(start);
+    files->has_spare = of_store && start->host->has_spare != NULL && start->host->has_spare(start);
+    files->may_repair = repair_log_allows(&start->settings.log, start_repair_kind(start), start->host->wall_ms(start));
+    start_collect_urls(start);
+    files->has_peers = files->store_intact ? files->has_peers : start->urls.count > 0 || start->settings.discovers;
+}
+
+static int describe(struct start *start)
+{
+    struct start_files *files = &start->facts.files;
+    const struct start_settings *settings = &start->settings;
+    uint64_t file_id = 0;
+    files->wal_intact = start->wal != NULL;
+    files->has_checkpoint = start->contents.first_index > 1;
+    if (start->kv != NULL) {
+        describe_store(start);
+    }
+    if (!files->has_wal && (files->store_intact || files->etcd_store || files->damage != START_INTACT)) {
+        found(start, START_WAL_MISSING, mem_printf("no WAL found in %s", settings->wal.dir));
+    }
+    apply_marks(start);
+    const int error =
+        files->damage == START_EMPTY ? 0 : history_file_read(settings->wal.fs, settings->wal.dir, &file_id);
+    if (error != 0) {
+        return failed(start, START_OF_WAL, error, NULL);
+    }
+    files->history = history_of(start->kv, file_id, files->self.node_id);
+    files->failed_bootstrap = settings->joins && !start->is_new && !files->has_keys && start->wal != NULL &&
+                              start_is_failed_bootstrap(start->wal, &start->contents);
+    if (files->damage != START_INTACT || files->mixup != START_NO_MIXUP) {
+        describe_damage(start);
+    }
+    return 0;
+}
+
+int start_inspect(struct start *start)
+{
+    struct start_files *files = &start->facts.files;
+    start_close_wal(start);
+    *files = (struct start_files){0};
+    int error = repair_marks_read(&start->settings.log, &files->marks);
+    if (error != 0) {
+        return failed(start, START_OF_DIRECTORY, error, NULL);
+    }
+    error = open_wal(start);
+    if (start->wal != NULL) {
+        resume_wal_repair(start);
+    }
+    files->has_wal = start->wal != NULL || start->salvaged;
+    /* If another process has the WAL, it normally has the database too, and that is the more useful error. */
+    if (start->kv == NULL && (error == 0 || error == ERR_LOCKED)) {
+        const int store_error = open_store(start);
+        error = store_error != 0 ? store_error : error;
+    }
+    return error != 0 ? error : describe(start);
+}

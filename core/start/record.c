@@ -1,0 +1,183 @@
+/* Keeps the record and the marks of a start's repairs, and sets aside the files that they replace. */
+#include "base/error.h"
+#include "core/member/history_file.h"
+#include "core/start/start_impl.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+static int64_t now_ms(struct start *start)
+{
+    return start->host->wall_ms(start);
+}
+
+/* --- the record --------------------------------------------------------------------------------------------------- */
+
+bool start_is_unfinished(const struct start *start, enum repair_kind kind, uint64_t *member_id)
+{
+    struct repair_history history;
+    repair_log_read(&start->settings.log, &history);
+    const struct repair_record *record = repair_history_unfinished(&history, kind);
+    const bool unfinished = record != NULL;
+    if (unfinished && member_id != NULL) {
+        *member_id = record->member_id;
+    }
+    repair_history_free(&history);
+    return unfinished;
+}
+
+/* A repair of the WAL or of the hash may set the database aside. After a crash, the missing database continues that
+ * repair, so that it does not count against the rate limit again. */
+enum repair_kind start_repair_kind(const struct start *start)
+{
+    const enum start_damage damage = start->facts.files.damage;
+    const bool missing = damage == START_STORE_MISSING;
+    if (damage >= START_WAL_END || damage == START_INTACT) {
+        return REPAIR_REPLACE;
+    }
+    if (damage == START_STORE_DIFFERS || (missing && start_is_unfinished(start, REPAIR_HASH, NULL))) {
+        return REPAIR_HASH;
+    }
+    return damage == START_WAL_GAP || (missing && start_is_unfinished(start, REPAIR_WAL, NULL)) ? REPAIR_WAL
+                                                                                                : REPAIR_DATABASE;
+}
+
+char *start_recorded_cause(const struct start *start, enum repair_kind kind, const char *otherwise)
+{
+    struct repair_history history;
+    const char *cause = otherwise;
+    repair_log_read(&start->settings.log, &history);
+    for (size_t i = 0; i < history.count; i++) {
+        const struct repair_record *record = &history.records[i];
+        if (record->kind == kind && record->state != REPAIR_DECLINED) {
+            cause = record->state == REPAIR_FINISHED ? otherwise : record->cause;
+        }
+    }
+    char *copy = mem_strdup(cause);
+    repair_history_free(&history);
+    return copy;
+}
+
+static void report(struct start *start, const struct repair_record *record)
+{
+    if (start->host->report != NULL) {
+        start->host->report(start, record);
+    }
+}
+
+void start_record_declined(struct start *start, enum repair_kind kind, const char *why)
+{
+    struct repair_record record = repair_record_of(kind, start->facts.files.self.node_id, now_ms(start), why);
+    record.state = REPAIR_DECLINED;
+    (void)repair_log_append(&start->settings.log, &record); /* the host reports the reason in any case */
+}
+
+int start_begin_repair(struct start *start, const struct repair_record **out)
+{
+    const enum repair_kind kind = start_repair_kind(start);
+    struct repair_record *record = &start->begun[kind];
+    *out = record;
+    if (record->state == REPAIR_BEGUN) {
+        return 0;
+    }
+    struct repair_record begun = repair_record_of(kind, start->facts.files.self.node_id, start->found_ms, start->cause);
+    const int error = repair_log_begin(&start->settings.log, &begun);
+    if (error == 0) {
+        *record = begun;
+        report(start, record);
+    }
+    return error;
+}
+
+/* The data is in order, so every repair is over, including those that an earlier run began. */
+void start_finish_repairs(struct start *start)
+{
+    struct repair_history history;
+    repair_log_read(&start->settings.log, &history);
+    for (enum repair_kind kind = 0; kind < REPAIR_KINDS; kind++) {
+        const struct repair_record *open =
+            start->begun[kind].state == REPAIR_BEGUN ? &start->begun[kind] : repair_history_unfinished(&history, kind);
+        if (open != NULL) {
+            struct repair_record record = *open;
+            if (kind == REPAIR_REPLACE && record.member_id == start->facts.files.self.node_id) {
+                snprintf(record.cause, sizeof record.cause, "the WAL is back, so the member keeps its ID");
+            }
+            (void)repair_log_finish(&start->settings.log, &record, now_ms(start)); /* the next start tries again */
+            report(start, &record);
+        }
+    }
+    repair_history_free(&history);
+}
+
+/* --- marks -------------------------------------------------------------------------------------------------------- */
+
+int start_set_marks(struct start *start, unsigned marks)
+{
+    unsigned *known = &start->facts.files.marks;
+    const int error = repair_marks_set(&start->settings.log, marks & ~*known);
+    *known |= error == 0 ? marks : 0;
+    return error;
+}
+
+int start_clear_marks(struct start *start, unsigned marks)
+{
+    unsigned *known = &start->facts.files.marks;
+    const int error = repair_marks_clear(&start->settings.log, marks & *known);
+    *known &= error == 0 ? ~marks : ~0U;
+    return error;
+}
+
+/* --- setting files aside ------------------------------------------------------------------------------------------ */
+
+struct listing {
+    const char *part; /* of the names that are wanted */
+    struct buffer names;
+};
+
+static void collect(void *arg, const char *name)
+{
+    struct listing *listing = arg;
+    if (strstr(name, listing->part) != NULL) {
+        buffer_append(&listing->names, name, strlen(name) + 1);
+    }
+}
+
+static int set_files_aside(struct start *start, const struct repair_record *record, bool of_wal, const char *part)
+{
+    const struct repair_log *log = &start->settings.log;
+    const char *from = of_wal ? start->settings.wal.dir : start->settings.snap_dir;
+    struct listing listing = {.part = part};
+    char *dir = NULL;
+    const int listed = log->fs->list(log->fs, from, collect, &listing);
+    int error = listed == 0 || listed == -ENOENT ? 0 : ERR_IO;
+    if (error == 0 && listing.names.len > 0) {
+        error = repair_log_make_dir(log, record, of_wal, &dir);
+    }
+    for (size_t at = 0; error == 0 && at < listing.names.len;) {
+        const char *name = (const char *)listing.names.data + at;
+        error = repair_log_set_aside(log, from, name, dir);
+        at += strlen(name) + 1;
+    }
+    free(dir);
+    buffer_free(&listing.names);
+    return error;
+}
+
+int start_set_wal_aside(struct start *start, const struct repair_record *record)
+{
+    start_close_wal(start);
+    int error = set_files_aside(start, record, false, ".snap");
+    error = error != 0 ? error : set_files_aside(start, record, true, ".wal");
+    return error != 0 ? error : set_files_aside(start, record, true, HISTORY_FILE_PREFIX);
+}
+
+/* The marks that condemn the database go with it. */
+int start_set_store_aside(struct start *start, const struct repair_record *record, bool keep_spare)
+{
+    char *dir;
+    start_close_store(start);
+    int error = repair_log_make_dir(&start->settings.log, record, false, &dir);
+    error = error != 0 ? error : start->host->set_store_aside(start, dir, keep_spare, &start->why);
+    free(dir);
+    return error != 0 ? error : start_clear_marks(start, REPAIR_MARK_DATABASE | REPAIR_MARK_HASH);
+}

@@ -1,0 +1,91 @@
+/* The repairs after which a member keeps its ID. Each orders its steps so that the inspection understands the state
+ * after any of them. */
+#include "base/canary.h"
+#include "base/check.h"
+#include "base/failpoint.h"
+#include "core/member/checkpoint.h"
+#include "core/start/start_impl.h"
+#include "raft/wal/snap_file.h"
+
+/* Gives the WAL a checkpoint at the position of this database; without one, at index 0. The old segments are set
+ * aside even if they are intact, so that the old state can be started again. */
+static int rebase(struct start *start, const struct repair_record *record, const struct kv *kv, struct raft_position at,
+                  bool drop_entries)
+{
+    const struct start_settings *settings = &start->settings;
+    struct arena arena = {0};
+    struct buffer members = {0};
+    struct raft_conf_state conf = {0};
+    char *dir = NULL;
+    CHECK(start->salvaged);
+    int error = repair_log_make_dir(&settings->log, record, true, &dir);
+    if (error == 0 && at.index > 0) {
+        kv_conf_state(kv, &arena, &conf.voters.ids, &conf.voters.count, &conf.learners.ids, &conf.learners.count);
+        checkpoint_v2_json(kv, &members);
+        error = snap_file_write(settings->log.fs, settings->snap_dir, at, &conf, buffer_bytes(&members), &start->why);
+    }
+    if (error == 0) {
+        const struct wal_rebase to = {.at = at, .conf = &conf, .drop_entries = drop_entries, .damaged_dir = dir};
+        error = wal_rebase(&start->salvage, &to, &start->why);
+    }
+    start_close_wal(start);
+    free(dir);
+    buffer_free(&members);
+    arena_free(&arena);
+    return error;
+}
+
+int start_rebase(struct start *start)
+{
+    const struct repair_record *record;
+    CHECK(start->facts.files.gap_covered);
+    const int error = start_begin_repair(start, &record);
+    return error != 0 ? error : rebase(start, record, start->kv, start_applied(start), false);
+}
+
+/* The member applies the WAL again, to an empty database or to the spare one, and then compares the result with its
+ * peers. Raft starts at the WAL's last checkpoint, so an empty database needs a WAL without checkpoints. */
+int start_replay(struct start *start, bool from_spare)
+{
+    const struct start_files *files = &start->facts.files;
+    const struct repair_record *record;
+    CHECK(from_spare ? files->has_spare : files->wal_complete);
+    int error = start_begin_repair(start, &record);
+    if (error == 0 && !from_spare && files->has_checkpoint) {
+        error = start_salvage(start);
+        error = error != 0 ? error : rebase(start, record, NULL, (struct raft_position){0}, false);
+    }
+    error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_REBUILT | REPAIR_MARK_REPLAYED);
+    return error != 0 ? error : start_set_store_aside(start, record, from_spare);
+}
+
+/* Entries after a snapshot are void if the WAL has another entry at its position. If that entry is lost, a lower term
+ * in the next one proves the same; otherwise the entries stay, and a leader overwrites them if they are wrong. */
+static bool contradicts(const struct wal_salvage *salvage, struct raft_position at)
+{
+    if (at.index >= salvage->last_index) {
+        return true;
+    }
+    const uint64_t term = wal_salvage_term(salvage, at.index);
+    return term != 0 ? term != at.term : wal_salvage_term(salvage, at.index + 1) < at.term;
+}
+
+/* The WAL is rebased before the database is placed. In the other order, a crash could leave a database that is ahead
+ * of the WAL, which would cost the member its ID. */
+int start_install(struct start *start, struct kv *downloaded, struct raft_position at)
+{
+    const struct repair_record *record;
+    int error = start_begin_repair(start, &record);
+    error = error != 0 ? error : start_clear_marks(start, REPAIR_MARK_REPLAYED);
+    error = error != 0 ? error : start_set_store_aside(start, record, false);
+    FAILPOINT(healAfterStoreSetAside);
+    error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_REBUILT);
+    error = error != 0 ? error : start_salvage(start);
+    if (error == 0) {
+        error = rebase(start, record, downloaded, at, contradicts(&start->salvage, at) || CANARY(REBUILD_DROPS_TAIL));
+    }
+    FAILPOINT(healAfterRebase);
+    error = error != 0 ? error : start->host->place(start, at, &start->why);
+    start->kv = error == 0 ? downloaded : NULL;
+    return error;
+}

@@ -1,0 +1,319 @@
+/* The loop of the start procedure. */
+#include "base/check.h"
+#include "base/error.h"
+#include "core/start/start_impl.h"
+
+/* How long a member that can manage without a peer's snapshot waits for one. */
+#define PATIENCE_MS 10000
+#define MAX_STEPS 32 /* far more than any start needs */
+
+/* --- results ------------------------------------------------------------------------------------------------------ */
+
+static enum start_result failed(struct start *start, int error)
+{
+    start->inspected = false;
+    start->error = error;
+    if (start->why == NULL) {
+        start_because(start, error_text(error));
+    }
+    return START_FAILED;
+}
+
+static void explain(struct start *start)
+{
+    const struct start_facts *facts = &start->facts;
+    const enum start_reason reason = start->decision.reason;
+    const char *text = start_reason_text(reason);
+    if (reason == START_NO_QUORUM && facts->survey.failure != NULL) {
+        start_because(start, facts->survey.failure);
+    } else if (text != NULL) {
+        start_because(start, text);
+    } else if (start->why == NULL) {
+        start_because(start, survey_problems(&facts->survey, "no peer provides a snapshot", &start->arena));
+    }
+}
+
+static enum start_result stop(struct start *start)
+{
+    explain(start);
+    return start->decision.action == START_WAIT ? START_WAITING : START_REFUSED;
+}
+
+/* A refusal that is about the flags or about mixed-up files concerns no repair. */
+static void record_refusal(struct start *start)
+{
+    const struct start_facts *facts = &start->facts;
+    const bool has_damage =
+        facts->files.damage == START_EMPTY ? facts->known_as_started : facts->files.damage != START_INTACT;
+    if (start->settings.self_heal != SELF_HEAL_OFF && has_damage && facts->files.mixup == START_NO_MIXUP &&
+        !facts->files.etcd_store) {
+        start_record_declined(start, start_repair_kind(start), start->why);
+    }
+}
+
+/* --- collecting facts --------------------------------------------------------------------------------------------- */
+
+static int object_to_flags(struct start *start, const char *objection)
+{
+    if (objection == NULL) {
+        return 0;
+    }
+    start->decision = (struct start_decision){START_REFUSE, START_BAD_FLAGS, ADVICE_CORRECT};
+    start_because(start, objection);
+    return ERR_INVALID;
+}
+
+static int prepare(struct start *start)
+{
+    struct start_facts *facts = &start->facts;
+    const size_t known_urls = start->urls.count;
+    const int error = object_to_flags(start, start->host->prepare == NULL ? NULL : start->host->prepare(start));
+    facts->prepared = error == 0;
+    facts->files.self.node_id = start->settings.joins ? 0 : start_founder_id(&start->settings);
+    start_collect_urls(start);
+    facts->surveys = start->urls.count > known_urls ? 0 : facts->surveys;
+    return error;
+}
+
+static int check_cluster(struct start *start)
+{
+    struct start_facts *facts = &start->facts;
+    const bool by_flags = facts->files.damage == START_EMPTY && facts->prepared;
+    const enum start_entry entry = !by_flags               ? START_AS_LEARNER
+                                   : start->settings.joins ? START_BY_FLAGS
+                                                           : START_AS_FOUNDER;
+    facts->joiner_id = facts->survey.self != NULL ? facts->survey.self->id : 0;
+    const char *objection =
+        start->host->check_cluster == NULL ? NULL : start->host->check_cluster(start, entry, &facts->joiner_id);
+    if (objection == NULL && entry != START_AS_FOUNDER && facts->joiner_id == 0) {
+        objection = start_reason_text(START_NOT_A_MEMBER);
+    }
+    facts->checked = objection == NULL;
+    return object_to_flags(start, objection);
+}
+
+/* --- actions ------------------------------------------------------------------------------------------------------ */
+
+/* An etcd database that cannot be converted is left to the operator, unless it is kedge's own spare copy. */
+static int convert(struct start *start)
+{
+    const int error = start->host->convert(start, &start->why);
+    if (error == 0 || (start->facts.files.marks & REPAIR_MARK_REPLAYED) == 0) {
+        return error;
+    }
+    const struct repair_record *record;
+    free(start->cause);
+    start->cause = start->why;
+    start->why = NULL;
+    start->facts.files.damage = START_STORE_CORRUPT;
+    const int unrecorded = start_begin_repair(start, &record);
+    return unrecorded != 0 ? unrecorded : start_set_store_aside(start, record, false);
+}
+
+static int take_snapshot(struct start *start)
+{
+    start->snapshot_tried = true;
+    return start->host->take_snapshot(start, &start->kv, &start->why);
+}
+
+static int reverify(struct start *start)
+{
+    start->facts.reverifying = true;
+    start->inspected = false;
+    return 0;
+}
+
+static int change_files(struct start *start, enum start_action action)
+{
+    switch (action) {
+    case START_CONVERT:
+        return convert(start);
+    case START_TAKE_SNAPSHOT:
+        return take_snapshot(start);
+    case START_FOUND:
+        return start_found(start);
+    case START_JOIN:
+        return start_join(start);
+    case START_DISCARD_BOOTSTRAP:
+        return start_discard_bootstrap(start);
+    case START_FORCE:
+        return start_force(start);
+    case START_REBASE:
+        return start_rebase(start);
+    case START_DOWNLOAD:
+        return start_download(start);
+    case START_REPLAY:
+    case START_USE_SPARE:
+        return start_replay(start, action == START_USE_SPARE);
+    default:
+        CHECK(action == START_ASK_REPLACEMENT);
+        return start_ask_replacement(start);
+    }
+}
+
+static int act(struct start *start, enum start_action action)
+{
+    if (action == START_SURVEY) {
+        start_survey(start);
+        return 0;
+    }
+    if (action < START_CONVERT) {
+        return action == START_PREPARE    ? prepare(start)
+               : action == START_REVERIFY ? reverify(start)
+                                          : check_cluster(start);
+    }
+    const enum start_help before = start->facts.help;
+    start->subject = START_OF_ACTION;
+    const int error = change_files(start, action);
+    if (error == 0 &&
+        start->facts.help == before) { /* otherwise the peers have refused, and the files are as they were */
+        start->inspected = false;
+        start->facts.surveys = action == START_DISCARD_BOOTSTRAP ? 0 : start->facts.surveys;
+        if (start->host->acted != NULL) {
+            start->host->acted(start, action);
+        }
+    }
+    return error;
+}
+
+static int open_for_writing(struct start *start)
+{
+    int error = 0;
+    if (start->kv == NULL) {
+        start->subject = START_OF_STORE;
+        error = start->host->open_store(start, true, &start->kv, &start->why);
+        start->kv = error == 0 ? start->kv : NULL;
+    }
+    if (error == 0) {
+        start->subject = START_OF_WAL;
+        error = wal_open_finish(start->wal, &start->contents, &start->why);
+        start->wal = error == 0 ? start->wal : NULL;
+    }
+    if (error == 0) {
+        start->subject = START_OF_STORE;
+        error = start_claim_store(start->kv, start->facts.files.self);
+    }
+    return error;
+}
+
+static enum start_result resume(struct start *start)
+{
+    const struct start_settings *settings = &start->settings;
+    unsigned done = REPAIR_MARK_JOINING | REPAIR_MARK_ASKED | REPAIR_MARK_CONFLICT;
+    done |= settings->force_new_cluster ? 0 : REPAIR_MARK_FORCED;
+    CHECK(start->wal != NULL && start->facts.files.agreement == HISTORY_ONE);
+    int error = open_for_writing(start);
+    if (error == 0 && start->facts.reverifying && (start->facts.files.marks & REPAIR_MARK_DATABASE) != 0) {
+        start_record_declined(start, REPAIR_DATABASE,
+                              "no peer can replace the database, and it passed its verification");
+        start->kept_store = true;
+        done |= REPAIR_MARK_DATABASE;
+    }
+    if (error == 0) {
+        start->subject = START_OF_DIRECTORY;
+        error = start_clear_marks(start, done);
+    }
+    if (error != 0) {
+        return failed(start, error);
+    }
+    start_finish_repairs(start);
+    return START_READY;
+}
+
+/* --- the loop ----------------------------------------------------------------------------------------------------- */
+
+static void begin_run(struct start *start)
+{
+    struct start_facts *facts = &start->facts;
+    const int64_t now_ms = start->host->wall_ms(start);
+    start->found_ms = start->found_ms != 0 ? start->found_ms : now_ms;
+    facts->settings = &start->settings;
+    facts->surveys = 0;
+    facts->survey = (struct survey){0};
+    facts->help = START_NOT_ASKED;
+    facts->checked = facts->prepared = false;
+    facts->out_of_patience = now_ms - start->found_ms > PATIENCE_MS;
+    arena_reset(&start->arena);
+    free(start->why);
+    start->why = NULL;
+}
+
+static int decide(struct start *start)
+{
+    if (!start->inspected) {
+        free(start->why);
+        start->why = NULL;
+        const int error = start_inspect(start);
+        if (error != 0) {
+            return error;
+        }
+    }
+    start->inspected = true;
+    start->decision = start_decide(&start->facts);
+    return 0;
+}
+
+enum start_result start_run(struct start *start)
+{
+    begin_run(start);
+    for (unsigned steps = 0;; steps++) {
+        CHECK(steps < MAX_STEPS, "the start procedure repeats action %d", (int)start->decision.action);
+        int error = decide(start);
+        if (error != 0) {
+            return failed(start, error);
+        }
+        if (start->decision.action == START_RESUME) {
+            return resume(start);
+        }
+        error = start->decision.action < START_RESUME ? act(start, start->decision.action) : 0;
+        if (start->decision.action > START_RESUME) {
+            const enum start_result result = stop(start);
+            if (result == START_REFUSED) {
+                record_refusal(start);
+            }
+            return result;
+        }
+        if (error != 0) {
+            return failed(start, error);
+        }
+    }
+}
+
+enum start_result start_preview(struct start *start)
+{
+    int error;
+    begin_run(start);
+    while ((error = decide(start)) == 0 && start->decision.action == START_SURVEY) {
+        start_survey(start);
+    }
+    return error != 0 ? failed(start, error) : start->decision.action > START_RESUME ? stop(start) : START_READY;
+}
+
+bool start_would_rejoin(struct start *start, struct wal_metadata self, uint64_t history, const struct kv *kv)
+{
+    size_t count;
+    const struct kv_member *members = kv_members(kv, &count);
+    start->facts = (struct start_facts){.settings = &start->settings,
+                                        .files = {.marks = REPAIR_MARK_FORCED,
+                                                  .damage = START_OUTCAST,
+                                                  .self = self,
+                                                  .history = history,
+                                                  .has_keys = kv_revision(kv) > 1,
+                                                  .may_repair = true}};
+    start->urls.own = &start->settings.self.peer_urls;
+    peer_urls_add_members(&start->urls, members, count);
+    if (start_decide(&start->facts).action == START_SURVEY) {
+        start_survey(start);
+    }
+    return start_decide(&start->facts).action < START_RESUME;
+}
+
+void start_free(struct start *start)
+{
+    start_close_wal(start);
+    peer_urls_free(&start->urls);
+    arena_free(&start->arena);
+    free(start->cause);
+    free(start->why);
+    start->cause = start->why = NULL;
+}

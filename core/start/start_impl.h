@@ -1,0 +1,61 @@
+/* What the files of the start procedure share. Functions that return an error may describe it in start->why. */
+#ifndef CORE_START_START_IMPL_H
+#define CORE_START_START_IMPL_H
+
+#include "core/start/start.h"
+
+#include <stdlib.h>
+
+/* inspect.c */
+int start_inspect(struct start *start); /* sets facts.files; a database that is open stays open */
+int start_salvage(struct start *start); /* closes an intact WAL, and opens it as start->salvage */
+struct raft_position start_applied(const struct start *start); /* of the database, beside a salvaged WAL */
+void start_close_wal(struct start *start);
+void start_close_store(struct start *start);
+
+/* identity.c */
+struct wal_metadata start_stored_ids(const struct kv *kv);
+void start_find_mixup(const struct start_settings *settings, const struct kv *kv, struct start_files *files);
+int start_claim_store(struct kv *kv, struct wal_metadata self); /* records that the database belongs to this WAL */
+bool start_is_failed_bootstrap(struct wal *wal, const struct wal_contents *contents);
+
+/* record.c */
+enum repair_kind start_repair_kind(const struct start *start);
+int start_begin_repair(struct start *start, const struct repair_record **out); /* records it as begun, once */
+void start_finish_repairs(struct start *start);
+void start_record_declined(struct start *start, enum repair_kind kind, const char *why);
+char *start_recorded_cause(const struct start *start, enum repair_kind kind, const char *otherwise);
+bool start_is_unfinished(const struct start *start, enum repair_kind kind, uint64_t *member_id);
+int start_set_marks(struct start *start, unsigned marks);
+int start_clear_marks(struct start *start, unsigned marks);
+int start_set_store_aside(struct start *start, const struct repair_record *record, bool keep_spare);
+int start_set_wal_aside(struct start *start, const struct repair_record *record); /* with its checkpoint files */
+
+/* enter.c */
+uint64_t start_founder_id(const struct start_settings *settings); /* 0 if --initial-cluster does not list the member */
+int start_found(struct start *start);
+int start_join(struct start *start);
+int start_discard_bootstrap(struct start *start);
+
+/* repair.c */
+int start_rebase(struct start *start);
+int start_replay(struct start *start, bool from_spare);
+int start_install(struct start *start, struct kv *downloaded, struct raft_position at);
+
+/* help.c */
+void start_collect_urls(struct start *start);
+void start_survey(struct start *start);
+int start_download(struct start *start);
+int start_ask_replacement(struct start *start);
+
+/* force_new.c. If the member was removed, it changes start->decision to a refusal. */
+int start_force(struct start *start);
+
+static inline void start_because(struct start *start, const char *why)
+{
+    char *copy = mem_strdup(why);
+    free(start->why);
+    start->why = copy;
+}
+
+#endif

@@ -1,0 +1,87 @@
+/* What the other members say about a starting member. The host collects their replies, and survey_combine makes one
+ * view of them. Nothing here does I/O. */
+#ifndef CORE_START_SURVEY_H
+#define CORE_START_SURVEY_H
+
+#include "core/repair_service.h"
+#include "core/start/settings.h"
+#include "kv/kv.h"
+
+/* What one peer URL said to GET /members and GET /kedge/repair/status. The caller sets `url` and zeroes the rest. */
+struct survey_reply {
+    const char *url;
+    const char *failure; /* NULL: the next three are valid */
+    uint64_t cluster_id;
+    const struct kv_member *members;
+    size_t member_count;
+
+    const char *status_failure; /* NULL: it answered the second request too */
+    bool has_status;            /* false for etcd, and for a kedge release without repairs */
+    struct core_repair_status status;
+};
+
+/* Who asks, as far as the member's files tell. 0 = unknown. */
+struct survey_asker {
+    uint64_t member_id, cluster_id, history;
+    bool empty; /* it has no data */
+};
+
+enum survey_peer_kind {
+    SURVEY_SILENT,   /* it did not answer, refused the request, or belongs to another history */
+    SURVEY_DECLINES, /* etcd, an older kedge, --self-heal=off, or a refusal that only an operator can resolve */
+    SURVEY_HELPER,
+};
+
+struct survey_peer {
+    const struct kv_member *member;
+    enum survey_peer_kind kind;
+    const char *url;     /* the one that answered */
+    const char *problem; /* NULL for a helper */
+    bool leads, heard;   /* heard: from the asker's ID, recently */
+    uint64_t applied, history;
+};
+
+struct survey {
+    const char *failure; /* NULL, or why no member list was found; the fields below are then zero, unless noted */
+    bool alone;          /* with a failure: there was no URL to ask */
+    uint64_t superseded; /* also with a failure: an old cluster with another token still runs on the peers' URLs */
+
+    /* The cluster, as the most advanced member of one history describes it. */
+    uint64_t cluster_id, history;
+    const struct kv_member *members;
+    size_t member_count;
+    bool foreign; /* that history is not the asker's */
+    bool serves;  /* some member has started; until then the list may be incomplete */
+    bool quorum;  /* a majority of the voters answered, so this is more than a stale member's view */
+
+    const struct kv_member *self; /* the member with the asker's ID, or else with one of its peer URLs; may be NULL */
+    bool started;                 /* self has published its client URLs, according to any reply */
+    bool awaited; /* self is a learner with another ID and exactly the asker's peer URLs, and it has never started */
+    bool replaces_voter; /* a peer says that the asker is a learner that replaces a voter */
+    bool removed;        /* a peer says that the asker's ID was removed */
+
+    struct survey_peer *peers; /* the other members, with followers before the leader and the most advanced first */
+    size_t peer_count;
+};
+
+/* Whether the reply is from the asker's cluster, so that the URLs in it are worth asking. */
+bool survey_follows(const struct start_settings *settings, const struct survey_asker *asker,
+                    const struct survey_reply *reply);
+
+/* The result points into the replies and the arena. */
+struct survey survey_combine(const struct start_settings *settings, const struct survey_asker *asker,
+                             const struct survey_reply *replies, size_t count, struct arena *arena);
+
+/* The member with this ID, or else one that has any of these peer URLs; NULL if there is none. */
+const struct kv_member *survey_find(const struct kv_member *members, size_t count, uint64_t id,
+                                    const struct url_list *peer_urls);
+
+bool survey_has_helper(const struct survey *survey);
+
+/* Every other member has answered and none can ever help, or no other member is known. */
+bool survey_is_hopeless(const struct survey *survey);
+
+/* Why no peer helps: `what`, followed by each peer's problem. */
+const char *survey_problems(const struct survey *survey, const char *what, struct arena *arena);
+
+#endif

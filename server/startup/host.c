@@ -1,0 +1,492 @@
+/* The server as the host of the start procedure: its database files, its peers and its log. */
+#include "server/startup/host.h"
+
+#include "base/check.h"
+#include "base/error.h"
+#include "base/os/clock.h"
+#include "base/os/dir.h"
+#include "base/os/read_error.h"
+#include "base/random.h"
+#include "kv/cluster/members_json.h"
+#include "server/heal/peer_client.h"
+#include "server/heal/restart.h"
+#include "server/migrate/convert.h"
+#include "server/migrate/etcd_readable.h"
+#include "server/startup/advice.h"
+#include "server/startup/bootstrap.h"
+#include "server/startup/data_dir.h"
+#include "server/startup/discover.h"
+#include "server/startup/join.h"
+#include "server/startup/restore_hint.h"
+#include "server/startup/verdict.h"
+#include "server/storage/index_cache_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#define FIRST_PAUSE_MS 100
+#define LONGEST_PAUSE_MS 1000
+#define REMIND_MS 30000
+#define HINT_AFTER_ELECTIONS 5
+
+struct starting {
+    struct start start;
+    struct member *member;
+    struct generation downloaded;
+};
+
+static struct starting *of_start(struct start *start)
+{
+    return container_of(start, struct starting, start);
+}
+
+static struct member *member_of(struct start *start)
+{
+    return of_start(start)->member;
+}
+
+/* --- the settings ------------------------------------------------------------------------------------------------- */
+
+static void take_initial_cluster(struct config *config, struct start_settings *settings)
+{
+    struct start_member *initial = arena_alloc(&config->arena, (config->initial_member_count + 1) * sizeof *initial);
+    for (size_t i = 0; i < config->initial_member_count; i++) {
+        initial[i] = (struct start_member){config->initial_members[i].name, config->initial_members[i].peer_urls};
+    }
+    settings->initial = initial;
+    settings->initial_count = config->initial_member_count;
+    settings->token = config->initial_cluster_token;
+}
+
+static bool must_not_found(const struct config *config)
+{
+    return *config->bootstrap_file != '\0' && access(config->bootstrap_file, F_OK) != 0;
+}
+
+struct start_settings host_settings(struct member *member)
+{
+    struct config *config = member->config;
+    struct start_settings settings = {.self = {config->name, config->initial_advertise_peer_urls},
+                                      .joins = strcmp(config->initial_cluster_state, "existing") == 0,
+                                      .must_not_found = must_not_found(config),
+                                      .discovers = *config->discovery.srv != '\0',
+                                      .force_new_cluster = config->force_new_cluster,
+                                      .lineage_id = random_entropy() | 1,
+                                      .self_heal = config->self_heal,
+                                      .log = *member->repairs,
+                                      .wal = member_wal_settings(member),
+                                      .snap_dir = member->snap_dir,
+                                      .has_unused_wal = data_dir_unused_wal(member) != NULL};
+    take_initial_cluster(config, &settings);
+    return settings;
+}
+
+static const char *prepare(struct start *start)
+{
+    struct config *config = member_of(start)->config;
+    const char *error = bootstrap_prepare(config);
+    take_initial_cluster(config, &start->settings);
+    return error;
+}
+
+/* --- the database ------------------------------------------------------------------------------------------------- */
+
+static void take_ids(struct start *start)
+{
+    struct member *member = member_of(start);
+    member->id = start->facts.files.self.node_id;
+    member->cluster_id = start->facts.files.self.cluster_id;
+    member_set_generation(member);
+}
+
+static void close_store(struct start *start)
+{
+    member_close_store(member_of(start));
+}
+
+/* Only a verification of everything, read from the disk, can refute what the last run found. */
+static void distrust_caches(const struct member *member)
+{
+    index_cache_file_remove(member->snap_dir);
+    int fd = open(member->store_path, O_RDONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+        close(fd);
+    }
+}
+
+static int open_store(struct start *start, bool create, struct kv **kv, char **reason)
+{
+    struct member *member = member_of(start);
+    const bool marked = (start->facts.files.marks & REPAIR_MARK_DATABASE) != 0;
+    take_ids(start);
+    /* A fault while the database is opened makes the member restart and mark it. Once is enough. */
+    heal_restart_allow(marked ? NULL : member);
+    etcd_readable_adopt(member);
+    if (member_needs_conversion(member)) {
+        return ERR_NOT_CAPABLE;
+    }
+    if (!create && access(member->store_path, F_OK) != 0) {
+        return ERR_ABSENT;
+    }
+    if (marked) {
+        distrust_caches(member);
+    }
+    int error = member_open_store(member, reason);
+    if (error == 0) {
+        data_dir_remove_leftovers(member);
+        error = member_open_state(member, reason);
+    }
+    if (error != 0) {
+        member_close_store(member);
+    }
+    *kv = member->kv;
+    return read_error_reports_corruption(error, *reason) ? ERR_CORRUPT_DATA : error;
+}
+
+static int convert(struct start *start, char **reason)
+{
+    const struct member *member = member_of(start);
+    const struct convert_config settings = {.snap_dir = member->snap_dir,
+                                            .db_path = member->db_path,
+                                            .store_path = member->store_path,
+                                            .wal_dir = member->wal_dir,
+                                            .disable_auth = member->config->migrate_disable_auth};
+    return convert_store(&settings, &start->contents, reason);
+}
+
+static int take_snapshot(struct start *start, struct kv **kv, char **reason)
+{
+    (void)reason;
+    member_take_snapshot(member_of(start), &start->contents);
+    *kv = member_of(start)->kv;
+    return 0;
+}
+
+static bool has_spare(struct start *start)
+{
+    return member_has_spare(member_of(start));
+}
+
+/* `db` goes first. Without the live database beside it, the next start would convert it. */
+static int set_store_aside(struct start *start, const char *dir, bool keep_spare, char **reason)
+{
+    struct member *member = member_of(start);
+    index_cache_file_remove(member->snap_dir);
+    int error = keep_spare ? 0 : repair_log_set_aside(member->repairs, member->snap_dir, "db", dir);
+    if (error == 0 && member->config->etcd_readable) {
+        error = repair_log_set_aside(member->repairs, member->snap_dir, READABLE_STORE, dir);
+    }
+    if (error != 0) {
+        *reason = mem_printf("cannot move the database from %s to %s: %s", member->snap_dir, dir, error_text(error));
+    }
+    return error;
+}
+
+static int place(struct start *start, struct raft_position at, char **reason)
+{
+    struct member *member = member_of(start);
+    struct generation *downloaded = &of_start(start)->downloaded;
+    int error = generation_install(&member->generation, downloaded, at.index);
+    if (error != 0) {
+        *reason = mem_printf("cannot rename the new database to %s: %s", member->store_path, error_text(error));
+        return error;
+    }
+    member->backend = downloaded->backend;
+    member->kv = downloaded->kv;
+    return 0;
+}
+
+/* --- the peers ---------------------------------------------------------------------------------------------------- */
+
+static void ask(struct start *start, const struct survey_asker *asker, struct survey_reply *replies, size_t count,
+                bool patient)
+{
+    peer_client_ask(member_of(start)->config, start, asker, replies, count, patient);
+}
+
+static void find_peers(struct start *start)
+{
+    struct config copy = *member_of(start)->config; /* discovery overwrites the initial cluster */
+    copy.arena = (struct arena){0};
+    if (start->settings.discovers && discover_by_dns(&copy) == NULL) {
+        for (size_t i = 0; i < copy.initial_member_count; i++) {
+            for (size_t j = 0; j < copy.initial_members[i].peer_urls.count; j++) {
+                peer_urls_add(&start->urls, copy.initial_members[i].peer_urls.items[j].text);
+            }
+        }
+    }
+    arena_free(&copy.arena);
+}
+
+static const char *check_cluster(struct start *start, enum start_entry entry, uint64_t *id)
+{
+    return join_check(member_of(start)->config, &start->facts.survey, entry, id);
+}
+
+static int download(struct start *start, const struct survey_peer *peer, uint64_t min_index, struct raft_position *at,
+                    struct kv **kv, char **reason)
+{
+    struct member *member = member_of(start);
+    struct generation *downloaded = &of_start(start)->downloaded;
+    take_ids(start);
+    heal_restart_allow(NULL); /* a fault in the new database must not start the download over and over */
+    data_dir_remove_leftovers(member);
+    int error = peer_client_download(member->config, start, peer, min_index, at, reason);
+    if (error != 0) {
+        return error;
+    }
+    error = generation_build(&member->generation, *at, NULL, downloaded, reason);
+    if (error != 0) {
+        generation_drop_snapshot(&member->generation, at->index);
+        return error == ERR_DISK_FULL ? error : ERR_IO;
+    }
+    *kv = downloaded->kv;
+    return 0;
+}
+
+static int replace(struct start *start, const struct survey_peer *peer, uint64_t old_id, char **reason)
+{
+    return peer_client_replace(member_of(start)->config, start, peer, old_id, reason);
+}
+
+/* --- the log ------------------------------------------------------------------------------------------------------ */
+
+static int64_t wall_ms(struct start *start)
+{
+    (void)start;
+    return member_wall_ms();
+}
+
+static void report(struct start *start, const struct repair_record *record)
+{
+    struct member *member = member_of(start);
+    const char *kind = repair_kind_name(record->kind);
+    const bool beside_wal = record->kind == REPAIR_WAL && member->repairs->wal_dir != NULL;
+    const char *dir = arena_printf(&member->arena, "%s/damaged/%s",
+                                   beside_wal ? member->repairs->wal_dir : member->repairs->data_dir, record->dir);
+    if (record->state == REPAIR_BEGUN) {
+        log_warn("repairing the member", log_str("kind", kind), log_str("cause", record->cause));
+    } else {
+        log_warn("repaired the member", log_str("kind", kind), log_str("cause", record->cause),
+                 log_str("damaged-files", dir), log_duration("took", record->duration_ms * 1000000));
+    }
+}
+
+static void acted(struct start *start, enum start_action action)
+{
+    const struct config *config = member_of(start)->config;
+    const struct start_facts *facts = &start->facts;
+    const struct log_field self = log_hex("local-member-id", facts->files.self.node_id);
+    if (action == START_FORCE) {
+        log_warn("forcing a new cluster with only this member", self,
+                 log_hex("cluster-id", facts->files.self.cluster_id),
+                 log_uint("commit-index", start->forced.commit_index), log_uint("last-index", start->forced.last_index),
+                 log_uint("dropped-entries", start->forced.dropped_entries),
+                 log_uint("changes-of-members", start->forced.member_changes),
+                 log_hex("lineage", start->settings.lineage_id));
+    } else if (action == START_DISCARD_BOOTSTRAP) {
+        log_warn("discarding the data directory of a failed bootstrap (--initial-cluster-state=new); joining the "
+                 "existing cluster",
+                 log_str("data-dir", config->data_dir), log_hex("useless-member-id", facts->files.self.node_id));
+    } else if (action == START_JOIN && !facts->prepared) {
+        log_info("joining the cluster as a learner", log_hex("local-member-id", facts->joiner_id),
+                 log_hex("cluster-id", facts->survey.cluster_id));
+    } else if (action == START_FOUND && facts->survey.superseded != 0) {
+        log_warn("bootstrapping a new cluster, although a cluster with another token still runs on its peer URLs",
+                 log_hex("other-cluster-id", facts->survey.superseded),
+                 log_str("advice",
+                         "restart the other members with the new --initial-cluster-token and empty data "
+                         "directories; to join their cluster instead, run `kedgectl member replace` and start "
+                         "this member with --initial-cluster-state=existing"));
+    }
+}
+
+static const struct start_host host = {.open_store = open_store,
+                                       .close_store = close_store,
+                                       .convert = convert,
+                                       .take_snapshot = take_snapshot,
+                                       .has_spare = has_spare,
+                                       .set_store_aside = set_store_aside,
+                                       .place = place,
+                                       .ask = ask,
+                                       .find_peers = find_peers,
+                                       .replace = replace,
+                                       .download = download,
+                                       .prepare = prepare,
+                                       .check_cluster = check_cluster,
+                                       .wall_ms = wall_ms,
+                                       .report = report,
+                                       .acted = acted};
+
+/* --- running it --------------------------------------------------------------------------------------------------- */
+
+/* A repair closes and moves the files whose locks otherwise keep a second process out. */
+static int lock_directory(struct member *member, struct start *start)
+{
+    int fd = open(member->member_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+        start->error = ERR_LOCKED;
+        start->subject = START_OF_STORE;
+        start->why = mem_printf("%s: in use by another process", member->member_dir);
+        verdict_refuse(member, start, START_FAILED);
+    }
+    return fd;
+}
+
+static bool may_need_restore(const struct start *start)
+{
+    return start->settings.self_heal != SELF_HEAL_OFF && !start->facts.survey.quorum &&
+           (start->decision.advice & (ADVICE_RESTORE_FILES | ADVICE_RESTORE_BACKUP)) != 0;
+}
+
+static enum start_result run_until_settled(struct member *member, struct start *start)
+{
+    const uint64_t begun_ms = clock_monotonic_ns() / 1000000;
+    uint64_t pause_ms = FIRST_PAUSE_MS, logged_ms = 0;
+    bool hinted = false;
+    char *logged = NULL;
+    enum start_result result;
+    while ((result = start_run(start)) == START_WAITING) {
+        const uint64_t now_ms = clock_monotonic_ns() / 1000000;
+        if (logged == NULL || strcmp(logged, start->why) != 0 || now_ms - logged_ms >= REMIND_MS) {
+            const bool founding = start->decision.reason == START_FOUNDED_BEFORE;
+            log_warn(founding ? "the member waits for its cluster" : "the repair of the member is waiting",
+                     log_str("cause", start->cause), log_str("reason", start->why),
+                     log_str("advice", verdict_advice(member, start)));
+            free(logged);
+            logged = mem_strdup(start->why);
+            logged_ms = now_ms;
+        }
+        if (!hinted && may_need_restore(start) &&
+            now_ms - begun_ms >= HINT_AFTER_ELECTIONS * member->config->election_timeout_ms) {
+            restore_hint_log(member, start);
+            hinted = true;
+        }
+        clock_rest_ns(pause_ms * 1000000);
+        pause_ms = pause_ms * 2 < LONGEST_PAUSE_MS ? pause_ms * 2 : LONGEST_PAUSE_MS;
+        start->settings.must_not_found = must_not_found(member->config);
+    }
+    free(logged);
+    if (result == START_REFUSED && may_need_restore(start)) {
+        restore_hint_log(member, start);
+    }
+    return result;
+}
+
+/* --- after the start ---------------------------------------------------------------------------------------------- */
+
+static void take_remotes(struct member *member, const struct survey *survey)
+{
+    struct buffer json = {0};
+    struct kv_member *members;
+    members_json_list(&json, survey->members, survey->member_count);
+    CHECK(members_json_read_list(buffer_bytes(&json), &member->arena, &members, &member->remote_count) == 0);
+    member->remotes = members;
+    buffer_free(&json);
+}
+
+static void remove_bootstrap_file(const struct config *config)
+{
+    const char *path = config->bootstrap_file;
+    if (*path == '\0') {
+        return;
+    }
+    if (unlink(path) == 0) {
+        (void)dir_sync_of(path);
+    } else if (errno != ENOENT && access(path, F_OK) == 0) {
+        log_warn("failed to remove the bootstrap file", log_str("path", path), log_str("error", strerror(errno)),
+                 log_str("advice", "remove it yourself; while it exists, this member founds a new cluster if it loses "
+                                   "its data"));
+    }
+}
+
+static void warn_about_forcing(struct member *member, const struct start *start)
+{
+    struct arena *arena = &member->arena;
+    const struct url_list *urls = &member->config->initial_advertise_peer_urls;
+    const struct kv_member *self = kv_member(member->kv, member->id);
+    if (start->forced.last_index == 0 && !start->is_new) {
+        const char *mark = arena_printf(arena, "%s/%s", member->member_dir, repair_mark_name(REPAIR_MARK_FORCED));
+        log_warn("ignoring --force-new-cluster, because it has taken effect already",
+                 log_str("advice", arena_printf(arena,
+                                                "remove the setting; to force another new cluster, run `rm %s` "
+                                                "and start the member again",
+                                                advice_shell_quote(arena, mark))));
+    } else if (self != NULL && survey_find(self, 1, 0, urls) == NULL) {
+        log_warn("the member list has other peer URLs for this member than its flags, so no member could join",
+                 log_str("advice", arena_printf(arena, "run `kedgectl member update %" PRIx64 " --peer-urls=%s`",
+                                                member->id, advice_shell_quote(arena, url_list_text(arena, urls)))));
+    }
+}
+
+static void hand_over(struct member *member, struct start *start)
+{
+    take_ids(start);
+    member->marks = start->facts.files.marks;
+    member->wal = start->wal;
+    member->contents = start->contents;
+    start->wal = NULL;
+    start->contents = (struct wal_contents){0};
+    if (start->joined) {
+        take_remotes(member, &start->facts.survey);
+    }
+    if (member->contents.repaired) {
+        log_warn("repaired the end of the write-ahead log", log_str("path", member->contents.repaired_file),
+                 log_uint("offset", member->contents.repaired_offset),
+                 log_uint("bytes", member->contents.repaired_bytes));
+    }
+    if (start->kept_store) {
+        log_warn("keeping the database: no peer can replace it, and it passed its verification",
+                 log_str("path", member->store_path));
+        heal_restart_exempt_database();
+    }
+    if (member->config->force_new_cluster) {
+        warn_about_forcing(member, start);
+    }
+    remove_bootstrap_file(member->config);
+}
+
+bool host_open_data(struct member *member)
+{
+    struct starting starting = {.member = member, .start = {.host = &host, .settings = host_settings(member)}};
+    struct start *start = &starting.start;
+    const int lock = lock_directory(member, start);
+    const enum start_result result = run_until_settled(member, start);
+    if (result != START_READY) {
+        verdict_refuse(member, start, result);
+    }
+    hand_over(member, start);
+    start_free(start);
+    if (lock >= 0) {
+        close(lock);
+    }
+    return !start->is_new;
+}
+
+/* --- a removed member --------------------------------------------------------------------------------------------- */
+
+/* Without the mark, the next start merely learns the same again. */
+void host_note_outcast(struct member *member, enum repair_mark mark)
+{
+    if (member->config->self_heal != SELF_HEAL_OFF) {
+        (void)repair_marks_set(member->repairs, mark);
+    }
+}
+
+bool host_can_rejoin(struct member *member)
+{
+    unsigned marks;
+    if (repair_marks_read(member->repairs, &marks) != 0 || (marks & REPAIR_MARK_REMOVED) == 0) {
+        return false;
+    }
+    struct starting starting = {.member = member, .start = {.host = &host, .settings = host_settings(member)}};
+    const bool rejoins = start_would_rejoin(&starting.start, (struct wal_metadata){member->id, member->cluster_id},
+                                            core_history(member->core), core_kv(member->core));
+    start_free(&starting.start);
+    return rejoins;
+}

@@ -1,0 +1,120 @@
+/* The database functions of a start in memory. */
+#include "tests/support/memory_start.h"
+
+#include "base/check.h"
+#include "base/error.h"
+#include "kv/cluster/members_json.h"
+
+static struct memory_start *of_start(struct start *start)
+{
+    return container_of(start, struct memory_start, start);
+}
+
+static int open_store(struct start *start, bool create, struct kv **kv, char **reason)
+{
+    struct memory_start *m = of_start(start);
+    if (*m->store == NULL && !create) {
+        return ERR_ABSENT;
+    }
+    if (m->corrupt) {
+        *reason = mem_strdup("db: a page is corrupt");
+        return ERR_CORRUPT_DATA;
+    }
+    *m->store = *m->store != NULL ? *m->store : backend_open_memory();
+    m->kv.member_id = start->facts.files.self.node_id;
+    return kv_open(&m->kv, *m->store, kv, reason);
+}
+
+static void close_store(struct start *start)
+{
+    kv_close(start->kv);
+}
+
+/* A received snapshot is never kept, so there is none to install. */
+static int take_snapshot(struct start *start, struct kv **kv, char **reason)
+{
+    (void)start, (void)kv, (void)reason;
+    return 0;
+}
+
+static int set_store_aside(struct start *start, const char *dir, bool keep_spare, char **reason)
+{
+    (void)dir, (void)keep_spare, (void)reason;
+    struct memory_start *m = of_start(start);
+    if (*m->store != NULL) {
+        if (m->set_aside != NULL) {
+            backend_close(m->set_aside);
+        }
+        m->set_aside = *m->store;
+    }
+    *m->store = NULL;
+    m->corrupt = false;
+    return 0;
+}
+
+static int place(struct start *start, struct raft_position at, char **reason)
+{
+    (void)at, (void)reason;
+    struct memory_start *m = of_start(start);
+    CHECK(*m->store == NULL);
+    *m->store = kv_backend(m->downloaded);
+    m->downloaded = NULL;
+    return 0;
+}
+
+static int64_t wall_ms(struct start *start)
+{
+    return of_start(start)->wall_ms;
+}
+
+void memory_start_init(struct memory_start *m, const struct start_settings *settings, struct backend **store)
+{
+    *m = (struct memory_start){.start = {.host = &m->host, .settings = *settings},
+                               .host = {.open_store = open_store,
+                                        .close_store = close_store,
+                                        .take_snapshot = take_snapshot,
+                                        .set_store_aside = set_store_aside,
+                                        .place = place,
+                                        .wall_ms = wall_ms},
+                               .store = store};
+}
+
+void memory_start_free(struct memory_start *m)
+{
+    start_free(&m->start);
+    if (m->start.kv != NULL) {
+        kv_close(m->start.kv);
+    }
+    if (m->downloaded != NULL) {
+        struct backend *store = kv_backend(m->downloaded);
+        kv_close(m->downloaded);
+        backend_close(store);
+    }
+    if (m->set_aside != NULL) {
+        backend_close(m->set_aside);
+    }
+    *m = (struct memory_start){0};
+}
+
+struct start_member memory_start_member(struct arena *arena, const char *name, const char *peer_url)
+{
+    struct start_member member = {.name = arena_printf(arena, "%s", name)};
+    CHECK(url_list_parse(arena, peer_url, &member.peer_urls) == NULL);
+    return member;
+}
+
+void memory_start_reply(struct core *peer, uint64_t cluster_id, uint64_t from, struct arena *arena,
+                        struct survey_reply *reply)
+{
+    struct buffer json = {0};
+    struct kv_member *copy;
+    size_t count;
+    const struct kv_member *members = kv_members(core_kv(peer), &count);
+    members_json_list(&json, members, count);
+    CHECK(members_json_read_list(buffer_bytes(&json), arena, &copy, &reply->member_count) == 0);
+    buffer_free(&json);
+    reply->cluster_id = cluster_id;
+    reply->members = copy;
+    reply->has_status = true;
+    reply->status = core_repair_status(peer, from);
+}
