@@ -166,6 +166,36 @@ def test_etcd_joins_with_the_files_of_an_added_member():
             tally.wait_for("the key on etcd", lambda: "hello" in run(KEDGECTL, *get).out)
 
 
+def test_members_that_lose_their_data_bootstrap_no_second_cluster():
+    init("it's", *(f"{name}=127.0.0.1:{free_port()}:{free_port()}" for name in "abc"), "--cluster-name=trial", "--config-dir=.",
+         "--data-dir=data")
+    members = [Path("it's/members", name) for name in "abc"]
+
+    @contextlib.contextmanager
+    def running(some):
+        with contextlib.ExitStack() as stack:
+            for member in some:
+                stack.enter_context(serving(KEDGE, member))
+            yield
+
+    def bootstrap():
+        with running(members):
+            tally.wait_for("a write", lambda: client(KEDGECTL, "put", "greeting", "hello").status == 0)
+            tally.wait_for("the removal of the files", lambda: not any((member / "bootstrap/pending").exists() for member in members))
+
+    bootstrap()
+    for lost in (members[:2], members):
+        for member in lost:
+            shutil.rmtree(member / "data")
+        with running(lost):
+            for member in lost:
+                tally.wait_for(f"the advice of {member}", lambda member=member: "touch ./bootstrap/pending" in (member / "log").read_text())
+            check_equal("WAL segments of a second cluster", [path for member in lost for path in member.rglob("*.wal")], [])
+    for member in members:
+        (member / "bootstrap/pending").touch()
+    bootstrap()
+
+
 for test in tally.scenarios(globals()):
     with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as top:
         os.chdir(top)
