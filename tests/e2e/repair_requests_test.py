@@ -54,6 +54,13 @@ class Asker:
         answer = self.ask(path, body, headers)
         check(answer[0] == status and reason.encode() in answer[1], f"{path} with {headers}: {answer[0]} {answer[1][:200]!r}")
 
+    @contextlib.contextmanager
+    def unread_snapshot(self):
+        """Keeps a transfer open. The server refuses until it has compared its hash."""
+        with contextlib.ExitStack() as requests:
+            wait_for("a transfer", lambda: requests.enter_context(self.open(SNAPSHOT)).status == 200)
+            yield
+
     def snapshot(self):
         """Returns the verified database, once the server has noticed that the sender is gone."""
         body = wait_for("a snapshot", lambda: (answer := self.ask(SNAPSHOT))[0] == 200 and answer[1]).lstrip(b"\0")
@@ -123,13 +130,11 @@ def test_an_unread_snapshot_blocks_nothing(cluster, asker):
     """The snapshot is larger than the sockets' buffers."""
     for number in range(8):
         put(cluster, f"large{number}", b"x" * 1400000)
-    with asker.open(SNAPSHOT) as unread:
-        check_equal("status", unread.status, 200)
+    with asker.unread_snapshot():
         with Stubs(asker.server) as stubs:
             check(sum(len(part.blob) for part in stubs.maintenance.Snapshot(pb.SnapshotRequest(), timeout=60)) > 1e7, "a client's snapshot")
         check(len(asker.snapshot()) > 1e7, "a second request replaces the first")
-    with asker.open(SNAPSHOT) as unread:
-        check_equal("status", unread.status, 200)
+    with asker.unread_snapshot():
         asker.server.stop()
     check("closed etcd server" in asker.server.output(), "the member did not stop cleanly")
     asker.server.start()
