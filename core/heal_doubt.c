@@ -158,7 +158,7 @@ void heal_doubt_slice(struct core *core)
         }
     }
     const bool open = doubt->differing_count > 0 || kv_provenance(core->kv) != KV_INDEPENDENT;
-    if (open && heal_enabled(core) && !hash->running && (hash->held || (hash->wanted == NULL && core_ready(core)))) {
+    if (open && heal_enabled(core) && !hash->running && (hash->held || (hash->wanted == NULL && core->publish.ready))) {
         follow_up(core);
     }
 }
