@@ -394,7 +394,6 @@ enum core_event_kind {
     CORE_EVENT_COMPACTION_SKIPPED,  /* count, own: not all could be compared, an older one may do */
     CORE_EVENT_COMPACTION_DIFFERS,  /* member, own, other, quorum: there is a majority to go by */
     /* Self-repair (core/heal.h) */
-    CORE_EVENT_LOST_ENTRIES,      /* index: acknowledged; count: the log's last index. Only if repair is off */
     CORE_EVENT_FOUNDER_CHECKED,   /* member: the peer that was asked; error: it did not answer */
     CORE_EVENT_REPLACE_REFUSED,   /* member, reason */
     CORE_EVENT_REPLACE_REMOVED,   /* member */

@@ -24,9 +24,8 @@ struct heal_peers {
 
 /* heal_log.c */
 struct heal_log {
-    uint64_t lacking_since_ms; /* the leader refers to entries that the log lacks; 0 = it does not */
-    bool lost;                 /* CORE_DAMAGE_LOST_ENTRIES was reported */
-    bool founding;             /* the durable log has only the bootstrap entries */
+    bool lost;     /* CORE_DAMAGE_LOST_ENTRIES was reported */
+    bool founding; /* the durable log has only the bootstrap entries */
     bool asking, failure_logged;
     struct core_peer_call call;
 };

@@ -19,42 +19,24 @@ void heal_log_report_loss(struct core *core, const char *reason)
 
 /* --- an old copy of the log --------------------------------------------------------------------------------------- */
 
-/* If the host takes no reports of damage, the member exits once the leader has insisted for two election timeouts. */
-static void exit_if_persistent(struct core *core, uint64_t acknowledged, uint64_t last_index)
-{
-    struct heal_log *log = &core->heal.log;
-    if (acknowledged <= last_index) {
-        log->lacking_since_ms = 0;
-    } else if (log->lacking_since_ms == 0) {
-        log->lacking_since_ms = core->now_ms;
-    } else if (core->now_ms - log->lacking_since_ms > 2 * (uint64_t)core->config.election_ms) {
-        event_add(core,
-                  &(struct core_event){.kind = CORE_EVENT_LOST_ENTRIES, .index = acknowledged, .count = last_index});
-    }
-}
-
 /* A heartbeat's commit index never exceeds what this member has acknowledged to that leader, and only a later leader
  * can truncate the log. One heartbeat is therefore proof. Waiting for more would be unsafe: the next leader knows of no
  * acknowledgement, and this member could help to elect it. (etcd panics here: "tocommit is out of range".) */
 static void check_heartbeat(struct core *core, const struct raft_message *heartbeat)
 {
-    if (heartbeat->commit <= raft_last_index(core->raft) && core->heal.log.lacking_since_ms == 0) {
+    if (heartbeat->commit <= raft_last_index(core->raft) || core->env->damaged == NULL) {
         return;
     }
     struct raft_status status = raft_status(core->raft);
     if (heartbeat->term < status.term || status.installing) {
         return;
     }
-    if (core->env->damaged != NULL) {
-        char reason[200];
-        snprintf(reason, sizeof reason,
-                 "this member has lost entries that it had acknowledged: its log ends at index %" PRIu64
-                 ", but it acknowledged index %" PRIu64 " to the leader",
-                 status.last_index, heartbeat->commit);
-        heal_log_report_loss(core, reason);
-    } else if (heartbeat->term == status.term) {
-        exit_if_persistent(core, heartbeat->commit, status.last_index);
-    }
+    char reason[200];
+    snprintf(reason, sizeof reason,
+             "this member has lost entries that it had acknowledged: its log ends at index %" PRIu64
+             ", but it acknowledged index %" PRIu64 " to the leader",
+             status.last_index, heartbeat->commit);
+    heal_log_report_loss(core, reason);
 }
 
 /* --- a second bootstrap ------------------------------------------------------------------------------------------- */

@@ -3,21 +3,10 @@
 
 #include "base/error.h"
 #include "base/log.h"
-#include "server/startup/advice.h"
 
 #define DIFFERENCE_ADVICE                                                                                              \
     "unless one member repairs itself, compare them with `kedgeutl diff`, stop the wrong one, and replace it with "    \
     "`kedgectl member replace`; a copy of the wrong member is wrong too"
-
-static void exit_for_lost_entries(const struct member *member, const struct core_event *event)
-{
-    struct arena arena = {0};
-    log_fatal("this member has lost entries that it had acknowledged: its data directory is older than it should be",
-              log_hex("local-member-id", member->id), log_uint("last-index", event->count),
-              log_uint("acknowledged-index", event->index), log_str("data-dir", member->config->data_dir),
-              log_str("advice", arena_printf(&arena, "restore its most recent data directory; if that is lost, %s",
-                                             advice_rejoin(&arena, member->config, member->id))));
-}
 
 static void log_founder_check(const struct member *member, const struct core_event *event)
 {
@@ -114,9 +103,6 @@ void log_heal_event(const struct member *member, const struct core_event *event)
 {
     struct log_field self = log_hex("local-member-id", member->id);
     switch (event->kind) {
-    case CORE_EVENT_LOST_ENTRIES:
-        exit_for_lost_entries(member, event);
-        break;
     case CORE_EVENT_FOUNDER_CHECKED:
         log_founder_check(member, event);
         break;

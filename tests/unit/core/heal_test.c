@@ -28,7 +28,7 @@ static struct {
 } reported[CLUSTER_FIXTURE_MAX];
 static enum { AS_KEDGE, AS_ETCD, AS_OTHER_HISTORY } responds[CLUSTER_FIXTURE_MAX];
 static unsigned member_lists, hash_requests, replies_from_watched;
-static bool refuse_hashes, without_handler;
+static bool refuse_hashes;
 static uint64_t watched;
 static void (*attach_network)(struct core_fixture *bed);
 
@@ -101,7 +101,7 @@ static void healed(void *arg, enum core_heal_outcome outcome)
 static void attach(struct core_fixture *bed)
 {
     attach_network(bed);
-    bed->env.damaged = without_handler ? NULL : damaged;
+    bed->env.damaged = damaged;
 }
 
 static bool count_replies(const struct raft_message *message)
@@ -124,7 +124,7 @@ static void begin(size_t count, struct core_config config)
     memset(reported, 0, sizeof reported);
     member_lists = hash_requests = replies_from_watched = 0;
     watched = 0;
-    refuse_hashes = without_handler = false;
+    refuse_hashes = false;
     config.strict_reconfig = true;
     for (size_t i = 0; i < count; i++) {
         c.beds[i].config = config;
@@ -216,25 +216,12 @@ static void test_lost_entries_are_also_reported_without_repair(void **state)
     assert_int_equal(replies_from_watched, 0);
 }
 
-static void test_without_a_handler_lost_entries_end_the_member_after_two_election_timeouts(void **state)
-{
-    (void)state;
-    size_t lost = (start(3, (struct core_config){0}) + 1) % 3;
-    without_handler = true;
-    lose_disk(lost);
-    cluster_fixture_advance(&c, 1900);
-    assert_int_equal(take_events(lost, CORE_EVENT_LOST_ENTRIES), 0);
-    cluster_fixture_advance(&c, 600);
-    assert_true(take_events(lost, CORE_EVENT_LOST_ENTRIES) > 0);
-    assert_int_equal(reported[lost].damage[CORE_DAMAGE_LOST_ENTRIES], 0);
-    assert_int_equal(member_lists, 0);
-}
-
 /* The only other copy of the last write is down. With the emptied member's vote, a member without it would lead. */
 static void test_a_founder_that_lost_its_disk_during_an_outage_elects_nobody(void **state)
 {
     (void)state;
-    size_t leader = start(3, (struct core_config){.self_heal = SELF_HEAL_OFF}), lost = (leader + 1) % 3, behind = (leader + 2) % 3;
+    size_t leader = start(3, (struct core_config){.self_heal = SELF_HEAL_OFF}), lost = (leader + 1) % 3,
+           behind = (leader + 2) % 3;
     cluster_fixture_isolate(&c, behind, true);
     assert_int_equal(put(leader, "acknowledged"), 0);
     c.paused[leader] = true;
@@ -990,7 +977,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_a_member_that_lost_entries_reports_it_once_and_never_answers, finish),
         cmocka_unit_test_teardown(test_lost_entries_are_also_reported_without_repair, finish),
-        cmocka_unit_test_teardown(test_without_a_handler_lost_entries_end_the_member_after_two_election_timeouts, finish),
         cmocka_unit_test_teardown(test_a_founder_that_lost_its_disk_during_an_outage_elects_nobody, finish),
         cmocka_unit_test_teardown(test_an_ordinary_bootstrap_asks_nobody, finish),
         cmocka_unit_test_teardown(test_a_founder_that_starts_late_joins_after_one_question, finish),
