@@ -37,6 +37,12 @@ struct core_times *core_times(struct core *core)
     return &core->times;
 }
 
+const struct kv_lineage *core_lineage(const struct core *core)
+{
+    const struct kv_lineage *stored = kv_lineage(core->kv);
+    return stored->id != 0 ? stored : &core->publish.lineage;
+}
+
 uint64_t core_history(const struct core *core)
 {
     return core->fence.history;

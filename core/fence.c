@@ -127,10 +127,11 @@ static void yield_if_younger(struct core *core, const Kedgepb__History *other)
     struct arena arena = {0};
     if (core->env->damaged != NULL && yields_to(core_history_describe(core, &arena), other)) {
         heal_log_report_loss(
-            core, arena_printf(&arena,
-                               "this member has bootstrapped a second cluster: member %s at %s has an older history of "
-                               "the same cluster, with revision %" PRId64 " and %" PRIu64 " keys",
-                               other->name, other->peer_urls, other->revision, other->keys));
+            core,
+            arena_printf(&arena,
+                         "this member has bootstrapped a second cluster: member %s at %s has an older history of "
+                         "the same cluster, with revision %" PRId64 " and %" PRIu64 " key%s",
+                         other->name, other->peer_urls, other->revision, other->keys, other->keys == 1 ? "" : "s"));
     }
     arena_free(&arena);
 }
@@ -168,7 +169,7 @@ Kedgepb__History **core_history_conflicts(const struct core *core, struct arena 
     *count = 0;
     for (size_t i = 0; i < FENCE_CONFLICTS; i++) {
         const struct fence_conflict *slot = &core->fence.conflicts[i];
-        if (slot->until_ms > core->now_ms) {
+        if (slot->until_ms > core->now_ms && !kv_member_removed(core->kv, slot->member_id)) {
             struct bytes encoded = arena_copy(arena, buffer_bytes(&slot->description));
             out[*count] = (Kedgepb__History *)pb_unpack(&kedgepb__history__descriptor, encoded, arena, NULL);
             *count += out[*count] != NULL;

@@ -12,7 +12,7 @@
 
 #include "core/core.h"
 
-/* A conflict ends when the host has not reported it for this long. */
+/* A conflict ends when the host has not reported it for this long, or when the other member is removed. */
 #define CORE_CONFLICT_MS 3000
 
 /* Describes this member's history. The result is in the arena. */

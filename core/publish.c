@@ -25,12 +25,6 @@ void publish_init(struct core *core, uint64_t checkpoint_index)
     version_init(core);
 }
 
-const struct kv_lineage *core_lineage(const struct core *core)
-{
-    const struct kv_lineage *stored = kv_lineage(core->kv);
-    return stored->id != 0 ? stored : &core->publish.lineage;
-}
-
 void core_lineage_diverged(struct core *core)
 {
     core->publish.diverged = core_lineage(core)->id;

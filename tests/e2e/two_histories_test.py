@@ -13,7 +13,7 @@ import programs
 import tally
 from cluster import Cluster
 from programs import kedgectl, said
-from tally import check, check_equal, wait_for
+from tally import check_equal, wait_for
 
 FAST = ("--heartbeat-interval=50", "--election-timeout=500", "--strict-reconfig-check=false")
 

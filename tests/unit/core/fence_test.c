@@ -180,7 +180,7 @@ static bool meet(int64_t later_s)
 {
     Kedgepb__History *other = core_history_describe(c.beds[0].core, &arena);
     other->id++;
-    other->member_id = 7;
+    other->member_id = 3;
     other->start += later_s;
     other->peer_urls = "http://other:2380";
     c.beds[0].env.damaged = damaged;
@@ -207,6 +207,17 @@ static void test_a_conflict_lasts_while_the_host_reports_it(void **state)
     cluster_fixture_advance(&c, 1000);
     assert_int_equal(conflicts(), 0);
     assert_int_equal(losses, 0);
+}
+
+static void test_a_conflict_ends_when_the_member_is_removed(void **state)
+{
+    (void)state;
+    struct bed_request removal = {0};
+    start(3);
+    assert_int_equal(core_fixture_remove(&c.beds[0], &removal, 3), 0);
+    cluster_fixture_advance(&c, 1000);
+    meet(10);
+    assert_int_equal(conflicts(), 0);
 }
 
 static void test_a_lone_bootstrap_yields_only_to_an_older_history(void **state)
@@ -256,6 +267,7 @@ int main(void)
         TEST(test_a_cluster_from_etcd_gets_a_history_when_its_last_member_returns),
         TEST(test_one_history_file_is_enough_even_if_its_member_returns_last),
         TEST(test_a_conflict_lasts_while_the_host_reports_it),
+        TEST(test_a_conflict_ends_when_the_member_is_removed),
         TEST(test_a_lone_bootstrap_yields_only_to_an_older_history),
         TEST(test_a_lone_member_of_another_origin_never_yields),
     };
