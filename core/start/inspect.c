@@ -6,28 +6,6 @@
 
 #include <inttypes.h>
 
-void start_close_wal(struct start *start)
-{
-    if (start->wal != NULL) {
-        wal_abandon(start->wal);
-        start->wal = NULL;
-    }
-    wal_contents_free(&start->contents);
-    start->contents = (struct wal_contents){0};
-    if (start->salvaged) {
-        wal_salvage_free(&start->salvage);
-        start->salvaged = false;
-    }
-}
-
-void start_close_store(struct start *start)
-{
-    if (start->kv != NULL) {
-        start->host->close_store(start);
-        start->kv = NULL;
-    }
-}
-
 /* Takes the cause. */
 static void found(struct start *start, enum start_damage damage, char *cause)
 {

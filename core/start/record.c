@@ -1,9 +1,6 @@
-/* Keeps the record and the marks of a start's repairs, and sets aside the files that they replace. */
-#include "base/error.h"
-#include "core/member/history_file.h"
+/* Keeps the record and the marks of a start's repairs. */
 #include "core/start/start_impl.h"
 
-#include <errno.h>
 #include <stdio.h>
 
 static int64_t now_ms(struct start *start)
@@ -125,59 +122,4 @@ int start_clear_marks(struct start *start, unsigned marks)
     const int error = repair_marks_clear(&start->settings.log, marks & *known);
     *known &= error == 0 ? ~marks : ~0U;
     return error;
-}
-
-/* --- setting files aside ------------------------------------------------------------------------------------------ */
-
-struct listing {
-    const char *part; /* of the names that are wanted */
-    struct buffer names;
-};
-
-static void collect(void *arg, const char *name)
-{
-    struct listing *listing = arg;
-    if (strstr(name, listing->part) != NULL) {
-        buffer_append(&listing->names, name, strlen(name) + 1);
-    }
-}
-
-static int set_files_aside(struct start *start, const struct repair_record *record, bool of_wal, const char *part)
-{
-    const struct repair_log *log = &start->settings.log;
-    const char *from = of_wal ? start->settings.wal.dir : start->settings.snap_dir;
-    struct listing listing = {.part = part};
-    char *dir = NULL;
-    const int listed = log->fs->list(log->fs, from, collect, &listing);
-    int error = listed == 0 || listed == -ENOENT ? 0 : ERR_IO;
-    if (error == 0 && listing.names.len > 0) {
-        error = repair_log_make_dir(log, record, of_wal, &dir);
-    }
-    for (size_t at = 0; error == 0 && at < listing.names.len;) {
-        const char *name = (const char *)listing.names.data + at;
-        error = repair_log_set_aside(log, from, name, dir);
-        at += strlen(name) + 1;
-    }
-    free(dir);
-    buffer_free(&listing.names);
-    return error;
-}
-
-int start_set_wal_aside(struct start *start, const struct repair_record *record)
-{
-    start_close_wal(start);
-    int error = set_files_aside(start, record, false, ".snap");
-    error = error != 0 ? error : set_files_aside(start, record, true, ".wal");
-    return error != 0 ? error : set_files_aside(start, record, true, HISTORY_FILE_PREFIX);
-}
-
-/* The marks that condemn the database go with it. */
-int start_set_store_aside(struct start *start, const struct repair_record *record, bool keep_spare)
-{
-    char *dir;
-    start_close_store(start);
-    int error = repair_log_make_dir(&start->settings.log, record, false, &dir);
-    error = error != 0 ? error : start->host->set_store_aside(start, dir, keep_spare, &start->why);
-    free(dir);
-    return error != 0 ? error : start_clear_marks(start, REPAIR_MARK_DATABASE | REPAIR_MARK_HASH);
 }

@@ -10,8 +10,6 @@
 int start_inspect(struct start *start); /* sets facts.files; a database that is open stays open */
 int start_salvage(struct start *start); /* closes an intact WAL, and opens it as start->salvage */
 struct raft_position start_applied(const struct start *start); /* of the database, beside a salvaged WAL */
-void start_close_wal(struct start *start);
-void start_close_store(struct start *start);
 
 /* identity.c */
 struct wal_metadata start_stored_ids(const struct kv *kv);
@@ -28,6 +26,10 @@ char *start_recorded_cause(const struct start *start, enum repair_kind kind, con
 bool start_is_unfinished(const struct start *start, enum repair_kind kind, uint64_t *member_id);
 int start_set_marks(struct start *start, unsigned marks);
 int start_clear_marks(struct start *start, unsigned marks);
+
+/* files.c */
+void start_close_wal(struct start *start);
+void start_close_store(struct start *start);
 int start_set_store_aside(struct start *start, const struct repair_record *record, bool keep_spare);
 int start_set_wal_aside(struct start *start, const struct repair_record *record); /* with its checkpoint files */
 
@@ -42,8 +44,10 @@ int start_rebase(struct start *start);
 int start_replay(struct start *start, bool from_spare);
 int start_install(struct start *start, struct kv *downloaded, struct raft_position at);
 
-/* help.c */
+/* collect_urls.c */
 void start_collect_urls(struct start *start);
+
+/* help.c */
 void start_survey(struct start *start);
 int start_download(struct start *start);
 int start_ask_replacement(struct start *start);
