@@ -98,7 +98,6 @@ int member_open_state(struct member *member, char **reason)
         member->kv = NULL;
         return error;
     }
-    index_cache_file_trim(member->snap_dir, member->kv);
     member_check_cluster_version(member->kv);
     return 0;
 }
@@ -171,6 +170,5 @@ void member_take_snapshot(struct member *member, const struct wal_contents *log)
 {
     struct received_images received = {.images = {.build = build_image, .place = place_image}, .member = member};
     CHECK(history_take_snapshot(&member->kv, log, &received.images) == 0);
-    index_cache_file_trim(member->snap_dir, member->kv);
     member->backend = kv_backend(member->kv);
 }

@@ -58,12 +58,11 @@ static void tell_removal(struct peers *peers)
         struct arena arena = {0};
         log_warn(
             "the member has been permanently removed from the cluster", log_hex("local-member-id", peers->member->id),
-            log_str(
-                "advice",
-                arena_printf(
-                    &arena,
-                    "remove this member's data directory before it rejoins; unless it has already been added again, %s",
-                    advice_rejoin(&arena, peers->member->config, 0))));
+            log_str("advice",
+                    arena_printf(&arena,
+                                 "move this member's data directory aside before it rejoins, and keep it until you "
+                                 "know that the cluster has its data; unless it has already been added again, %s",
+                                 advice_rejoin(&arena, peers->member->config, 0))));
         arena_free(&arena);
         peers->removed(peers->owner);
     }

@@ -427,6 +427,7 @@ static void warn_about_forcing(struct member *member, const struct start *start)
 static void hand_over(struct member *member, struct start *start)
 {
     take_ids(start);
+    index_cache_file_trim(member->snap_dir, member->kv);
     member->marks = start->facts.files.marks;
     member->wal = start->wal;
     member->contents = start->contents;

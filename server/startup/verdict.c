@@ -150,6 +150,9 @@ static const char *first_check(struct member *member, const struct start_files *
     case START_STORE_MISSING:
     case START_EMPTY:
         return "if the data is elsewhere, set --data-dir to it or mount its volume";
+    case START_WAL_GAP:
+    case START_WAL_END:
+        return "if you have an intact copy of this WAL, restore it";
     case START_STORE_OLD:
         return "if the database is an older copy, put the most recent one back";
     case START_WAL_OLD:
@@ -178,9 +181,10 @@ static const char *replace(struct member *member, const struct start *start)
         start->decision.reason == START_FOREIGN_CLUSTER || start->decision.reason == START_UNPROVEN_CLUSTER;
     return arena_printf(&member->arena,
                         "if the other members have a quorum%s, run `kedgectl member replace %s` against one of them "
-                        "and start this member again with the same flags%s%s",
+                        "and start this member again with the same flags%s%s%s",
                         is_other_history ? " and theirs is the history to keep" : "",
                         advice_shell_quote(&member->arena, config->name),
+                        config->initial_member_count < 2 ? " and the same data directory" : "",
                         could_ask ? ", or start it with `--self-heal=replace`" : "",
                         is_other_history ? ", which gives up this member's data and moves it to damaged/" : "");
 }
@@ -242,8 +246,11 @@ static const char *step_text(struct member *member, const struct start *start, e
     case ADVICE_FORCE_HERE:
         return "to keep this member's data instead, stop the others and start it once with `--force-new-cluster`";
     case ADVICE_ALLOW_FOUNDING:
-        return arena_printf(arena, "to found a new, empty cluster instead, run `touch %s` on every member",
-                            advice_shell_quote(arena, config->bootstrap_file));
+        return arena_printf(
+            arena,
+            "to found a new, empty cluster instead, run `touch %s` on every member, in a directory that "
+            "kedge can write to",
+            advice_shell_quote(arena, config->bootstrap_file));
     default:
         return restore(member, start, (start->decision.advice & (step - 1) & ~(unsigned)ADVICE_CORRECT) == 0);
     }

@@ -408,7 +408,7 @@ def test_a_store_without_its_log_in_a_cluster(cluster):
     member = cluster.followers()[0]
     member.stop()
     shutil.rmtree(f"{member.data}/member/wal")
-    rejoin(cluster, member, refusal(member, "if the other members are running, they have all the data")["advice"])
+    rejoin(cluster, member, refusal(member, "if the other members are running: run")["advice"])
 
 
 def copy_from_another(cluster, member, copy):

@@ -85,7 +85,7 @@ def test_the_database_comes_from_the_kedge_follower(cluster):
     member, old_id = stopped(cluster)
     corrupt(store(member), value(20))
     check_equal("the ID", check_keys(member.start(120)), old_id)
-    check(logged(member, "downloaded a snapshot from a peer") and set_aside(member.data) == ["db"], "no download")
+    check(logged(member, "downloaded a snapshot from a peer") and "db" in set_aside(member.data), "no download")
     cluster.same_hash(90)
 
 

@@ -24,6 +24,7 @@ import grpc
 
 FAST = ("--heartbeat-interval=20", "--election-timeout=200", "--strict-reconfig-check=false")
 SHORT_WAL = ("--snapshot-count=10", "--snapshot-catchup-entries=5")
+RELEASED_WAL = (*SHORT_WAL, "--max-wals=1")
 KEYS = 30
 
 
@@ -50,7 +51,7 @@ def fill(member):
 
 
 def wait_for_checkpoint(member):
-    """After it, the WAL alone cannot rebuild the database. The second file shows that the first has its WAL record."""
+    """The second file shows that the first has its WAL record."""
     def second_file():
         put(member, b"filler", b"x")
         return len(glob.glob(f"{member.data}/member/snap/*.snap")) >= 2
@@ -126,8 +127,13 @@ def alone(*flags):
     """A stopped member that has the keys. {folder} in a flag is its temporary directory."""
     member = Member(*FAST)
     member.flags += [flag.format(folder=member.folder) for flag in flags]
+    if RELEASED_WAL[-1] in flags:
+        member.environment["KEDGE_TEST_WAL_SEGMENT_BYTES"] = "4096"
     try:
         fill(member.start())
+        if RELEASED_WAL[-1] in flags:
+            first = f"{member.data}/member/wal/{0:016x}-{0:016x}.wal"
+            wait_for("the release of the first segment", lambda: put(member, b"filler", b"x") or not os.path.exists(first))
         if SHORT_WAL[0] in flags:
             wait_for_checkpoint(member)
         member.stop()
@@ -176,8 +182,17 @@ def test_a_complete_wal_rebuilds_the_database_three_times_a_day():
         check_keys(member.start())
 
 
+def test_a_whole_wal_is_replayed_past_its_checkpoints():
+    with alone(*SHORT_WAL) as member:
+        corrupt(store(member), value(20))
+        check_keys(member.start())
+        member.kill()
+        check_keys(member.start())
+        check_equal("repairs", repairs(member), ["database"])
+
+
 def test_the_etcd_readable_copy_rebuilds_the_database():
-    with alone("--etcd-readable=always") as member:
+    with alone("--etcd-readable=always", *RELEASED_WAL) as member:
         corrupt(f"{member.data}/member/snap/tmp.store", value(20))
         check_keys(member.start())
         check_equal("damaged files", set_aside(member.data), ["tmp.store"])
@@ -223,7 +238,7 @@ def test_files_that_are_not_needed_may_be_corrupt():
 
 
 def test_the_only_member_reports_what_a_restore_would_bring_back():
-    with alone("--backup-dir={folder}", *SHORT_WAL) as member:
+    with alone("--backup-dir={folder}", *RELEASED_WAL) as member:
         programs.said(member.start(), "--command-timeout=60s", "backup", "now", timeout=120)
         revision = wait_for("a read", lambda: read_all(member)).header.revision
         put(member, b"after the backup", b"x")
@@ -242,7 +257,7 @@ def test_the_only_member_reports_what_a_restore_would_bring_back():
 
 def test_a_marked_database_is_kept_if_it_is_intact_and_the_only_one():
     """As after a read error that has passed."""
-    with alone(*SHORT_WAL) as member:
+    with alone(*RELEASED_WAL) as member:
         open(f"{member.data}/member/repair-database", "x").close()
         check_keys(member.start())
         check_equal("declined repairs", repairs(member, "declined"), ["database"])
@@ -269,7 +284,7 @@ def test_a_corrupt_database_is_fetched_from_the_one_peer_that_runs(cluster):
     check_equal("damaged files while it waits", set_aside(member.data), [])
     helper.begin()
     check_equal("the ID", check_keys(member), old_id)
-    check_equal("repairs", (repairs(member), set_aside(member.data)), (["database"], ["db"]))
+    check_equal("repairs", (repairs(member), sorted(set_aside(member.data))), (["database"], [f"{0:016x}-{0:016x}.wal", "db"]))
     check(logged(member, "downloaded a snapshot from a peer"), "no download")
     third.start()
     cluster.same_hash()

@@ -64,6 +64,13 @@ try:
     expect("its log has warnings only", '"level":"info"' not in deep.output(), deep.output())
     deep.close()
 
+    # the data of a cluster of one, under the flags of a member of a larger cluster
+    stranger = Member(name="other")
+    stranger.data = a.data
+    stranger.initial += f",m2={b.peer_url}"
+    refused("the data of another cluster", stranger, "belongs to another cluster", "--force-new-cluster")
+    stranger.close()
+
     # the store of another member
     shutil.copytree(a.data, a.data + ".good")
     shutil.copytree(b.data, b.data + ".good")

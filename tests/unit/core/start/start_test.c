@@ -1,0 +1,364 @@
+/* The start procedure on files in memory, against two scripted peers. */
+#include "base/error.h"
+#include "core/member/history_file.h"
+#include "raft/wal/snap_file.h"
+#include "tests/support/memory_fs.h"
+#include "tests/support/memory_start.h"
+#include "tests/support/wal_support.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#define WAL_DIR "data/member/wal"
+#define SNAP_DIR "data/member/snap"
+
+/* The peers have the IDs 1 and 2, and the first leads. */
+enum { PEERS = 2, SELF = 3, NEW_ID = 4, CLUSTER = 0xc1, OURS = 0xa, THEIRS = 0xb, LAST_INDEX = 9, CHECKPOINT = 5 };
+
+static char *const urls[] = {"http://m1:2380", "http://m2:2380", "http://m3:2380"};
+
+static struct world {
+    struct arena arena;
+    struct memory_fs *disk;
+    struct backend *store;
+    struct start_member initial[PEERS + 1];
+    struct start_settings settings;
+    struct memory_start m;
+
+    struct kv_member members[PEERS + 1];
+    struct peer {
+        bool down, hears;
+        uint64_t history;
+        unsigned downloads, replacements;
+    } peers[PEERS];
+    uint64_t min_index;
+} w;
+
+static void ask(struct start *start, const struct survey_asker *asker, struct survey_reply *replies, size_t count,
+                bool patient)
+{
+    (void)start, (void)asker, (void)patient;
+    for (struct survey_reply *reply = replies; reply < replies + count; reply++) {
+        reply->failure = "connection refused";
+        for (uint64_t i = 0; i < PEERS; i++) {
+            if (!w.peers[i].down && strcmp(reply->url, urls[i]) == 0) {
+                const struct core_repair_status status = {.member_id = i + 1,
+                                                          .leader = 1,
+                                                          .history = w.peers[i].history,
+                                                          .serves = true,
+                                                          .heard = w.peers[i].hears};
+                *reply = (struct survey_reply){reply->url, NULL, CLUSTER, w.members, PEERS + 1, NULL, true, status};
+            }
+        }
+    }
+}
+
+static int download(struct start *start, const struct survey_peer *peer, uint64_t min_index, struct raft_position *at,
+                    struct kv **kv, char **reason)
+{
+    (void)start, (void)at, (void)kv;
+    w.peers[peer->member->id - 1].downloads++;
+    w.min_index = min_index;
+    *reason = mem_strdup("it is busy");
+    return ERR_AGAIN;
+}
+
+static void add_learner(void)
+{
+    w.members[PEERS] =
+        (struct kv_member){.id = NEW_ID, .name = "", .peer_urls = &urls[PEERS], .peer_url_count = 1, .learner = true};
+}
+
+static int replace(struct start *start, const struct survey_peer *peer, uint64_t old_id, char **reason)
+{
+    (void)start, (void)reason;
+    assert_int_equal(old_id, SELF);
+    w.peers[peer->member->id - 1].replacements++;
+    add_learner();
+    return 0;
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    w = (struct world){.disk = memory_fs_new(), .peers = {{.history = OURS}, {.history = OURS}}};
+    const struct wal_fs *fs = memory_fs_vtable(w.disk);
+    for (uint64_t i = 0; i <= PEERS; i++) {
+        w.initial[i] = memory_start_member(&w.arena, arena_printf(&w.arena, "m%d", (int)i + 1), urls[i]);
+        w.members[i] = (struct kv_member){.id = i + 1,
+                                          .name = w.initial[i].name,
+                                          .peer_urls = &urls[i],
+                                          .peer_url_count = 1,
+                                          .client_urls = &urls[i],
+                                          .client_url_count = 1};
+    }
+    w.settings =
+        (struct start_settings){.self = w.initial[PEERS],
+                                .initial = w.initial,
+                                .initial_count = PEERS + 1,
+                                .token = "etcd-cluster",
+                                .self_heal = SELF_HEAL_REPAIR,
+                                .log = {.fs = fs, .data_dir = "data"},
+                                .wal = {.fs = fs, .dir = WAL_DIR, .segment_bytes = 8192, .reserve_bytes = 1024},
+                                .snap_dir = SNAP_DIR};
+    return fs->make_dir(fs, "data") || fs->make_dir(fs, "data/member") || fs->make_dir(fs, SNAP_DIR);
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    memory_start_free(&w.m);
+    if (w.store != NULL) {
+        backend_close(w.store);
+    }
+    memory_fs_free(w.disk);
+    arena_free(&w.arena);
+    return 0;
+}
+
+/* Runs the procedure as a new process. */
+static enum start_result run(void)
+{
+    memory_start_free(&w.m);
+    memory_start_init(&w.m, &w.settings, &w.store);
+    w.m.host.ask = ask;
+    w.m.host.download = download;
+    w.m.host.replace = replace;
+    w.m.wall_ms = 1000;
+    return start_run(&w.m.start);
+}
+
+static enum start_result run_after(int64_t ms)
+{
+    w.m.wall_ms += ms;
+    return start_run(&w.m.start);
+}
+
+static void assert_stopped(enum start_result result, enum start_result expected, enum start_reason reason)
+{
+    if (result != expected || w.m.start.decision.reason != reason) {
+        fail_msg("result %d for reason %d, not %d for %d: %s", result, w.m.start.decision.reason, expected, reason,
+                 w.m.start.why);
+    }
+}
+
+static void assert_why(const char *part)
+{
+    if (strstr(w.m.start.why, part) == NULL) {
+        fail_msg("no \"%s\" in \"%s\"", part, w.m.start.why);
+    }
+}
+
+static void set_peers(bool down, uint64_t history)
+{
+    w.peers[0] = w.peers[1] = (struct peer){.down = down, .history = history};
+}
+
+static void list_only_self(void)
+{
+    w.settings.initial = &w.initial[PEERS];
+    w.settings.initial_count = 1;
+}
+
+/* Every entry and one checkpoint, and no database. The first entry adds member 2. */
+static void write_wal(uint64_t term, uint64_t history)
+{
+    const struct bytes change = kv_bootstrap_conf_change(2, "m2", (const char *const *)&urls[1], 1, &w.arena);
+    const struct raft_entry first = {
+        .index = 1, .term = 1, .type = RAFT_ENTRY_CONF_CHANGE, .data = shared_copy(change)};
+    struct wal *wal;
+    assert_int_equal(wal_create(&w.settings.wal, (struct wal_metadata){SELF, CLUSTER}, &first, 1,
+                                &(struct raft_hard_state){.term = term, .commit = 1}, &wal, NULL),
+                     0);
+    shared_unref(first.data);
+    for (uint64_t index = 2; index <= LAST_INDEX; index++) {
+        assert_int_equal(wal_test_save(wal, index, term, "entry"), 0);
+    }
+    assert_int_equal(wal_save(wal, NULL, 0, &(struct raft_hard_state){.term = term, .commit = LAST_INDEX}), 0);
+    assert_int_equal(wal_save_snapshot(wal, (struct raft_position){CHECKPOINT, term}, &(struct raft_conf_state){0}), 0);
+    wal_close(wal);
+    assert_int_equal(history_file_write(w.settings.wal.fs, WAL_DIR, history), 0);
+}
+
+static size_t count_set_aside(const char *part)
+{
+    size_t count = 0;
+    const char *path;
+    for (size_t i = 0; (path = memory_fs_path(w.disk, i)) != NULL; i++) {
+        count += strstr(path, "/damaged/") != NULL && strstr(path, part) != NULL;
+    }
+    return count;
+}
+
+/* --- an empty data directory -------------------------------------------------------------------------------------- */
+
+static void test_a_member_that_has_run_never_founds_again(void **state)
+{
+    (void)state;
+    assert_stopped(run(), START_REFUSED, START_NEEDS_NEW_ID);
+    assert_true(w.m.start.decision.advice & ADVICE_REPLACE);
+    w.settings.self_heal = SELF_HEAL_REPLACE;
+    w.peers[1].down = true;
+    assert_stopped(run(), START_WAITING, START_NO_QUORUM);
+    w.peers[0].down = true;
+    assert_stopped(run_after(60000), START_WAITING, START_NO_QUORUM);
+}
+
+static void test_founding_needs_the_bootstrap_file(void **state)
+{
+    (void)state;
+    set_peers(true, 0);
+    w.settings.must_not_found = true;
+    assert_stopped(run(), START_WAITING, START_FOUNDED_BEFORE);
+    w.m.start.settings.must_not_found = false;
+    assert_int_equal(run_after(1000), START_READY);
+    assert_int_equal(w.m.start.contents.last_index, PEERS + 1);
+}
+
+static void test_any_peer_that_hears_the_old_id_vetoes_a_replacement(void **state)
+{
+    (void)state;
+    w.settings.self_heal = SELF_HEAL_REPLACE;
+    w.peers[0].hears = true;
+    assert_stopped(run(), START_WAITING, START_NO_REPLACEMENT);
+    assert_why("m1 has heard from member 3");
+    assert_int_equal(w.peers[0].replacements + w.peers[1].replacements, 0);
+    w.peers[0].hears = false;
+    assert_int_equal(run_after(1000), START_WAITING);
+    assert_int_equal(run_after(1000), START_READY);
+    assert_int_equal(w.peers[1].replacements, 1);
+    assert_int_equal(w.m.start.contents.metadata.node_id, NEW_ID);
+    assert_true(w.m.start.facts.files.marks & REPAIR_MARK_PROMOTE);
+}
+
+static void test_a_member_does_not_join_on_the_word_of_a_minority(void **state)
+{
+    (void)state;
+    add_learner();
+    w.peers[1].down = true;
+    assert_stopped(run(), START_WAITING, START_UNCONFIRMED_LEARNER);
+    w.peers[1] = (struct peer){.history = THEIRS};
+    assert_stopped(run(), START_WAITING, START_UNCONFIRMED_LEARNER);
+    w.peers[1].history = OURS;
+    assert_int_equal(run(), START_READY);
+}
+
+/* --- a lost database ---------------------------------------------------------------------------------------------- */
+
+static void test_a_peer_is_preferred_to_a_replay(void **state)
+{
+    (void)state;
+    write_wal(2, OURS);
+    assert_stopped(run(), START_WAITING, START_PREFERS_PEER);
+    assert_int_equal(w.peers[0].downloads + w.peers[1].downloads, 2);
+    assert_int_equal(w.min_index, CHECKPOINT);
+    assert_int_equal(run_after(11000), START_READY);
+    assert_int_equal(w.m.start.contents.first_index, 1);
+    assert_int_equal(w.m.start.contents.hard_state.commit, LAST_INDEX);
+    assert_true(w.m.start.facts.files.marks & REPAIR_MARK_REPLAYED);
+    assert_int_equal(count_set_aside(".wal"), 1);
+}
+
+static void test_the_wal_of_a_restore_is_never_replayed(void **state)
+{
+    (void)state;
+    write_wal(1, OURS);
+    set_peers(true, 0);
+    assert_stopped(run(), START_WAITING, START_NO_SNAPSHOT);
+    assert_stopped(run_after(60000), START_WAITING, START_NO_SNAPSHOT);
+}
+
+static void test_no_snapshot_comes_from_another_history(void **state)
+{
+    (void)state;
+    write_wal(1, OURS);
+    set_peers(false, THEIRS);
+    assert_stopped(run(), START_WAITING, START_FOREIGN_CLUSTER);
+    w.peers[0].history = OURS;
+    assert_int_equal(run(), START_WAITING);
+    assert_why("m2: it belongs to another history");
+    assert_int_equal(w.peers[0].downloads, 1);
+    assert_int_equal(w.peers[1].downloads, 0);
+}
+
+static void test_a_snapshot_of_an_unknown_history_must_cover_the_wal(void **state)
+{
+    (void)state;
+    write_wal(2, 0);
+    assert_int_equal(run(), START_WAITING);
+    assert_int_equal(w.min_index, LAST_INDEX);
+}
+
+static void test_peers_are_found_in_checkpoint_files(void **state)
+{
+    (void)state;
+    struct buffer json = {0};
+    const struct snap_file_member member = {.id = 2, .peer_urls = (const char *const *)&urls[1], .peer_url_count = 1};
+    snap_file_v2_json(&json, &member, 1, NULL, 0, "3.7.0");
+    assert_int_equal(snap_file_write(w.settings.wal.fs, SNAP_DIR, (struct raft_position){CHECKPOINT, 2},
+                                     &(struct raft_conf_state){0}, buffer_bytes(&json), NULL),
+                     0);
+    buffer_free(&json);
+    write_wal(2, OURS);
+    list_only_self();
+    assert_int_equal(run(), START_WAITING);
+    assert_int_equal(w.peers[0].downloads, 1); /* only member 2 names it */
+}
+
+/* --- lost entries ------------------------------------------------------------------------------------------------- */
+
+static void mark_lost(const char *cause)
+{
+    assert_int_equal(repair_log_need(&w.settings.log, REPAIR_REPLACE, SELF, 0, cause), 0);
+}
+
+static void test_lost_entries_bind_without_repairs_too(void **state)
+{
+    (void)state;
+    write_wal(2, OURS);
+    mark_lost("an old copy");
+    w.settings.self_heal = SELF_HEAL_OFF;
+    assert_stopped(run(), START_REFUSED, START_REPAIRS_OFF);
+    assert_int_equal(w.m.start.facts.files.damage, START_ENTRIES_LOST);
+}
+
+static void test_only_an_operator_moves_a_member_to_another_history(void **state)
+{
+    (void)state;
+    write_wal(2, OURS);
+    mark_lost("a member of an older history (http://m1:2380) has called");
+    list_only_self();
+    set_peers(false, THEIRS);
+    w.settings.self_heal = SELF_HEAL_REPLACE;
+    assert_stopped(run(), START_REFUSED, START_FOREIGN_CLUSTER);
+    assert_int_equal(w.peers[0].replacements + w.peers[1].replacements + count_set_aside(".wal"), 0);
+    add_learner();
+    assert_int_equal(run(), START_READY);
+    assert_int_equal(w.m.start.facts.files.history, 0);
+    assert_int_equal(count_set_aside(".wal"), 1);
+    assert_int_equal(count_set_aside(HISTORY_FILE_PREFIX), 1);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_member_that_has_run_never_founds_again),
+        TEST(test_founding_needs_the_bootstrap_file),
+        TEST(test_any_peer_that_hears_the_old_id_vetoes_a_replacement),
+        TEST(test_a_member_does_not_join_on_the_word_of_a_minority),
+        TEST(test_a_peer_is_preferred_to_a_replay),
+        TEST(test_the_wal_of_a_restore_is_never_replayed),
+        TEST(test_no_snapshot_comes_from_another_history),
+        TEST(test_a_snapshot_of_an_unknown_history_must_cover_the_wal),
+        TEST(test_peers_are_found_in_checkpoint_files),
+        TEST(test_lost_entries_bind_without_repairs_too),
+        TEST(test_only_an_operator_moves_a_member_to_another_history),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
