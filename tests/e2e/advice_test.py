@@ -50,7 +50,7 @@ def type_in(command, endpoint=None):
 
 def flags_of(text):
     """The flags to start with."""
-    return dict(flag[2:].split("=", 1) for typed in re.findall("`(--[^`]*)`", text) for flag in typed.split())
+    return dict(flag[2:].split("=", 1) for typed in re.findall("`(--[^`]*=[^`]*)`", text) for flag in typed.split())
 
 
 def restored(member, refused):

@@ -128,12 +128,13 @@ def alone(*flags):
     member = Member(*FAST)
     member.flags += [flag.format(folder=member.folder) for flag in flags]
     if RELEASED_WAL[-1] in flags:
-        member.environment["KEDGE_TEST_WAL_SEGMENT_BYTES"] = "4096"
+        member.environment["KEDGE_TEST_WAL_SEGMENT_BYTES"] = str(64 << 10)
     try:
         fill(member.start())
         if RELEASED_WAL[-1] in flags:
             first = f"{member.data}/member/wal/{0:016x}-{0:016x}.wal"
-            wait_for("the release of the first segment", lambda: put(member, b"filler", b"x") or not os.path.exists(first))
+            wait_for("the release of the first segment",
+                     lambda: put(member, b"filler", b"x" * 8000) or not os.path.exists(first))
         if SHORT_WAL[0] in flags:
             wait_for_checkpoint(member)
         member.stop()
