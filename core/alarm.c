@@ -181,9 +181,14 @@ static void cleared_other(struct core_request *request, int error, ProtobufCMess
     ((struct core_own *)request->owner)->in_flight = false;
 }
 
-/* Can't it take its alarm back, though it is over? It was removed from the cluster; or it is away, or its disk is still
- * full and it learns of nothing, while a quorum has room. For the quota's sake it would not be on: the stores of all
- * members hold the same. */
+/* Such a member may not know of its alarm. It may lack the space for the snapshot without reporting a full disk. */
+static bool needs_snapshot(const struct core *core, const struct raft_progress *progress)
+{
+    return progress->state == RAFT_SNAPSHOT || progress->next < raft_first_index(core->raft);
+}
+
+/* Whether the member cannot clear its alarm, although the cause is gone: it was removed, or it receives no entries while
+ * a quorum has free space. The quota is not the cause, because all members store the same data. */
 static bool is_left_over(const struct core *core, uint64_t member)
 {
     struct raft_progress progress;
@@ -192,7 +197,8 @@ static bool is_left_over(const struct core *core, uint64_t member)
     }
     struct kv_stats stats = kv_stats(core->kv);
     return member != core->config.member_id && core->now_ms >= core->alarm.quorum_full_ms + SETTLED_MS &&
-           !near_quota(&stats) && raft_progress(core->raft, member, &progress) && (progress.full || !progress.active);
+           !near_quota(&stats) && raft_progress(core->raft, member, &progress) &&
+           (progress.full || !progress.active || needs_snapshot(core, &progress));
 }
 
 /* The leader does it for others. */

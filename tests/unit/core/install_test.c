@@ -277,9 +277,34 @@ static void test_an_image_is_of_the_members_as_they_are(void **state)
     cluster_fixture_close(&a.c);
 }
 
+/* The member has enough space for its WAL, so it does not report a full disk, but it never gets to apply the alarm. */
+static void test_the_leader_clears_the_alarm_of_a_member_that_cannot_install_a_snapshot(void **state)
+{
+    (void)state;
+    struct away a;
+    struct bed_request request;
+    Etcdserverpb__AlarmRequest alarm = ETCDSERVERPB__ALARM_REQUEST__INIT;
+    Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    away_open(&a);
+    leave(&a);
+    a.c.images_arrive = false;
+    come_back(&a);
+    alarm.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;
+    alarm.alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
+    alarm.memberid = late(&a)->id;
+    internal.alarm = &alarm;
+    assert_int_equal(core_fixture_propose(&a.c.beds[a.leader], &request, &internal), 0);
+    cluster_fixture_advance(&a.c, 3000);
+    assert_int_equal(request.ended, 1);
+    assert_int_equal(request.error, 0);
+    assert_false(kv_alarm(a.c.beds[a.leader].kv, ETCDSERVERPB__ALARM_TYPE__NOSPACE));
+    cluster_fixture_close(&a.c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_leader_clears_the_alarm_of_a_member_that_cannot_install_a_snapshot),
         cmocka_unit_test(test_a_member_that_was_away_gets_an_image_and_goes_on),
         cmocka_unit_test(test_an_open_range_goes_on_in_the_old_generation),
         cmocka_unit_test(test_a_watcher_sees_each_revision_once_across_an_image),
