@@ -42,7 +42,8 @@
     X(REPAIR_ACROSS_HISTORIES, "a member repairs itself from a cluster of another history")                            \
     X(RESTART_COSTS_QUORUM, "a corrupt member that still serves restarts without regard for the repair or the quorum") \
     X(HISTORIES_NOT_FENCED, "members of different histories accept each other")                                        \
-    X(REPAIR_COPIES_ANY_PEER, "a repair copies any peer, and the copy counts as evidence against other members")
+    X(REPAIR_COPIES_ANY_PEER, "a repair copies any peer, and the copy counts as evidence against other members")       \
+    X(SECOND_CLUSTER_SERVES, "a first member that has bootstrapped again keeps serving when its old cluster calls")
 
 #ifdef KEDGE_CANARIES
 
@@ -54,6 +55,8 @@ enum canary { CANARY_NONE, CANARIES(CANARY_NUMBER) CANARY_COUNT };
 #define CANARY_FIRST_OF_DAMAGE CANARY_OLD_ID_KEPT
 /* This one and those after it are about backups: chaos/recovery finds them. */
 #define CANARY_FIRST_OF_RECOVERY CANARY_LINEAGE_IS_CLUSTER_ID
+/* chaos/matrix finds this one and those after it. */
+#define CANARY_FIRST_OF_MATRIX CANARY_REPAIR_ACROSS_HISTORIES
 
 extern enum canary canary_planted;
 const char *canary_name(enum canary canary); /* "answer-before-sync" */

@@ -1,6 +1,7 @@
 /* Learns and stores the identity of this member's history, and keeps its conflicts with other histories. */
 #include "core/fence.h"
 
+#include "base/canary.h"
 #include "base/pb/pb.h"
 #include "core/core_impl.h"
 #include <inttypes.h>
@@ -119,7 +120,7 @@ Kedgepb__History *core_history_describe(const struct core *core, struct arena *a
 static bool yields_to(const Kedgepb__History *own, const Kedgepb__History *other)
 {
     return own->origin == KV_LINEAGE_BOOTSTRAP && own->voters == 1 && own->id != 0 && other->id != 0 &&
-           other->start > 0 && other->start < own->start;
+           other->start > 0 && other->start < own->start && !CANARY(SECOND_CLUSTER_SERVES);
 }
 
 static void yield_if_younger(struct core *core, const Kedgepb__History *other)

@@ -41,7 +41,7 @@ static struct object *insert(struct bucket_server *b, const char *key)
     b->objects = mem_realloc(b->objects, (b->count + 1) * sizeof *b->objects);
     memmove(b->objects + at + 1, b->objects + at, (b->count++ - at) * sizeof *b->objects);
     b->objects[at] =
-        (struct object){.writer = b->caller != NULL ? b->caller->volume.incarnation : b->saver, .serial = ++b->serial};
+        (struct object){.writer = b->caller != NULL ? b->caller->incarnation : b->saver, .serial = ++b->serial};
     snprintf(b->objects[at].key, KEY_BYTES, "%s", key);
     return &b->objects[at];
 }
@@ -55,8 +55,8 @@ static void store(struct world *w, const char *key, struct bytes data)
     object->writer = b->caller == NULL ? b->saver : object->writer;
     object->data.len = 0;
     buffer_append(&object->data, data.data, data.len);
-    world_note(w, "incarnation %u m%d writes %s", object->writer->number, b->caller != NULL ? (int)b->caller->slot : -1,
-               key);
+    world_note(w, "incarnation %u m%d writes %s", object->writer->number,
+               b->caller != NULL ? (int)b->caller->machine.slot : -1, key);
     if (b->caller != NULL && is_new) {
         check_written(w, object);
     }
@@ -181,7 +181,7 @@ static int respond(struct object_server *server, const struct object_url *url, c
     if (n != NULL && n->requests_to_live > 0 && strcmp(r->method, "GET") != 0 && --n->requests_to_live == 0) {
         n->doomed = true;
     }
-    if (n != NULL && (n->doomed || n->dying)) {
+    if (n != NULL && (n->doomed || n->machine.dying)) {
         return 0;
     }
     bool offline = n != NULL && w->now_ms < n->offline_until_ms;

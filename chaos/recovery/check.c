@@ -78,9 +78,9 @@ static bool are_copies(const struct incarnation *a, const struct incarnation *b)
 
 void check_contact(struct node *from, struct node *to)
 {
-    if (from->volume.incarnation != to->volume.incarnation) {
+    if (from->incarnation != to->incarnation) {
         world_fail(from->world, "m%u and m%u started from different data, and accept each other's Raft messages",
-                   from->slot, to->slot);
+                   from->machine.slot, to->machine.slot);
     }
 }
 
@@ -102,7 +102,7 @@ void check_written(struct world *w, const struct object *o)
 /* Retention may remove a file only if a complete backup of the same history covers it. */
 void check_removal(struct world *w, const struct object *o)
 {
-    const struct incarnation *remover = w->bucket.caller->volume.incarnation;
+    const struct incarnation *remover = w->bucket.caller->incarnation;
     if (!is_manifest(o) && !is_segment(o)) {
         if (has_other_half(w, o)) {
             world_fail(w, "%s was removed although it has a manifest", o->key);
@@ -218,7 +218,7 @@ static void check_revision(struct world *w, const struct restore *r)
 /* A known limit, which is only counted: a member that lagged dates writes by when it applied them. */
 static void check_time(struct world *w, const struct restore *r, const struct state *state)
 {
-    uint64_t aim_ms = (uint64_t)(r->request.aim.time_s * 1000 - WORLD_EPOCH_MS);
+    uint64_t aim_ms = (uint64_t)(r->request.aim.time_s * 1000 - HOST_EPOCH_MS);
     if (r->state >= r->source->inherited && state->time_ms > aim_ms) {
         world_fail(w, "a restore to a time gave revision %" PRId64 ", which was written later", state->revision);
     }

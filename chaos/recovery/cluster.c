@@ -6,22 +6,37 @@
 
 void cluster_reset(struct cluster *c)
 {
-    for (unsigned i = 0; i < NODES; i++) {
-        node_crash(&c->nodes[i]);
-        volume_free(&c->nodes[i].volume);
-        c->nodes[i] = (struct node){.world = c->world, .cluster = c, .slot = i};
+    struct world *w = c->world;
+    if (c->network.count > 0) {
+        network_free(&c->network);
     }
-    network_clear(c);
+    c->network = (struct network){.now_ms = &w->now_ms,
+                                  .random = &w->random,
+                                  .hooks = &node_hooks,
+                                  .settings = {.heartbeat_ms = 200, .restart_ms = 1000, .short_wal = w->short_wal},
+                                  .verbose = w->verbose};
+    network_init(&c->network);
+    for (struct node *n = c->nodes; n < c->nodes + NODES; n++) {
+        *n = (struct node){.world = w, .cluster = c};
+        machine_init(&n->machine, &c->network);
+    }
+    cluster_name(c);
     c->running = false;
+}
+
+void cluster_name(struct cluster *c)
+{
+    network_name(&c->network, c->site, c->token);
 }
 
 void cluster_start(struct cluster *c)
 {
     c->running = true;
-    for (unsigned i = 0; i < NODES; i++) {
-        if (c->nodes[i].volume.disk != NULL) {
-            c->nodes[i].volume.incarnation->is_drill = c->is_drill;
-            node_start(&c->nodes[i]);
+    for (struct node *n = c->nodes; n < c->nodes + NODES; n++) {
+        n->machine.flags.initial = n->machine.flags.forces ? 1U << n->machine.slot : cluster_slots(c);
+        if (n->machine.volume.disk != NULL) {
+            n->incarnation->is_drill = c->is_drill;
+            machine_start(&n->machine);
         }
     }
 }
@@ -30,8 +45,9 @@ struct node *cluster_leader(struct cluster *c)
 {
     struct node *leader = NULL;
     for (struct node *n = c->nodes; n < c->nodes + NODES; n++) {
-        if (n->core != NULL && core_ready(n->core) && core_raft_status(n->core).role == RAFT_LEADER &&
-            (leader == NULL || core_raft_status(n->core).term > core_raft_status(leader->core).term)) {
+        if (n->machine.core != NULL && core_ready(n->machine.core) &&
+            core_raft_status(n->machine.core).role == RAFT_LEADER &&
+            (leader == NULL || core_raft_status(n->machine.core).term > core_raft_status(leader->machine.core).term)) {
             leader = n;
         }
     }
@@ -42,7 +58,7 @@ struct node *cluster_any(struct cluster *c)
 {
     uint64_t first = world_between(c->world, 0, NODES - 1);
     for (unsigned i = 0; i < NODES; i++) {
-        if (c->nodes[(first + i) % NODES].core != NULL) {
+        if (c->nodes[(first + i) % NODES].machine.core != NULL) {
             return &c->nodes[(first + i) % NODES];
         }
     }
@@ -54,7 +70,7 @@ struct node *cluster_any(struct cluster *c)
 static void answered(struct core_request *request, int error, ProtobufCMessage *response)
 {
     struct node *n = request->owner;
-    struct incarnation *i = n->volume.incarnation;
+    struct incarnation *i = n->incarnation;
     if (error == 0 && response != NULL && response->descriptor == &etcdserverpb__put_response__descriptor) {
         int64_t revision = ((Etcdserverpb__PutResponse *)response)->header->revision;
         i->acknowledged = revision > i->acknowledged ? revision : i->acknowledged;
@@ -67,7 +83,7 @@ static struct core_request *new_request(struct node *n)
 {
     struct core_request *request = mem_alloc(sizeof *request);
     *request = (struct core_request){.done = answered, .owner = n};
-    n->dirty = true;
+    n->machine.dirty = true;
     return request;
 }
 
@@ -82,7 +98,7 @@ void cluster_write(struct cluster *c)
 {
     struct world *w = c->world;
     struct node *n = cluster_any(c);
-    if (n == NULL || !core_ready(n->core)) {
+    if (n == NULL || !core_ready(n->machine.core)) {
         return;
     }
     uint8_t key = (uint8_t)('a' + world_between(w, 0, HISTORY_KEYS - 1)), value[8];
@@ -93,7 +109,7 @@ void cluster_write(struct cluster *c)
     put_be64(value, ++w->values);
     put.key = deletion.key = (ProtobufCBinaryData){1, &key};
     put.value = (ProtobufCBinaryData){sizeof value, value};
-    compaction.revision = kv_revision(core_kv(n->core)) - (int64_t)world_between(w, 0, 10);
+    compaction.revision = kv_revision(core_kv(n->machine.core)) - (int64_t)world_between(w, 0, 10);
     if (world_one_in(w, 40) && compaction.revision > 0) {
         internal.compaction = &compaction;
     } else if (world_one_in(w, 5)) {
@@ -102,7 +118,7 @@ void cluster_write(struct cluster *c)
         internal.put = &put;
     }
     struct core_request *request = new_request(n);
-    started(request, core_propose(n->core, request, &internal));
+    started(request, core_propose(n->machine.core, request, &internal));
 }
 
 /* --- members ------------------------------------------------------------------------------------------------------ */
@@ -110,7 +126,7 @@ void cluster_write(struct cluster *c)
 static size_t member_count(struct node *n)
 {
     size_t count;
-    kv_members(core_kv(n->core), &count);
+    kv_members(core_kv(n->machine.core), &count);
     return count;
 }
 
@@ -122,25 +138,23 @@ void cluster_replace_member(struct cluster *c)
         return;
     }
     for (struct node *n = c->nodes; n < c->nodes + NODES; n++) {
-        if (n->core == NULL || !core_ready(n->core)) {
+        if (n->machine.core == NULL || !core_ready(n->machine.core)) {
             return;
         }
     }
     struct core_request *request = new_request(leader);
-    started(request, core_member_remove(leader->core, request, lost->id));
+    started(request, core_member_remove(leader->machine.core, request, lost->machine.id));
 }
 
 void cluster_add_member(struct cluster *c)
 {
     struct node *leader = cluster_leader(c);
     for (unsigned i = 0; i < NODES && leader != NULL && member_count(leader) < NODES; i++) {
-        if (c->nodes[i].volume.disk == NULL) {
-            struct arena arena = {0};
+        if (c->nodes[i].machine.volume.disk == NULL) {
             struct core_request *request = new_request(leader);
-            char *const *urls = (char *const *)cluster_members(c, &arena)[i].peer_urls;
+            char *urls[] = {(char *)c->network.members[i].peer_urls.items[0].text};
             uint64_t id;
-            started(request, core_member_add(leader->core, request, urls, 1, false, &id));
-            arena_free(&arena);
+            started(request, core_member_add(leader->machine.core, request, urls, 1, false, &id));
             return;
         }
     }
@@ -150,26 +164,30 @@ void cluster_add_member(struct cluster *c)
 static void follow_membership(struct cluster *c, struct node *leader)
 {
     size_t count;
-    const struct kv *kv = core_kv(leader->core);
+    const struct kv *kv = core_kv(leader->machine.core);
     const struct kv_member *members = kv_members(kv, &count);
     for (struct node *n = c->nodes; n < c->nodes + NODES; n++) {
-        if (n != leader && n->volume.disk != NULL && kv_member_removed(kv, n->id)) {
+        if (n != leader && n->machine.volume.disk != NULL && n->machine.id != 0 &&
+            kv_member_removed(kv, n->machine.id)) {
             world_count(c->world, RECOVERY_LOST_VOLUMES);
-            leader->volume.incarnation->lost_members = true;
-            world_note(c->world, "m%u loses its volume", n->slot);
-            node_crash(n);
-            volume_free(&n->volume);
+            leader->incarnation->lost_members = true;
+            world_note(c->world, "m%u loses its volume", n->machine.slot);
+            machine_kill(&n->machine);
+            volume_free(&n->machine.volume);
+            n->incarnation = NULL;
         }
     }
     for (size_t i = 0; i < count; i++) {
-        struct node *n = &c->nodes[members[i].peer_urls[0][strlen("http://m")] - '0'];
-        if (n->volume.disk == NULL) {
+        struct node *n = &c->nodes[network_machine_at(&c->network, members[i].peer_urls[0])->slot];
+        if (n->machine.volume.disk == NULL) {
             world_count(c->world, RECOVERY_JOINS);
-            world_note(c->world, "m%u joins", n->slot);
-            n->volume = volume_join(c, members[i].id);
-            n->volume.incarnation = leader->volume.incarnation;
-            node_start(n);
+            world_note(c->world, "m%u joins", n->machine.slot);
+            n->machine.volume = volume_new();
+            n->machine.id = members[i].id;
+            n->machine.flags.joins = true;
+            n->incarnation = leader->incarnation;
         }
+        n->machine.flags.initial = network_slots(&c->network, members, count);
     }
 }
 
@@ -177,7 +195,7 @@ static void follow_membership(struct cluster *c, struct node *leader)
 
 static void tick(struct cluster *c)
 {
-    network_tick(c);
+    network_deliver(&c->network);
     if (c->world->writing && world_one_in(c->world, 16)) {
         cluster_write(c);
     }

@@ -8,7 +8,7 @@ static uint64_t strike_for(struct node *n, enum recovery_count kind, uint64_t mo
     struct world *w = n->world;
     uint64_t ms = world_between(w, 200, most_ms);
     world_count(w, kind);
-    world_note(w, "m%u of incarnation %u: %s, %" PRIu64 " ms", n->slot, n->volume.incarnation->number,
+    world_note(w, "m%u of incarnation %u: %s, %" PRIu64 " ms", n->machine.slot, n->incarnation->number,
                recovery_count_name(kind), ms);
     return w->now_ms + ms;
 }
@@ -18,10 +18,10 @@ static void break_clock(struct node *n)
     static const int64_t ranges_s[] = {5, 50, 3000, 200000};
     struct world *w = n->world;
     int64_t range_s = ranges_s[world_between(w, 0, 3)];
-    n->clock_error_ms = 1000 * ((int64_t)world_between(w, 0, 2 * (uint64_t)range_s) - range_s);
+    n->machine.clock_error_ms = 1000 * ((int64_t)world_between(w, 0, 2 * (uint64_t)range_s) - range_s);
     w->clocks_broken = true;
     world_count(w, RECOVERY_WRONG_CLOCKS);
-    world_note(w, "the clock of m%u is wrong by %" PRId64 " ms", n->slot, n->clock_error_ms);
+    world_note(w, "the clock of m%u is wrong by %" PRId64 " ms", n->machine.slot, n->machine.clock_error_ms);
 }
 
 /* The newer of two, because restores rarely need old files. */
@@ -57,8 +57,8 @@ static void strike_member(struct node *n)
     struct world *w = n->world;
     switch (world_between(w, 0, 6)) {
     case 0:
-        n->down_until_ms = strike_for(n, RECOVERY_CRASHES, 15000);
-        node_crash(n);
+        n->machine.start_ms = strike_for(n, RECOVERY_CRASHES, 15000);
+        machine_kill(&n->machine);
         break;
     case 1:
         n->requests_to_live = (unsigned)world_between(w, 1, 10);
@@ -68,7 +68,7 @@ static void strike_member(struct node *n)
         n->lags_until_ms = strike_for(n, RECOVERY_LAGS, 25000);
         break;
     case 4:
-        n->cut_until_ms = strike_for(n, RECOVERY_PARTITIONS, 15000);
+        n->machine.cut_until_ms = strike_for(n, RECOVERY_PARTITIONS, 15000);
         break;
     case 5:
         n->offline_until_ms = w->now_ms + world_between(w, 1000, 20000);
@@ -120,8 +120,8 @@ void faults_heal(struct world *w)
 {
     for (struct cluster *c = w->clusters; c < w->clusters + CLUSTERS; c++) {
         for (struct node *n = c->nodes; n < c->nodes + NODES; n++) {
-            n->down_until_ms = n->lags_until_ms = n->cut_until_ms = n->offline_until_ms = 0;
-            n->clock_error_ms = 0;
+            n->machine.start_ms = n->lags_until_ms = n->machine.cut_until_ms = n->offline_until_ms = 0;
+            n->machine.clock_error_ms = 0;
             n->requests_to_live = 0;
         }
     }

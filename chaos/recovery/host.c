@@ -22,7 +22,7 @@ static void post(struct backup_host *host, enum backup_lane number, struct backu
     /* A backup posts its first job when it is ordered. */
     if (!n->backing_up && n->agent != NULL && backup_agent_running_since_s(n->agent) != 0) {
         n->backing_up = true;
-        n->ordered_revision = n->volume.incarnation->acknowledged;
+        n->ordered_revision = n->incarnation->acknowledged;
     }
 }
 
@@ -33,13 +33,13 @@ static uint64_t now_ms(struct backup_host *host)
 
 static int64_t wall_ms(struct backup_host *host)
 {
-    return node_wall_ms(of_host(host));
+    return machine_wall_ms(&of_host(host)->machine);
 }
 
 static void wake_at(struct backup_host *host, uint64_t at_ms)
 {
     of_host(host)->agent_due_ms = at_ms;
-    of_host(host)->dirty = true;
+    of_host(host)->machine.dirty = true;
 }
 
 void host_start(struct node *n)
@@ -47,9 +47,9 @@ void host_start(struct node *n)
     struct backup_agent_config config = n->world->backups;
     n->host = (struct backup_host){.post = post, .now_ms = now_ms, .wall_ms = wall_ms, .wake_at = wake_at};
     config.host = &n->host;
-    config.core = n->core;
-    config.env = &n->env;
-    config.wal = n->log.wal;
+    config.core = n->machine.core;
+    config.env = &n->machine.env;
+    config.wal = n->machine.log.wal;
     config.name = "member";
     config.destination = "the bucket";
     for (size_t i = 0; i < BACKUP_LANES; i++) {
@@ -88,7 +88,7 @@ static void step_lane(struct node *n, enum backup_lane number)
     } else {
         list_remove(&job->node);
         job->done(job);
-        n->dirty = true;
+        n->machine.dirty = true;
     }
 }
 
@@ -111,12 +111,12 @@ static void backup_ended(struct backup_now *now, const struct backup_manifest *m
     struct node *n = container_of(now, struct node, backup);
     (void)started;
     n->backup_asked = false;
-    world_note(n->world, "backup now on m%u: %s", n->slot, manifest != NULL ? manifest->name : error);
+    world_note(n->world, "backup now on m%u: %s", n->machine.slot, manifest != NULL ? manifest->name : error);
 }
 
 void host_backup_now(struct node *n)
 {
-    if (!n->backup_asked && core_ready(n->core)) {
+    if (!n->backup_asked && core_ready(n->machine.core)) {
         n->backup.done = backup_ended;
         n->backup_asked = backup_now_start(n->agent, &n->backup) == NULL;
     }
@@ -126,13 +126,13 @@ static void verified(struct backup_verification *verification)
 {
     struct node *n = container_of(verification, struct node, verification);
     n->verifying = false;
-    world_note(n->world, "backup verify on m%u: %s", n->slot,
+    world_note(n->world, "backup verify on m%u: %s", n->machine.slot,
                verification->job.error == 0 ? "good" : verification->job.reason);
 }
 
 void host_verify(struct node *n)
 {
-    if (!n->verifying && core_ready(n->core)) {
+    if (!n->verifying && core_ready(n->machine.core)) {
         n->verifying = true;
         n->verification = (struct backup_verification){.done = verified};
         backup_verification_start(n->agent, &n->verification);

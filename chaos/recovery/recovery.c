@@ -45,13 +45,11 @@ void recovery_run(uint64_t seed, bool verbose, struct recovery_result *result)
     bucket_open(w);
     for (size_t i = 0; i < CLUSTERS; i++) {
         w->clusters[i] = (struct cluster){.world = w, .is_drill = i > 0};
-        list_init(&w->clusters[i].packets);
-        list_init(&w->clusters[i].calls);
         cluster_reset(&w->clusters[i]);
     }
     scenario_run(w);
     for (size_t i = 0; i < CLUSTERS; i++) {
-        cluster_reset(&w->clusters[i]);
+        network_free(&w->clusters[i].network);
     }
     result->simulated_ms = w->now_ms;
     bucket_close(w);

@@ -6,44 +6,27 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static const char *make_volume(struct world *w, struct restore *r, struct snapshot_restore_config config,
-                               struct arena *arena)
+static const char *make_volume(struct restore *r, struct snapshot_restore_config config, struct arena *arena)
 {
-    r->volume = volume_new();
-    const struct wal_config wal = volume_wal(w, &r->volume);
-    config.file = "the snapshot";
+    const struct cluster *c = r->cluster;
     config.bump_revision = r->bump;
     config.parent_lineage = r->lineage;
-    config.data_dir = "snap";
-    config.members = cluster_members(r->cluster, arena);
-    config.member_count = r->cluster->size;
-    config.name = config.members[r->slot].name;
-    config.token = cluster_token(r->cluster, arena);
-    config.into = r->volume.store;
-    config.wal = &wal;
-    struct snapshot_restore *restore = snapshot_restore_new(&config);
-    int progress;
-    while ((progress = snapshot_restore_step(restore, 1000)) == SNAPSHOT_MORE) {
-    }
-    const char *error = progress == SNAPSHOT_DONE ? NULL : arena_printf(arena, "%s", snapshot_restore_reason(restore));
-    r->result = *snapshot_restore_result(restore);
-    snapshot_restore_free(restore);
-    return error;
+    return machine_restore(&c->nodes[r->slot].machine, cluster_slots(c) | 1U << r->slot, config, &r->volume, &r->result,
+                           arena);
 }
 
-static const char *from_bytes(struct world *w, struct restore *r, const struct buffer *bytes, struct arena *arena)
+static const char *from_bytes(struct restore *r, const struct buffer *bytes, struct arena *arena)
 {
     struct snapshot_memory memory;
     snapshot_memory_init(&memory, buffer_bytes(bytes));
-    return make_volume(w, r, (struct snapshot_restore_config){.source = &memory.source, .skip_hash_check = true},
-                       arena);
+    return make_volume(r, (struct snapshot_restore_config){.source = &memory.source, .skip_hash_check = true}, arena);
 }
 
 static const char *from_save(struct world *w, struct restore *r, struct arena *arena)
 {
     const struct object *object = bucket_find(w, SAVED_KEY);
     r->writer = object != NULL ? object->writer : NULL;
-    return object != NULL ? from_bytes(w, r, &object->data, arena) : "nothing was saved";
+    return object != NULL ? from_bytes(r, &object->data, arena) : "nothing was saved";
 }
 
 static const char *replay(struct world *w, struct restore *r, struct backup_rebuild *rebuild,
@@ -55,12 +38,12 @@ static const char *replay(struct world *w, struct restore *r, struct backup_rebu
     struct buffer rebuilt = {0};
     snapshot_memory_init(&memory, buffer_bytes(backup));
     bool readable = snapshot_wrapping_open(&wrapping, &memory.source, NULL) == 0 &&
-                    volume_install(wrapping.inside, (struct raft_position){0}, store) == SNAPSHOT_DONE;
+                    store_install(wrapping.inside, (struct raft_position){0}, store) == SNAPSHOT_DONE;
     snapshot_wrapping_close(&wrapping);
     const char *error = readable ? backup_rebuild(rebuild, store, arena) : "the backup is corrupt";
     if (error == NULL) {
-        volume_export(store, &rebuilt);
-        error = from_bytes(w, r, &rebuilt, arena);
+        store_export(store, &rebuilt);
+        error = from_bytes(r, &rebuilt, arena);
         world_count(w, RECOVERY_REPLAYED);
     }
     buffer_free(&rebuilt);
@@ -88,7 +71,7 @@ static const char *follow_plan(struct world *w, struct restore *r, struct backup
     const struct snapshot_restore_config config = {.source = &memory.source, .at_revision = plan->cut_revision};
     const char *error =
         plan->segment_count > 0 ? replay(w, r, &rebuild, &backup->data, arena) : backup_rebuild(&rebuild, NULL, arena);
-    error = error != NULL || plan->segment_count > 0 ? error : make_volume(w, r, config, arena);
+    error = error != NULL || plan->segment_count > 0 ? error : make_volume(r, config, arena);
     r->reached = rebuild.reached;
     r->warned = plan->warning != NULL || rebuild.warning != NULL;
     r->pinned = plan->cut_revision != 0 ? (struct backup_restore_goal){.revision = plan->cut_revision}
@@ -125,7 +108,7 @@ bool restore_run(struct world *w, struct restore *r)
     world_note(
         w, "restore from %s %u: lineage %" PRIx64 ", revision %" PRId64 ", time %" PRId64 ", index %" PRIu64 "%s: %s",
         r->from_save ? "the save" : "folder", r->folder, q->lineage, q->aim.revision,
-        q->aim.time_s != 0 ? q->aim.time_s - WORLD_EPOCH_MS / 1000 : 0, q->aim.index,
+        q->aim.time_s != 0 ? q->aim.time_s - HOST_EPOCH_MS / 1000 : 0, q->aim.index,
         q->allow_incomplete ? ", incomplete" : "",
         error != NULL ? error
                       : arena_printf(&arena, "revision %" PRId64 " of %" PRIx64 " from %s", r->result.source_revision,
@@ -154,7 +137,7 @@ void restore_choose_request(struct world *w, struct restore *r)
     r->folder = w->per_member ? (unsigned)world_between(w, 0, NODES - 1) : 0;
     r->request = (struct backup_request){.allow_incomplete = world_one_in(w, 5)};
     r->request.aim.revision = kind == 0 ? state->revision : 0;
-    r->request.aim.time_s = kind == 1 ? (WORLD_EPOCH_MS + (int64_t)state->time_ms) / 1000 + 1 : 0;
+    r->request.aim.time_s = kind == 1 ? (HOST_EPOCH_MS + (int64_t)state->time_ms) / 1000 + 1 : 0;
     if (i->lineage_count > 0 && world_one_in(w, 2)) {
         r->request.lineage = i->lineages[i->lineage_count - 1];
     }

@@ -33,14 +33,14 @@ void save_snapshot(struct node *n)
     struct buffer snapshot = {0}, previous = {0};
     const struct object *object = bucket_find(w, SAVED_KEY);
     unsigned failure_percent = w->bucket.failure_percent;
-    if (!core_ready(n->core)) {
+    if (!core_ready(n->machine.core)) {
         return;
     }
     if (object != NULL) {
         buffer_append(&previous, object->data.data, object->data.len);
     }
-    volume_export(n->volume.store, &snapshot);
-    w->bucket.saver = n->volume.incarnation;
+    store_export(n->machine.volume.store, &snapshot);
+    w->bucket.saver = n->incarnation;
     w->bucket.denies_temporary = world_one_in(w, 3);
     w->bucket.failure_percent = world_one_in(w, 2) ? 15 : 0;
     bool valid = !world_one_in(w, 4), saved = save(buffer_bytes(&snapshot), valid);

@@ -9,6 +9,7 @@ enum { SETTLE_MS = 90000, ATTEMPTS = 8 };
 /* Data directories, copied while their cluster was down. */
 struct copy {
     struct volume volumes[NODES];
+    struct incarnation *incarnation;
     unsigned site;
 };
 
@@ -26,8 +27,8 @@ static void bootstrap(struct cluster *c)
 {
     struct incarnation *i = history_begin(&c->world->oracle, BIRTH_BOOTSTRAP, NULL, 0);
     for (unsigned slot = 0; slot < c->size; slot++) {
-        c->nodes[slot].volume = volume_bootstrap(c, slot);
-        c->nodes[slot].volume.incarnation = i;
+        c->nodes[slot].machine.volume = volume_new();
+        c->nodes[slot].incarnation = i;
     }
     announce(c, RECOVERY_BOOTSTRAPPED, i);
 }
@@ -58,8 +59,8 @@ static bool restore_other(struct cluster *c, const struct restore *first, unsign
     if (r.result.fingerprint != first->result.fingerprint) {
         world_fail(c->world, "the command for the other members gave another fingerprint");
     }
-    c->nodes[slot].volume = r.volume;
-    c->nodes[slot].volume.incarnation = c->nodes[0].volume.incarnation;
+    c->nodes[slot].machine.volume = r.volume;
+    c->nodes[slot].incarnation = c->nodes[0].incarnation;
     return true;
 }
 
@@ -68,15 +69,15 @@ static bool mix_in(struct cluster *c, const struct restore *first)
 {
     struct world *w = c->world;
     struct restore r = {.cluster = c, .slot = NODES - 1, .from_save = world_one_in(w, 4), .bump = first->bump};
-    struct volume *volume = &c->nodes[NODES - 1].volume;
+    struct volume *volume = &c->nodes[NODES - 1].machine.volume;
     restore_choose_request(w, &r);
     if (world_one_in(w, 4)) {
-        *volume = volume_bootstrap(c, NODES - 1);
-        volume->incarnation = history_begin(&w->oracle, BIRTH_BOOTSTRAP, NULL, 0);
+        *volume = volume_new();
+        c->nodes[NODES - 1].incarnation = history_begin(&w->oracle, BIRTH_BOOTSTRAP, NULL, 0);
     } else if (restore_run(w, &r) && (r.result.source_revision != first->result.source_revision ||
                                       !history_has(first->source, &r.source->states[r.state]))) {
         *volume = r.volume;
-        volume->incarnation = begin_restored(w, &r);
+        c->nodes[NODES - 1].incarnation = begin_restored(w, &r);
     } else {
         volume_free(&r.volume);
         return false;
@@ -108,14 +109,15 @@ static bool restore_cluster(struct cluster *c)
     struct restore r;
     bool same_token = world_one_in(w, 2);
     c->token = same_token ? w->clusters[0].token : ++w->tokens;
+    cluster_name(c);
     w->bucket.failure_percent = 0;
     if (!restore_first(c, &r)) {
         return false;
     }
     struct incarnation *i = begin_restored(w, &r);
     i->replaces_parent = !c->is_drill && !r.source->is_drill && !r.from_save;
-    c->nodes[0].volume = r.volume;
-    c->nodes[0].volume.incarnation = i;
+    c->nodes[0].machine.volume = r.volume;
+    c->nodes[0].incarnation = i;
     announce(c, same_token ? RECOVERY_SAME_TOKEN : RECOVERY_NEW_TOKEN, i);
     for (unsigned slot = 1; slot < c->size; slot++) {
         if (!(slot == NODES - 1 && world_one_in(w, 3) && mix_in(c, &r)) && !restore_other(c, &r, slot)) {
@@ -138,30 +140,30 @@ static void take_copy(struct cluster *c, struct copy *copy)
     struct node *leader = cluster_leader(c);
     free_copy(copy);
     for (struct node *n = c->nodes; n < c->nodes + NODES; n++) {
-        if (leader == NULL || (n->volume.disk != NULL && n->volume.incarnation != leader->volume.incarnation)) {
+        if (leader == NULL || (n->machine.volume.disk != NULL && n->incarnation != leader->incarnation)) {
             return;
         }
     }
     world_note(c->world, "the data directories are copied");
     copy->site = c->site;
+    copy->incarnation = leader->incarnation;
     for (struct node *n = c->nodes; n < c->nodes + NODES; n++) {
-        node_crash(n);
-        if (n->volume.disk != NULL) {
-            copy->volumes[n->slot] = volume_copy(&n->volume);
+        machine_kill(&n->machine);
+        if (n->machine.volume.disk != NULL) {
+            copy->volumes[n->machine.slot] = volume_copy(&n->machine.volume);
         }
     }
 }
 
 static bool start_copy(struct cluster *c, const struct copy *copy)
 {
-    struct incarnation *original = NULL;
+    struct incarnation *original = copy->incarnation;
     uint64_t index = 0;
     for (const struct volume *v = copy->volumes; v < copy->volumes + NODES; v++) {
         uint64_t applied = v->disk != NULL ? volume_applied_index(v) : 0;
-        original = applied > index ? v->incarnation : original;
         index = applied > index ? applied : index;
     }
-    if (original == NULL) {
+    if (index == 0) {
         return false;
     }
     struct incarnation *i = history_fork(&c->world->oracle, BIRTH_COPY, original, index);
@@ -169,10 +171,11 @@ static bool start_copy(struct cluster *c, const struct copy *copy)
         history_note_lineage(i, original->lineages[k]);
     }
     c->site = copy->site;
+    cluster_name(c);
     for (unsigned slot = 0; slot < NODES; slot++) {
         if (copy->volumes[slot].disk != NULL) {
-            c->nodes[slot].volume = volume_copy(&copy->volumes[slot]);
-            c->nodes[slot].volume.incarnation = i;
+            c->nodes[slot].machine.volume = volume_copy(&copy->volumes[slot]);
+            c->nodes[slot].incarnation = i;
         }
     }
     announce(c, RECOVERY_COPIED, i);
@@ -182,19 +185,19 @@ static bool start_copy(struct cluster *c, const struct copy *copy)
 /* A member that has applied its own removal would refuse, and one that has just joined does not know its URL. */
 static bool can_be_forced(const struct node *n)
 {
-    return n != NULL && core_ready(n->core) && kv_member(core_kv(n->core), n->id) != NULL;
+    return n != NULL && core_ready(n->machine.core) && kv_member(core_kv(n->machine.core), n->machine.id) != NULL;
 }
 
 /* Takes over the volume. */
-static void force_new(struct cluster *c, unsigned slot, struct volume volume)
+static void force_new(struct cluster *c, unsigned slot, struct volume volume, struct incarnation *parent)
 {
-    struct incarnation *parent = volume.incarnation;
-    volume.incarnation = history_fork(&c->world->oracle, BIRTH_FORCE_NEW, parent, volume_applied_index(&volume));
-    volume.incarnation->lost_members = true;
-    volume.incarnation->replaces_parent = !c->is_drill;
-    volume_force_new(c->world, &volume);
-    c->nodes[slot].volume = volume;
-    announce(c, RECOVERY_FORCED, volume.incarnation);
+    struct node *n = &c->nodes[slot];
+    n->incarnation = history_fork(&c->world->oracle, BIRTH_FORCE_NEW, parent, volume_applied_index(&volume));
+    n->incarnation->lost_members = true;
+    n->incarnation->replaces_parent = !c->is_drill;
+    n->machine.volume = volume;
+    n->machine.flags.forces = true;
+    announce(c, RECOVERY_FORCED, n->incarnation);
 }
 
 /* Replaces what runs in `c`, which is production itself or a drill beside it. */
@@ -202,18 +205,20 @@ static void start_generation(struct cluster *c, const struct copy *copy)
 {
     struct world *w = c->world;
     struct node *survivor = cluster_any(&w->clusters[0]);
+    struct incarnation *parent = survivor != NULL ? survivor->incarnation : NULL;
     struct volume volume = {0};
     uint64_t kind = world_between(w, 0, 9);
     if (kind < 2 && can_be_forced(survivor)) {
-        node_crash(survivor);
-        volume = volume_copy(&survivor->volume);
+        machine_kill(&survivor->machine);
+        volume = volume_copy(&survivor->machine.volume);
     }
     cluster_reset(c);
     world_advance(w, world_between(w, 0, 3000));
     c->site = c->is_drill && !world_one_in(w, 4);
     c->size = world_one_in(w, 3) ? 1 : NODES;
+    cluster_name(c);
     if (volume.disk != NULL) {
-        force_new(c, survivor->slot, volume);
+        force_new(c, survivor->machine.slot, volume, parent);
     } else if (!(kind >= 2 && kind < 4 && start_copy(c, copy)) && (kind == 4 || !restore_cluster(c))) {
         bootstrap(c);
     }
@@ -264,10 +269,10 @@ static const char *find_unsettled(struct world *w, struct restore *r)
     if (leader == NULL) {
         return "there is no leader";
     }
-    const struct incarnation *i = leader->volume.incarnation;
-    uint64_t lineage = core_lineage(leader->core)->id;
+    const struct incarnation *i = leader->incarnation;
+    uint64_t lineage = core_lineage(leader->machine.core)->id;
     for (struct node *n = c->nodes; n < c->nodes + NODES; n++) {
-        if (n->volume.incarnation == i && (n->core == NULL || kv_lineage(core_kv(n->core))->id != lineage)) {
+        if (n->incarnation == i && (n->machine.core == NULL || kv_lineage(core_kv(n->machine.core))->id != lineage)) {
             return "the members do not agree on a lineage";
         }
     }
@@ -292,13 +297,14 @@ static const char *find_unsettled(struct world *w, struct restore *r)
 static void restore_without_flags(struct world *w, struct node *leader)
 {
     struct restore r = {.cluster = leader->cluster, .folder = node_folder(leader)};
-    const struct incarnation *i = leader->volume.incarnation;
+    const struct incarnation *i = leader->incarnation;
     uint64_t backups = backup_agent_stats(leader->agent)->successes;
     if (i->birth == BIRTH_COPY && !w->short_wal && !w->files_broken) {
-        for (unsigned s = 0; s < 30 && leader->core != NULL && !r.copies_noticed; s++) {
+        for (unsigned s = 0; s < 30 && leader->machine.core != NULL && !r.copies_noticed; s++) {
             host_backup_now(leader);
             world_advance(w, 1000);
-            r.copies_noticed = leader->core != NULL && backup_agent_stats(leader->agent)->successes > backups + 1;
+            r.copies_noticed =
+                leader->machine.core != NULL && backup_agent_stats(leader->agent)->successes > backups + 1;
         }
     }
     bool required = !w->files_broken && check_is_unambiguous(w, r.folder, i);

@@ -2,26 +2,15 @@
 #ifndef CHAOS_RECOVERY_WORLD_IMPL_H
 #define CHAOS_RECOVERY_WORLD_IMPL_H
 
-#include "base/random.h"
+#include "chaos/host/host.h"
 #include "chaos/recovery/history.h"
 #include "chaos/recovery/recovery.h"
 #include "core/backup/agent.h"
-#include "core/member/log_jobs.h"
-#include "raft/peer/identity.h"
 #include "snapshot/backup/backup_choose.h"
-#include "snapshot/restore.h"
 #include "snapshot/s3/object_store.h"
 
-#define WORLD_EPOCH_MS INT64_C(1700000000000)
 #define SAVED_KEY "saves/latest.db"
 enum { TICK_MS = 20, NODES = 3, CLUSTERS = 2, KEY_BYTES = 256 };
-
-/* A member's data directory. */
-struct volume {
-    struct memory_fs *disk; /* NULL = there is no volume */
-    struct backend *store;
-    struct incarnation *incarnation;
-};
 
 struct lane {
     struct list jobs;
@@ -29,22 +18,12 @@ struct lane {
     bool ran; /* the first job has run, and its result is on the way back */
 };
 
-/* A machine with a member on it. */
+/* A machine, and the backup agent of its member. */
 struct node {
     struct world *world;
     struct cluster *cluster;
-    unsigned slot;
-    uint64_t id;
-    struct volume volume;
-
-    struct core *core; /* NULL = down */
-    struct core_env env;
-    struct watch_hub *hub;
-    struct log_jobs log;
-    struct list log_jobs, other_jobs;
-    struct buffer raft_snapshot;   /* the last one that arrived */
-    struct peer_identity identity; /* as its transport would have it */
-    bool dirty, dying;
+    struct machine machine;
+    struct incarnation *incarnation; /* of its volume; NULL without one */
 
     struct backup_agent *agent;
     struct backup_host host;
@@ -58,8 +37,7 @@ struct node {
     int64_t ordered_revision; /* the last that was acknowledged before its current backup was ordered */
 
     /* faults */
-    uint64_t down_until_ms, lags_until_ms, cut_until_ms, offline_until_ms;
-    int64_t clock_error_ms;
+    uint64_t lags_until_ms, offline_until_ms;
     unsigned requests_to_live; /* not 0: it crashes at that S3 request */
     bool doomed;               /* that request has come */
 };
@@ -69,9 +47,8 @@ struct cluster {
     struct world *world;
     struct node nodes[NODES];
     unsigned size, site, token; /* the site decides the peer URLs */
-    uint64_t id;
     bool running, is_drill;
-    struct list packets, calls;
+    struct network network;
 };
 
 struct object {
@@ -137,36 +114,19 @@ static inline bool world_one_in(struct world *w, uint64_t n)
     return random_below(&w->random, n) == 0;
 }
 
-static inline int64_t node_wall_ms(const struct node *n)
+static inline unsigned cluster_slots(const struct cluster *c)
 {
-    return WORLD_EPOCH_MS + (int64_t)n->world->now_ms + n->clock_error_ms;
+    return (1U << c->size) - 1;
 }
 
 /* Each member's own directory, or the one that all share. */
 static inline unsigned node_folder(const struct node *n)
 {
-    return n->world->per_member ? n->slot : 0;
+    return n->world->per_member ? n->machine.slot : 0;
 }
 
-/* volume.c */
-struct volume volume_new(void);
-struct volume volume_copy(const struct volume *from);
-void volume_free(struct volume *volume);
-struct wal_config volume_wal(const struct world *w, const struct volume *volume);
-void volume_export(struct backend *store, struct buffer *out);
-/* A snapshot into an empty store. at.index 0 = the snapshot's own position. */
-int volume_install(struct snapshot_source *source, struct raft_position at, struct backend *into);
-/* As --initial-cluster lists them. */
-const struct snapshot_restore_member *cluster_members(const struct cluster *c, struct arena *arena);
-const char *cluster_token(const struct cluster *c, struct arena *arena);
-struct volume volume_bootstrap(const struct cluster *c, unsigned slot);
-struct volume volume_join(const struct cluster *c, uint64_t id);
-void volume_force_new(struct world *w, struct volume *volume);
-uint64_t volume_applied_index(const struct volume *volume);
-
 /* node.c */
-void node_start(struct node *n);
-void node_crash(struct node *n); /* no effect if it is down */
+extern const struct network_hooks node_hooks;
 void node_tick(struct node *n);
 
 /* host.c: the backup agent's surroundings */
@@ -175,11 +135,6 @@ void host_tick(struct node *n);
 void host_free(struct node *n);
 void host_backup_now(struct node *n);
 void host_verify(struct node *n);
-
-/* network.c */
-void network_attach(struct node *n);
-void network_tick(struct cluster *c);
-void network_clear(struct cluster *c);
 
 /* bucket.c */
 void bucket_open(struct world *w);
@@ -191,6 +146,7 @@ void bucket_remove(struct world *w, struct object *object);
 
 /* cluster.c */
 void cluster_reset(struct cluster *c); /* stops it, and discards its volumes */
+void cluster_name(struct cluster *c);  /* after a change of its site or token */
 void cluster_start(struct cluster *c);
 struct node *cluster_leader(struct cluster *c); /* one that serves; may be NULL */
 struct node *cluster_any(struct cluster *c);    /* one that is up; may be NULL */
@@ -216,7 +172,7 @@ struct restore {
     /* out */
     char error[400]; /* "" = it has succeeded */
     bool warned;
-    struct volume volume; /* the caller's; without an incarnation */
+    struct volume volume; /* the caller's */
     struct snapshot_restore_result result;
     uint64_t lineage;
     char backup[BACKUP_NAME_BYTES];

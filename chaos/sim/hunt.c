@@ -2,6 +2,7 @@
  * may also break an invariant of the program itself, which ends the process: that counts as noticed too. */
 #include "chaos/sim/hunt.h"
 
+#include "chaos/matrix/matrix.h"
 #include "chaos/recovery/recovery.h"
 #include <signal.h>
 #include <stdio.h>
@@ -17,7 +18,9 @@ static void run_here(const struct sim_config *config)
     struct sim_result result = {0};
     struct recovery_result recovery = {0};
     alarm(SEED_SECONDS);
-    if (config->recovery) {
+    if (config->matrix) {
+        result.failed = matrix_seed_fails(config->members, config->seed, result.message, sizeof result.message);
+    } else if (config->recovery) {
         recovery_run(config->seed, config->verbose, &recovery);
     } else {
         sim_run(config, &result);

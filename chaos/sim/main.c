@@ -2,6 +2,7 @@
 #include "base/canary.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "chaos/matrix/matrix.h"
 #include "chaos/recovery/recovery.h"
 #include "chaos/sim/diagnose.h"
 #include "chaos/sim/hunt.h"
@@ -18,6 +19,7 @@ struct options {
     uint64_t crashes;  /* go on until there were so many */
     uint64_t seeds;    /* go on until so many seeds were run */
     double seconds;    /* run fresh seeds for so long */
+    const char *cell;  /* of the matrix */
     bool once;         /* run each seed once only */
     uint64_t hunt;     /* look for a seed that fails, among so many */
     unsigned diagnose; /* is each trouble named, and so many seconds of health too? */
@@ -37,6 +39,8 @@ static int usage(void)
             "  --members N    how many the cluster begins with, 1 to 7 (1)\n"
             "  --damage       also damage files and disks, which the members must repair\n"
             "  --recovery     simulate backups and restores over several generations of a cluster\n"
+            "  --matrix       run every cell of the recovery matrix (of 3 members); with --seeds or --for, a sample\n"
+            "  --cell NAME    only this cell of the matrix\n"
             "  --seed N       begin with this seed (1)\n"
             "  --seeds N      so many seeds, one after the other (1)\n"
             "  --crashes N    seed after seed, until there were so many crashes\n"
@@ -67,7 +71,8 @@ static bool read_canary(const char *name, struct sim_config *config)
         if (strcmp(name, canary_name((enum canary)i)) == 0) {
             canary_planted = (enum canary)i;
             config->damage |= i >= CANARY_FIRST_OF_DAMAGE && i < CANARY_FIRST_OF_RECOVERY;
-            config->recovery |= i >= CANARY_FIRST_OF_RECOVERY;
+            config->recovery |= i >= CANARY_FIRST_OF_RECOVERY && i < CANARY_FIRST_OF_MATRIX;
+            config->matrix |= i >= CANARY_FIRST_OF_MATRIX;
             return true;
         }
     }
@@ -96,6 +101,8 @@ static bool read_flag(struct options *o, const char *name)
         o->config.fair = true;
     } else if (strcmp(name, "--recovery") == 0) {
         o->config.recovery = true;
+    } else if (strcmp(name, "--matrix") == 0) {
+        o->config.matrix = true;
     } else if (strcmp(name, "--damage") == 0) {
         o->config.damage = true;
     } else if (strcmp(name, "--once") == 0) {
@@ -118,6 +125,8 @@ static bool read_option(struct options *o, const char *name, const char *value)
         return number >= 1 && number <= SIM_MEMBERS_MAX;
     } else if (strcmp(name, "--seeds") == 0) {
         o->seeds = number;
+    } else if (strcmp(name, "--cell") == 0) {
+        o->cell = value;
     } else if (strcmp(name, "--crashes") == 0) {
         o->crashes = number;
     } else if (strcmp(name, "--for") == 0) {
@@ -268,7 +277,11 @@ static void aborted(int number)
 static const char *world_of(const struct sim_config *config)
 {
     static char name[32];
-    snprintf(name, sizeof name, config->damage ? "damage-%u" : "%u members", config->members);
+    snprintf(name, sizeof name,
+             config->matrix   ? "matrix-%u"
+             : config->damage ? "damage-%u"
+                              : "%u members",
+             config->members);
     return config->recovery ? "recovery" : name;
 }
 
@@ -370,9 +383,19 @@ static int diagnose(const struct options *o)
     return failed > 0;
 }
 
+static int run_matrix(const struct options *o)
+{
+    return matrix_run(&(struct matrix_request){.members = o->config.members,
+                                               .seed = o->seconds > 0 ? random_entropy() >> 16 : o->config.seed,
+                                               .cell = o->cell,
+                                               .seeds = o->seeds,
+                                               .seconds = o->seconds,
+                                               .verbose = o->config.verbose});
+}
+
 int main(int argc, char **argv)
 {
-    struct options o = {.config = {.seed = 1, .members = 1}, .seeds = 1};
+    struct options o = {.config = {.seed = 1}};
     for (int i = 1; i < argc; i++) {
         if (read_flag(&o, argv[i])) {
             continue;
@@ -382,13 +405,20 @@ int main(int argc, char **argv)
         }
         i++;
     }
-    if (o.config.recovery && (o.crashes > 0 || o.config.damage)) {
+    const int worlds = o.config.recovery + o.config.damage + o.config.matrix;
+    if (worlds > 1 || (o.crashes > 0 && (o.config.recovery || o.config.matrix)) ||
+        (o.cell != NULL && !o.config.matrix)) {
         return usage();
     }
+    o.config.members = o.config.members != 0 ? o.config.members : o.config.matrix ? 3 : 1;
     log_configure(LOG_PANIC, LOG_CONSOLE);
     if (o.hunt > 0) {
         return hunt(&o);
     }
+    if (o.config.matrix) {
+        return run_matrix(&o);
+    }
+    o.seeds = o.seeds != 0 ? o.seeds : 1;
     if (o.diagnose > 0) {
         return diagnose(&o);
     }

@@ -140,6 +140,7 @@ struct sim_config {
     enum sim_timing timing;
     bool damage;   /* files and disks are damaged, and members repair themselves (damage.h) */
     bool recovery; /* the other world, chaos/recovery: of this struct it takes `seed` and `verbose` */
+    bool matrix;   /* chaos/matrix: it also takes `members` */
     bool verbose;  /* tells the story on stderr */
 };
 

@@ -1,0 +1,201 @@
+/* Hosts clusters in memory for the recovery world and the recovery matrix. It does what server/ does around the core: it
+ * runs the start procedure, keeps members of different histories apart, and ends a member that asks for a repair.
+ *
+ * Disks are fast here: a member's jobs finish within its turn. Slow disks and reordered messages are chaos/sim's subject. */
+#ifndef CHAOS_HOST_HOST_H
+#define CHAOS_HOST_HOST_H
+
+#include "base/random.h"
+#include "core/health/vitals.h"
+#include "core/member/log_jobs.h"
+#include "raft/peer/identity.h"
+#include "snapshot/restore.h"
+#include "tests/support/memory_fs.h"
+#include "tests/support/memory_start.h"
+
+#define HOST_EPOCH_MS INT64_C(1700000000000)
+#define HOST_NEVER UINT64_MAX
+#define HOST_DATA_DIR "data"
+#define HOST_WAL_DIR "wal"
+#define HOST_SNAP_DIR "snap"
+enum { MACHINES_MAX = 5 };
+
+/* --- volumes ------------------------------------------------------------------------------------------------------ */
+
+/* The in-memory database has no blocks, so its corruption is modeled by the effect. */
+enum store_fault {
+    STORE_SOUND,
+    STORE_LATENT, /* it opens, and a scrub or an export finds the corruption */
+    STORE_CORRUPT,
+};
+
+/* A member's data directory. */
+struct volume {
+    struct memory_fs *disk; /* NULL = there is no volume */
+    struct backend *store;  /* NULL = there is no database */
+    enum store_fault fault;
+    struct buffer spare; /* the copy that --etcd-readable keeps; empty = none */
+};
+
+struct volume volume_new(void);
+struct volume volume_copy(const struct volume *from);
+void volume_free(struct volume *volume);
+void volume_drop_store(struct volume *volume);
+uint64_t volume_applied_index(const struct volume *volume);
+
+struct backend *store_copy(struct backend *store);
+void store_export(struct backend *store, struct buffer *out);
+/* Installs a snapshot in an empty store. A position means that it came from a peer; index 0 keeps the snapshot's own. */
+int store_install(struct snapshot_source *source, struct raft_position at, struct backend *into);
+struct backend *store_from_snapshot(const struct buffer *snapshot, struct raft_position at);
+
+/* --- machines ----------------------------------------------------------------------------------------------------- */
+
+/* Why a running member ends its process. */
+enum machine_exit {
+    EXIT_NONE,
+    EXIT_FOR_REPAIR,
+    EXIT_CORRUPT, /* also for a repair: a scrub has found the database corrupt */
+    EXIT_REMOVED,
+    EXIT_DIFFERS, /* the initial corruption check failed, or a downloaded database differs too */
+};
+
+struct machine_flags {
+    unsigned initial; /* --initial-cluster, with one bit for each slot */
+    bool joins, forces;
+};
+
+/* How the last run of the start procedure ended. */
+struct machine_verdict {
+    enum start_result result;
+    struct start_decision decision;
+    bool foreign;    /* the advice says that the peers belong, or may belong, to another history */
+    unsigned listed; /* the slots in the peers' member list */
+};
+
+/* A machine with one member on it. It must not move. */
+struct machine {
+    struct network *network;
+    unsigned slot;
+    struct volume volume;
+    struct machine_flags flags;
+    uint64_t start_ms; /* of the next attempt, while it does not run */
+    uint64_t cut_until_ms;
+    int64_t clock_error_ms;
+
+    struct machine_verdict verdict;
+    enum machine_exit exit, last_exit; /* of this run, and of the one before */
+
+    /* While it runs. */
+    struct core *core;
+    uint64_t id, cluster_id, started_ms;
+    struct peer_identity identity; /* as its transport has it */
+    struct core_env env;
+    struct watch_hub *hub;
+    struct log_jobs log;
+    struct list log_jobs, other_jobs;
+    struct buffer raft_snapshot; /* the last one that arrived */
+    struct repair_log repairs;
+    bool dirty, dying, disk_full;
+    bool keeps_store; /* start.kept_store */
+
+    /* While it waits in the start procedure. */
+    struct memory_start starting;
+    struct start_host memory_host; /* what `starting` does without this host's additions */
+    struct start_member initial[MACHINES_MAX];
+    bool waiting;
+};
+
+/* What a world adds to the host. Each may be NULL. */
+struct network_hooks {
+    void (*acted)(struct machine *m, enum start_action action); /* also one that failed, and may have taken effect */
+    void (*started)(struct machine *m);                         /* before its first turn */
+    void (*turned)(struct machine *m);                          /* the WAL has the entries of this turn */
+    void (*stopping)(struct machine *m);
+    void (*stopped)(struct machine *m); /* the core is about to be freed */
+    void (*installed)(struct machine *m, struct raft_position at);
+    /* The transport has accepted the message. False drops it. */
+    bool (*delivers)(struct machine *from, struct machine *to, const struct raft_message *message);
+    /* Responds to a request that the host does not know. False: 404. */
+    bool (*serves)(struct machine *to, struct core_peer_call *call, struct arena *arena);
+};
+
+struct network_settings {
+    uint32_t heartbeat_ms, restart_ms; /* restart_ms: the supervisor's pause */
+    enum self_heal self_heal;
+    bool short_wal, keeps_spare, initial_check, strict_reconfig, defers_commits;
+};
+
+/* Machines that reach each other. It must not move. */
+struct network {
+    const uint64_t *now_ms;
+    struct random *random;
+    const struct network_hooks *hooks;
+    struct network_settings settings;
+    bool verbose;
+
+    struct machine *machines[MACHINES_MAX];
+    unsigned count;
+    struct start_member members[MACHINES_MAX]; /* by slot */
+    const char *token;
+    struct arena arena;
+    struct list packets, calls;
+    uint64_t dial_ms;
+};
+
+static inline uint64_t machine_now_ms(const struct machine *m)
+{
+    return *m->network->now_ms;
+}
+
+static inline int64_t machine_wall_ms(const struct machine *m)
+{
+    return HOST_EPOCH_MS + (int64_t)machine_now_ms(m) + m->clock_error_ms;
+}
+
+/* Adds it to the network, in the next slot. It has no volume yet. */
+void machine_init(struct machine *m, struct network *network);
+struct wal_config machine_wal(const struct machine *m, const struct volume *volume);
+__attribute__((format(printf, 2, 3))) void machine_note(const struct machine *m, const char *format, ...);
+
+/* Runs the start procedure once, and the member if that succeeds. Otherwise it sets start_ms. */
+void machine_start(struct machine *m);
+/* Kills the process, if there is one. start_ms stays as it is. */
+void machine_kill(struct machine *m);
+void machine_turn(struct machine *m);
+/* Does what is due: a turn, an exit, or the supervisor's next start. */
+void machine_tick(struct machine *m);
+uint64_t machine_deadline(const struct machine *m);
+
+/* A snapshot of a running member, with every applied entry. False if it cannot make one now. */
+bool machine_export(struct machine *m, struct buffer *out, struct raft_position *at);
+void machine_scrub(struct machine *m);
+
+/* `kedgeutl snapshot restore` for this machine, into *out, which the caller frees in any case. The caller sets the source
+ * in `config`; `members` has one bit for each slot. Returns NULL, or an error in the arena. */
+const char *machine_restore(const struct machine *m, unsigned members, struct snapshot_restore_config config,
+                            struct volume *out, struct snapshot_restore_result *result, struct arena *arena);
+
+/* --- the network -------------------------------------------------------------------------------------------------- */
+
+/* The caller has set the fields up to `verbose`. */
+void network_init(struct network *network);
+/* The site decides the peer URLs. No machine may run or wait. */
+void network_name(struct network *network, unsigned site, unsigned token);
+/* Kills the machines, frees their volumes and forgets them. */
+void network_free(struct network *network);
+
+/* Delivers what was sent before this call, and lets the members dial their peers if that is due. */
+void network_deliver(struct network *network);
+/* Delivers and takes turns until nothing is left to do at this moment. */
+void network_settle(struct network *network);
+bool network_is_idle(const struct network *network);
+
+struct machine *network_machine_at(const struct network *network, const char *peer_url);
+unsigned network_slots(const struct network *network, const struct kv_member *members, size_t count);
+
+enum link { LINK_UP, LINK_DOWN, LINK_OTHER_CLUSTER, LINK_REMOVED, LINK_CONFLICT };
+/* How `to` responds to a request of `from`. Either may be NULL. */
+enum link network_link(const struct machine *from, const struct machine *to);
+
+#endif

@@ -1,0 +1,250 @@
+/* The transport between the machines of one network, after raft/peer/ and server/cluster/peers.c. What is sent arrives at
+ * the next delivery, or never. */
+#include "chaos/host/host_impl.h"
+
+#include "base/check.h"
+#include "core/fence.h"
+#include "raft/message.h"
+#include "tests/support/core_fixture.h"
+#include <stdlib.h>
+
+enum { DIAL_MS = 500, ROUNDS_MAX = 100 };
+
+struct packet {
+    struct list node;
+    struct machine *from;
+    struct raft_message message;
+    struct raft_message_owner owner;
+    struct buffer snapshot;
+};
+
+/* --- links -------------------------------------------------------------------------------------------------------- */
+
+struct machine *network_machine_at(const struct network *network, const char *peer_url)
+{
+    const unsigned slot = (unsigned)(peer_url[strlen("http://m")] - '0');
+    CHECK(slot < network->count, "no machine has the URL %s", peer_url);
+    return network->machines[slot];
+}
+
+unsigned network_slots(const struct network *network, const struct kv_member *members, size_t count)
+{
+    unsigned slots = 0;
+    for (size_t i = 0; i < count; i++) {
+        slots |= 1U << network_machine_at(network, members[i].peer_urls[0])->slot;
+    }
+    return slots;
+}
+
+struct machine *network_find(const struct machine *from, uint64_t id)
+{
+    for (unsigned i = 0; i < from->network->count; i++) {
+        struct machine *m = from->network->machines[i];
+        if (m->core != NULL && m->id == id) {
+            return m;
+        }
+    }
+    return NULL;
+}
+
+static bool is_up(const struct machine *m)
+{
+    return m != NULL && m->core != NULL && m->exit == EXIT_NONE && machine_now_ms(m) >= m->cut_until_ms;
+}
+
+/* A removal is reported before the histories are compared. */
+enum link network_link(const struct machine *from, const struct machine *to)
+{
+    if (!is_up(from) || !is_up(to)) {
+        return LINK_DOWN;
+    }
+    if (from->cluster_id != to->cluster_id) {
+        return LINK_OTHER_CLUSTER;
+    }
+    if (kv_member_removed(core_kv(to->core), from->id)) {
+        return LINK_REMOVED;
+    }
+    return peer_identities_conflict(from->identity, to->identity) ? LINK_CONFLICT : LINK_UP;
+}
+
+static uint64_t later(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static uint64_t active_since_ms(struct core_env *env, uint64_t id)
+{
+    const struct machine *m = machine_of_env(env), *peer = network_find(m, id);
+    if (network_link(m, peer) != LINK_UP) {
+        return 0;
+    }
+    return later(later(m->started_ms, m->cut_until_ms), later(peer->started_ms, peer->cut_until_ms));
+}
+
+static void report_conflict(struct machine *m, const struct machine *other)
+{
+    struct arena arena = {0};
+    if (core_history_conflict(m->core, core_history_describe(other->core, &arena))) {
+        machine_note(m, "refuses m%u, which has another history", other->slot);
+        machine_note_outcast(m, REPAIR_MARK_CONFLICT);
+    }
+    arena_free(&arena);
+}
+
+/* A member dials the peer URLs in its member list, whichever member runs there. */
+static void dial(struct machine *m)
+{
+    size_t count;
+    const struct kv_member *members = kv_members(core_kv(m->core), &count);
+    for (size_t i = 0; i < count; i++) {
+        struct machine *peer = network_machine_at(m->network, members[i].peer_urls[0]);
+        const enum link link = peer == m ? LINK_UP : network_link(m, peer);
+        if (link == LINK_REMOVED) {
+            machine_note_outcast(m, REPAIR_MARK_REMOVED);
+        } else if (link == LINK_CONFLICT) {
+            report_conflict(m, peer);
+            report_conflict(peer, m);
+        }
+    }
+}
+
+/* --- Raft messages ------------------------------------------------------------------------------------------------ */
+
+static struct packet *enqueue(struct machine *from, const struct raft_message *message)
+{
+    struct packet *p = mem_zalloc(sizeof *p);
+    p->from = from;
+    raft_message_copy(&p->message, &p->owner, message);
+    list_push_back(&from->network->packets, &p->node);
+    return p;
+}
+
+static void send_messages(struct core_env *env, const struct raft_message *messages, size_t count)
+{
+    struct machine *m = machine_of_env(env);
+    for (size_t i = 0; i < count && !m->dying; i++) {
+        if (network_link(m, network_find(m, messages[i].to)) == LINK_UP) {
+            enqueue(m, &messages[i]);
+        }
+    }
+}
+
+static void send_snapshot(struct core_env *env, const struct raft_message *message, struct core_view *view)
+{
+    core_fixture_export(view->read, &enqueue(machine_of_env(env), message)->snapshot);
+    core_view_close(view);
+}
+
+static void drop_packet(struct packet *p)
+{
+    list_remove(&p->node);
+    raft_message_owner_free(&p->owner);
+    buffer_free(&p->snapshot);
+    free(p);
+}
+
+static void deliver(struct network *network, struct packet *p)
+{
+    struct machine *from = p->from, *to = network_find(from, p->message.to);
+    const bool is_snapshot = p->message.type == RAFT_MSG_SNAPSHOT;
+    if (from->core == NULL || from->id != p->message.from) {
+        return;
+    }
+    const bool arrives = network_link(from, to) == LINK_UP && !(is_snapshot && to->dirty) /* it can hold one */ &&
+                         (network->hooks->delivers == NULL || network->hooks->delivers(from, to, &p->message));
+    if (arrives && is_snapshot) {
+        to->raft_snapshot.len = 0;
+        buffer_append(&to->raft_snapshot, p->snapshot.data, p->snapshot.len);
+    }
+    if (arrives) {
+        core_step(to->core, &p->message);
+        to->dirty = true;
+    }
+    if (is_snapshot) {
+        core_snapshot_reported(from->core, p->message.to, arrives);
+        from->dirty = true;
+    }
+}
+
+void network_attach(struct machine *m)
+{
+    m->env.send = send_messages;
+    m->env.send_snapshot = send_snapshot;
+    m->env.active_since_ms = active_since_ms;
+    peer_calls_attach(m);
+    m->network->dial_ms = 0;
+}
+
+/* --- the network -------------------------------------------------------------------------------------------------- */
+
+void network_init(struct network *network)
+{
+    list_init(&network->packets);
+    list_init(&network->calls);
+    network_name(network, 0, 0);
+}
+
+void network_name(struct network *network, unsigned site, unsigned token)
+{
+    struct arena *arena = &network->arena;
+    arena_reset(arena);
+    for (unsigned slot = 0; slot < MACHINES_MAX; slot++) {
+        network->members[slot] = memory_start_member(arena, arena_printf(arena, "m%u", slot),
+                                                     arena_printf(arena, "http://m%u.site%u.test:2380", slot, site));
+    }
+    network->token = arena_printf(arena, "token-%u", token);
+}
+
+void network_free(struct network *network)
+{
+    for (unsigned i = 0; i < network->count; i++) {
+        machine_kill(network->machines[i]);
+        volume_free(&network->machines[i]->volume);
+    }
+    CHECK(list_empty(&network->calls));
+    list_each(node, &network->packets)
+    {
+        drop_packet(container_of(node, struct packet, node));
+    }
+    arena_free(&network->arena);
+    network->count = 0;
+}
+
+void network_deliver(struct network *network)
+{
+    if (*network->now_ms >= network->dial_ms) {
+        network->dial_ms = *network->now_ms + DIAL_MS;
+        for (unsigned i = 0; i < network->count; i++) {
+            if (is_up(network->machines[i])) {
+                dial(network->machines[i]);
+            }
+        }
+    }
+    list_each(node, &network->packets)
+    {
+        struct packet *p = container_of(node, struct packet, node);
+        deliver(network, p);
+        drop_packet(p);
+    }
+    peer_calls_deliver(network);
+}
+
+bool network_is_idle(const struct network *network)
+{
+    return list_empty(&network->packets) && list_empty(&network->calls);
+}
+
+void network_settle(struct network *network)
+{
+    for (unsigned rounds = 0; rounds < ROUNDS_MAX; rounds++) {
+        for (unsigned i = 0; i < network->count; i++) {
+            if (network->machines[i]->core != NULL && network->machines[i]->dirty) {
+                machine_turn(network->machines[i]);
+            }
+        }
+        if (network_is_idle(network)) {
+            return;
+        }
+        network_deliver(network);
+    }
+}

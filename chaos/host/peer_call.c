@@ -1,0 +1,135 @@
+/* A running member's requests to the peer ports of the others. */
+#include "chaos/host/host_impl.h"
+
+#include "base/error.h"
+#include "core/restart.h"
+#include "kv/cluster/members_json.h"
+#include <stdlib.h>
+
+struct call {
+    struct list node;
+    struct machine *from;
+    struct core_peer_call *call;
+};
+
+static void start_call(struct core_env *env, struct core_peer_call *request)
+{
+    struct machine *m = machine_of_env(env);
+    struct call *call = mem_alloc(sizeof *call);
+    *call = (struct call){.from = m, .call = request};
+    request->work = call;
+    list_push_back(&m->network->calls, &call->node);
+}
+
+static void cancel_call(struct core_env *env, struct core_peer_call *request)
+{
+    struct call *call = request->work;
+    (void)env;
+    if (call != NULL) {
+        list_remove(&call->node);
+        free(call);
+        request->work = NULL;
+    }
+}
+
+void peer_calls_attach(struct machine *m)
+{
+    m->env.peer_call = start_call;
+    m->env.peer_call_cancel = cancel_call;
+}
+
+/* --- responses ---------------------------------------------------------------------------------------------------- */
+
+static void respond(struct core_peer_call *call, int status, const char *text)
+{
+    call->status = status;
+    call->response = bytes_str(text);
+}
+
+static void hashed(struct core_hash *hash, int error)
+{
+    *(int *)hash->owner = error == 0 ? CORE_READY : error;
+}
+
+static void respond_with_hash(struct machine *m, struct core_peer_call *call, struct arena *arena)
+{
+    const char *body = arena_printf(arena, "%.*s", (int)call->body.len, (const char *)call->body.data);
+    struct core_hash *hash = mem_zalloc(sizeof *hash);
+    int result = 0;
+    hash->done = hashed;
+    hash->owner = &result;
+    result = core_hash(m->core, hash, KV_HASH_KV, strtoll(strchr(body, ':') + 1, NULL, 10));
+    if (result == 0) {
+        machine_turn(m);
+    }
+    if (result == 0) {
+        core_hash_cancel(hash);
+        call->error = ERR_TIMEOUT;
+        return;
+    }
+    respond(call, result == CORE_READY ? 200 : 400,
+            result == CORE_READY ? core_hash_response(m->core, &hash->result, arena) : error_text(result));
+    free(hash);
+}
+
+static void respond_with_members(struct machine *m, struct core_peer_call *call, struct arena *arena)
+{
+    struct buffer json = {0};
+    size_t count;
+    const struct kv_member *members = kv_members(core_kv(m->core), &count);
+    members_json_list(&json, members, count);
+    call->status = 200;
+    call->response = arena_copy(arena, buffer_bytes(&json));
+    buffer_free(&json);
+}
+
+/* The first three paths are open to members of any history. */
+static void serve(struct machine *m, enum link link, struct core_peer_call *call, struct arena *arena)
+{
+    const struct network_hooks *hooks = m->network->hooks;
+    if (strcmp(call->path, "/members") == 0) {
+        respond_with_members(m, call, arena);
+    } else if (strcmp(call->path, "/version") == 0) {
+        respond(call, 200, "{\"etcdserver\":\"3.7.1\",\"etcdcluster\":\"3.7.0\",\"storage\":\"3.7.0\"}");
+    } else if (strcmp(call->path, "/kedge/repair/status") == 0 && link != LINK_OTHER_CLUSTER) {
+        respond(call, 200, core_restart_state(m->core));
+    } else if (link != LINK_UP) {
+        respond(call, link == LINK_REMOVED ? 410 : 412,
+                link == LINK_REMOVED ? "removed member" : "cluster ID mismatch");
+    } else if (strcmp(call->path, "/members/hashkv") == 0) {
+        respond_with_hash(m, call, arena);
+    } else if (hooks->serves == NULL || !hooks->serves(m, call, arena)) {
+        respond(call, 404, "404 page not found\n");
+    }
+}
+
+static void answer(struct machine *from, struct core_peer_call *call)
+{
+    struct machine *to = network_find(from, call->to);
+    const enum link link = network_link(from, to);
+    struct arena arena = {0};
+    call->work = NULL;
+    call->status = 0;
+    call->error = link == LINK_DOWN ? ERR_UNHEALTHY : 0;
+    if (link != LINK_DOWN) {
+        serve(to, link, call, &arena);
+    }
+    from->dirty = true;
+    call->done(call);
+    arena_free(&arena);
+}
+
+/* A request that a response causes waits for the next delivery. */
+void peer_calls_deliver(struct network *network)
+{
+    struct list due;
+    list_init(&due);
+    while (!list_empty(&network->calls)) {
+        list_push_back(&due, list_pop_front(&network->calls));
+    }
+    while (!list_empty(&due)) {
+        struct call *call = container_of(list_pop_front(&due), struct call, node);
+        answer(call->from, call->call);
+        free(call);
+    }
+}

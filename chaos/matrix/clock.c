@@ -1,0 +1,201 @@
+/* The passing of time: the supervisor, scrubs, and the crashes and full disks of a cell with faults. */
+#include "chaos/matrix/matrix_impl.h"
+
+#include "core/restart.h"
+#include <errno.h>
+
+enum {
+    LATENCY_MS = 1,
+    POLL_MS = 500,
+    SETTLE_MAX_MS = 120000,
+    START_CALLS = 120, /* to the disk, in a typical repair */
+};
+
+/* --- the supervisor ----------------------------------------------------------------------------------------------- */
+
+void member_stop(struct member *m)
+{
+    machine_kill(&m->machine);
+    m->machine.start_ms = HOST_NEVER;
+    m->machine.last_exit = EXIT_NONE;
+    m->machine.verdict = (struct machine_verdict){0};
+    m->stopped = true;
+}
+
+static void plan_crash_at_start(struct member *m)
+{
+    memory_fs_fail(m->machine.volume.disk, 1 + random_below(&m->trial->random, START_CALLS), -EIO, true);
+}
+
+void member_start(struct member *m)
+{
+    struct trial *t = m->trial;
+    member_stop(m);
+    m->stopped = false;
+    m->machine.start_ms = t->now_ms;
+    if (t->faults_left > 0 && random_below(&t->random, 2) == 0) {
+        plan_crash_at_start(m);
+    }
+}
+
+/* --- faults ------------------------------------------------------------------------------------------------------- */
+
+void trial_plan_faults(struct trial *t, unsigned count)
+{
+    t->faults_left = t->cell.faults ? count : 0;
+    t->fault_ms = t->now_ms + random_below(&t->random, random_below(&t->random, 2) == 0 ? 100 : 4000);
+}
+
+static void strike(struct trial *t)
+{
+    struct member *m = &t->members[random_below(&t->random, t->cell.members)];
+    struct memory_fs *disk = m->machine.volume.disk;
+    trial_plan_faults(t, t->faults_left - 1);
+    if (m->stopped) {
+        return;
+    }
+    if (random_below(&t->random, 3) == 0) {
+        trial_note(t, "m%u has a full disk", m->machine.slot);
+        trial_count(t, COUNT_FULL_DISK);
+        memory_fs_space(disk, memory_fs_used(disk) + random_below(&t->random, 2) * random_below(&t->random, 4000));
+        m->full_until_ms = t->now_ms + 500 + random_below(&t->random, 8000);
+        return;
+    }
+    trial_count(t, COUNT_CRASH);
+    if (member_runs(m)) {
+        trial_note(t, "m%u loses power", m->machine.slot);
+        machine_kill(&m->machine);
+        memory_fs_crash(disk, random_next(&t->random));
+        m->machine.start_ms = t->now_ms + random_below(&t->random, 2000);
+    } else {
+        plan_crash_at_start(m);
+    }
+}
+
+/* --- time --------------------------------------------------------------------------------------------------------- */
+
+static void tick_member(struct member *m, bool is_new_second)
+{
+    const uint64_t now_ms = m->trial->now_ms;
+    if (m->full_until_ms != 0 && now_ms >= m->full_until_ms) {
+        m->full_until_ms = 0;
+        memory_fs_space(m->machine.volume.disk, UINT64_MAX);
+    }
+    if (member_runs(m) && now_ms >= m->scrub_ms) {
+        m->scrub_ms = HOST_NEVER;
+        machine_scrub(&m->machine);
+    }
+    machine_tick(&m->machine);
+    if (member_runs(m) && is_new_second) {
+        vitals_second(&m->vitals);
+    }
+}
+
+static uint64_t earlier(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* Idle time is skipped. */
+static uint64_t next_event_ms(struct trial *t)
+{
+    uint64_t next_ms = network_is_idle(&t->network) ? earlier(t->second_ms, t->network.dial_ms) : t->now_ms;
+    each_member(m, t)
+    {
+        next_ms = earlier(next_ms, machine_deadline(&m->machine));
+    }
+    next_ms = t->faults_left > 0 ? earlier(next_ms, t->fault_ms) : next_ms;
+    return next_ms > t->now_ms ? next_ms : t->now_ms + LATENCY_MS;
+}
+
+void trial_advance(struct trial *t, uint64_t ms)
+{
+    for (const uint64_t end_ms = t->now_ms + ms; t->now_ms < end_ms && !t->over;) {
+        t->now_ms = earlier(next_event_ms(t), end_ms);
+        const bool is_new_second = t->now_ms >= t->second_ms;
+        t->second_ms = is_new_second ? t->now_ms + 1000 : t->second_ms;
+        if (t->faults_left > 0 && t->now_ms >= t->fault_ms) {
+            strike(t);
+        }
+        network_deliver(&t->network);
+        each_member(m, t)
+        {
+            tick_member(m, is_new_second);
+        }
+    }
+}
+
+/* --- waiting until nothing changes -------------------------------------------------------------------------------- */
+
+static uint64_t mix(uint64_t hash, uint64_t value)
+{
+    return (hash + value) * UINT64_C(0x9e3779b97f4a7c15) ^ hash >> 29;
+}
+
+/* A member that exits for the same reason after every start counts as unchanged. */
+static uint64_t signature(const struct member *m)
+{
+    const struct machine *machine = &m->machine;
+    const bool exits_again = machine->last_exit == EXIT_REMOVED || machine->last_exit == EXIT_DIFFERS;
+    if (!member_runs(m) || (exits_again && !core_ready(machine->core))) {
+        return mix(mix(machine->last_exit, machine->verdict.result), machine->verdict.decision.advice);
+    }
+    const struct raft_status raft = core_raft_status(machine->core);
+    return mix(mix(mix(machine->started_ms, raft.leader), raft.applied),
+               (uint64_t)core_restart_decision(machine->core) << 1 | core_ready(machine->core));
+}
+
+/* How long the member may show no change and still be about to act. */
+static uint64_t patience_ms(const struct member *m)
+{
+    const struct machine *machine = &m->machine;
+    if (m->stopped) {
+        return 0;
+    }
+    if (m->full_until_ms != 0 || m->trial->faults_left > 0 || (member_runs(m) && m->scrub_ms != HOST_NEVER) ||
+        (!member_runs(m) && machine->verdict.result == START_FAILED)) {
+        return SETTLE_MAX_MS;
+    }
+    if (member_runs(m)) {
+        return core_ready(machine->core) && core_has_leader(machine->core) ? 1000 : 3000;
+    }
+    const enum start_reason reason = machine->waiting ? machine->verdict.decision.reason : START_NO_REASON;
+    if (reason == START_NO_REPLACEMENT) {
+        return 35000; /* CORE_REPLACE_SILENCE */
+    }
+    return reason == START_PREFERS_PEER || reason == START_NO_SNAPSHOT || reason == START_FOREIGN_CLUSTER ? 11000
+                                                                                                          : 2500;
+}
+
+void trial_settle(struct trial *t)
+{
+    uint64_t before = 0, changed_ms = t->now_ms;
+    for (const uint64_t end_ms = t->now_ms + SETTLE_MAX_MS; t->now_ms < end_ms && !t->over;) {
+        uint64_t all = 1, wait_ms = 0;
+        trial_advance(t, POLL_MS);
+        each_member(m, t)
+        {
+            all = mix(all, signature(m));
+            wait_ms = patience_ms(m) > wait_ms ? patience_ms(m) : wait_ms;
+        }
+        changed_ms = all != before ? t->now_ms : changed_ms;
+        before = all;
+        if (t->now_ms - changed_ms >= wait_ms) {
+            return;
+        }
+    }
+    trial_fail(t, "the members do not come to rest");
+}
+
+/* The periodic scrub, if the cell has one. Another follows if it makes a member restart. */
+void trial_scrub(struct trial *t)
+{
+    for (unsigned rounds = 0; t->options.scrubs && !t->scrubbed && rounds < 2; rounds++) {
+        t->scrubbed = true;
+        each_member(m, t)
+        {
+            m->scrub_ms = t->now_ms;
+        }
+        trial_settle(t);
+    }
+}

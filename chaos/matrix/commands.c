@@ -1,0 +1,185 @@
+/* The operator's commands: kedgectl's changes of members, --force-new-cluster and kedgeutl's restore. */
+#include "chaos/matrix/matrix_impl.h"
+
+#include "base/error.h"
+
+enum { RETRY_MS = 1000, ATTEMPTS = 8, PENDING = 1 };
+
+/* --- changes of members ------------------------------------------------------------------------------------------- */
+
+enum change { CHANGE_ADD, CHANGE_ADD_LEARNER, CHANGE_REMOVE, CHANGE_PROMOTE };
+
+static void changed(struct core_request *request, int error, ProtobufCMessage *response)
+{
+    (void)response;
+    *(int *)request->owner = error;
+}
+
+static struct member *leader_of(struct member *home)
+{
+    each_member(m, home->trial)
+    {
+        if (member_runs(m) && m->machine.id == core_raft_status(home->machine.core).leader &&
+            m->incarnation == home->incarnation) {
+            return m;
+        }
+    }
+    return home;
+}
+
+static int submit(struct member *at, struct member *m, enum change change, struct core_request *request)
+{
+    char *urls[] = {(char *)m->trial->network.members[m->machine.slot].peer_urls.items[0].text};
+    const struct kv_member *listed = listed_at(at, m);
+    uint64_t id;
+    at->machine.dirty = true;
+    if (change == CHANGE_ADD || change == CHANGE_ADD_LEARNER) {
+        return core_member_add(at->machine.core, request, urls, 1, change == CHANGE_ADD_LEARNER, &id);
+    }
+    if (listed == NULL) {
+        return ERR_MEMBER_NOT_FOUND;
+    }
+    return change == CHANGE_REMOVE ? core_member_remove(at->machine.core, request, listed->id)
+                                   : core_member_promote(at->machine.core, request, listed->id, false);
+}
+
+/* A request ends when its member does. */
+static int try_change(struct member *at, struct member *m, enum change change)
+{
+    int result = PENDING;
+    struct core_request request = {.done = changed, .owner = &result};
+    const int error = submit(at, m, change, &request);
+    while (error == 0 && result == PENDING && !m->trial->over) {
+        trial_advance(m->trial, 20);
+    }
+    if (error == 0 && result == PENDING) {
+        core_cancel(at->machine.core, &request);
+    }
+    return error != 0 ? error : result;
+}
+
+/* The server refuses some changes until its connections are five seconds old. */
+static bool change_members(struct member *home, struct member *m, enum change change)
+{
+    static const char *const verbs[] = {"add", "add --learner", "remove", "promote"};
+    int error = ERR_UNHEALTHY;
+    for (unsigned i = 0; i < ATTEMPTS && error == ERR_UNHEALTHY && member_runs(home); i++) {
+        error = try_change(change == CHANGE_PROMOTE ? leader_of(home) : home, m, change);
+        trial_advance(m->trial, error == ERR_UNHEALTHY ? RETRY_MS : error == 0 ? 20 : 0);
+    }
+    trial_note(m->trial, "operator: member %s m%u, against m%u: %s", verbs[change], m->machine.slot, home->machine.slot,
+               error == 0 ? "done" : error_text(error));
+    return error == 0 && member_runs(home);
+}
+
+bool command_promote(struct member *home, struct member *m)
+{
+    const uint64_t begun_ms = m->trial->now_ms;
+    return change_members(home, m, CHANGE_PROMOTE) || m->trial->now_ms != begun_ms;
+}
+
+static void empty_directory(struct member *m)
+{
+    member_stop(m);
+    volume_free(&m->machine.volume);
+    m->machine.volume = volume_new();
+    m->incarnation = INCARNATION_NONE;
+    m->forgot = m->founded_alone = false;
+}
+
+static void take_printed_flags(struct member *home, struct member *m)
+{
+    m->machine.flags.initial = listed_slots(home);
+    m->machine.flags.joins = true;
+}
+
+bool command_rejoin(struct member *home, struct member *m, bool learner)
+{
+    trial_count(m->trial, COUNT_REJOIN);
+    empty_directory(m);
+    const struct kv_member *listed = listed_at(home, m);
+    const bool is_added = listed != NULL && listed->client_url_count == 0 && listed->name[0] == '\0';
+    if (!is_added && ((listed != NULL && !change_members(home, m, CHANGE_REMOVE)) ||
+                      !change_members(home, m, learner ? CHANGE_ADD_LEARNER : CHANGE_ADD))) {
+        return true;
+    }
+    take_printed_flags(home, m);
+    member_start(m);
+    return true;
+}
+
+/* As cmd/kedgectl/commands/member_replace.c, with --force where that asks for it. */
+static bool can_spare(struct member *home, struct member *old)
+{
+    const size_t voters = voter_count(home);
+    size_t healthy = 0;
+    each_member(m, home->trial)
+    {
+        const struct kv_member *listed = listed_at(home, m);
+        healthy += m != old && m->serves && listed != NULL && listed->id == m->machine.id && !listed->learner;
+    }
+    return voters > 1 && healthy >= (voters == 2 ? 1 : voters / 2 + 1);
+}
+
+/* The operator's next rounds promote the learner. A member that runs is left to exit by itself. */
+bool command_replace(struct member *home, struct member *m)
+{
+    struct trial *t = m->trial;
+    const struct kv_member *listed = listed_at(home, m);
+    if (listed == NULL || (listed->learner ? !m->stopped : !can_spare(home, m))) {
+        return false;
+    }
+    trial_count(t, COUNT_REPLACE);
+    if (!listed->learner && !change_members(home, m, CHANGE_REMOVE)) {
+        return true;
+    }
+    if (listed_at(home, m) == NULL && !change_members(home, m, CHANGE_ADD_LEARNER)) {
+        member_stop(m);
+        return true;
+    }
+    if (t->cell.self_heal == SELF_HEAL_OFF) {
+        empty_directory(m);
+    }
+    if (t->options.takes_flags) {
+        take_printed_flags(home, m);
+    }
+    if (!member_runs(m)) {
+        member_start(m);
+    }
+    return true;
+}
+
+/* --- new clusters ------------------------------------------------------------------------------------------------- */
+
+static void stop_all(struct trial *t)
+{
+    each_member(m, t)
+    {
+        member_stop(m);
+    }
+}
+
+void command_force(struct member *m)
+{
+    trial_note(m->trial, "operator: stops all members, and starts m%u with --force-new-cluster", m->machine.slot);
+    trial_count(m->trial, COUNT_FORCE);
+    stop_all(m->trial);
+    memory_fs_lose(m->machine.volume.disk, HOST_DATA_DIR "/member/repair-forced");
+    m->machine.flags.forces = true;
+    member_start(m);
+}
+
+void command_restore(struct trial *t, const struct buffer *snapshot, unsigned slots)
+{
+    const unsigned incarnation = t->incarnations++;
+    trial_note(t, "operator: stops all members, and restores the slots %#x", slots);
+    stop_all(t);
+    each_member(m, t)
+    {
+        if ((slots >> m->machine.slot & 1) != 0) {
+            member_restore(m, snapshot, slots, incarnation);
+            m->machine.flags.forces = false;
+            member_start(m);
+        }
+    }
+}

@@ -1,0 +1,26 @@
+/* The recovery matrix (docs/internals/simulation.md). A cell gives each member of a stopped cluster a fault, starts the
+ * members in some order, and then lets an operator follow kedge's advice until the cluster is healthy. */
+#ifndef CHAOS_MATRIX_MATRIX_H
+#define CHAOS_MATRIX_MATRIX_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* With neither `cell`, `seeds` nor `seconds`, every cell runs. */
+struct matrix_request {
+    unsigned members;
+    uint64_t seed;    /* decides each cell's options */
+    const char *cell; /* only this one */
+    uint64_t seeds; /* a sample: one random cell for each of so many seeds, half of them with crashes and full disks */
+    double seconds; /* the same, for so much CPU time */
+    bool verbose;
+};
+
+/* Prints each failure with the command that reproduces it, and then the totals. Returns the exit status. */
+int matrix_run(const struct matrix_request *request);
+
+/* Runs the sample's cell for this seed. Returns true, and the cell's name and failure in `message`, if it fails. */
+bool matrix_seed_fails(unsigned members, uint64_t seed, char *message, size_t size);
+
+#endif

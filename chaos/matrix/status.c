@@ -1,0 +1,79 @@
+/* `kedgectl status` and `kedgectl member list`. */
+#include "chaos/matrix/matrix_impl.h"
+
+/* --- the member list ---------------------------------------------------------------------------------------------- */
+
+const struct kv_member *listed_at(const struct member *lister, const struct member *m)
+{
+    size_t count;
+    const struct kv_member *members = kv_members(core_kv(lister->machine.core), &count);
+    return survey_find(members, count, 0, &m->trial->network.members[m->machine.slot].peer_urls);
+}
+
+unsigned listed_slots(const struct member *lister)
+{
+    size_t count;
+    const struct kv_member *members = kv_members(core_kv(lister->machine.core), &count);
+    return network_slots(&lister->trial->network, members, count);
+}
+
+size_t voter_count(const struct member *lister)
+{
+    size_t count, voters = 0;
+    const struct kv_member *members = kv_members(core_kv(lister->machine.core), &count);
+    for (size_t i = 0; i < count; i++) {
+        voters += !members[i].learner;
+    }
+    return voters;
+}
+
+/* --- the diagnosis ------------------------------------------------------------------------------------------------ */
+
+static void add_link_causes(struct vitals_host *host, Kedgepb__Vitals *vitals, struct arena *arena)
+{
+    static const Kedgepb__Link__Cause causes[] = {[LINK_UP] = KEDGEPB__LINK__CAUSE__UNKNOWN,
+                                                  [LINK_DOWN] = KEDGEPB__LINK__CAUSE__NOT_LISTENING,
+                                                  [LINK_OTHER_CLUSTER] = KEDGEPB__LINK__CAUSE__CLUSTER_ID,
+                                                  [LINK_REMOVED] = KEDGEPB__LINK__CAUSE__REMOVED,
+                                                  [LINK_CONFLICT] = KEDGEPB__LINK__CAUSE__CLUSTER_ID};
+    const struct machine *m = &container_of(host, struct member, vitals_host)->machine;
+    (void)arena;
+    for (size_t i = 0; i < vitals->n_links; i++) {
+        const char *url = kv_member(core_kv(m->core), vitals->links[i]->to)->peer_urls[0];
+        vitals->links[i]->cause = causes[network_link(m, network_machine_at(m->network, url))];
+    }
+}
+
+void status_attach(struct member *m)
+{
+    m->vitals_host.complete = add_link_causes;
+    m->vitals =
+        (struct vitals){.core = m->machine.core, .env = &m->machine.env, .program = "sim", .host = &m->vitals_host};
+}
+
+struct status status_of(struct member *m, struct arena *arena)
+{
+    struct status status = {0};
+    const struct kv_member *listed = kv_members(core_kv(m->machine.core), &status.count);
+    for (size_t i = 0; i < status.count; i++) {
+        struct machine *at = network_machine_at(&m->trial->network, listed[i].peer_urls[0]);
+        const bool responds = at->core != NULL && at->id == listed[i].id && at->cluster_id == m->machine.cluster_id;
+        status.members[i] =
+            (struct diagnosis_member){.id = listed[i].id,
+                                      .name = listed[i].name,
+                                      .learner = listed[i].learner,
+                                      .said = responds ? vitals_tell(&member_of(at)->vitals, arena) : NULL};
+    }
+    status.diagnosis = diagnose(arena, status.members, status.count);
+    return status;
+}
+
+const Kedgepb__Finding *status_finding(const struct status *status, enum finding_kind kind)
+{
+    for (size_t i = 0; i < status->diagnosis.finding_count; i++) {
+        if (strcmp(status->diagnosis.findings[i]->kind, finding_kinds[kind].name) == 0) {
+            return status->diagnosis.findings[i];
+        }
+    }
+    return NULL;
+}

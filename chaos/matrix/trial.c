@@ -1,0 +1,208 @@
+/* Runs one cell, and follows which history each member belongs to. */
+#include "chaos/matrix/matrix_impl.h"
+
+#include "base/crc32c.h"
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { HEARTBEAT_MS = 300, RESTART_MS = 2000, FIRST_SCRUB_MS = 2000, FAULTS_AT_START = 4 };
+
+void trial_note(struct trial *t, const char *format, ...)
+{
+    char line[1200];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(line, sizeof line, format, args);
+    va_end(args);
+    t->result->trace = (t->result->trace + t->now_ms) * UINT64_C(0x100000001b3) ^ crc32c(0, line, strlen(line));
+    if (t->network.verbose) {
+        fprintf(stderr, "%8.2f %s\n", (double)t->now_ms / 1000, line);
+    }
+}
+
+void trial_fail(struct trial *t, const char *format, ...)
+{
+    va_list args;
+    if (!t->over) {
+        t->over = t->result->failed = true;
+        va_start(args, format);
+        vsnprintf(t->result->message, sizeof t->result->message, format, args);
+        va_end(args);
+        trial_note(t, "FAILED: %s", t->result->message);
+    }
+}
+
+/* --- what the members do ------------------------------------------------------------------------------------------ */
+
+/* Founders with the same flags start one history. A member that joins gets its own from the first leader that it follows. */
+static void note_new_wal(struct member *m, enum start_action action)
+{
+    const unsigned initial = m->machine.flags.initial;
+    m->forgot = false;
+    m->founded_alone = action == START_FOUND && (initial & (initial - 1)) == 0;
+    m->incarnation = action == START_JOIN       ? INCARNATION_NONE
+                     : m->trial->origin == NULL ? INCARNATION_ORIGIN
+                     : m->founded_alone         ? m->trial->incarnations++
+                                                : INCARNATION_BOOTSTRAP;
+}
+
+static void acted(struct machine *machine, enum start_action action)
+{
+    static const enum matrix_count counts[START_RESUME] = {[START_FOUND] = COUNT_SECOND_BOOTSTRAP,
+                                                           [START_REBASE] = COUNT_REBASE,
+                                                           [START_DOWNLOAD] = COUNT_DOWNLOAD,
+                                                           [START_REPLAY] = COUNT_REPLAY,
+                                                           [START_USE_SPARE] = COUNT_SPARE};
+    struct member *m = member_of(machine);
+    if (counts[action] != 0) {
+        trial_count(m->trial, counts[action]);
+    }
+    if (action == START_FOUND || action == START_JOIN) {
+        note_new_wal(m, action);
+    } else if (action == START_FORCE) {
+        m->incarnation = m->trial->incarnations++;
+        m->founded_alone = false;
+    }
+}
+
+static void started(struct machine *machine)
+{
+    struct member *m = member_of(machine);
+    machine->flags.forces &= m->trial->options.keeps_force;
+    m->scrub_ms = m->trial->options.scrubs ? m->trial->now_ms + FIRST_SCRUB_MS : HOST_NEVER;
+    m->trial->scrubbed = false;
+    status_attach(m);
+}
+
+static void stopping(struct machine *machine)
+{
+    struct member *m = member_of(machine);
+    if (machine->exit == EXIT_CORRUPT) {
+        trial_count(m->trial, COUNT_CORRUPT_RESTART);
+        check_restart(m);
+    }
+    if (machine->exit == EXIT_DIFFERS && machine->last_exit == EXIT_DIFFERS) {
+        machine->start_ms = HOST_NEVER; /* the supervisor's limit: each run would force an election */
+    }
+    m->serves = false;
+}
+
+static const struct network_hooks hooks = {
+    .acted = acted, .started = started, .stopping = stopping, .delivers = check_message};
+
+/* --- a run -------------------------------------------------------------------------------------------------------- */
+
+struct trial *trial_new(const struct cell *cell, const struct cell_options *options, uint64_t seed, bool verbose,
+                        struct cell_result *result)
+{
+    struct trial *t = mem_zalloc(sizeof *t);
+    *result = (struct cell_result){0};
+    t->cell = *cell;
+    t->options = *options;
+    t->result = result;
+    t->now_ms = 1000;
+    t->incarnations = INCARNATION_FIRST_NEW;
+    random_seed(&t->random, seed);
+    t->network = (struct network){.now_ms = &t->now_ms,
+                                  .random = &t->random,
+                                  .hooks = &hooks,
+                                  .settings = {.heartbeat_ms = HEARTBEAT_MS,
+                                               .restart_ms = RESTART_MS,
+                                               .self_heal = cell->self_heal,
+                                               .short_wal = options->origin.short_wal,
+                                               .keeps_spare = options->origin.keeps_spare,
+                                               .initial_check = options->initial_check,
+                                               .strict_reconfig = true,
+                                               .defers_commits = true},
+                                  .verbose = verbose};
+    network_init(&t->network);
+    each_member(m, t)
+    {
+        machine_init(&m->machine, &t->network);
+        m->trial = t;
+        member_stop(m);
+    }
+    return t;
+}
+
+void trial_free(struct trial *t)
+{
+    network_free(&t->network);
+    free(t);
+}
+
+static void describe_options(struct trial *t)
+{
+    const struct cell_options *o = &t->options;
+    trial_note(t,
+               "lagging %d, short WAL %d, spare %d, all stored %d, initial check %d, scrubs %d, latent %d, wrong alike "
+               "%d, keeps force %d, takes flags %d, keeps other %d, pause %" PRIu64 " ms",
+               o->origin.lagging == NO_SLOT ? -1 : (int)o->origin.lagging, o->origin.short_wal, o->origin.keeps_spare,
+               o->origin.stored, o->initial_check, o->scrubs, o->latent, o->wrong_alike, o->keeps_force, o->takes_flags,
+               o->keeps_other, o->pause_ms);
+}
+
+static void set_up(struct trial *t)
+{
+    t->origin = origin_get(&t->options.origin);
+    t->now_ms = t->origin->end_ms + 60000;
+    t->write_count = ORIGIN_WRITES;
+    t->acknowledged = write_bit(ORIGIN_WRITES) - 1;
+    for (unsigned i = 0; i < ORIGIN_WRITES; i++) {
+        t->writes[i].incarnation = INCARNATION_ORIGIN;
+    }
+    describe_options(t);
+    each_member(m, t)
+    {
+        member_give_state(m, t->cell.states[m->machine.slot]);
+        const uint64_t held = member_holds(m);
+        t->required |= held;
+        trial_note(t, "m%u holds the writes %#" PRIx64, m->machine.slot, held);
+    }
+}
+
+static void write_everywhere(struct trial *t)
+{
+    each_member(m, t)
+    {
+        member_write(m);
+    }
+    trial_advance(t, 50);
+}
+
+static void start_in_order(struct trial *t)
+{
+    trial_plan_faults(t, FAULTS_AT_START);
+    for (unsigned i = 0; i < t->cell.members; i++) {
+        if (t->cell.states[t->cell.order[i]] != STATE_DOWN) {
+            member_start(&t->members[t->cell.order[i]]);
+            trial_advance(t, t->options.pause_ms);
+            write_everywhere(t);
+        }
+    }
+}
+
+void trial_run(const struct cell *cell, uint64_t seed, bool verbose, struct cell_result *result)
+{
+    char name[CELL_NAME_BYTES];
+    struct random random;
+    cell_name(cell, name);
+    random_seed(&random, seed * UINT64_C(0x100000001b3) ^ crc32c(0, name, strlen(name)));
+    const struct cell_options options = cell_options(cell, &random);
+    struct trial *t = trial_new(cell, &options, random_next(&random), verbose, result);
+    set_up(t);
+    const uint64_t begun_ms = t->now_ms;
+    start_in_order(t);
+    trial_settle(t);
+    write_everywhere(t);
+    trial_scrub(t);
+    check_settled(t);
+    check_nothing_destroyed(t);
+    operator_recover(t);
+    check_outcome(t);
+    result->simulated_ms = t->now_ms - begun_ms;
+    trial_note(t, "the run is over");
+    trial_free(t);
+}
