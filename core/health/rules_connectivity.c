@@ -18,7 +18,8 @@ static const struct link_problem link_problems[] = {
     {KEDGEPB__LINK__CAUSE__PROTOCOL, FINDING_PEER_PROTOCOL, "only one side uses TLS",
      "make the scheme of --listen-peer-urls match the peer URL in kedgectl member list"},
     {KEDGEPB__LINK__CAUSE__CLUSTER_ID, FINDING_PEER_CLUSTER_ID, "their cluster IDs differ",
-     "replace the member that runs on another cluster's data"},
+     "replace the member that runs on another cluster's data, and move its data directory aside before it starts "
+     "again"},
     {KEDGEPB__LINK__CAUSE__VERSION, FINDING_PEER_VERSION, "their versions are incompatible",
      "run a version that is compatible with the cluster version on every member"},
     {KEDGEPB__LINK__CAUSE__REMOVED, FINDING_PEER_REMOVED, "one of them was removed from the cluster",

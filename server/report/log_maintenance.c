@@ -91,8 +91,9 @@ static void tell_initial_end(const struct member *member, int error)
         log_hex("local-member-id", member->id),
         log_str(
             "advice",
-            "this member's data differs from the other members': remove this member from the cluster, empty its data "
-            "directory and add it again; or find out which member is wrong with `kedgectl endpoint hashkv --cluster`"));
+            "this member's data differs from the other members', and either side may be wrong: compare its data "
+            "directory with another member using `kedgeutl diff`, then stop the wrong members and replace them with "
+            "`kedgectl member replace`; a copy of a wrong member is wrong too"));
 }
 
 /* --- compactions' hashes ------------------------------------------------------------------------------------------ */

@@ -85,10 +85,10 @@ void repair_report_refresh(struct repair_report *report)
     }
 }
 
-Kedgepb__Repair *repair_report_last(const struct repair_report *report, struct arena *arena)
+Kedgepb__Repair *repair_report_last(const struct repair_report *report, uint64_t member_id, struct arena *arena)
 {
     const struct repair_record *last = &report->summary.last;
-    if (last->time_ms == 0) {
+    if (last->time_ms == 0 || (last->state == REPAIR_DECLINED && last->member_id != member_id)) {
         return NULL;
     }
     Kedgepb__Repair *repair = vitals_new(arena, Repair, repair);

@@ -35,8 +35,8 @@ void repair_report_init(struct repair_report *report, struct loop *loop, const s
 /* Reads the record again in the background if it has changed. */
 void repair_report_refresh(struct repair_report *report);
 
-/* NULL if there has been no repair. */
-Kedgepb__Repair *repair_report_last(const struct repair_report *report, struct arena *arena);
+/* NULL if there has been no repair, or if the last one was declined by a member that this one has replaced. */
+Kedgepb__Repair *repair_report_last(const struct repair_report *report, uint64_t member_id, struct arena *arena);
 void repair_report_metrics(const struct repair_report *report, struct buffer *out);
 
 #endif

@@ -233,7 +233,7 @@ static Kedgepb__Integrity *report(struct vitals_integrity *integrity, struct are
     out->scrub = self->started_ms == 0 ? NULL : report_pass(self, arena);
     out->last_scrub = self->last_clean_s;
     out->corruption = arena_printf(arena, "%s", self->wal_corrupt ? self->wal_reason : "");
-    out->repair = repair_report_last(&self->repairs, arena);
+    out->repair = repair_report_last(&self->repairs, self->member->id, arena);
     out->damaged_bytes = self->repairs.summary.damaged_bytes;
     return out;
 }

@@ -285,6 +285,7 @@ static void print_instructions(struct replacement *r)
         "  --initial-cluster-state=existing --initial-cluster=%s\n"
         "Without them, a member whose --initial-cluster lists only itself starts a second, empty cluster.\n"
         "kedge moves its old data aside. etcd, or kedge with --self-heal=off, needs an empty data directory.\n"
+        "So does a member whose data has another cluster ID.\n"
         "If the member has a configuration file, set these keys there. As environment variables:\n",
         printable(r->arena, cluster));
     member_print_settings(&text, name, change->id, member_urls_text(r->arena, change->peer_urls), change->list->members,
