@@ -2,6 +2,7 @@
  * second bootstrap after a lost disk. Such a member has also forgotten its votes, so it must not act under its ID. */
 #include "core/core_impl.h"
 
+#include "base/pb/pb.h"
 #include "kv/cluster/members_json.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -138,6 +139,49 @@ static bool implies_history(struct heal_peer *peer, const struct raft_message *m
     }
 }
 
+/* A first leader has no history ID until its first commit, so the fence does not keep older members away yet. */
+static bool leads_new_cluster(const struct core *core)
+{
+    size_t count;
+    if (core_history(core) != 0 || core->leader != core->config.member_id) {
+        return false;
+    }
+    const struct kv_member *members = kv_members(core->kv, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (members[i].client_url_count > 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool publishes_history(const struct raft_message *proposal)
+{
+    struct arena arena = {0};
+    bool found = false;
+    for (size_t i = 0; i < proposal->entry_count && !found; i++) {
+        const Etcdserverpb__InternalRaftRequest *request = (const Etcdserverpb__InternalRaftRequest *)pb_unpack(
+            &etcdserverpb__internal_raft_request__descriptor, shared_bytes(proposal->entries[i].data), &arena, NULL);
+        const Membershippb__ClusterMemberAttrSetRequest *set =
+            request != NULL ? request->cluster_member_attr_set : NULL;
+        found = set != NULL && set->lineage != NULL && set->lineage->history != 0;
+    }
+    arena_free(&arena);
+    return found;
+}
+
+/* An older member acknowledges its own commit index, which would count as a copy of the leader's entries. And if it
+ * published its history ID here, both histories would have that ID. A member of the new cluster that knows the ID before
+ * its leader does publishes it again later. */
+static bool comes_from_older_history(const struct core *core, const struct raft_message *message)
+{
+    if (message->type == RAFT_MSG_PROPOSE) {
+        return publishes_history(message);
+    }
+    return message->type == RAFT_MSG_APPEND_RESPONSE && !message->reject &&
+           message->index > raft_last_index(core->raft);
+}
+
 /* --- messages ----------------------------------------------------------------------------------------------------- */
 
 bool heal_log_admits(struct core *core, const struct raft_message *message)
@@ -147,7 +191,7 @@ bool heal_log_admits(struct core *core, const struct raft_message *message)
     if (message->type == RAFT_MSG_HEARTBEAT) {
         check_heartbeat(core, message);
     }
-    if (log->lost) {
+    if (log->lost || (leads_new_cluster(core) && comes_from_older_history(core, message))) {
         return false;
     }
     if (log->founding && !peer->checked && implies_history(peer, message)) {
