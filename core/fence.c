@@ -117,10 +117,13 @@ Kedgepb__History *core_history_describe(const struct core *core, struct arena *a
 
 /* --- conflicts ---------------------------------------------------------------------------------------------------- */
 
+/* A database that came from a snapshot does not know its start time until a quorum runs. Its history has had several members,
+ * so it is not the one that a sole founder has just started. */
 static bool yields_to(const Kedgepb__History *own, const Kedgepb__History *other)
 {
-    return own->origin == KV_LINEAGE_BOOTSTRAP && own->voters == 1 && own->id != 0 && other->id != 0 &&
-           other->start > 0 && other->start < own->start && !CANARY(SECOND_CLUSTER_SERVES);
+    const bool is_older = other->start > 0 ? other->start < own->start : other->revision > 1;
+    return own->origin == KV_LINEAGE_BOOTSTRAP && own->voters == 1 && own->id != 0 && other->id != 0 && is_older &&
+           !CANARY(SECOND_CLUSTER_SERVES);
 }
 
 static void yield_if_younger(struct core *core, const Kedgepb__History *other)

@@ -233,6 +233,21 @@ static void test_a_lone_bootstrap_yields_only_to_an_older_history(void **state)
     assert_non_null(strstr(loss_reason, "http://other:2380"));
 }
 
+static void test_a_lone_bootstrap_yields_to_data_without_a_start_time(void **state)
+{
+    (void)state;
+    start(1);
+    meet(10);
+    Kedgepb__History *other = core_history_describe(c.beds[0].core, &arena);
+    other->id++;
+    other->start = 0;
+    core_history_conflict(c.beds[0].core, other);
+    assert_int_equal(losses, 0);
+    other->revision = 9;
+    core_history_conflict(c.beds[0].core, other);
+    assert_int_equal(losses, 1);
+}
+
 static void test_a_lone_member_of_another_origin_never_yields(void **state)
 {
     (void)state;
@@ -269,6 +284,7 @@ int main(void)
         TEST(test_a_conflict_lasts_while_the_host_reports_it),
         TEST(test_a_conflict_ends_when_the_member_is_removed),
         TEST(test_a_lone_bootstrap_yields_only_to_an_older_history),
+        TEST(test_a_lone_bootstrap_yields_to_data_without_a_start_time),
         TEST(test_a_lone_member_of_another_origin_never_yields),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
