@@ -51,7 +51,7 @@ static unsigned recovery_advice(const struct start_facts *f)
     if (alone || forces(f)) {
         return own;
     }
-    const bool is_member = f->survey.members == NULL || f->survey.self != NULL;
+    const bool is_member = f->survey.members == NULL ? !f->survey.foreign : f->survey.self != NULL;
     const bool rejoins_by_itself = repairs(f) && is_member && f->files.mixup == START_NO_MIXUP && !f->files.etcd_store;
     return (rejoins_by_itself ? ADVICE_REPLACE : ADVICE_REJOIN) | (f->survey.quorum ? 0 : ADVICE_FORCE_SURVIVOR) | own;
 }
@@ -76,7 +76,8 @@ static struct start_decision join_as_learner(const struct start_facts *f)
 static struct start_decision join_by_flags(const struct start_facts *f)
 {
     if (f->survey.failure != NULL) {
-        return f->surveys < 2 ? act(START_SURVEY) : refuse(START_NO_CLUSTER, ADVICE_CORRECT | ADVICE_START_OTHERS);
+        return f->surveys < 2 ? act(START_SURVEY)
+                              : refuse(START_NO_CLUSTER, ADVICE_CORRECT | ADVICE_START_OTHERS | ADVICE_RESTORE_BACKUP);
     }
     if (!f->checked) {
         return act(START_CHECK_CLUSTER);
@@ -267,7 +268,11 @@ static struct start_decision decide_damaged(const struct start_facts *f)
     if (!repairs(f)) {
         const bool rebuilds = files->damage == START_STORE_CORRUPT && files->wal_intact &&
                               (files->has_spare || (files->wal_complete && !files->has_checkpoint));
-        return refuse(START_REPAIRS_OFF, rebuilds ? ADVICE_REMOVE_DATABASE : recovery_advice(f));
+        if (rebuilds) {
+            return refuse(START_REPAIRS_OFF, ADVICE_REMOVE_DATABASE);
+        }
+        /* The advice must say so if the others have another history, because rejoining them then loses data. */
+        return f->surveys == 0 && !forces(f) ? act(START_SURVEY) : refuse(START_REPAIRS_OFF, recovery_advice(f));
     }
     if (files->damage < START_WAL_END) {
         return keep_id(f);

@@ -85,28 +85,49 @@ static uint64_t drop_useless_lists(struct combining *c)
     return superseded;
 }
 
-/* A member without data takes the cluster that lists it. */
+/* Whether the cluster has served, and lists this member as not started: it was added there. */
+static bool expects_self(const struct combining *c, const struct survey_reply *reply)
+{
+    bool serves = false;
+    for (size_t i = 0; i < reply->member_count; i++) {
+        serves |= reply->members[i].client_url_count > 0;
+    }
+    return serves && self_in(c, reply)->client_url_count == 0;
+}
+
+/* A member without data takes the cluster that lists it. Of several, it takes the one that it was added to. */
 static uint64_t choose_cluster(const struct combining *c)
 {
-    uint64_t any = 0;
+    uint64_t listing = 0, any = 0;
+    if (c->asker->cluster_id != 0) {
+        return c->asker->cluster_id;
+    }
     for (const struct survey_reply *reply = c->replies; reply < c->replies + c->count; reply++) {
         if (survey_follows(c->settings, c->asker, reply)) {
-            return reply->cluster_id;
+            if (expects_self(c, reply)) {
+                return reply->cluster_id;
+            }
+            listing = listing != 0 ? listing : reply->cluster_id;
         }
         any = any == 0 && reply->failure == NULL ? reply->cluster_id : any;
     }
-    return c->asker->cluster_id != 0 ? c->asker->cluster_id : any;
+    return listing != 0 ? listing : any;
 }
 
-static void drop_other_clusters(struct combining *c)
+/* Returns whether one of them lists this member's peer URLs. A restore gives a cluster another ID unless it has the token and
+ * the first members of the old one. */
+static bool drop_other_clusters(struct combining *c)
 {
     const uint64_t id = choose_cluster(c);
+    bool listed = false;
     for (struct survey_reply *reply = c->replies; reply < c->replies + c->count; reply++) {
         if (reply->failure == NULL && reply->cluster_id != id) {
+            listed |= survey_find(reply->members, reply->member_count, 0, &c->settings->self.peer_urls) != NULL;
             reply->failure =
                 arena_printf(c->arena, "it belongs to cluster %" PRIx64 ", not %" PRIx64, reply->cluster_id, id);
         }
     }
+    return listed;
 }
 
 /* --- one history's view ------------------------------------------------------------------------------------------- */
@@ -275,7 +296,7 @@ struct survey survey_combine(const struct start_settings *settings, const struct
         c.replies[i] = replies[i];
     }
     const uint64_t superseded = drop_useless_lists(&c);
-    drop_other_clusters(&c);
+    const bool listed_elsewhere = drop_other_clusters(&c);
     struct survey best = {0};
     for (const struct survey_reply *reply = c.replies; reply < c.replies + count; reply++) {
         if (reply->failure == NULL) {
@@ -284,7 +305,8 @@ struct survey survey_combine(const struct start_settings *settings, const struct
         }
     }
     if (best.members == NULL) {
-        best = (struct survey){.failure = failures(&c), .alone = count == 0 && !settings->discovers};
+        best = (struct survey){
+            .failure = failures(&c), .alone = count == 0 && !settings->discovers, .foreign = listed_elsewhere};
     }
     best.superseded = superseded;
     return best;

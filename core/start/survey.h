@@ -50,7 +50,7 @@ struct survey {
     uint64_t cluster_id, history;
     const struct kv_member *members;
     size_t member_count;
-    bool foreign; /* that history is not the asker's */
+    bool foreign; /* that history is not the asker's; with a failure: a cluster with another ID lists its peer URLs */
     bool serves;  /* some member has started; until then the list may be incomplete */
     bool quorum;  /* a majority of the voters answered, so this is more than a stale member's view */
 

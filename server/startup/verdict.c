@@ -242,7 +242,7 @@ static const char *step_text(struct member *member, const struct start *start, e
         return rejoin(member, start);
     case ADVICE_FORCE_SURVIVOR:
         return "if a majority is lost for good, start the surviving member that has the most data with "
-               "`--force-new-cluster`, and add the others again";
+               "`--force-new-cluster`, which loses the writes that it lacks, and add the others again";
     case ADVICE_FORCE_HERE:
         return "to keep this member's data instead, stop the others and start it once with `--force-new-cluster`";
     case ADVICE_ALLOW_FOUNDING:
@@ -280,6 +280,7 @@ const char *verdict_for_corruption(struct member *member)
     size_t members;
     kv_members(member->kv, &members);
     start.facts = (struct start_facts){.settings = &start.settings,
+                                       .surveys = 1, /* a running member does not stop to ask */
                                        .files = {.damage = START_STORE_CORRUPT,
                                                  .self = member->contents.metadata,
                                                  .has_wal = true,
@@ -341,7 +342,8 @@ static const char *discovery_error(struct member *member, const struct start *st
             twin != NULL
                 ? twin
                 : "None of the other members in --initial-cluster responds (see the warnings above): start them first, "
-                  "or correct their addresses; to bootstrap a new cluster, use --initial-cluster-state=new");
+                  "or correct their addresses; if they are lost for good, restore a backup with `kedgeutl snapshot "
+                  "restore`; to bootstrap a new cluster, use --initial-cluster-state=new");
     case START_ADDED_NOT_FOUNDER:
         return arena_printf(arena,
                             "this member was added to cluster %" PRIx64

@@ -32,7 +32,7 @@ static struct world {
     struct kv_member members[PEERS + 1];
     struct peer {
         bool down, hears;
-        uint64_t history;
+        uint64_t history, other_cluster;
         unsigned downloads, replacements;
     } peers[PEERS];
     uint64_t min_index;
@@ -52,6 +52,7 @@ static void ask(struct start *start, const struct survey_asker *asker, struct su
                                                           .serves = true,
                                                           .heard = w.peers[i].hears};
                 *reply = (struct survey_reply){reply->url, NULL, CLUSTER, w.members, PEERS + 1, NULL, true, status};
+                reply->cluster_id += w.peers[i].other_cluster;
             }
         }
     }
@@ -326,6 +327,22 @@ static void test_lost_entries_bind_without_repairs_too(void **state)
     assert_int_equal(w.m.start.facts.files.damage, START_ENTRIES_LOST);
 }
 
+/* Rejoining them would lose this member's data, so the advice has to say so in every mode. */
+static void test_a_refusal_tells_that_the_peers_have_another_history(void **state)
+{
+    (void)state;
+    write_wal(2, OURS);
+    mark_lost("an old copy");
+    w.settings.self_heal = SELF_HEAL_OFF;
+    set_peers(false, THEIRS);
+    assert_stopped(run(), START_REFUSED, START_REPAIRS_OFF);
+    assert_true(w.m.start.facts.survey.foreign);
+    w.settings.self_heal = SELF_HEAL_REPAIR;
+    w.peers[0].other_cluster = w.peers[1].other_cluster = 1;
+    assert_stopped(run(), START_REFUSED, START_FOREIGN_CLUSTER);
+    assert_int_equal(w.m.start.decision.advice & (ADVICE_REPLACE | ADVICE_REJOIN), ADVICE_REJOIN);
+}
+
 static void test_only_an_operator_moves_a_member_to_another_history(void **state)
 {
     (void)state;
@@ -358,6 +375,7 @@ int main(void)
         TEST(test_a_snapshot_of_an_unknown_history_must_cover_the_wal),
         TEST(test_peers_are_found_in_checkpoint_files),
         TEST(test_lost_entries_bind_without_repairs_too),
+        TEST(test_a_refusal_tells_that_the_peers_have_another_history),
         TEST(test_only_an_operator_moves_a_member_to_another_history),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
