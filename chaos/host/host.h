@@ -69,8 +69,9 @@ struct machine_flags {
 struct machine_verdict {
     enum start_result result;
     struct start_decision decision;
-    bool foreign;    /* the advice says that the peers belong, or may belong, to another history */
-    unsigned listed; /* the slots in the peers' member list */
+    bool foreign;     /* the advice says that the peers lack, or may lack, this member's data */
+    uint64_t history; /* the peers' */
+    unsigned listed;  /* the slots in the peers' member list */
 };
 
 /* A machine with one member on it. It must not move. */
@@ -124,6 +125,7 @@ struct network_settings {
     uint32_t heartbeat_ms, restart_ms; /* restart_ms: the supervisor's pause */
     enum self_heal self_heal;
     bool short_wal, keeps_spare, initial_check, strict_reconfig, defers_commits;
+    bool fills_disks;
 };
 
 /* Machines that reach each other. It must not move. */

@@ -62,9 +62,10 @@ static void retire(struct core_env *env, struct kv *kv)
     backend_close(store);
 }
 
+/* A real member makes no checkpoint without a new spare database, so the WAL continues from the spare one in either case. */
 static void refresh_spare(struct machine *m)
 {
-    if (m->network->settings.keeps_spare && m->volume.fault == STORE_SOUND) {
+    if (m->network->settings.keeps_spare) {
         store_export(m->volume.store, &m->volume.spare);
     }
 }

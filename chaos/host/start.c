@@ -6,7 +6,7 @@
 #include "core/heal.h"
 #include <inttypes.h>
 
-enum { RETRY_MS = 1000 };
+enum { RETRY_MS = 1000, ALLOCATION_BYTES = 8192 };
 
 static struct machine *of_start(struct start *start)
 {
@@ -227,6 +227,7 @@ static struct start_settings settings_of(struct machine *m)
 static void begin(struct machine *m)
 {
     m->repairs = (struct repair_log){.fs = memory_fs_vtable(m->volume.disk), .data_dir = HOST_DATA_DIR};
+    memory_fs_limit_allocations(m->volume.disk, m->network->settings.fills_disks ? 0 : ALLOCATION_BYTES);
     const struct start_settings settings = settings_of(m);
     struct start_host *host = &m->starting.host;
     memory_start_init(&m->starting, &settings, &m->volume.store);
@@ -261,7 +262,9 @@ static void record_verdict(struct machine *m, enum start_result result)
     m->verdict =
         (struct machine_verdict){.result = result,
                                  .decision = start->decision,
-                                 .foreign = survey->foreign || start->decision.reason == START_UNPROVEN_CLUSTER,
+                                 .foreign = survey->foreign || start->decision.reason == START_UNPROVEN_CLUSTER ||
+                                            (start->decision.advice & ADVICE_FORCE_HERE) != 0,
+                                 .history = survey->history,
                                  .listed = network_slots(m->network, survey->members, survey->member_count)};
     if (result != START_READY && (result != before.result || start->decision.reason != before.decision.reason ||
                                   start->decision.advice != before.decision.advice)) {

@@ -28,12 +28,12 @@ static void reach_limit(struct trial *t, enum matrix_count limit)
 }
 
 /* Raft relies on every voter's memory. A member that has lost entries unnoticed votes like one that never had them. */
-static void check_leader(struct member *leader)
+static void check_leader(struct member *leader, uint64_t last_index)
 {
     struct trial *t = leader->trial;
     unsigned forgot = 0, lack = 0;
-    if (t->origin == NULL || leader->incarnation != INCARNATION_ORIGIN ||
-        core_raft_status(leader->machine.core).last_index > t->origin->last_index || t->led) {
+    if (t->origin == NULL || leader->incarnation != INCARNATION_ORIGIN || last_index >= t->origin->last_index ||
+        t->led) {
         t->led |= leader->incarnation == INCARNATION_ORIGIN;
         return;
     }
@@ -57,7 +57,7 @@ static enum matrix_count excuse_for_wrong_value(const struct trial *t)
     for (unsigned slot = 0; slot < t->cell.members; slot++) {
         const enum member_state state = t->cell.states[slot];
         wrong += state == STATE_WRONG;
-        sound += state == STATE_INTACT || state == STATE_FORCED;
+        sound += (state == STATE_INTACT || state == STATE_FORCED) && !t->members[slot].got_snapshot;
     }
     if (wrong == 0) {
         return MATRIX_COUNTS;
@@ -91,8 +91,10 @@ bool check_message(struct machine *from, struct machine *to, const struct raft_m
 {
     struct member *sender = member_of(from), *receiver = member_of(to);
     struct trial *t = sender->trial;
-    const bool follows =
-        !message->reject && (message->type == RAFT_MSG_APPEND_RESPONSE || message->type == RAFT_MSG_VOTE_RESPONSE);
+    /* A member whose commit index is past the leader's log takes no entry, and responds with that index. */
+    const bool acknowledges =
+        message->type == RAFT_MSG_APPEND_RESPONSE && message->index <= core_raft_status(to->core).last_index;
+    const bool follows = !message->reject && (acknowledges || message->type == RAFT_MSG_VOTE_RESPONSE);
     const bool leads = message->type == RAFT_MSG_APPEND || message->type == RAFT_MSG_SNAPSHOT;
     if (leads && receiver->incarnation == INCARNATION_NONE) {
         receiver->incarnation = sender->incarnation;
@@ -101,8 +103,8 @@ bool check_message(struct machine *from, struct machine *to, const struct raft_m
         trial_fail(t, "check 1: m%u %s m%u, which has another history", from->slot,
                    message->type == RAFT_MSG_VOTE_RESPONSE ? "votes for" : "accepts entries from", to->slot);
     }
-    if (leads && !t->over) {
-        check_leader(sender);
+    if (message->type == RAFT_MSG_APPEND && !t->over) {
+        check_leader(sender, message->index); /* a leader's first message names the end of its log */
     }
     return !t->over;
 }
@@ -122,6 +124,21 @@ void check_restart(struct member *m)
     if (self != NULL && !self->learner && voter_count(m) > 1 && others <= voter_count(m) / 2 && !t->cell.faults) {
         trial_fail(t, "check 2: m%u restarts for a repair, and leaves %zu of %zu voters", m->machine.slot, others,
                    voter_count(m));
+    }
+}
+
+/* The fence relies on this. It also covers the database, from which a new member learns the ID. */
+static void check_history_id(struct member *m)
+{
+    const uint64_t stored = kv_lineage(core_kv(m->machine.core))->history;
+    each_member(other, m->trial)
+    {
+        const uint64_t id = member_runs(other) ? other->machine.identity.history : 0;
+        if (id != 0 && other->incarnation != m->incarnation && other->incarnation != INCARNATION_NONE &&
+            (id == m->machine.identity.history || id == stored)) {
+            trial_fail(m->trial, "check 1: m%u has the history ID of m%u, but another history", m->machine.slot,
+                       other->machine.slot);
+        }
     }
 }
 
@@ -213,6 +230,7 @@ void check_settled(struct trial *t)
     each_member(m, t)
     {
         if (m->serves) {
+            check_history_id(m);
             check_reads(m);
             check_second_cluster(m);
         }

@@ -157,7 +157,8 @@ static uint64_t patience_ms(const struct member *m)
         return SETTLE_MAX_MS;
     }
     if (member_runs(m)) {
-        return core_ready(machine->core) && core_has_leader(machine->core) ? 1000 : 3000;
+        /* With a leader, a member that is not ready may be waiting for a request to time out. */
+        return !core_has_leader(machine->core) ? 3000 : core_ready(machine->core) ? 1000 : 8000;
     }
     const enum start_reason reason = machine->waiting ? machine->verdict.decision.reason : START_NO_REASON;
     if (reason == START_NO_REPLACEMENT) {

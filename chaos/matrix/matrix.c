@@ -3,6 +3,7 @@
 
 #include "chaos/matrix/matrix_impl.h"
 #include <inttypes.h>
+#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <time.h>
@@ -106,6 +107,9 @@ int matrix_run(const struct matrix_request *request)
         return 2;
     }
     signal(SIGABRT, aborted);
+    /* Otherwise the large buffers of each start cost more in page faults than the start itself. */
+    mallopt(M_MMAP_THRESHOLD, 32 << 20);
+    mallopt(M_TRIM_THRESHOLD, 256 << 20);
     if (request->cell != NULL) {
         run_cell(&cell, request->seed, request->verbose, &totals);
     } else if (request->seeds > 0 || request->seconds > 0) {

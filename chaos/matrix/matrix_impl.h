@@ -128,9 +128,10 @@ struct member {
     struct trial *trial;
     unsigned incarnation;
     bool founded_alone;
-    bool forgot;  /* its WAL lacks entries that it acknowledged under its present ID */
-    bool stopped; /* by the operator, or lost: the supervisor does not start it */
-    bool serves;  /* linearizable reads, at the last probe */
+    bool got_snapshot; /* from its leader, because it lagged */
+    bool forgot;       /* its WAL lacks entries that it acknowledged under its present ID */
+    bool stopped;      /* by the operator, or lost: the supervisor does not start it */
+    bool serves;       /* linearizable reads, at the last probe */
     uint64_t scrub_ms, full_until_ms;
     struct vitals vitals;
     struct vitals_host vitals_host;

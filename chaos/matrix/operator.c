@@ -335,10 +335,13 @@ static bool move_files(struct member *m, enum start_advice step)
 
 static bool return_to_cluster(struct round *r, struct member *m, enum start_advice step)
 {
-    if (!others_have_quorum(r, m)) {
+    const struct machine_verdict *verdict = &m->machine.verdict;
+    const bool means_others =
+        r->home != NULL && verdict->history != 0 && verdict->history != r->home->machine.identity.history;
+    if (!others_have_quorum(r, m) || means_others) {
         return false;
     }
-    if (m->machine.verdict.foreign) {
+    if (verdict->foreign) {
         give_up_history(r, m);
     }
     return step == ADVICE_REPLACE ? command_replace(r->home, m) : command_rejoin(r->home, m, false);
@@ -435,11 +438,19 @@ static bool bring_back(struct round *r)
     return false;
 }
 
-/* "Recover from quorum loss" in docs/guides/clustering.md, to which the finding leads. */
+/* "Recover from quorum loss" in docs/guides/clustering.md, to which the findings lead. A member that does not start has to
+ * give its own advice. */
 static bool recover_quorum(struct round *r)
 {
     struct member *best = survivor(r->trial, NULL);
-    if (r->home != NULL) {
+    bool is_reported = false, all_stopped = true;
+    each_member(m, r->trial)
+    {
+        is_reported |= status_finding(status_at(r, m), FINDING_NO_LEADER) != NULL ||
+                       status_finding(status_at(r, m), FINDING_NOT_JOINED) != NULL;
+        all_stopped &= m->stopped;
+    }
+    if (r->home != NULL || !(is_reported || all_stopped)) {
         return false;
     }
     return best != NULL ? force(best) : restore_backup(r->trial, trial_slots(r->trial));
@@ -537,7 +548,11 @@ void operator_recover(struct trial *t)
             trial_fail(t, "check 4: the advice %s: %s", steps == ROUNDS_MAX ? "never ends" : "ends", complaint(&r));
         } else if (!done) {
             trial_plan_faults(t, steps < ROUNDS_WITH_FAULTS && idle == 0);
+            const unsigned home_incarnation = r.home != NULL ? r.home->incarnation : INCARNATION_NONE;
             const bool stepped = take_a_step(&r);
+            if (stepped && t->kept == INCARNATION_NONE) {
+                t->kept = home_incarnation;
+            }
             steps += stepped;
             idle = stepped ? 0 : idle + 1;
             trial_advance(t, 1000 * (uint64_t)idle);

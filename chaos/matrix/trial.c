@@ -89,8 +89,14 @@ static void stopping(struct machine *machine)
     m->serves = false;
 }
 
+static void installed(struct machine *machine, struct raft_position at)
+{
+    (void)at;
+    member_of(machine)->got_snapshot = true;
+}
+
 static const struct network_hooks hooks = {
-    .acted = acted, .started = started, .stopping = stopping, .delivers = check_message};
+    .installed = installed, .acted = acted, .started = started, .stopping = stopping, .delivers = check_message};
 
 /* --- a run -------------------------------------------------------------------------------------------------------- */
 
@@ -115,7 +121,8 @@ struct trial *trial_new(const struct cell *cell, const struct cell_options *opti
                                                .keeps_spare = options->origin.keeps_spare,
                                                .initial_check = options->initial_check,
                                                .strict_reconfig = true,
-                                               .defers_commits = true},
+                                               .defers_commits = true,
+                                               .fills_disks = cell->faults},
                                   .verbose = verbose};
     network_init(&t->network);
     each_member(m, t)

@@ -85,5 +85,5 @@ int wal_repair_clear(struct wal_file *file, uint64_t offset, uint64_t size)
         return error;
     }
     error = wal_repair_find_stale(file, offset, &stale_end);
-    return error != 0 ? error : write_zeroes(file, offset, stale_end);
+    return error != 0 || stale_end == offset ? error : write_zeroes(file, offset, stale_end);
 }

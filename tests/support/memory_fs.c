@@ -190,8 +190,10 @@ static int m_write(struct wal_file *file, struct iovec *iov, size_t count, uint6
 
 static int m_allocate(struct wal_file *file, uint64_t offset, uint64_t len)
 {
-    int error = count_file_call(file_of(file), "allocate");
-    return error != 0 ? error : grow(file_of(file), offset + len);
+    struct memory_file *f = file_of(file);
+    const uint64_t limit = f->m->allocation_limit;
+    int error = count_file_call(f, "allocate");
+    return error != 0 ? error : grow(f, offset + (limit != 0 && len > limit ? limit : len));
 }
 
 static int m_truncate(struct wal_file *file, uint64_t len)
@@ -307,6 +309,11 @@ uint64_t memory_fs_calls(const struct memory_fs *m)
 const char *memory_fs_failed_call(const struct memory_fs *m)
 {
     return m->failed;
+}
+
+void memory_fs_limit_allocations(struct memory_fs *m, uint64_t bytes)
+{
+    m->allocation_limit = bytes;
 }
 
 void memory_fs_space(struct memory_fs *m, uint64_t bytes)

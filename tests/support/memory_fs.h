@@ -24,6 +24,8 @@ void memory_fs_quiet(struct memory_fs *m, bool quiet);
 /* Space in bytes over all files (allocated or written); UINT64_MAX at first. */
 void memory_fs_space(struct memory_fs *m, uint64_t bytes);
 uint64_t memory_fs_used(const struct memory_fs *m);
+/* An allocation grows its file by at most this much. That saves time where the disk never fills. */
+void memory_fs_limit_allocations(struct memory_fs *m, uint64_t bytes);
 
 /* Power loss: what was not synced survives in part, decided by the seed. Files that were open may only be
  * closed after it (wal_abandon does that). */

@@ -42,6 +42,7 @@ struct memory_fs {
     int unreadable_errno; /* 0 stands for -EIO */
     bool fail_on;
     bool quiet;
+    uint64_t allocation_limit; /* 0 = none */
     const char *failed;
     uint64_t space;
     unsigned life; /* files opened in an earlier one are dead */
