@@ -129,7 +129,8 @@ static bool yields_to(const Kedgepb__History *own, const Kedgepb__History *other
 static void yield_if_younger(struct core *core, const Kedgepb__History *other)
 {
     struct arena arena = {0};
-    if (core->env->damaged != NULL && yields_to(core_history_describe(core, &arena), other)) {
+    if (core->env->damaged != NULL && raft_status(core->raft).voter &&
+        yields_to(core_history_describe(core, &arena), other)) {
         heal_log_report_loss(
             core,
             arena_printf(&arena,
