@@ -13,6 +13,18 @@ void write_value(unsigned number, uint8_t value[VALUE_BYTES])
     memset(value, '0' + (int)number, VALUE_BYTES);
 }
 
+/* A cluster whose databases are all corrupt still takes writes, but no file that can be read has them. */
+static bool has_sound_store(struct trial *t, unsigned incarnation)
+{
+    each_member(m, t)
+    {
+        if (member_runs(m) && m->incarnation == incarnation && m->machine.volume.fault == STORE_SOUND) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void written(struct core_request *request, int error, ProtobufCMessage *response)
 {
     struct member *m = request->owner;
@@ -23,7 +35,7 @@ static void written(struct core_request *request, int error, ProtobufCMessage *r
         const unsigned number = (unsigned)(write - t->writes);
         write->incarnation = m->incarnation;
         t->acknowledged |= write_bit(number);
-        t->required |= write_bit(number);
+        t->required |= has_sound_store(t, m->incarnation) ? write_bit(number) : 0;
         trial_note(t, "m%u acknowledges write %u", m->machine.slot, number);
     }
 }
