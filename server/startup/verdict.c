@@ -195,7 +195,11 @@ static const char *rejoin(struct member *member, const struct start *start)
     const struct survey *survey = &facts->survey;
     uint64_t id = facts->files.configured_id != 0 ? facts->files.configured_id : facts->files.self.node_id;
     if (survey->members != NULL) {
-        id = survey->self != NULL ? survey->self->id : facts->joiner_id;
+        /* The ID in the files may be that of another member, whose database was copied here. */
+        const struct kv_member *own =
+            survey_find(survey->members, survey->member_count, 0, &start->settings.self.peer_urls);
+        own = own != NULL ? own : survey->self;
+        id = own != NULL ? own->id : facts->joiner_id;
     }
     return arena_printf(&member->arena, "if the other members are running%s: %s",
                         survey->foreign ? " and theirs is the history to keep" : "",
