@@ -6,6 +6,8 @@
  *   CORE_DAMAGE_HASH          a quorum of the other voters agrees on other data. Each has this member's history and an
  *                             independent store (kv/cluster/provenance.h). Raft keeps running, so that the host can
  *                             transfer leadership before it restarts.
+ *   CORE_DAMAGE_DIVERGED      the leader's log contradicts an entry that this member has committed; or this member has
+ *                             founded a second cluster (core/fence.h). The core ignores its peers from then on.
  *   CORE_DAMAGE_LOST_ENTRIES  the leader knows of acknowledged entries that the log lacks; or the log has only the
  *                             bootstrap entries, and a peer knows this member as started; or this member yields to an
  *                             older history (core/fence.h). The core ignores its peers from then on. It reports this

@@ -24,7 +24,7 @@ struct heal_peers {
 
 /* heal_log.c */
 struct heal_log {
-    bool lost;     /* CORE_DAMAGE_LOST_ENTRIES was reported */
+    bool lost;     /* heal_log_report was called */
     bool founding; /* the durable log has only the bootstrap entries */
     bool asking, failure_logged;
     struct core_peer_call call;
@@ -119,7 +119,7 @@ struct heal_peer *heal_peer_heard(struct core *core, uint64_t id);   /* valid un
 void heal_log_init(struct core *core);
 void heal_log_slice(struct core *core);
 bool heal_log_admits(struct core *core, const struct raft_message *message); /* false: Raft must not see it */
-void heal_log_report_loss(struct core *core, const char *reason);
+void heal_log_report(struct core *core, enum core_damage damage, const char *reason);
 void heal_log_stop(struct core *core);
 
 /* heal_promote.c */

@@ -10,34 +10,61 @@
 /* A bootstrap and a restore write their entries in this term. The first leader has a later one. */
 #define BOOTSTRAP_TERM 1
 
-void heal_log_report_loss(struct core *core, const char *reason)
+void heal_log_report(struct core *core, enum core_damage damage, const char *reason)
 {
     if (!core->heal.log.lost) {
         core->heal.log.lost = true;
-        core->env->damaged(core->env, CORE_DAMAGE_LOST_ENTRIES, reason);
+        core->env->damaged(core->env, damage, reason);
     }
 }
 
 /* --- an old copy of the log --------------------------------------------------------------------------------------- */
+
+/* An old leader's message proves nothing, and a snapshot that is being installed replaces the log. */
+static bool is_current(const struct core *core, const struct raft_message *message)
+{
+    const struct raft_status status = raft_status(core->raft);
+    return message->term >= status.term && !status.installing;
+}
 
 /* A heartbeat's commit index never exceeds what this member has acknowledged to that leader, and only a later leader
  * can truncate the log. One heartbeat is therefore proof. Waiting for more would be unsafe: the next leader knows of no
  * acknowledgement, and this member could help to elect it. (etcd panics here: "tocommit is out of range".) */
 static void check_heartbeat(struct core *core, const struct raft_message *heartbeat)
 {
-    if (heartbeat->commit <= raft_last_index(core->raft) || core->env->damaged == NULL) {
-        return;
-    }
-    struct raft_status status = raft_status(core->raft);
-    if (heartbeat->term < status.term || status.installing) {
+    if (heartbeat->commit <= raft_last_index(core->raft) || core->env->damaged == NULL ||
+        !is_current(core, heartbeat)) {
         return;
     }
     char reason[200];
     snprintf(reason, sizeof reason,
              "this member has lost entries that it had acknowledged: its log ends at index %" PRIu64
              ", but it acknowledged index %" PRIu64 " to the leader",
-             status.last_index, heartbeat->commit);
-    heal_log_report_loss(core, reason);
+             raft_last_index(core->raft), heartbeat->commit);
+    heal_log_report(core, CORE_DAMAGE_LOST_ENTRIES, reason);
+}
+
+/* Raft ignores what a leader sends below the commit index, because it cannot differ. But it does if a member with an old
+ * copy of its data has helped to elect that leader. This member may then have the only copy of acknowledged writes. */
+static void check_append(struct core *core, const struct raft_message *append)
+{
+    if (append->index > core->commit || core->env->damaged == NULL) {
+        return;
+    }
+    for (size_t i = 0; i <= append->entry_count && append->index + i <= core->commit; i++) {
+        const uint64_t index = append->index + i, own = raft_term_at(core->raft, index);
+        const uint64_t theirs = i == 0 ? append->log_term : append->entries[i - 1].term;
+        if (own != 0 && theirs != 0 && own != theirs && is_current(core, append)) {
+            char reason[300];
+            snprintf(reason, sizeof reason,
+                     "this member has committed entry %" PRIu64 " in term %" PRIu64 ", but the leader has an entry of "
+                     "term %" PRIu64 " there: the other members have lost acknowledged writes, probably because one "
+                     "was started on an old copy of its data",
+                     index, own, theirs);
+            heal_log_report(core, CORE_DAMAGE_DIVERGED, reason);
+            return;
+        }
+    }
 }
 
 /* --- a second bootstrap ------------------------------------------------------------------------------------------- */
@@ -89,7 +116,7 @@ static void members_answered(struct core_peer_call *call)
                  "this member has already been bootstrapped: member %" PRIx64
                  " knows it as started, but its log has only the bootstrap entries",
                  call->to);
-        heal_log_report_loss(core, reason);
+        heal_log_report(core, CORE_DAMAGE_LOST_ENTRIES, reason);
         return;
     }
     if (error == 0) {
@@ -190,6 +217,8 @@ bool heal_log_admits(struct core *core, const struct raft_message *message)
     struct heal_peer *peer = heal_peer_heard(core, message->from);
     if (message->type == RAFT_MSG_HEARTBEAT) {
         check_heartbeat(core, message);
+    } else if (message->type == RAFT_MSG_APPEND) {
+        check_append(core, message);
     }
     if (log->lost || (leads_new_cluster(core) && comes_from_older_history(core, message))) {
         return false;

@@ -150,6 +150,7 @@ enum core_damage {
     CORE_DAMAGE_LOG,          /* entries that apply needs cannot be read */
     CORE_DAMAGE_DATABASE,     /* the host reported corruption, and a restart is safe now (core/restart.h) */
     CORE_DAMAGE_HASH,         /* the hash differs from that of a majority that agrees */
+    CORE_DAMAGE_DIVERGED,     /* this member has committed entries that the other members do not have */
     CORE_DAMAGE_LOST_ENTRIES, /* a peer knows of acknowledged entries that the log lacks */
 };
 

@@ -38,15 +38,19 @@ bool peer_hashes_independent(const struct core *core)
 
 const char *core_hash_response(const struct core *core, const struct kv_hash_result *result, struct arena *arena)
 {
-    const struct store_summary summary = peer_hashes_summary(core);
+    const char *own = "";
+    if (core != NULL) {
+        const struct store_summary summary = peer_hashes_summary(core);
+        own = arena_printf(arena,
+                           ",\"kedge\":{\"history\":\"%" PRIx64 "\",\"independent\":%s,\"applied\":\"%" PRIx64
+                           "\",\"members\":\"%" PRIx64 "\",\"auth\":\"%" PRIx64 "\",\"leases\":\"%" PRIx64 "\"}",
+                           core_history(core), peer_hashes_independent(core) ? "true" : "false", summary.applied,
+                           summary.members, summary.auth, summary.leases);
+    }
     return arena_printf(arena,
                         "{\"header\":{\"revision\":%" PRId64 "},\"hash\":%" PRIu32 ",\"compact_revision\":%" PRId64
-                        ",\"hash_revision\":%" PRId64 ",\"kedge\":{\"history\":\"%" PRIx64 "\",\"independent\":%s"
-                        ",\"applied\":\"%" PRIx64 "\",\"members\":\"%" PRIx64 "\",\"auth\":\"%" PRIx64
-                        "\",\"leases\":\"%" PRIx64 "\"}}",
-                        result->current_revision, result->hash, result->compact_revision, result->hash_revision,
-                        core_history(core), peer_hashes_independent(core) ? "true" : "false", summary.applied,
-                        summary.members, summary.auth, summary.leases);
+                        ",\"hash_revision\":%" PRId64 "%s}",
+                        result->current_revision, result->hash, result->compact_revision, result->hash_revision, own);
 }
 
 /* 0 if the field is missing or invalid. */

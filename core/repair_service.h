@@ -41,7 +41,8 @@ struct core_repair_admission core_repair_admit(const struct core *core, enum cor
  * comparison, so a turn must follow. The requester asks again about once a second. */
 const char *core_repair_obstacle(struct core *core, uint64_t from, uint64_t min_index);
 
-/* The JSON body of a response to GET /members/hashkv: etcd's fields, and kedge's own under "kedge". */
+/* The JSON body of a response to GET /members/hashkv: etcd's fields, and kedge's own under "kedge" unless `core`
+ * is NULL. */
 const char *core_hash_response(const struct core *core, const struct kv_hash_result *result, struct arena *arena);
 
 #endif

@@ -131,13 +131,9 @@ static void exit_for(struct machine *m, enum machine_exit exit, const char *reas
 
 static void damaged(struct core_env *env, enum core_damage damage, const char *reason)
 {
-    static const enum repair_kind kinds[] = {[CORE_DAMAGE_LOG] = REPAIR_WAL,
-                                             [CORE_DAMAGE_DATABASE] = REPAIR_DATABASE,
-                                             [CORE_DAMAGE_HASH] = REPAIR_HASH,
-                                             [CORE_DAMAGE_LOST_ENTRIES] = REPAIR_REPLACE};
     struct machine *m = machine_of_env(env);
     if (m->exit == EXIT_NONE && !m->dying) {
-        (void)repair_log_need(&m->repairs, kinds[damage], m->id, machine_wall_ms(m), reason);
+        (void)repair_log_need(&m->repairs, repair_log_classify(&m->repairs, damage), m->id, machine_wall_ms(m), reason);
         exit_for(m, damage == CORE_DAMAGE_DATABASE ? EXIT_CORRUPT : EXIT_FOR_REPAIR, reason);
     }
 }

@@ -309,6 +309,13 @@ static bool take_cluster_flags(struct member *m)
 /* The objection names the right flags if the cluster lists this member, and otherwise says how to add it. */
 static bool correct_flags(struct round *r, struct member *m)
 {
+    if (m->machine.verdict.decision.reason == START_QUORUM_RUNS) {
+        trial_note(m->trial, "operator: starts m%u without --force-new-cluster", m->machine.slot);
+        trial_count(m->trial, COUNT_FLAGS);
+        m->machine.flags.forces = false;
+        member_start(m);
+        return true;
+    }
     if (m->machine.verdict.decision.reason != START_BAD_FLAGS) {
         return false;
     }

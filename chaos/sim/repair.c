@@ -328,11 +328,9 @@ static void restart(struct sim_member *m, enum repair_kind kind, const char *rea
 
 void sim_repair_damaged(struct core_env *env, enum core_damage damage, const char *reason)
 {
-    static const enum repair_kind kinds[] = {[CORE_DAMAGE_LOG] = REPAIR_WAL,
-                                             [CORE_DAMAGE_DATABASE] = REPAIR_DATABASE,
-                                             [CORE_DAMAGE_HASH] = REPAIR_HASH,
-                                             [CORE_DAMAGE_LOST_ENTRIES] = REPAIR_REPLACE};
-    restart(container_of(env, struct sim_member, env), kinds[damage], reason);
+    struct sim_member *m = container_of(env, struct sim_member, env);
+    const struct repair_log log = sim_repair_log(m);
+    restart(m, repair_log_classify(&log, damage), reason);
 }
 
 void sim_repair_removed(struct sim_member *m)

@@ -121,6 +121,7 @@ static const char *origin(struct arena *arena, const Kedgepb__History *history)
     return history->start == 0 ? verb : arena_printf(arena, "%s at %s", verb, human_time(arena, history->start));
 }
 
+/* A member without a leader has not applied the end of its log. */
 static const char *describe_side(struct arena *arena, const struct history_side *side, size_t number)
 {
     const Kedgepb__History *newest = side->members[0];
@@ -128,10 +129,10 @@ static const char *describe_side(struct arena *arena, const struct history_side 
     for (size_t i = 0; i < newest->n_members; i++) {
         members = arena_printf(arena, "%s%s%s", members, i == 0 ? "" : ", ", printable(arena, newest->members[i]));
     }
-    return arena_printf(arena,
-                        "History %zu runs on %s, %s, and has %" PRIu64 " key%s at revision %" PRId64 " (members: %s).",
-                        number, names(arena, side->members, side->count), origin(arena, newest), newest->keys,
-                        newest->keys == 1 ? "" : "s", newest->revision, members);
+    return arena_printf(
+        arena, "History %zu runs on %s, %s, and has %s%" PRIu64 " key%s at revision %" PRId64 " (members: %s).", number,
+        names(arena, side->members, side->count), origin(arena, newest), newest->has_leader ? "" : "at least ",
+        newest->keys, newest->keys == 1 ? "" : "s", newest->revision, members);
 }
 
 const char *histories_describe(struct arena *arena, struct histories histories)
@@ -211,12 +212,15 @@ static const char *steps_with_quorum(const struct choice *choice)
     const char *text = "";
     for (size_t i = 0; i < choice->foreign_count; i++) {
         const char *name = word(arena, choice->others[i]->name);
-        const char *step = lists(choice->kept, choice->others[i]->name)
-                               ? arena_printf(arena,
-                                              "run `%s member replace %s`, and restart %s if it exits, so that it "
-                                              "moves its data to damaged/ and joins",
-                                              kedgectl(choice), name, name)
-                               : arena_printf(arena, "stop %s, %s", name, add_again(choice, choice->others[i]));
+        /* `member replace` refuses to replace a member that serves. */
+        const char *stop = choice->others[i]->has_leader ? arena_printf(arena, "stop %s, ", name) : "";
+        const char *step =
+            lists(choice->kept, choice->others[i]->name)
+                ? arena_printf(arena,
+                               "%srun `%s member replace %s`, and restart %s if it is not running, so that it "
+                               "moves its data to damaged/ and joins",
+                               stop, kedgectl(choice), name, name)
+                : arena_printf(arena, "stop %s, %s", name, add_again(choice, choice->others[i]));
         text = arena_printf(arena, "%s%s%s", text, i == 0 ? "" : "; ", step);
     }
     return text;

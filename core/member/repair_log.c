@@ -21,7 +21,7 @@ static const char *const state_names[REPAIR_STATES] = {"needed", "begun", "finis
 /* In the order of the bits of enum repair_mark. */
 static const char *const mark_names[] = {"repair-database", "repair-hash",     "repair-lost",    "repair-removed",
                                          "repair-asked",    "repair-joining",  "repair-promote", "repair-rebuilt",
-                                         "repair-replayed", "repair-conflict", "repair-forced"};
+                                         "repair-replayed", "repair-conflict", "repair-forced",  "repair-diverged"};
 #define MARKS (sizeof mark_names / sizeof mark_names[0])
 
 const char *repair_kind_name(enum repair_kind kind)
@@ -424,4 +424,17 @@ int repair_log_need(const struct repair_log *log, enum repair_kind kind, uint64_
         (void)repair_log_append(log, &record);
     }
     return error;
+}
+
+enum repair_kind repair_log_classify(const struct repair_log *log, enum core_damage damage)
+{
+    static const enum repair_kind kinds[] = {[CORE_DAMAGE_LOG] = REPAIR_WAL,
+                                             [CORE_DAMAGE_DATABASE] = REPAIR_DATABASE,
+                                             [CORE_DAMAGE_HASH] = REPAIR_HASH,
+                                             [CORE_DAMAGE_DIVERGED] = REPAIR_REPLACE,
+                                             [CORE_DAMAGE_LOST_ENTRIES] = REPAIR_REPLACE};
+    if (damage == CORE_DAMAGE_DIVERGED) {
+        (void)repair_marks_set(log, REPAIR_MARK_DIVERGED); /* repair_log_need reports a disk that takes no marks */
+    }
+    return kinds[damage];
 }

@@ -12,6 +12,7 @@
 #ifndef CORE_MEMBER_REPAIR_LOG_H
 #define CORE_MEMBER_REPAIR_LOG_H
 
+#include "core/job.h"
 #include "raft/wal/wal_fs.h"
 
 #define REPAIR_LIMIT 3 /* repairs that may begin within the window */
@@ -79,17 +80,18 @@ int repair_log_set_aside(const struct repair_log *log, const char *from_dir, con
 /* --- marks -------------------------------------------------------------------------------------------------------- */
 
 enum repair_mark {
-    REPAIR_MARK_DATABASE = 1,   /* the database is corrupt, even if it opens */
-    REPAIR_MARK_HASH = 2,       /* the database differs from those of a majority */
-    REPAIR_MARK_LOST = 4,       /* the WAL lacks acknowledged entries: the member must never use its ID again */
-    REPAIR_MARK_REMOVED = 8,    /* the cluster has removed this member */
-    REPAIR_MARK_ASKED = 16,     /* the member has asked to be replaced */
-    REPAIR_MARK_JOINING = 32,   /* the old data is set aside, and the new WAL may not exist yet */
-    REPAIR_MARK_PROMOTE = 64,   /* this learner promotes itself; the host clears the mark when it is a voter */
-    REPAIR_MARK_REBUILT = 128,  /* the database was rebuilt; the host clears the mark when the hashes agree */
-    REPAIR_MARK_REPLAYED = 256, /* and it was rebuilt from the member's own files; cleared with that mark */
-    REPAIR_MARK_CONFLICT = 512, /* the last run met a member of another history */
-    REPAIR_MARK_FORCED = 1024,  /* --force-new-cluster has taken effect; a start without it clears the mark */
+    REPAIR_MARK_DATABASE = 1,    /* the database is corrupt, even if it opens */
+    REPAIR_MARK_HASH = 2,        /* the database differs from those of a majority */
+    REPAIR_MARK_LOST = 4,        /* the WAL lacks acknowledged entries: the member must never use its ID again */
+    REPAIR_MARK_REMOVED = 8,     /* the cluster has removed this member */
+    REPAIR_MARK_ASKED = 16,      /* the member has asked to be replaced */
+    REPAIR_MARK_JOINING = 32,    /* the old data is set aside, and the new WAL may not exist yet */
+    REPAIR_MARK_PROMOTE = 64,    /* this learner promotes itself; the host clears the mark when it is a voter */
+    REPAIR_MARK_REBUILT = 128,   /* the database was rebuilt; the host clears the mark when the hashes agree */
+    REPAIR_MARK_REPLAYED = 256,  /* and it was rebuilt from the member's own files; cleared with that mark */
+    REPAIR_MARK_CONFLICT = 512,  /* the last run met a member of another history */
+    REPAIR_MARK_FORCED = 1024,   /* --force-new-cluster has taken effect; a start without it clears the mark */
+    REPAIR_MARK_DIVERGED = 2048, /* the member has writes that its peers lack, so only an operator can choose */
 };
 
 const char *repair_mark_name(enum repair_mark mark); /* of its file */
@@ -104,5 +106,9 @@ int repair_marks_clear(const struct repair_log *log, unsigned marks);
  * Fails only if the mark cannot be set. */
 int repair_log_need(const struct repair_log *log, enum repair_kind kind, uint64_t member_id, int64_t wall_ms,
                     const char *cause);
+
+/* For core_env.damaged: the kind of repair that the damage needs, for repair_log_need. If the next start must know more
+ * than that kind, this sets the mark for it. */
+enum repair_kind repair_log_classify(const struct repair_log *log, enum core_damage damage);
 
 #endif

@@ -33,18 +33,24 @@ static bool forces(const struct start_facts *f)
     return start_forces(f->settings, f->files.marks);
 }
 
+static bool has_diverged(const struct start_facts *f)
+{
+    return (f->files.marks & REPAIR_MARK_DIVERGED) != 0;
+}
+
 /* --- advice ------------------------------------------------------------------------------------------------------- */
 
 static unsigned last_resort(const struct start_facts *f)
 {
-    return f->files.store_intact || f->files.etcd_store ? ADVICE_RESTORE_FILES : ADVICE_RESTORE_BACKUP;
+    return (f->files.store_intact && !f->files.unused) || f->files.etcd_store ? ADVICE_RESTORE_FILES
+                                                                              : ADVICE_RESTORE_BACKUP;
 }
 
 /* For a member that cannot use its data as it is. */
 static unsigned recovery_advice(const struct start_facts *f)
 {
     const bool keeps_own = f->files.damage == START_ENTRIES_LOST && f->files.store_intact && f->files.wal_intact &&
-                           (f->survey.foreign || !f->files.has_peers);
+                           (f->survey.foreign || !f->files.has_peers || has_diverged(f));
     const unsigned own = keeps_own ? ADVICE_FORCE_HERE : last_resort(f);
     /* Only another member can have told a member of one that it has lost entries. */
     const bool alone = !f->files.has_peers && f->survey.members == NULL && f->files.damage != START_ENTRIES_LOST;
@@ -96,7 +102,7 @@ static enum start_reason doubt_about_history(const struct start_facts *f)
     if (CANARY(REPAIR_ACROSS_HISTORIES)) {
         return START_NO_REASON;
     }
-    if (f->survey.foreign) {
+    if (f->survey.foreign || has_diverged(f)) {
         return START_FOREIGN_CLUSTER;
     }
     return f->files.has_keys && f->files.history == 0 && f->survey.history != 0 ? START_UNPROVEN_CLUSTER
@@ -286,6 +292,20 @@ static struct start_decision decide_damaged(const struct start_facts *f)
     return files->damage == START_OUTCAST ? decide_outcast(f) : get_new_id(f);
 }
 
+/* The new cluster would stop a quorum that still runs, and that quorum may have later writes. A copy of the data that
+ * is started under other peer URLs takes no member's place. */
+static struct start_decision force(const struct start_facts *f)
+{
+    const struct survey *survey = &f->survey;
+    if (f->surveys == 0) {
+        return act(START_SURVEY);
+    }
+    const bool is_listed = survey->self != NULL && survey->self->id == f->files.self.node_id &&
+                           survey_find(survey->self, 1, 0, &f->settings->self.peer_urls) != NULL;
+    return is_listed && survey->quorum && !survey->foreign ? refuse(START_QUORUM_RUNS, ADVICE_CORRECT)
+                                                           : act(START_FORCE);
+}
+
 /* A member that should have joined was first started with --initial-cluster-state=new. */
 static bool is_awaited_under_other_id(const struct start_facts *f)
 {
@@ -311,7 +331,7 @@ struct start_decision start_decide(const struct start_facts *f)
         return act(f->surveys == 0 ? START_SURVEY : START_DISCARD_BOOTSTRAP);
     }
     if (files->damage == START_INTACT) {
-        return act(forces(f) ? START_FORCE : START_RESUME);
+        return forces(f) ? force(f) : act(START_RESUME);
     }
     return files->damage == START_EMPTY ? decide_empty(f) : decide_damaged(f);
 }
@@ -332,8 +352,9 @@ const char *start_reason_text(enum start_reason reason)
         [START_NEEDS_NEW_ID] =
             "the member may have lost its vote or entries that it acknowledged, so it needs a new ID",
         [START_WRONG_WAL_DIR] = "the data directory has a WAL, so --wal-dir may be wrong",
-        [START_FOREIGN_CLUSTER] = "the other members belong to another history: they were restored, forced or "
-                                  "bootstrapped again, and do not have this member's data",
+        [START_FOREIGN_CLUSTER] = "the other members have another history, and may lack writes that this member has",
+        [START_QUORUM_RUNS] =
+            "the other members are running and have a quorum, so they may have later writes than this member",
         [START_UNPROVEN_CLUSTER] = "this member's files do not tell which history they belong to, so the other members "
                                    "may not have its data",
         [START_VOTER_EXPECTED] = "the cluster expects a new voting member with these peer URLs, which must start with "

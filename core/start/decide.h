@@ -28,7 +28,7 @@ enum start_damage {
     START_WAL_MISSING,
     START_ENTRIES_LOST, /* REPAIR_MARK_LOST */
     START_EMPTY,        /* there is no data */
-    START_OUTCAST,      /* the data is intact, but the last run was removed, or met another history */
+    START_OUTCAST,      /* the data is intact, but the cluster may have replaced the member */
 };
 
 /* Files that are intact, but mixed up. That is an operator's mistake, so it is never repaired. */
@@ -55,13 +55,15 @@ struct start_files {
     bool has_wal, wal_intact;
     bool wal_complete; /* it still has every entry that the database was built from */
     bool has_checkpoint;
-    bool failed_bootstrap; /* it has only what a founder writes before any peer or client has reached it */
+    bool unused;           /* it has only what a founder writes before any peer or client has reached it */
+    bool failed_bootstrap; /* and the flags say to join */
     bool etcd_store;       /* the database is still etcd's */
     bool store_intact, has_keys;
     bool gap_covered;      /* the database has applied everything that the gap in the WAL took */
     bool snapshot_pending; /* the WAL records a received snapshot that the database is older than */
     bool has_spare;        /* start_host.has_spare */
     bool has_peers;        /* the database, or failing that the flags or the WAL, name another member */
+    bool apart;            /* restored or forced data, which the other members in the flags may not share */
     bool may_repair;       /* the rate limit has room */
 };
 
@@ -118,6 +120,7 @@ enum start_reason {
     START_NOT_CONVERTIBLE,
     START_REPAIRS_OFF,
     START_FORCED_ALONE,
+    START_QUORUM_RUNS,
     START_RATE_LIMIT,
     START_PREFERS_PEER,
     START_NO_SNAPSHOT,

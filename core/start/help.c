@@ -57,13 +57,17 @@ void start_survey(struct start *start)
     struct start_facts *facts = &start->facts;
     const struct start_files *files = &facts->files;
     const bool empty = files->damage == START_EMPTY;
-    /* The IDs of a failed bootstrap say nothing about the cluster that the member was meant to join. */
+    /* The IDs of such data say nothing about the cluster that the member may be meant to join. */
+    const bool any_cluster = files->failed_bootstrap || (files->apart && files->damage == START_OUTCAST);
     const struct survey_asker asker = {.member_id = files->self.node_id,
-                                       .cluster_id = files->failed_bootstrap ? 0 : files->self.cluster_id,
+                                       .cluster_id = any_cluster ? 0 : files->self.cluster_id,
                                        .history = files->history,
                                        .empty = empty};
     start_collect_urls(start);
     facts->survey = survey_as(start, &asker);
+    facts->survey.foreign |=
+        facts->survey.members != NULL && ((files->marks & REPAIR_MARK_DIVERGED) != 0 ||
+                                          (any_cluster && facts->survey.cluster_id != files->self.cluster_id));
     facts->surveys++;
     if (empty && facts->survey.started) {
         facts->known_as_started = true;

@@ -111,7 +111,7 @@ static int count_entry(void *arg, const struct raft_entry *entry)
     return *founders == 1 && is_own_entry(entry) ? 0 : 1; /* only a sole founder can lead by itself */
 }
 
-bool start_is_failed_bootstrap(struct wal *wal, const struct wal_contents *contents)
+bool start_is_unused(struct wal *wal, const struct wal_contents *contents)
 {
     uint64_t founders = 0;
     return contents->first_index == 1 && contents->last_index > 0 &&

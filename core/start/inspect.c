@@ -32,7 +32,7 @@ static int failed(struct start *start, enum start_subject subject, int error, ch
 static unsigned binding_marks(const struct start *start)
 {
     const unsigned marks = start->facts.files.marks;
-    const unsigned of_loss = REPAIR_MARK_LOST | REPAIR_MARK_JOINING | REPAIR_MARK_ASKED;
+    const unsigned of_loss = REPAIR_MARK_LOST | REPAIR_MARK_DIVERGED | REPAIR_MARK_JOINING | REPAIR_MARK_ASKED;
     if (start_forces(&start->settings, marks) && start->facts.files.has_wal) {
         return 0;
     }
@@ -214,6 +214,10 @@ static void describe_store(struct start *start)
     }
     files->store_intact = true;
     files->has_peers = members > 1;
+    const struct kv_member *own = kv_member(start->kv, files->self.node_id);
+    const bool just_restored = files->has_keys && own != NULL && own->client_url_count == 0;
+    files->apart =
+        start->settings.initial_count > 1 && (members == 1 || just_restored) && start->forced.last_index == 0;
     start_find_mixup(&start->settings, start->kv, files);
     if (files->has_wal) {
         compare_positions(start);
@@ -227,13 +231,14 @@ static void apply_marks(struct start *start)
     const bool empty = !files->has_wal && files->damage == START_INTACT;
     const bool removed = start->kv != NULL && kv_member_removed(start->kv, files->self.node_id);
     const bool may_rejoin = start->settings.self_heal != SELF_HEAL_OFF && !start_forces(&start->settings, files->marks);
-    if ((marks & REPAIR_MARK_LOST) != 0 || (empty && (marks & (REPAIR_MARK_JOINING | REPAIR_MARK_ASKED)) != 0)) {
+    if ((marks & (REPAIR_MARK_LOST | REPAIR_MARK_DIVERGED)) != 0 ||
+        (empty && (marks & (REPAIR_MARK_JOINING | REPAIR_MARK_ASKED)) != 0)) {
         found(start, START_ENTRIES_LOST,
               start_recorded_cause(start, REPAIR_REPLACE, "the WAL lacks acknowledged entries"));
     } else if (empty) {
         found(start, START_EMPTY, mem_strdup("the data directory is empty"));
     } else if (files->damage == START_INTACT && may_rejoin &&
-               (removed || (marks & (REPAIR_MARK_REMOVED | REPAIR_MARK_CONFLICT)) != 0)) {
+               (removed || files->apart || (marks & (REPAIR_MARK_REMOVED | REPAIR_MARK_CONFLICT)) != 0)) {
         found(start, START_OUTCAST, mem_strdup("the cluster has replaced this member"));
     }
 }
@@ -270,8 +275,8 @@ static int describe(struct start *start)
         return failed(start, START_OF_WAL, error, NULL);
     }
     files->history = history_of(start->kv, file_id, files->self.node_id);
-    files->failed_bootstrap = settings->joins && !start->is_new && !files->has_keys && start->wal != NULL &&
-                              start_is_failed_bootstrap(start->wal, &start->contents);
+    files->unused = !files->has_keys && start->wal != NULL && start_is_unused(start->wal, &start->contents);
+    files->failed_bootstrap = files->unused && settings->joins && !start->is_new;
     if (files->damage != START_INTACT || files->mixup != START_NO_MIXUP) {
         describe_damage(start);
     }

@@ -168,7 +168,7 @@ static int act(struct start *start, enum start_action action)
     if (error == 0 &&
         start->facts.help == before) { /* otherwise the peers have refused, and the files are as they were */
         start->inspected = false;
-        start->facts.surveys = action == START_DISCARD_BOOTSTRAP ? 0 : start->facts.surveys;
+        start->facts.surveys = action == START_DISCARD_BOOTSTRAP || action == START_FORCE ? 0 : start->facts.surveys;
         if (start->host->acted != NULL) {
             start->host->acted(start, action);
         }

@@ -15,7 +15,7 @@ struct raft_position start_applied(const struct start *start); /* of the databas
 struct wal_metadata start_stored_ids(const struct kv *kv);
 void start_find_mixup(const struct start_settings *settings, const struct kv *kv, struct start_files *files);
 int start_claim_store(struct kv *kv, struct wal_metadata self); /* records that the database belongs to this WAL */
-bool start_is_failed_bootstrap(struct wal *wal, const struct wal_contents *contents);
+bool start_is_unused(struct wal *wal, const struct wal_contents *contents);
 
 /* record.c */
 enum repair_kind start_repair_kind(const struct start *start);

@@ -19,7 +19,10 @@ static void answer(struct hash_page *page, const struct kv_hash_result *result)
 {
     struct http1_request *request = page->request;
     peer_endpoints_cluster_id(page->core, request);
-    http1_respond_text(request, 200, "application/json", core_hash_response(page->core, result, &request->arena));
+    /* Any other caller gets exactly what etcd sends. */
+    const bool from_kedge = bytes_equal(http1_header(request, "user-agent"), bytes_str("kedge"));
+    http1_respond_text(request, 200, "application/json",
+                       core_hash_response(from_kedge ? page->core : NULL, result, &request->arena));
 }
 
 static void failed(struct http1_request *request, int error)

@@ -56,13 +56,21 @@ static void tell_removal(struct peers *peers)
     if (!peers->removal_told) {
         peers->removal_told = true;
         struct arena arena = {0};
+        /* A member that was told of its removal, and did not apply it, may be older than a forced cluster. */
+        const char *otherwise =
+            kv_member_removed(core_kv(peers->member->core), peers->member->id)
+                ? ""
+                : "; if you did not mean to remove it, another member was started with --force-new-cluster and may "
+                  "lack "
+                  "writes that this one has: to keep them, stop that member and start the others again";
         log_warn(
             "the member has been permanently removed from the cluster", log_hex("local-member-id", peers->member->id),
             log_str("advice",
-                    arena_printf(&arena,
-                                 "move this member's data directory aside before it rejoins, and keep it until you "
-                                 "know that the cluster has its data; unless it has already been added again, %s",
-                                 advice_rejoin(&arena, peers->member->config, 0))));
+                    arena_printf(
+                        &arena,
+                        "move this member's data directory aside before it rejoins, and keep it "
+                        "until you know that the cluster has its data; unless it has already been added again, %s%s",
+                        advice_rejoin(&arena, peers->member->config, 0), otherwise)));
         arena_free(&arena);
         peers->removed(peers->owner);
     }

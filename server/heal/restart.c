@@ -215,9 +215,11 @@ char *heal_restart_take_corruption(void)
 void heal_restart_damaged(struct core_env *env, enum core_damage damage, const char *reason)
 {
     (void)env;
-    if (damage != CORE_DAMAGE_HASH && damage != CORE_DAMAGE_DATABASE) {
-        heal_restart(damage == CORE_DAMAGE_LOG ? REPAIR_WAL : REPAIR_REPLACE, reason);
-    } else if (restart_after_transfer(damage == CORE_DAMAGE_HASH ? REPAIR_HASH : REPAIR_DATABASE, reason)) {
+    const struct member *member = process.member;
+    const enum repair_kind kind = member != NULL ? repair_log_classify(member->repairs, damage) : REPAIR_REPLACE;
+    if (kind != REPAIR_HASH && kind != REPAIR_DATABASE) {
+        heal_restart(kind, reason);
+    } else if (restart_after_transfer(kind, reason)) {
         return;
     }
     log_fatal("the member's data is corrupt", log_str("error", reason));

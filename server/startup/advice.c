@@ -59,12 +59,28 @@ const char *advice_restore_command(struct arena *arena, const struct config *c, 
         token ? " --initial-cluster-token=" : "", token ? advice_shell_quote(arena, c->initial_cluster_token) : "");
 }
 
+/* A configuration file hides the flags, and a service may be confined to its data directory. */
+static const char *use_restored(struct arena *arena, const struct config *c)
+{
+    const char *restored = advice_shell_quote(arena, restored_dir(arena, c));
+    if (c->config_file == NULL || *c->config_file == '\0') {
+        return arena_printf(arena, "start with `--data-dir=%s`%s", restored,
+                            *c->wal_dir != '\0' ? " and without --wal-dir" : "");
+    }
+    return arena_printf(arena,
+                        "stop the member, move the directory member in %s aside, put %s/member in its place with the "
+                        "same owner, and start it%s",
+                        advice_shell_quote(arena, c->data_dir), restored,
+                        *c->wal_dir != '\0' ? " without wal-dir" : "");
+}
+
 const char *advice_restore(struct arena *arena, const struct config *c, const char *file)
 {
     return arena_printf(
-        arena, "%s `%s`%s, then start with `--data-dir=%s`%s",
+        arena, "%s `%s`%s, then %s%s",
         file == NULL ? "restore a backup with" : "rebuild the data directory from this member's data with",
         advice_restore_command(arena, c, file),
         c->initial_member_count > 1 ? ", do the same on every other member with a copy of the same source" : "",
-        advice_shell_quote(arena, restored_dir(arena, c)), *c->wal_dir != '\0' ? " and without --wal-dir" : "");
+        use_restored(arena, c),
+        file != NULL && *c->backup_dir != '\0' ? "; first check whether the backup directory has later writes" : "");
 }

@@ -63,6 +63,9 @@ const char *verdict_problem(const struct start *start)
     case START_OTHER_HISTORY:
         return disagreements[files->agreement].problem;
     default:
+        if ((files->marks & REPAIR_MARK_DIVERGED) != 0) {
+            return "this member has another history than the other members";
+        }
         return files->etcd_store && !files->has_wal ? "cannot convert the etcd database"
                                                     : problem_of_damage(files->damage);
     }
@@ -173,12 +176,17 @@ static const char *remove_database(struct member *member, bool has_spare)
         advice_shell_quote(arena, arena_printf(arena, "%s.damaged", member->db_path)));
 }
 
+static bool has_other_history(const struct start *start)
+{
+    return start->facts.survey.foreign || (start->facts.files.marks & REPAIR_MARK_DIVERGED) != 0 ||
+           start->decision.reason == START_UNPROVEN_CLUSTER;
+}
+
 static const char *replace(struct member *member, const struct start *start)
 {
     const struct config *config = member->config;
     const bool could_ask = start->decision.reason == START_NEEDS_NEW_ID;
-    const bool is_other_history =
-        start->decision.reason == START_FOREIGN_CLUSTER || start->decision.reason == START_UNPROVEN_CLUSTER;
+    const bool is_other_history = has_other_history(start);
     return arena_printf(&member->arena,
                         "if the other members have a quorum%s, run `kedgectl member replace %s` against one of them "
                         "and start this member again with the same flags%s%s%s",
@@ -202,7 +210,7 @@ static const char *rejoin(struct member *member, const struct start *start)
         id = own != NULL ? own->id : facts->joiner_id;
     }
     return arena_printf(&member->arena, "if the other members are running%s: %s",
-                        survey->foreign ? " and theirs is the history to keep" : "",
+                        has_other_history(start) ? " and theirs is the history to keep" : "",
                         advice_rejoin(&member->arena, member->config, id));
 }
 
@@ -214,9 +222,8 @@ static const char *restore(struct member *member, const struct start *start, boo
         const bool with_wal = files->has_wal && files->mixup == START_NO_MIXUP && files->damage != START_WAL_OLD;
         source = files->etcd_store ? member->db_path : with_wal ? member->config->data_dir : member->store_path;
     }
-    const char *condition = start->facts.survey.foreign || start->decision.reason == START_UNPROVEN_CLUSTER
-                                ? "to keep this member's history instead, stop the others and "
-                                : "if the others are lost too, ";
+    const char *condition = has_other_history(start) ? "to keep this member's history instead, stop the others and "
+                                                     : "if the others are lost too, ";
     return arena_printf(&member->arena, "%s%s", is_only_step ? "" : condition,
                         advice_restore(&member->arena, member->config, source));
 }
@@ -381,6 +388,10 @@ void verdict_refuse(struct member *member, const struct start *start, enum start
     const char *error = discovery_error(member, start);
     if (error != NULL) {
         log_fatal("discovery failed", log_str("error", error));
+    }
+    if (start->decision.reason == START_QUORUM_RUNS) {
+        refuse_start("not forcing a new cluster", member->config->data_dir, start->why,
+                     "remove --force-new-cluster to rejoin them; to give up their later writes, stop them first");
     }
     const char *path = verdict_path(member, start), *advice = verdict_advice(member, start);
     if (start->decision.reason == START_REMOVED_CANNOT_FORCE) {

@@ -171,6 +171,28 @@ static const char *take_answer(Kedgepb__MemberOverview *m, const struct endpoint
     return NULL;
 }
 
+/* A member of another cluster contacts none of these members, so only the caller can see both histories. */
+static void note_strangers(struct arena *arena, const Kedgepb__Overview *overview,
+                           const struct endpoint_result *answers, size_t count)
+{
+    Kedgepb__Vitals *own = NULL;
+    for (size_t i = 0; i < overview->n_members && own == NULL; i++) {
+        Kedgepb__Vitals *said = overview->members[i]->said;
+        own = said != NULL && said->history != NULL && said->history->id != 0 ? said : NULL;
+    }
+    for (size_t i = 0; own != NULL && i < count; i++) {
+        const Kedgepb__Vitals *said = answers[i].error == NULL ? (Kedgepb__Vitals *)answers[i].response : NULL;
+        if (said != NULL && said->history != NULL && said->history->id != 0 && said->history->id != own->history->id) {
+            Kedgepb__History **all = arena_alloc(arena, (own->n_conflicts + 1) * sizeof(Kedgepb__History *));
+            for (size_t k = 0; k < own->n_conflicts; k++) {
+                all[k] = own->conflicts[k];
+            }
+            all[own->n_conflicts++] = said->history;
+            own->conflicts = all;
+        }
+    }
+}
+
 /* --endpoints are asked too, because the URLs that members advertise may not work from here. */
 static void ask_members(struct session *s, struct status *status)
 {
@@ -202,6 +224,7 @@ static void ask_members(struct session *s, struct status *status)
             found_at[i] = take_answer(overview->members[i], answers, count, begun_ns);
         }
     }
+    note_strangers(arena, overview, answers, count);
     status->leader = diagnosis_leader(overview_members(arena, overview), overview->n_members);
     for (size_t i = 0; i < overview->n_members; i++) {
         if (overview->members[i]->id == status->leader) {

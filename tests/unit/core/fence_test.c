@@ -18,7 +18,7 @@ static char loss_reason[400];
 static void damaged(struct core_env *env, enum core_damage damage, const char *reason)
 {
     (void)env;
-    assert_int_equal(damage, CORE_DAMAGE_LOST_ENTRIES);
+    assert_int_equal(damage, CORE_DAMAGE_DIVERGED);
     snprintf(loss_reason, sizeof loss_reason, "%s", reason);
     losses++;
 }

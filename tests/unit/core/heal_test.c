@@ -216,6 +216,31 @@ static void test_lost_entries_are_also_reported_without_repair(void **state)
     assert_int_equal(replies_from_watched, 0);
 }
 
+static void test_a_leader_that_contradicts_a_committed_entry_is_not_followed(void **state)
+{
+    (void)state;
+    const size_t leader = start(3, REPAIR), follower = (leader + 1) % 3;
+    assert_int_equal(put(leader, "acknowledged"), 0);
+    cluster_fixture_advance(&c, 500);
+    struct core *core = c.beds[follower].core;
+    const struct raft_status status = core_raft_status(core);
+    const struct raft_entry other = {.index = status.commit, .term = status.term + 1};
+    struct raft_message append = {.type = RAFT_MSG_APPEND,
+                                  .from = leader + 1,
+                                  .to = follower + 1,
+                                  .term = status.term - 1,
+                                  .index = status.commit - 1,
+                                  .log_term = status.term,
+                                  .entries = &other,
+                                  .entry_count = 1};
+    core_step(core, &append);
+    assert_int_equal(reported[follower].damage[CORE_DAMAGE_DIVERGED], 0);
+    append.term = status.term + 1;
+    core_step(core, &append);
+    assert_int_equal(reported[follower].damage[CORE_DAMAGE_DIVERGED], 1);
+    assert_int_equal(core_raft_status(core).term, status.term);
+}
+
 /* The only other copy of the last write is down. With the emptied member's vote, a member without it would lead. */
 static void test_a_founder_that_lost_its_disk_during_an_outage_elects_nobody(void **state)
 {
@@ -977,6 +1002,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_a_member_that_lost_entries_reports_it_once_and_never_answers, finish),
         cmocka_unit_test_teardown(test_lost_entries_are_also_reported_without_repair, finish),
+        cmocka_unit_test_teardown(test_a_leader_that_contradicts_a_committed_entry_is_not_followed, finish),
         cmocka_unit_test_teardown(test_a_founder_that_lost_its_disk_during_an_outage_elects_nobody, finish),
         cmocka_unit_test_teardown(test_an_ordinary_bootstrap_asks_nobody, finish),
         cmocka_unit_test_teardown(test_a_founder_that_starts_late_joins_after_one_question, finish),

@@ -78,8 +78,9 @@ static void draw(struct sample *s)
                                           .force_new_cluster = one_in(s, 4),
                                           .self_heal = (enum self_heal)random_below(&s->random, 3)};
     *f = (struct start_facts){.settings = &s->settings, .files = draw_files(s), .surveys = one_in(s, 8) ? 0 : 2};
-    /* A member that forces a new cluster asks no peer. */
-    f->surveys = start_forces(&s->settings, f->files.marks) && f->files.damage != START_EMPTY ? 0 : f->surveys;
+    /* A member that forces a new cluster asks no peer for a repair. */
+    const bool damaged = f->files.damage != START_INTACT && f->files.damage != START_EMPTY;
+    f->surveys = start_forces(&s->settings, f->files.marks) && damaged ? 0 : f->surveys;
     if (f->surveys > 0) {
         f->survey = draw_survey(s);
         f->help = (enum start_help)random_below(&s->random, START_HELP_NEVER + 1);
@@ -123,6 +124,8 @@ static const char *broken_rule(const struct start_facts *f, struct start_decisio
          "no history starts without the bootstrap file"},
         {d.action == START_USE_SPARE && (survey_has_helper(&f->survey) && !f->survey.foreign),
          "a copy without checksums is never preferred to a peer"},
+        {d.action == START_ASK_REPLACEMENT && (f->files.marks & REPAIR_MARK_DIVERGED) != 0,
+         "only an operator gives up writes that the others lack"},
         {d.action == START_FORCE && !start_forces(f->settings, f->files.marks), "forcing takes effect once"},
         {d.action == START_REFUSE && (d.advice == 0 || d.reason == START_NO_REASON),
          "a refusal says why, and what to do"},

@@ -1,6 +1,7 @@
 /* The start procedure on files in memory, against two scripted peers. */
 #include "base/error.h"
 #include "core/member/history_file.h"
+#include "core/member/replay.h"
 #include "raft/wal/snap_file.h"
 #include "tests/support/memory_fs.h"
 #include "tests/support/memory_start.h"
@@ -35,7 +36,7 @@ static struct world {
         uint64_t history, other_cluster;
         unsigned downloads, replacements;
     } peers[PEERS];
-    uint64_t min_index;
+    uint64_t cluster_id, min_index;
 } w;
 
 static void ask(struct start *start, const struct survey_asker *asker, struct survey_reply *replies, size_t count,
@@ -51,7 +52,8 @@ static void ask(struct start *start, const struct survey_asker *asker, struct su
                                                           .history = w.peers[i].history,
                                                           .serves = true,
                                                           .heard = w.peers[i].hears};
-                *reply = (struct survey_reply){reply->url, NULL, CLUSTER, w.members, PEERS + 1, NULL, true, status};
+                *reply =
+                    (struct survey_reply){reply->url, NULL, w.cluster_id, w.members, PEERS + 1, NULL, true, status};
                 reply->cluster_id += w.peers[i].other_cluster;
             }
         }
@@ -86,7 +88,7 @@ static int replace(struct start *start, const struct survey_peer *peer, uint64_t
 static int set_up(void **state)
 {
     (void)state;
-    w = (struct world){.disk = memory_fs_new(), .peers = {{.history = OURS}, {.history = OURS}}};
+    w = (struct world){.disk = memory_fs_new(), .cluster_id = CLUSTER, .peers = {{.history = OURS}, {.history = OURS}}};
     const struct wal_fs *fs = memory_fs_vtable(w.disk);
     for (uint64_t i = 0; i <= PEERS; i++) {
         w.initial[i] = memory_start_member(&w.arena, arena_printf(&w.arena, "m%d", (int)i + 1), urls[i]);
@@ -360,6 +362,70 @@ static void test_only_an_operator_moves_a_member_to_another_history(void **state
     assert_int_equal(count_set_aside(HISTORY_FILE_PREFIX), 1);
 }
 
+static void test_writes_that_the_others_lack_are_not_given_up_automatically(void **state)
+{
+    (void)state;
+    write_wal(2, OURS);
+    assert_int_equal(repair_log_classify(&w.settings.log, CORE_DAMAGE_DIVERGED), REPAIR_REPLACE);
+    w.settings.self_heal = SELF_HEAL_REPLACE;
+    assert_stopped(run(), START_REFUSED, START_FOREIGN_CLUSTER);
+    assert_int_equal(w.peers[0].replacements + w.peers[1].replacements, 0);
+}
+
+/* --- intact data -------------------------------------------------------------------------------------------------- */
+
+static int apply(void *replay, const struct raft_entry *entry)
+{
+    return replay_entry(replay, entry);
+}
+
+/* Founds a cluster while the peers are down, and applies its first entries. Returns the member's IDs. */
+static struct wal_metadata found(void)
+{
+    struct replay *replay;
+    set_peers(true, 0);
+    assert_int_equal(run(), START_READY);
+    const struct wal_metadata ids = w.m.start.contents.metadata;
+    kv_close(w.m.start.kv);
+    w.m.start.kv = NULL;
+    assert_int_equal(replay_open(w.store, &replay, NULL), 0);
+    assert_int_equal(wal_replay(w.m.start.wal, 1, apply, replay, NULL), 0);
+    assert_int_equal(replay_end(replay), 0);
+    replay_free(replay);
+    set_peers(false, OURS);
+    return ids;
+}
+
+static void test_no_cluster_is_forced_beside_a_running_quorum(void **state)
+{
+    (void)state;
+    const struct wal_metadata ids = found();
+    w.members[PEERS].id = ids.node_id;
+    w.cluster_id = ids.cluster_id;
+    w.settings.force_new_cluster = true;
+    w.settings.lineage_id = THEIRS;
+    assert_stopped(run(), START_REFUSED, START_QUORUM_RUNS);
+    w.peers[0].down = true;
+    assert_int_equal(run(), START_READY);
+    assert_int_equal(w.m.start.facts.files.history, THEIRS);
+}
+
+static void test_a_cluster_of_one_joins_the_peers_of_its_flags_only_when_they_have_replaced_it(void **state)
+{
+    (void)state;
+    list_only_self();
+    const struct wal_metadata ids = found();
+    w.settings.initial = w.initial;
+    w.settings.initial_count = PEERS + 1;
+    w.settings.self_heal = SELF_HEAL_REPLACE;
+    assert_int_equal(run(), START_READY);
+    assert_int_equal(w.m.start.contents.metadata.node_id, ids.node_id);
+    add_learner();
+    assert_int_equal(run(), START_READY);
+    assert_int_equal(w.m.start.contents.metadata.node_id, NEW_ID);
+    assert_non_null(w.m.set_aside);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -377,6 +443,9 @@ int main(void)
         TEST(test_lost_entries_bind_without_repairs_too),
         TEST(test_a_refusal_tells_that_the_peers_have_another_history),
         TEST(test_only_an_operator_moves_a_member_to_another_history),
+        TEST(test_writes_that_the_others_lack_are_not_given_up_automatically),
+        TEST(test_no_cluster_is_forced_beside_a_running_quorum),
+        TEST(test_a_cluster_of_one_joins_the_peers_of_its_flags_only_when_they_have_replaced_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
