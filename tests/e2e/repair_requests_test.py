@@ -186,6 +186,8 @@ def beside_etcd():
     helper.flags.append("--self-heal=off")
     try:
         lose_database(cluster.start(), member)
+        with open(f"{member.data}/member/wal/{0:016x}-{0:016x}.wal", "r+b") as wal:  # or the member would replay it
+            os.pwrite(wal.fileno(), b"corrupt", 300)
         member.begin()
         check(member.process.wait(90) != 0, "the member did not fail")
         check(all(reason in member.output() for reason in ("m1: it runs etcd", "m2: it runs with --self-heal=off")), member.output())

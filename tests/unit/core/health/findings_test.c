@@ -233,7 +233,8 @@ static const char *cause_connectivity(enum finding_kind kind)
     switch (kind) {
     case FINDING_HISTORY_CONFLICT:
         split_histories();
-        return "critical/cba History 1 runs on c, was bootstrapped at 2026-12-23T15:43:32Z, and has 30 keys at "
+        return "critical/cba History 1 runs on c, was bootstrapped at 2026-12-23T15:43:32Z, and has at least 30 keys "
+               "at "
                "revision 31 (members: a, b, c). History 2 runs on b and a, was bootstrapped at 2026-12-24T15:43:32Z";
     case FINDING_NO_LEADER:
         lose(B, CAUSE(NOT_LISTENING));
