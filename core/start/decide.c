@@ -302,8 +302,7 @@ static struct start_decision force(const struct start_facts *f)
     }
     const bool is_listed = survey->self != NULL && survey->self->id == f->files.self.node_id &&
                            survey_find(survey->self, 1, 0, &f->settings->self.peer_urls) != NULL;
-    return is_listed && survey->quorum && !survey->foreign ? refuse(START_QUORUM_RUNS, ADVICE_CORRECT)
-                                                           : act(START_FORCE);
+    return is_listed && survey->quorum ? refuse(START_QUORUM_RUNS, ADVICE_CORRECT) : act(START_FORCE);
 }
 
 /* A member that should have joined was first started with --initial-cluster-state=new. */

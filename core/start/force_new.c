@@ -180,13 +180,15 @@ static int append_entries(struct start *start, const struct standing *standing, 
 }
 
 /* The new cluster starts from this data as it is, whatever the old one thought of it. Only a rebuilt database remembers
- * how it was made. The mark comes last: until the member has run, forcing again does no harm. */
+ * how it was made. REPAIR_MARK_FORCED comes last: until the member has run, forcing again does no harm. */
 int start_force(struct start *start)
 {
     const struct wal_config *wal = &start->settings.wal;
     struct standing standing = {.self = start->facts.files.self.node_id};
     uint64_t last = 0;
     int error = find_standing(start, &standing, &last);
+    /* A torn write would leave entries that no leader wrote, so the member must not return to its old cluster then. */
+    error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_DIVERGED);
     error = error != 0 ? error : append_entries(start, &standing, last);
     free(standing.ids.ids);
     error = error != 0 ? error : history_file_write(wal->fs, wal->dir, start->settings.lineage_id);

@@ -234,7 +234,10 @@ static void apply_marks(struct start *start)
     if ((marks & (REPAIR_MARK_LOST | REPAIR_MARK_DIVERGED)) != 0 ||
         (empty && (marks & (REPAIR_MARK_JOINING | REPAIR_MARK_ASKED)) != 0)) {
         found(start, START_ENTRIES_LOST,
-              start_recorded_cause(start, REPAIR_REPLACE, "the WAL lacks acknowledged entries"));
+              start_recorded_cause(start, REPAIR_REPLACE,
+                                   (marks & (REPAIR_MARK_LOST | REPAIR_MARK_DIVERGED)) == REPAIR_MARK_DIVERGED
+                                       ? "a start with --force-new-cluster was interrupted"
+                                       : "the WAL lacks acknowledged entries"));
     } else if (empty) {
         found(start, START_EMPTY, mem_strdup("the data directory is empty"));
     } else if (files->damage == START_INTACT && may_rejoin &&

@@ -7,6 +7,7 @@
 #include "tests/support/memory_start.h"
 #include "tests/support/wal_support.h"
 
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -410,6 +411,41 @@ static void test_no_cluster_is_forced_beside_a_running_quorum(void **state)
     assert_int_equal(w.m.start.facts.files.history, THEIRS);
 }
 
+static void test_a_member_whose_forcing_was_interrupted_does_not_return_to_its_cluster(void **state)
+{
+    (void)state;
+    const struct wal_metadata ids = found();
+    memory_start_free(&w.m);
+    struct memory_fs *before = w.disk;
+    enum start_result result = START_FAILED;
+    unsigned refusals = 0;
+    w.settings.lineage_id = THEIRS;
+    set_peers(true, 0);
+    for (uint64_t calls = 1; result != START_READY; calls++) {
+        w.disk = memory_fs_copy(before);
+        w.settings.log.fs = w.settings.wal.fs = memory_fs_vtable(w.disk);
+        w.settings.force_new_cluster = true;
+        memory_fs_fail(w.disk, calls, -EIO, true);
+        result = run();
+        memory_start_free(&w.m);
+        memory_fs_fail(w.disk, 0, 0, false);
+        memory_fs_crash(w.disk, calls);
+        w.settings.force_new_cluster = false;
+        if (run() == START_READY) {
+            const bool untouched = w.m.start.contents.last_index == PEERS + 1;
+            assert_int_equal(w.m.start.facts.files.history, untouched ? 0 : THEIRS);
+            assert_int_equal(w.m.start.contents.metadata.node_id, ids.node_id);
+        } else {
+            assert_true(w.m.start.decision.advice & ADVICE_FORCE_HERE);
+            refusals++;
+        }
+        memory_start_free(&w.m);
+        memory_fs_free(w.disk);
+    }
+    w.disk = before;
+    assert_true(refusals > 0);
+}
+
 static void test_a_cluster_of_one_joins_the_peers_of_its_flags_only_when_they_have_replaced_it(void **state)
 {
     (void)state;
@@ -445,6 +481,7 @@ int main(void)
         TEST(test_only_an_operator_moves_a_member_to_another_history),
         TEST(test_writes_that_the_others_lack_are_not_given_up_automatically),
         TEST(test_no_cluster_is_forced_beside_a_running_quorum),
+        TEST(test_a_member_whose_forcing_was_interrupted_does_not_return_to_its_cluster),
         TEST(test_a_cluster_of_one_joins_the_peers_of_its_flags_only_when_they_have_replaced_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
