@@ -285,7 +285,9 @@ void machine_start(struct machine *m)
     enum start_result result = start_run(&m->starting.start);
     const bool crashed = *memory_fs_failed_call(m->volume.disk) != '\0';
     memory_fs_fail(m->volume.disk, 0, 0, false);
-    if (result == START_FAILED && m->starting.start.subject == START_OF_ACTION) {
+    const bool before_forcing =
+        m->starting.start.decision.action == START_FORCE && m->starting.start.forced.last_index == 0;
+    if (result == START_FAILED && m->starting.start.subject == START_OF_ACTION && !before_forcing) {
         CALL_HOOK(m, acted, m, m->starting.start.decision.action);
     }
     result = crashed ? START_FAILED : result;
