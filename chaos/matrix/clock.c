@@ -172,11 +172,11 @@ void trial_settle(struct trial *t)
 {
     uint64_t before = 0, changed_ms = t->now_ms;
     for (const uint64_t end_ms = t->now_ms + SETTLE_MAX_MS; t->now_ms < end_ms && !t->over;) {
-        uint64_t all = 1, wait_ms = 0;
         trial_advance(t, POLL_MS);
+        uint64_t all = 1 + t->faults_left, wait_ms = 0;
         each_member(m, t)
         {
-            all = mix(all, signature(m));
+            all = mix(mix(all, signature(m)), m->full_until_ms);
             wait_ms = patience_ms(m) > wait_ms ? patience_ms(m) : wait_ms;
         }
         changed_ms = all != before ? t->now_ms : changed_ms;

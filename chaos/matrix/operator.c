@@ -225,10 +225,17 @@ static bool drop_wrong_member(struct round *r, struct member *wrong)
     trial_count(t, COUNT_CHOOSE_DATA);
     announce(t, data_of(wrong) & write_bit(WRITE_ALTERED));
     member_stop(wrong);
-    if (right == NULL || !command_replace(right, wrong)) {
-        right = right != NULL ? right : survivor(t, wrong);
-        if (right != NULL) {
-            (void)restore_files(right, trial_slots(t));
+    if (right != NULL && command_replace(right, wrong)) {
+        return true;
+    }
+    right = right != NULL ? right : survivor(t, wrong);
+    if (right != NULL && restore_files(right, trial_slots(t))) {
+        return true;
+    }
+    each_member(m, t)
+    {
+        if (!m->stopped && keeps_exiting(m, EXIT_DIFFERS) && restore_files(m, trial_slots(t))) {
+            break;
         }
     }
     return true;
