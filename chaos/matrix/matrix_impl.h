@@ -168,7 +168,8 @@ struct trial {
     uint64_t required;  /* acknowledged, and held by some member's files */
     uint64_t announced; /* the advice said that these would be lost */
 
-    unsigned kept; /* the incarnation that the operator has chosen, if any */
+    unsigned kept;        /* the incarnation that the operator has chosen, if any */
+    unsigned differences; /* that the operator has acted on */
     unsigned faults_left;
     uint64_t fault_ms;
 };

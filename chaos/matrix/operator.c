@@ -8,7 +8,7 @@
 #include "core/restart.h"
 #include <inttypes.h>
 
-enum { ROUNDS_MAX = 40, IDLE_ROUNDS_MAX = 12, ROUNDS_WITH_FAULTS = 3 };
+enum { ROUNDS_MAX = 40, IDLE_ROUNDS_MAX = 12, ROUNDS_WITH_FAULTS = 3, DIFFERENCES_MAX = 4 };
 
 struct round {
     struct trial *trial;
@@ -133,6 +133,21 @@ static bool promote_learner(struct round *r)
     return false;
 }
 
+/* A command may have added the member although it reported an error. */
+static bool start_new_member(struct round *r)
+{
+    const bool is_reported =
+        r->home != NULL && status_finding(status_at(r, r->home), FINDING_MEMBER_NOT_STARTED) != NULL;
+    each_member(m, r->trial)
+    {
+        const struct kv_member *listed = is_reported && m->stopped ? listed_at(r->home, m) : NULL;
+        if (listed != NULL && listed->name[0] == '\0') {
+            return command_rejoin(r->home, m, listed->learner);
+        }
+    }
+    return false;
+}
+
 /* The descriptions that the finding is made of (core/health/rules_histories.c). */
 static struct histories histories_in(struct round *r, const struct status *status)
 {
@@ -215,8 +230,8 @@ static struct member *serving_other_than(struct round *r, const struct member *e
     return NULL;
 }
 
-/* The operator decides which member is wrong, and may err. If the cluster cannot spare that member, the guide says to
- * restore a snapshot of another. */
+/* The operator decides which member is wrong, and may err. If the cluster cannot spare that member, or replacing
+ * members does not help, the guide says to restore a snapshot of another, or else a backup. */
 static bool drop_wrong_member(struct round *r, struct member *wrong)
 {
     struct trial *t = r->trial;
@@ -225,7 +240,7 @@ static bool drop_wrong_member(struct round *r, struct member *wrong)
     trial_count(t, COUNT_CHOOSE_DATA);
     announce(t, data_of(wrong) & write_bit(WRITE_ALTERED));
     member_stop(wrong);
-    if (right != NULL && command_replace(right, wrong)) {
+    if (right != NULL && ++t->differences <= DIFFERENCES_MAX && command_replace(right, wrong)) {
         return true;
     }
     right = right != NULL ? right : survivor(t, wrong);
@@ -235,10 +250,10 @@ static bool drop_wrong_member(struct round *r, struct member *wrong)
     each_member(m, t)
     {
         if (!m->stopped && keeps_exiting(m, EXIT_DIFFERS) && restore_files(m, trial_slots(t))) {
-            break;
+            return true;
         }
     }
-    return true;
+    return restore_backup(t, trial_slots(t));
 }
 
 static bool end_difference(struct round *r)
@@ -426,22 +441,22 @@ static bool follow_last_words(struct round *r)
 
 /* --- the rest of the machines ------------------------------------------------------------------------------------- */
 
-/* Machines that are lost, that the operator has stopped, or that a cluster of their own keeps busy. */
-static bool bring_back(struct round *r)
+/* Machines that are lost, that the operator has stopped, or that a cluster of their own keeps busy. Those that the
+ * cluster lists come first, because it adds no member while too many are down. */
+static bool bring_back(struct round *r, bool listed)
 {
     each_member(m, r->trial)
     {
-        if (r->home == NULL || m == r->home) {
+        if (r->home == NULL || m == r->home || (listed_at(r->home, m) != NULL) != listed) {
             continue;
         }
-        const bool is_listed = listed_at(r->home, m) != NULL;
         if (m->stopped) {
             const bool is_empty = m->incarnation == INCARNATION_NONE;
-            return (is_listed && is_empty && command_replace(r->home, m)) || command_rejoin(r->home, m, true);
+            return (listed && is_empty && command_replace(r->home, m)) || command_rejoin(r->home, m, true);
         }
         const bool has_no_step =
             member_runs(m) || (m->incarnation != INCARNATION_NONE && m->machine.verdict.decision.advice != 0);
-        if (has_no_step && (m->incarnation != r->home->incarnation || !is_listed)) {
+        if (has_no_step && (m->incarnation != r->home->incarnation || !listed)) {
             trial_note(r->trial, "operator: finds m%u outside the cluster", m->machine.slot);
             if (m->incarnation != r->home->incarnation) {
                 give_up_history(r, m);
@@ -488,11 +503,18 @@ static void look(struct round *r)
     }
 }
 
+/* Past elections stay a finding for ten minutes, whatever the operator does. */
+static bool is_well(const struct status *status)
+{
+    return status->diagnosis.healthy ||
+           (status->diagnosis.finding_count == 1 && status_finding(status, FINDING_LEADER_UNSTABLE) != NULL);
+}
+
 static bool is_done(struct round *r)
 {
     each_member(m, r->trial)
     {
-        if (!m->serves || m->incarnation != r->home->incarnation || !status_at(r, m)->diagnosis.healthy) {
+        if (!m->serves || m->incarnation != r->home->incarnation || !is_well(status_at(r, m))) {
             return false;
         }
     }
@@ -523,10 +545,10 @@ static bool is_electing(struct round *r)
 
 static bool take_a_step(struct round *r)
 {
-    return promote_learner(r) || end_conflict(r) || end_difference(r) ||
+    return promote_learner(r) || start_new_member(r) || end_conflict(r) || end_difference(r) ||
            follow_start_advice(r, ADVICE_CORRECT, ADVICE_REJOIN) || follow_last_words(r) ||
-           (!is_electing(r) && follow_start_advice(r, ADVICE_FORCE_SURVIVOR, ADVICE_RESTORE_BACKUP)) || bring_back(r) ||
-           end_corruption(r) || (!is_electing(r) && recover_quorum(r));
+           (!is_electing(r) && follow_start_advice(r, ADVICE_FORCE_SURVIVOR, ADVICE_RESTORE_BACKUP)) ||
+           bring_back(r, true) || bring_back(r, false) || end_corruption(r) || (!is_electing(r) && recover_quorum(r));
 }
 
 static const char *complaint(struct round *r)

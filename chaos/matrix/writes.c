@@ -93,7 +93,8 @@ struct holdings holdings_of(struct kv *kv)
 {
     struct holdings holdings = {0};
     struct buffer encoded = {0};
-    for (uint8_t key = 0; key < WRITES_MAX; key++) {
+    for (unsigned number = 0; number < WRITES_MAX; number++) {
+        const uint8_t key = (uint8_t)number;
         struct row_fields row;
         uint8_t value[VALUE_BYTES];
         encoded.len = 0;
