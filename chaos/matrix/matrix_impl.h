@@ -246,6 +246,7 @@ struct status {
 struct status status_of(struct member *m, struct arena *arena);
 const Kedgepb__Finding *status_finding(const struct status *status, enum finding_kind kind); /* may be NULL */
 const struct kv_member *listed_at(const struct member *lister, const struct member *m);      /* may be NULL */
+struct member *member_with_id(struct trial *t, uint64_t id, unsigned incarnation); /* one that runs, or NULL */
 unsigned listed_slots(const struct member *lister);
 size_t voter_count(const struct member *lister);
 

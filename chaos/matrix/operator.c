@@ -208,17 +208,6 @@ static bool end_conflict(struct round *r)
     return false;
 }
 
-static struct member *member_with_id(struct trial *t, uint64_t id, unsigned incarnation)
-{
-    each_member(m, t)
-    {
-        if (member_runs(m) && m->machine.id == id && m->incarnation == incarnation) {
-            return m;
-        }
-    }
-    return NULL;
-}
-
 static struct member *serving_other_than(struct round *r, const struct member *excluded)
 {
     each_member(m, r->trial)

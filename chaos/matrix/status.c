@@ -10,6 +10,17 @@ const struct kv_member *listed_at(const struct member *lister, const struct memb
     return survey_find(members, count, 0, &m->trial->network.members[m->machine.slot].peer_urls);
 }
 
+struct member *member_with_id(struct trial *t, uint64_t id, unsigned incarnation)
+{
+    each_member(m, t)
+    {
+        if (member_runs(m) && m->machine.id == id && m->incarnation == incarnation) {
+            return m;
+        }
+    }
+    return NULL;
+}
+
 unsigned listed_slots(const struct member *lister)
 {
     size_t count;
