@@ -155,7 +155,7 @@ static const char *first_check(struct member *member, const struct start_files *
         return "if the data is elsewhere, set --data-dir to it or mount its volume";
     case START_WAL_GAP:
     case START_WAL_END:
-        return "if you have an intact copy of this WAL, restore it";
+        return "if you have an intact copy of this WAL that is just as recent, restore it";
     case START_STORE_OLD:
         return "if the database is an older copy, put the most recent one back";
     case START_WAL_OLD:
@@ -291,6 +291,7 @@ const char *verdict_for_corruption(struct member *member)
     size_t members;
     kv_members(member->kv, &members);
     start.facts = (struct start_facts){.settings = &start.settings,
+                                       .surveys = 1, /* the peers may have changed by the time that it is needed */
                                        .surveys = 1, /* a running member does not stop to ask */
                                        .files = {.damage = START_STORE_CORRUPT,
                                                  .self = member->contents.metadata,

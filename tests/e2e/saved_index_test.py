@@ -156,6 +156,7 @@ def test_damage_behind_the_start(member):
     said = member.output()
     expect("it ends", status == 1, f"status {status}")
     expect("with file and offset", f"{path}: offset" in said and "failed to open the database" in said, said[-700:])
+    expect("with the next step", "run `mv " in said or "`kedgeutl snapshot restore" in said, said[-700:])
     expect("and leaves the file as it was", os.path.getsize(path) == len(content))
     expect("the next start builds the index anew", not os.path.exists(left(member)))
 
