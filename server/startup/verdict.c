@@ -291,7 +291,6 @@ const char *verdict_for_corruption(struct member *member)
     size_t members;
     kv_members(member->kv, &members);
     start.facts = (struct start_facts){.settings = &start.settings,
-                                       .surveys = 1, /* the peers may have changed by the time that it is needed */
                                        .surveys = 1, /* a running member does not stop to ask */
                                        .files = {.damage = START_STORE_CORRUPT,
                                                  .self = member->contents.metadata,
