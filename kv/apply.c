@@ -222,6 +222,9 @@ static int continue_txn(struct kv *kv, struct kv_apply *apply, size_t *budget)
     struct work *work = apply->work;
     Etcdserverpb__TxnResponse *response = NULL;
     int progress = txn_step(work->txn, budget, &apply->error, &response);
+    if (progress < 0) {
+        txn_end(work->txn);
+    }
     if (progress != KV_DONE) {
         return progress;
     }
