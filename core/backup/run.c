@@ -108,6 +108,12 @@ static int survey_job(struct backup_job *job)
 {
     struct backup_catalog catalog;
     int error = backup_catalog_read(job->store, &catalog);
+    if (error == 0 && catalog.unreadable_count > 0) {
+        /* An outage that begins after the listing hides manifests, and every later backup would inherit a wrong
+         * parent_end. The second listing fails in that case. A manifest that stays unreadable must not stop backups. */
+        backup_catalog_free(&catalog);
+        error = backup_catalog_read(job->store, &catalog);
+    }
     if (error == 0) {
         read_lineage(of_job(job), &catalog);
     }
