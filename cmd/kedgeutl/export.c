@@ -87,13 +87,6 @@ static int open_store(struct export *e)
     return error == 0 ? CLI_OK : fail(e, e->db, mem_strdup(error_text(error)));
 }
 
-static uint64_t number(const struct export *e, enum backend_table table, const char *name)
-{
-    struct bytes value;
-    bool there = backend_get(e->read, table, bytes_str(name), &value) == 0 && value.len == 8;
-    return there ? get_be64(value.data) : 0;
-}
-
 static int read_log(struct export *e)
 {
     const struct wal_config config = {.fs = wal_fs_posix(), .dir = e->wal_dir};
@@ -107,14 +100,14 @@ static int read_log(struct export *e)
     return error == 0 ? CLI_OK : fail(e, e->wal_dir, reason != NULL ? reason : mem_strdup(error_text(error)));
 }
 
-/* What kedge asks at its start (server/member.c). A log that begins above the store has an image beside it, which
+/* What kedge asks at its start (core/start/identity.c). A log that begins above the store has an image beside it, which
  * etcd takes over as kedge would. */
 static int check_fit(struct export *e)
 {
-    uint64_t id = number(e, BACKEND_KEDGE, MARK_MEMBER_ID);
-    e->index = number(e, BACKEND_META, "consistent_index");
-    if (id != 0 &&
-        (id != e->log.metadata.node_id || number(e, BACKEND_KEDGE, MARK_CLUSTER_ID) != e->log.metadata.cluster_id)) {
+    uint64_t id = backend_get_number(e->read, BACKEND_KEDGE, MARK_MEMBER_ID);
+    e->index = backend_get_number(e->read, BACKEND_META, "consistent_index");
+    if (id != 0 && (id != e->log.metadata.node_id ||
+                    backend_get_number(e->read, BACKEND_KEDGE, MARK_CLUSTER_ID) != e->log.metadata.cluster_id)) {
         return cli_fail(CLI_ERROR, "%s is the database of member %" PRIx64 ", but %s is the WAL of member %" PRIx64,
                         e->db, id, e->wal_dir, e->log.metadata.node_id);
     }

@@ -45,12 +45,6 @@ static const char *failure(struct arena *arena, int error, char *reason)
     return text;
 }
 
-static uint64_t stored_number(struct backend_read *read, enum backend_table table, const char *name)
-{
-    struct bytes value;
-    return backend_get(read, table, bytes_str(name), &value) == 0 && value.len == 8 ? get_be64(value.data) : 0;
-}
-
 static const char *open_database(struct reading *r)
 {
     const struct backend_lmdb_config config = {.path = r->files->db, .read_only = true};
@@ -69,9 +63,9 @@ static const char *open_database(struct reading *r)
     }
     error = error != 0 ? error : backend_read_begin(r->db, &read);
     if (error == 0) {
-        r->index = stored_number(read, BACKEND_META, "consistent_index");
-        r->member_id = stored_number(read, BACKEND_KEDGE, MARK_MEMBER_ID);
-        r->cluster_id = stored_number(read, BACKEND_KEDGE, MARK_CLUSTER_ID);
+        r->index = backend_get_number(read, BACKEND_META, "consistent_index");
+        r->member_id = backend_get_number(read, BACKEND_KEDGE, MARK_MEMBER_ID);
+        r->cluster_id = backend_get_number(read, BACKEND_KEDGE, MARK_CLUSTER_ID);
         backend_read_end(read);
     }
     return failure(r->arena, error, reason);

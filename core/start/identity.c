@@ -11,10 +11,8 @@
 static uint64_t stored_number(const struct kv *kv, const char *name)
 {
     struct backend_read *read;
-    struct bytes value;
     CHECK(backend_read_begin(kv_backend(kv), &read) == 0);
-    const int error = backend_get(read, BACKEND_KEDGE, bytes_str(name), &value);
-    const uint64_t number = error == 0 && value.len == 8 ? get_be64(value.data) : 0;
+    const uint64_t number = backend_get_number(read, BACKEND_KEDGE, name);
     backend_read_end(read);
     return number;
 }

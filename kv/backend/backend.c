@@ -57,6 +57,12 @@ int backend_read_begin(struct backend *b, struct backend_read **out)
     return error;
 }
 
+uint64_t backend_get_number(struct backend_read *r, enum backend_table table, const char *name)
+{
+    struct bytes value;
+    return backend_get(r, table, bytes_str(name), &value) == 0 && value.len == 8 ? get_be64(value.data) : 0;
+}
+
 void backend_read_may_fail(struct backend_read *r)
 {
     r->may_fail = true;

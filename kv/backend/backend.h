@@ -84,6 +84,9 @@ int backend_get(struct backend_read *r, enum backend_table table, struct bytes k
  * that. 0, ERR_CORRUPT_DATA. */
 int backend_get_known(struct backend_read *r, enum backend_table table, struct bytes key, struct bytes *value);
 
+/* A record of eight bytes as a big-endian number; 0 if it is missing, unreadable or of another size. */
+uint64_t backend_get_number(struct backend_read *r, enum backend_table table, const char *name);
+
 /* Declares that the owner of this read or view handles ERR_CORRUPT_DATA, so a record with a wrong checksum need not stop
  * the member (backend_lmdb_config.corrupt_record). Never for a read whose result decides what an entry does. */
 void backend_read_may_fail(struct backend_read *r);

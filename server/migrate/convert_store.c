@@ -41,13 +41,6 @@ static int commit(struct backend *store, struct backend_op *ops, size_t count, c
 
 /* --- looking ------------------------------------------------------------------------------------------------------ */
 
-static uint64_t number(struct backend_read *read, enum backend_table table, const char *name)
-{
-    struct bytes value;
-    bool there = backend_get(read, table, bytes_str(name), &value) == 0 && value.len == 8;
-    return there ? get_be64(value.data) : 0;
-}
-
 static int read_version(struct backend_read *read, struct convert_position *at, char **reason)
 {
     struct bytes value;
@@ -108,8 +101,8 @@ static bool has_later_image(const struct convert_store_config *config, const str
 static int look(const struct convert_store_config *config, struct backend_read *read, struct convert_position *at,
                 char **reason)
 {
-    at->index = number(read, BACKEND_META, "consistent_index");
-    at->term = number(read, BACKEND_META, "term");
+    at->index = backend_get_number(read, BACKEND_META, "consistent_index");
+    at->term = backend_get_number(read, BACKEND_META, "term");
     at->rows = backend_count(read, BACKEND_KEY);
     int error = read_version(read, at, reason);
     if (error != 0 || has_later_image(config, at)) {
@@ -173,7 +166,7 @@ int convert_store_finish(const struct convert_store_config *config, struct conve
     if (error == 0 && config->disable_auth) {
         error = check_may_disable(read, out, config->log, reason);
     }
-    uint64_t auth_revision = number(read, BACKEND_AUTH, "authRevision");
+    uint64_t auth_revision = backend_get_number(read, BACKEND_AUTH, "authRevision");
     backend_read_end(read);
     if (error == 0 && config->disable_auth) {
         error = disable_auth(store, auth_revision, reason);
