@@ -143,7 +143,8 @@ void members_fail_all(struct core *core, int error);
 int members_promote(struct core *core, struct core_request *request, uint64_t id);           /* on the leader */
 int members_propose_promotion(struct core *core, struct core_request *request, uint64_t id); /* without any check */
 int members_remove(struct core *core, struct core_request *request, uint64_t id, struct bytes context);
-bool members_connected(const struct core *core, uint64_t id); /* for long enough to count as healthy */
+uint64_t members_active_since(const struct core *core, uint64_t id); /* 0 = it is not connected */
+bool members_connected(const struct core *core, uint64_t id);        /* for long enough to count as healthy */
 void members_promoted(struct core *core, int error);
 
 /* promote.c: asking the leader to promote a learner */

@@ -105,12 +105,10 @@ Kedgepb__History *core_history_describe(const struct core *core, struct arena *a
     size_t count;
     const struct kv_member *members = kv_members(core->kv, &count);
     out->members = arena_alloc(arena, DESCRIBED_MEMBERS * sizeof *out->members);
-    for (size_t i = 0; i < count; i++) {
-        out->voters += !members[i].learner;
-        if (i < DESCRIBED_MEMBERS) {
-            out->members[out->n_members++] = name_of(members[i].name, members[i].id, arena);
-        }
+    for (size_t i = 0; i < count && i < DESCRIBED_MEMBERS; i++) {
+        out->members[out->n_members++] = name_of(members[i].name, members[i].id, arena);
     }
+    out->voters = (uint32_t)kv_voter_count(core->kv);
     describe_self(core, out, arena);
     return out;
 }

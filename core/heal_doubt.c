@@ -110,7 +110,7 @@ static struct connections connections_of(const struct core *core)
     size_t count;
     const struct kv_member *members = kv_members(core->kv, &count);
     for (size_t i = 0; i < count; i++) {
-        uint64_t since_ms = members[i].id == core->config.member_id ? 0 : heal_connected_since(core, members[i].id);
+        uint64_t since_ms = members[i].id == core->config.member_id ? 0 : members_active_since(core, members[i].id);
         if (since_ms != 0) {
             out.members++;
             out.voters += !members[i].learner;

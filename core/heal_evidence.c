@@ -11,19 +11,9 @@ static bool is_voter(const struct core *core, uint64_t id)
     return member != NULL && !member->learner;
 }
 
-static size_t voter_count(const struct core *core)
-{
-    size_t count, voters = 0;
-    const struct kv_member *members = kv_members(core->kv, &count);
-    for (size_t i = 0; i < count; i++) {
-        voters += !members[i].learner;
-    }
-    return voters;
-}
-
 static size_t quorum(const struct core *core)
 {
-    return voter_count(core) / 2 + 1;
+    return kv_voter_count(core->kv) / 2 + 1;
 }
 
 static bool same_range(const struct kv_hash_result *a, const struct kv_hash_result *b)
@@ -155,7 +145,7 @@ struct heal_tally heal_tally(const struct core *core)
         witnesses += same && is_witness(core, peer);
         voting_witnesses += same && voter && is_witness(core, peer);
     }
-    tally.complete = compared_voters == voter_count(core);
+    tally.complete = compared_voters == kv_voter_count(core->kv);
     tally.agrees = tally.same_voters + votes >= quorum(core);
     tally.backed = voting_witnesses >= quorum(core);
     /* At most one of two independent members is the source of a copy. If all voters agree, no other version exists that

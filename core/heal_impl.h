@@ -112,8 +112,7 @@ void heal_notify(struct core *core, enum core_heal_outcome outcome);
 /* heal_peers.c */
 void heal_peers_init(struct core *core);
 void heal_peers_slice(struct core *core);
-uint64_t heal_connected_since(const struct core *core, uint64_t id); /* 0 = it is not connected */
-struct heal_peer *heal_peer_heard(struct core *core, uint64_t id);   /* valid until the next call */
+struct heal_peer *heal_peer_heard(struct core *core, uint64_t id); /* valid until the next call */
 
 /* heal_log.c */
 void heal_log_init(struct core *core);

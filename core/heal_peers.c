@@ -41,14 +41,9 @@ struct heal_peer *heal_peer_heard(struct core *core, uint64_t id)
     return peer;
 }
 
-uint64_t heal_connected_since(const struct core *core, uint64_t id)
-{
-    return core->env->active_since_ms == NULL ? 0 : core->env->active_since_ms(core->env, id);
-}
-
 static bool is_connected(const struct core *core, uint64_t id)
 {
-    return heal_connected_since(core, id) != 0;
+    return members_active_since(core, id) != 0;
 }
 
 /* Followers send each other no Raft messages, so a connection counts too. Heartbeats cause enough turns for this. */

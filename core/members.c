@@ -49,14 +49,14 @@ static bool started_quorum(struct voters voters)
 }
 
 /* A member without connections reaches nobody, and there is nobody to reach. */
-static uint64_t active_since(const struct core *core, uint64_t id)
+uint64_t members_active_since(const struct core *core, uint64_t id)
 {
     return core->env->active_since_ms == NULL ? 0 : core->env->active_since_ms(core->env, id);
 }
 
 bool members_connected(const struct core *core, uint64_t id)
 {
-    uint64_t since = active_since(core, id);
+    uint64_t since = members_active_since(core, id);
     return id == core->config.member_id || (since != 0 && since + HEALTH_INTERVAL_MS < core->now_ms);
 }
 
@@ -102,7 +102,7 @@ static int may_remove(const struct core *core, uint64_t id)
     if (left.count == 0 || (core->config.strict_reconfig && !started_quorum(left))) {
         return ERR_NOT_ENOUGH_STARTED_MEMBERS;
     }
-    if (!core->config.strict_reconfig || (id != core->config.member_id && active_since(core, id) == 0)) {
+    if (!core->config.strict_reconfig || (id != core->config.member_id && members_active_since(core, id) == 0)) {
         return 0;
     }
     return connected_voters(core) - 1 < 1 + (voters.count - 1) / 2 ? ERR_UNHEALTHY : 0;
@@ -297,7 +297,7 @@ static void transfer_end(struct core_request *request, int error)
 static bool given_up(const struct core *core, struct core_request *request)
 {
     struct raft_status status = raft_status(core->raft);
-    bool active = active_since(core, request->id) != 0;
+    bool active = members_active_since(core, request->id) != 0;
     request->reached |= active;
     return status.role == RAFT_LEADER && ((request->reached && !active) || status.transferee == RAFT_NONE);
 }

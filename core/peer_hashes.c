@@ -99,7 +99,7 @@ void peer_hashes_ask(struct core *core, struct peer_hashes *asked, int64_t revis
     asked->body = arena_printf(&asked->arena, "{\"revision\":%" PRId64 "}", revision);
     for (size_t i = 0; i < count && core->env->peer_call != NULL; i++) {
         if (members[i].id != core->config.member_id &&
-            (!asked->connected_only || heal_connected_since(core, members[i].id) != 0)) {
+            (!asked->connected_only || members_active_since(core, members[i].id) != 0)) {
             struct peer_hash *peer = &asked->peers[asked->count++];
             peer->asked = asked;
             peer->call = (struct core_peer_call){.to = members[i].id,

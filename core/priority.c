@@ -144,7 +144,7 @@ static void list_candidates(struct core *core)
 
 static bool connected(const struct core *core, uint64_t id)
 {
-    return core->env->active_since_ms != NULL && core->env->active_since_ms(core->env, id) != 0;
+    return members_active_since(core, id) != 0;
 }
 
 /* Under load no follower has the whole log. One is caught up if it has each committed entry within half an election

@@ -42,7 +42,7 @@ const char *core_repair_obstacle(struct core *core, uint64_t from, uint64_t min_
 {
     uint64_t applied = kv_applied_index(core->kv);
     /* A member has no peer port while it repairs itself. So nobody gets a snapshot in the name of a running member. */
-    if (heal_connected_since(core, from) != 0) {
+    if (members_active_since(core, from) != 0) {
         return "it is still connected to a running member with the sender's ID";
     }
     if (heal_doubt_unexplained(core)) {

@@ -137,7 +137,7 @@ static void start_round(struct core *core)
     const struct kv_member *members = kv_members(core->kv, &count);
     restart->peers = mem_zalloc((count + 1) * sizeof *restart->peers);
     for (size_t i = 0; i < count && heal_enabled(core) && core->env->peer_call != NULL; i++) {
-        if (members[i].id != core->config.member_id && core->env->active_since_ms(core->env, members[i].id) != 0) {
+        if (members[i].id != core->config.member_id && members_active_since(core, members[i].id) != 0) {
             struct peer *peer = &restart->peers[restart->peer_count++];
             *peer = (struct peer){.open = true,
                                   .call = {.to = members[i].id,

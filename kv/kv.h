@@ -447,6 +447,7 @@ struct kv_member {
 
 /* By ascending id. The array and what it points to are valid until the next entry is applied. */
 const struct kv_member *kv_members(const struct kv *kv, size_t *count);
+size_t kv_voter_count(const struct kv *kv);
 const struct kv_member *kv_member(const struct kv *kv, uint64_t id); /* NULL if there is none */
 bool kv_member_removed(const struct kv *kv, uint64_t id);
 const uint64_t *kv_members_removed(const struct kv *kv, size_t *count); /* all of them, ascending; valid as long */

@@ -30,12 +30,7 @@ unsigned listed_slots(const struct member *lister)
 
 size_t voter_count(const struct member *lister)
 {
-    size_t count, voters = 0;
-    const struct kv_member *members = kv_members(core_kv(lister->machine.core), &count);
-    for (size_t i = 0; i < count; i++) {
-        voters += !members[i].learner;
-    }
-    return voters;
+    return kv_voter_count(core_kv(lister->machine.core));
 }
 
 /* --- the diagnosis ------------------------------------------------------------------------------------------------ */

@@ -126,6 +126,15 @@ const struct kv_member *kv_members(const struct kv *kv, size_t *count)
     return kv->members.items;
 }
 
+size_t kv_voter_count(const struct kv *kv)
+{
+    size_t voters = 0;
+    for (size_t i = 0; i < kv->members.count; i++) {
+        voters += !kv->members.items[i].learner;
+    }
+    return voters;
+}
+
 const struct kv_member *kv_member(const struct kv *kv, uint64_t id)
 {
     return member_find(&kv->members, id);
