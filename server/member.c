@@ -88,9 +88,7 @@ static void on_heal(void *arg, enum core_heal_outcome outcome)
     const struct member *member = arg;
     if (outcome != CORE_HEAL_HASH_DIFFERS_AGAIN) {
         /* A mark that stays only makes the next run come to the same outcome. */
-        (void)repair_marks_clear(member->repairs, outcome == CORE_HEAL_PROMOTED
-                                                      ? REPAIR_MARK_PROMOTE
-                                                      : REPAIR_MARK_REBUILT | REPAIR_MARK_REPLAYED);
+        (void)repair_marks_clear(member->repairs, repair_marks_settled_by(outcome));
     }
 }
 

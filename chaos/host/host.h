@@ -41,6 +41,7 @@ struct volume volume_new(void);
 struct volume volume_copy(const struct volume *from);
 void volume_free(struct volume *volume);
 void volume_drop_store(struct volume *volume);
+void volume_allow_forcing(struct volume *volume); /* removes the mark, as the log advises before a second force */
 uint64_t volume_applied_index(const struct volume *volume);
 
 struct backend *store_copy(struct backend *store);

@@ -166,9 +166,7 @@ static void healed(void *arg, enum core_heal_outcome outcome)
     if (outcome == CORE_HEAL_HASH_DIFFERS_AGAIN) {
         exit_for(m, EXIT_DIFFERS, "its hash differs again after a rebuild");
     } else if (!m->dying) {
-        (void)repair_marks_clear(&m->repairs, outcome == CORE_HEAL_PROMOTED
-                                                  ? REPAIR_MARK_PROMOTE
-                                                  : REPAIR_MARK_REBUILT | REPAIR_MARK_REPLAYED);
+        (void)repair_marks_clear(&m->repairs, repair_marks_settled_by(outcome));
     }
 }
 

@@ -111,6 +111,11 @@ void volume_free(struct volume *volume)
     *volume = (struct volume){0};
 }
 
+void volume_allow_forcing(struct volume *volume)
+{
+    memory_fs_lose(volume->disk, HOST_DATA_DIR "/member/repair-forced");
+}
+
 uint64_t volume_applied_index(const struct volume *volume)
 {
     struct kv *kv;

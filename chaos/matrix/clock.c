@@ -1,6 +1,7 @@
 /* The passing of time: the supervisor, scrubs, and the crashes and full disks of a cell with faults. */
 #include "chaos/matrix/matrix_impl.h"
 
+#include "base/budget.h"
 #include "core/restart.h"
 #include <errno.h>
 
@@ -89,11 +90,6 @@ static void tick_member(struct member *m, bool is_new_second)
     if (member_runs(m) && is_new_second) {
         vitals_second(&m->vitals);
     }
-}
-
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
 }
 
 /* Idle time is skipped. */

@@ -164,7 +164,7 @@ void command_force(struct member *m)
     trial_note(m->trial, "operator: stops all members, and starts m%u with --force-new-cluster", m->machine.slot);
     trial_count(m->trial, COUNT_FORCE);
     stop_all(m->trial);
-    memory_fs_lose(m->machine.volume.disk, HOST_DATA_DIR "/member/repair-forced");
+    volume_allow_forcing(&m->machine.volume);
     m->machine.flags.forces = true;
     member_start(m);
 }

@@ -195,8 +195,7 @@ static void force_new(struct cluster *c, unsigned slot, struct volume volume, st
     n->incarnation = history_fork(&c->world->oracle, BIRTH_FORCE_NEW, parent, volume_applied_index(&volume));
     n->incarnation->lost_members = true;
     n->incarnation->replaces_parent = !c->is_drill;
-    /* The flag takes effect once. An operator who forces the same member again removes the mark, as the log advises. */
-    memory_fs_lose(volume.disk, HOST_DATA_DIR "/member/repair-forced");
+    volume_allow_forcing(&volume);
     n->machine.volume = volume;
     n->machine.flags.forces = true;
     announce(c, RECOVERY_FORCED, n->incarnation);

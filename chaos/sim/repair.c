@@ -344,7 +344,7 @@ static void healed(void *arg, enum core_heal_outcome outcome)
 {
     struct sim_member *m = arg;
     const struct repair_log log = sim_repair_log(m);
-    unsigned mark = outcome == CORE_HEAL_PROMOTED ? REPAIR_MARK_PROMOTE : REPAIR_MARK_REBUILT | REPAIR_MARK_REPLAYED;
+    unsigned mark = repair_marks_settled_by(outcome);
     if (outcome == CORE_HEAL_HASH_DIFFERS_AGAIN) {
         sim_fail(m->sim, "the hash of member %u differs again after a rebuild", m->slot);
     } else if (!m->dying && repair_marks_clear(&log, mark) == 0) {

@@ -2,7 +2,6 @@
 #include "core/member/history_file.h"
 
 #include "base/error.h"
-#include "kv/cluster/lineage.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -84,9 +83,4 @@ int history_file_write(const struct wal_fs *fs, const char *wal_dir, uint64_t id
     error = error != 0 ? error : replace_one(fs, wal_dir, &found, id);
     error = error != 0 ? error : fs->sync_dir(fs, wal_dir);
     return error == 0 ? 0 : error == -ENOSPC || error == -EDQUOT ? ERR_DISK_FULL : ERR_IO;
-}
-
-uint64_t history_of(const struct kv *kv, uint64_t file_id, uint64_t member_id)
-{
-    return kv == NULL ? file_id : kv_history_of(kv, file_id, member_id);
 }

@@ -18,7 +18,4 @@ int history_file_read(const struct wal_fs *fs, const char *wal_dir, uint64_t *id
  * ERR_DISK_FULL or ERR_IO. */
 int history_file_write(const struct wal_fs *fs, const char *wal_dir, uint64_t id);
 
-/* The history of a member with this database (NULL = none) and this history file (0 = none); 0 = unknown. */
-uint64_t history_of(const struct kv *kv, uint64_t file_id, uint64_t member_id);
-
 #endif

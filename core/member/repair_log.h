@@ -12,6 +12,7 @@
 #ifndef CORE_MEMBER_REPAIR_LOG_H
 #define CORE_MEMBER_REPAIR_LOG_H
 
+#include "core/heal.h"
 #include "core/job.h"
 #include "raft/wal/wal_fs.h"
 
@@ -110,5 +111,8 @@ int repair_log_need(const struct repair_log *log, enum repair_kind kind, uint64_
 /* For core_env.damaged: the kind of repair that the damage needs, for repair_log_need. If the next start must know more
  * than that kind, this sets the mark for it. */
 enum repair_kind repair_log_classify(const struct repair_log *log, enum core_damage damage);
+
+/* The marks that the host clears after CORE_HEAL_PROMOTED or CORE_HEAL_HASH_AGREES. */
+unsigned repair_marks_settled_by(enum core_heal_outcome outcome);
 
 #endif

@@ -3,6 +3,7 @@
 #include "base/os/read_error.h"
 #include "core/member/history_file.h"
 #include "core/start/start_impl.h"
+#include "kv/cluster/lineage.h"
 
 #include <inttypes.h>
 
@@ -277,7 +278,7 @@ static int describe(struct start *start)
     if (error != 0) {
         return failed(start, START_OF_WAL, error, NULL);
     }
-    files->history = history_of(start->kv, file_id, files->self.node_id);
+    files->history = start->kv != NULL ? kv_history_of(start->kv, file_id, files->self.node_id) : file_id;
     files->unused = !files->has_keys && start->wal != NULL && start_is_unused(start->wal, &start->contents);
     files->failed_bootstrap = files->unused && settings->joins && !start->is_new;
     if (files->damage != START_INTACT || files->mixup != START_NO_MIXUP) {
