@@ -46,8 +46,8 @@ struct core_config {
     uint64_t filed_history;             /* in the history file; 0 = there is none */
     enum self_heal self_heal;
     bool promote_self;        /* this learner replaces a voter, and promotes itself once it keeps up (core/heal.h) */
-    bool hash_rebuilt;        /* the store was rebuilt because its hash differed; CORE_HEAL_HASH_AGREES is still due */
-    bool store_replayed;      /* it was rebuilt from the WAL or the copy for etcd; the same outcome is still due */
+    bool hash_rebuilt;        /* a repair rebuilt the store; CORE_HEAL_HASH_AGREES is still due */
+    bool store_replayed;      /* that repair used the WAL or the copy for etcd, not a peer's snapshot */
     bool has_leader_priority; /* false: the default priority */
     unsigned leader_priority;
     const char *name; /* published through the log at start; must outlive the core */

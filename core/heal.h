@@ -82,7 +82,7 @@ struct core_hash_difference core_hash_difference(const struct core *core, struct
 enum core_heal_outcome {
     CORE_HEAL_PROMOTED,           /* core_config.promote_self: this member is a voter */
     CORE_HEAL_HASH_AGREES,        /* hash_rebuilt or store_replayed: the store agrees. With hash_rebuilt, the alarms
- * that this disproves are cleared */
+                                   * that this disproves are cleared */
     CORE_HEAL_HASH_DIFFERS_AGAIN, /* hash_rebuilt alone: the host must stop the member, and not rebuild again. The
                                    * server exits when it logs the event (server/report/log_maintenance.c) */
 };

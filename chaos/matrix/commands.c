@@ -121,7 +121,7 @@ static bool can_spare(struct member *home, struct member *old)
     return voters > 1 && healthy >= (voters == 2 ? 1 : voters / 2 + 1);
 }
 
-/* The operator's next rounds promote the learner. A member that runs is left to exit by itself. */
+/* The operator's next rounds promote the learner. A member that runs exits automatically. */
 bool command_replace(struct member *home, struct member *m)
 {
     struct trial *t = m->trial;

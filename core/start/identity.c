@@ -106,7 +106,7 @@ static int count_entry(void *arg, const struct raft_entry *entry)
         ++*founders;
         return 0;
     }
-    return *founders == 1 && is_own_entry(entry) ? 0 : 1; /* only a sole founder can lead by itself */
+    return *founders == 1 && is_own_entry(entry) ? 0 : 1; /* only a sole founder can lead without peers */
 }
 
 bool start_is_unused(struct wal *wal, const struct wal_contents *contents)

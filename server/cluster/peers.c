@@ -61,8 +61,7 @@ static void tell_removal(struct peers *peers)
             kv_member_removed(core_kv(peers->member->core), peers->member->id)
                 ? ""
                 : "; if you did not mean to remove it, another member was started with --force-new-cluster and may "
-                  "lack "
-                  "writes that this one has: to keep them, stop that member and start the others again";
+                  "lack writes that this one has: to keep them, stop that member and start the others again";
         log_warn(
             "the member has been permanently removed from the cluster", log_hex("local-member-id", peers->member->id),
             log_str("advice",

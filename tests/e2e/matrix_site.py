@@ -88,9 +88,9 @@ def plant_wrong_value(member):
         overwrite(path, offset, wrong + (b"" if member.program == programs.ETCD else crc.to_bytes(4, "little")))
 
 
-def keys_in(folder):
-    """The writes whose bytes are in a file under the folder."""
-    data = b"".join(content(os.path.join(parent, name)) for parent, _, names in os.walk(folder) for name in names)
+def keys_in(directory):
+    """The writes whose bytes are in a file under the directory."""
+    data = b"".join(content(os.path.join(parent, name)) for parent, _, names in os.walk(directory) for name in names)
     return {key.decode() for key in re.findall(rb"<([a-z]+-[0-9]+)>=", data)}
 
 
@@ -151,13 +151,13 @@ class Site:
     def __init__(self):
         self.cluster = Cluster(3)
         self.members = self.cluster.members
-        self.folder = tempfile.mkdtemp(prefix="kedge-matrix.")
+        self.directory = tempfile.mkdtemp(prefix="kedge-matrix.")
         self.past = self.backup = None
         self.acknowledged, self.written, self.log_starts = set(), 0, {}
 
     def close(self):
         self.cluster.close()
-        shutil.rmtree(self.folder)
+        shutil.rmtree(self.directory)
 
     def clear(self):
         for member in self.members:
@@ -216,7 +216,7 @@ class Site:
     def prepare(self, cell, program):
         """Leaves the members stopped, in the cell's states."""
         readable = "readable" in cell.options and program != programs.ETCD
-        self.past = f"{self.folder}/{os.path.basename(program)}-{cell.origin}-{readable}"
+        self.past = f"{self.directory}/{os.path.basename(program)}-{cell.origin}-{readable}"
         self.backup = f"{self.past}/backup.db"
         if not os.path.exists(f"{self.past}/{self.members[-1].name}"):
             self.clear()
