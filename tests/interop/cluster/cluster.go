@@ -28,6 +28,9 @@ type Options struct {
 	Relay    *Relay   // nil: members reach each other directly
 	Keep     bool     // the folders stay
 	TLS      bool     // mutual TLS on both ports; only on loopback
+
+	// Prepare, if set, is called for each of the first members before any of them starts.
+	Prepare func(*Node) error
 }
 
 // Cluster is a set of members. Its list changes as members come and go.
@@ -79,6 +82,12 @@ func begin(ctx context.Context, o Options) (*Cluster, error) {
 		}
 		nodes = append(nodes, n)
 		c.set(append(c.Nodes(), n))
+		if o.Prepare != nil {
+			if err := o.Prepare(n); err != nil {
+				c.Close()
+				return nil, err
+			}
+		}
 	}
 	for _, n := range nodes {
 		n.initial, n.state = initialCluster(nodes), "new"

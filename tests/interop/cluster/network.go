@@ -3,11 +3,13 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 // Network is a bridge on this machine with a network namespace for each member.
@@ -27,10 +29,20 @@ type Network struct {
 	cuts  map[[2]string]bool
 }
 
-func ip(arguments ...string) error {
-	out, err := exec.Command("ip", arguments...).CombinedOutput()
+// Networks are numbered consecutively, so that those of one process never share a subnet.
+const subnets = 50 * 250
+
+var (
+	firstNetwork = rand.IntN(subnets)
+	networks     atomic.Int64
+)
+
+func ip(arguments ...string) error { return run("ip", arguments...) }
+
+func run(program string, arguments ...string) error {
+	out, err := exec.Command(program, arguments...).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("ip %s: %w: %s", strings.Join(arguments, " "), err, strings.TrimSpace(string(out)))
+		return fmt.Errorf("%s %s: %w: %s", program, strings.Join(arguments, " "), err, strings.TrimSpace(string(out)))
 	}
 	return nil
 }
@@ -38,7 +50,8 @@ func ip(arguments ...string) error {
 // NewNetwork makes the bridge. An error that is ErrNotPermitted means that this
 // user or machine may not.
 func NewNetwork() (*Network, error) {
-	w := &Network{bridge: fmt.Sprintf("kb%d", os.Getpid()), subnet: fmt.Sprintf("10.%d.%d.", 200+rand.IntN(50), rand.IntN(250)),
+	number := (firstNetwork + int(networks.Add(1))) % subnets
+	w := &Network{bridge: fmt.Sprintf("k%x%03x", os.Getpid(), number%0x1000), subnet: fmt.Sprintf("10.%d.%d.", 200+number/250, number%250),
 		cuts: map[[2]string]bool{}}
 	for _, command := range []string{"link add " + w.bridge + " type bridge", "addr add " + w.subnet + "254/24 dev " + w.bridge,
 		"link set " + w.bridge + " up", "netns add " + w.bridge + "n0"} {
@@ -103,6 +116,23 @@ func (w *Network) Cut(from, to *Node) error {
 
 // CutBoth cuts both ways.
 func (w *Network) CutBoth(a, b *Node) error { return errors.Join(w.Cut(a, b), w.Cut(b, a)) }
+
+// Lose drops a random share of all packets to and from a member, until the
+// caller calls heal. It uses a classic BPF filter, because many kernels lack netem.
+func (w *Network) Lose(n *Node, share float64) (heal func() error, err error) {
+	device := w.bridge + "v" + w.number(n)
+	if err := run("tc", "qdisc", "add", "dev", device, "clsact"); err != nil {
+		return nil, err
+	}
+	// Load a random number. Return TC_ACT_OK if it is above the threshold, and TC_ACT_SHOT otherwise.
+	program := fmt.Sprintf("4,32 0 0 4294963256,37 0 1 %d,6 0 0 0,6 0 0 2", uint32(share*math.MaxUint32))
+	for _, direction := range []string{"ingress", "egress"} {
+		if err := run("tc", "filter", "add", "dev", device, direction, "bpf", "da", "bytecode", program); err != nil {
+			return nil, err
+		}
+	}
+	return func() error { return run("tc", "qdisc", "del", "dev", device, "clsact") }, nil
+}
 
 // Heal ends all cuts.
 func (w *Network) Heal(nodes []*Node) error {

@@ -29,6 +29,8 @@ type Node struct {
 	Client  string // host:port of the client listener
 	Peer    string // host:port at which its peers reach it
 
+	Launcher *Launcher // if set, it starts the member's processes
+
 	cluster    *Cluster
 	listenPeer string   // differs from Peer behind a relay
 	prefix     []string // of the command: into a network namespace
@@ -82,12 +84,26 @@ func (n *Node) command() []string {
 func (n *Node) Start() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	process, err := member.StartProcess(n.Log(), n.command())
+	start := member.StartProcess
+	if n.Launcher != nil {
+		start = n.Launcher.Start
+	}
+	process, err := start(n.Log(), n.command())
 	if err != nil {
 		return err
 	}
 	n.process, n.paused = process, false
 	return nil
+}
+
+// Pid returns the ID of the member's process, or 0 if it was stopped.
+func (n *Node) Pid() int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.process == nil {
+		return 0
+	}
+	return n.process.Pid()
 }
 
 // Kill is SIGKILL, and waits for the end.

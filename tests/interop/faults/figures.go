@@ -52,7 +52,7 @@ const (
 )
 
 // judge names what is above a bar. beside may be nil.
-func (f *figures) judge(beside *figures) []string {
+func (f *figures) judge(beside *figures, speedup float64) []string {
 	var missed []string
 	for _, bar := range []struct {
 		name  string
@@ -64,11 +64,15 @@ func (f *figures) judge(beside *figures) []string {
 		}
 	}
 	if beside != nil && len(beside.samples) > 0 {
+		median := slackMedian
+		if speedup > 0 {
+			median = 1 / speedup
+		}
 		for _, bar := range []struct {
 			name  string
 			q     float64
 			slack float64
-		}{{"median", 0.5, slackMedian}, {"95th percentile", 0.95, slack95}} {
+		}{{"median", 0.5, median}, {"95th percentile", 0.95, slack95}} {
 			if ours, theirs := f.quantile(bar.q), beside.quantile(bar.q); ours > theirs*bar.slack {
 				missed = append(missed, fmt.Sprintf("time to serve again: %s %.2f election timeouts, beside it %.2f", bar.name, ours, theirs))
 			}

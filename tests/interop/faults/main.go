@@ -9,6 +9,11 @@
 //	faults -scenario leader-kill,any-kill -programs build/kedge -rounds 50
 //	faults -scenario failover -programs build/kedge,build/interop/bin/etcd,build/interop/bin/etcd
 //	faults -scenario leader-kill -rounds 50 -beside build/interop/bin/etcd
+//
+// With -matrix it compares the service that clients get from two programs under
+// each of many faults. See docs/reference/faults.md.
+//
+//	faults -matrix -beside build/interop/bin/etcd -cells 'crash/leader'
 package main
 
 import (
@@ -49,6 +54,7 @@ type options struct {
 	bars          bool
 	leases        bool
 	prefill       int
+	matrix        matrixOptions
 
 	network *cluster.Network
 	relay   *cluster.Relay
@@ -63,6 +69,9 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	if o.matrix.enabled {
+		os.Exit(matrixMain(ctx, o))
+	}
 	folder, err := os.MkdirTemp(o.folder, "kedge-faults-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "faults:", err)
@@ -102,7 +111,7 @@ func parse() (*options, error) {
 	flag.StringVar(&programs, "programs", "build/kedge", "one for each member, by commas; a single one stands for three")
 	flag.StringVar(&beside, "beside", "", "programs of a second cluster, measured in turns with the first")
 	flag.StringVar(&o.other, "other", "build/interop/bin/etcd", "program that rolling moves to")
-	flag.IntVar(&o.rounds, "rounds", 3, "faults in all")
+	flag.IntVar(&o.rounds, "rounds", 3, "faults in all; with -matrix, rounds of each cell, or 0 to print the stored results")
 	flag.IntVar(&o.chunk, "chunk", 10, "faults on one cluster, whose history is then judged")
 	flag.DurationVar(&o.duration, "duration", 0, "instead of rounds")
 	flag.Uint64Var(&o.seed, "seed", rand.Uint64N(1<<32), "of the clients and of what is done when")
@@ -117,6 +126,7 @@ func parse() (*options, error) {
 	flag.BoolVar(&o.bars, "bars", false, "fail if the times to serve again miss the bars, or are worse than those beside")
 	flag.BoolVar(&o.leases, "leases", true, "judge leases; etcd 3.7.1 ends some early when a leader that was paused goes on")
 	flag.IntVar(&o.prefill, "prefill", 6000, "entries written before members come and go, so that they come by snapshot")
+	o.matrix.register()
 	flag.Parse()
 	for _, name := range strings.Split(names, ",") {
 		i := slices.Index(known, name)
@@ -207,7 +217,7 @@ func runScenario(ctx context.Context, o *options, sc scenario) error {
 		if len(totals) > 1 {
 			beside = &totals[1].figures
 		}
-		if missed := totals[0].figures.judge(beside); missed != nil {
+		if missed := totals[0].figures.judge(beside, sc.speedup); missed != nil {
 			return errors.New(strings.Join(missed, "; "))
 		}
 	}

@@ -21,10 +21,12 @@ type scenario struct {
 	network bool
 	relay   bool
 	old     bool // some members may be etcd 3.5, which has fewer flags
+
+	speedup float64 // with -bars, the median must be this many times shorter than that of -beside
 }
 
 var scenarios = []scenario{
-	{name: "leader-kill", text: "SIGKILL to the leader", round: (*session).leaderKill},
+	{name: "leader-kill", text: "SIGKILL to the leader", round: (*session).leaderKill, speedup: 3},
 	{name: "any-kill", text: "SIGKILL to any member", round: (*session).anyKill},
 	{name: "all-kill", text: "SIGKILL to all members at once", round: (*session).allKill},
 	{name: "leader-pause", text: "SIGSTOP and SIGCONT to the leader", round: (*session).leaderPause},

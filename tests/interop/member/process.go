@@ -74,6 +74,9 @@ func StartProcess(log string, command []string) (*Process, error) {
 	return p, nil
 }
 
+// Pid returns the process ID.
+func (p *Process) Pid() int { return p.command.Process.Pid }
+
 // Signal sends one signal.
 func (p *Process) Signal(signal syscall.Signal) error { return p.command.Process.Signal(signal) }
 

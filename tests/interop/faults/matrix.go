@@ -1,0 +1,263 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"kedge/tests/interop/cluster"
+)
+
+type matrixOptions struct {
+	enabled   bool
+	cells     string
+	results   string
+	parallel  int
+	apiserver string
+	isolated  bool
+}
+
+func (m *matrixOptions) register() {
+	flag.BoolVar(&m.enabled, "matrix", false, "run the fault matrix on -programs and -beside, instead of scenarios (needs root)")
+	flag.StringVar(&m.cells, "cells", "", "regular expression that selects cells, which are named FAULT/{leader,follower,all}/{up,down}")
+	flag.StringVar(&m.results, "results", "build/fault-matrix", "directory for the rounds and server logs; a run replaces only the cells that it selects")
+	flag.IntVar(&m.parallel, "parallel", 9, "cells that run at the same time; a cell that needs much CPU counts as several")
+	flag.StringVar(&m.apiserver, "apiserver", "", "path of a kube-apiserver to use as the client, for the disk faults and the crash")
+	flag.BoolVar(&m.isolated, "isolated", false, "internal: the process is already in its own namespaces")
+}
+
+// A cell is one fault on one target, with every member up or with a follower down.
+type cell struct {
+	fault  *fault
+	target string
+	down   bool
+}
+
+var targets = []string{"leader", "follower", "all"}
+
+func (c cell) String() string {
+	if c.down {
+		return c.fault.name + "/" + c.target + "/down"
+	}
+	return c.fault.name + "/" + c.target + "/up"
+}
+
+func allCells() []cell {
+	var cells []cell
+	for _, f := range faults {
+		for _, target := range targets {
+			if !f.needsDown {
+				cells = append(cells, cell{f, target, false})
+			}
+			cells = append(cells, cell{f, target, true})
+		}
+	}
+	return cells
+}
+
+// matrix is one run of the selected cells.
+type matrix struct {
+	*options
+	scratch string
+	names   *cluster.Names
+	store   *results
+}
+
+// matrixMain returns the exit status: 1 if a cell is worse, and 2 if one could not run.
+func matrixMain(ctx context.Context, o *options) int {
+	if !o.matrix.isolated && o.rounds > 0 {
+		return isolate(ctx)
+	}
+	worse, err := runMatrix(ctx, o)
+	switch {
+	case err != nil:
+		fmt.Fprintln(os.Stderr, "faults:", err)
+		return 2
+	case worse > 0:
+		return 1
+	}
+	return 0
+}
+
+// isolate runs this command again in new mount and network namespaces, so that
+// no mount, link or name outlives the run or affects the machine.
+func isolate(ctx context.Context) int {
+	scratch, err := os.MkdirTemp("", "kedge-faults-")
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "faults:", err)
+		return 2
+	}
+	defer os.Remove(scratch)
+	child := exec.CommandContext(ctx, "/proc/self/exe", append(os.Args[1:], "-isolated", "-folder", scratch)...)
+	child.Stdout, child.Stderr = os.Stdout, os.Stderr
+	child.Env = append(os.Environ(), "NO_PROXY=*", "no_proxy=*")
+	child.SysProcAttr = &syscall.SysProcAttr{Unshareflags: unix.CLONE_NEWNS | unix.CLONE_NEWNET, Pdeathsig: unix.SIGTERM}
+	child.Cancel = func() error { return child.Process.Signal(unix.SIGTERM) }
+	if err := child.Run(); child.ProcessState == nil {
+		fmt.Fprintln(os.Stderr, "faults: cannot create namespaces; run -matrix as root:", err)
+		return 2
+	}
+	return child.ProcessState.ExitCode()
+}
+
+func runMatrix(ctx context.Context, o *options) (worse int, err error) {
+	pattern, err := regexp.Compile(o.matrix.cells)
+	if err != nil {
+		return 0, err
+	}
+	cells := slices.DeleteFunc(allCells(), func(c cell) bool {
+		return !pattern.MatchString(c.String()) || (o.matrix.apiserver != "" && !c.fault.kubernetes)
+	})
+	if len(cells) == 0 {
+		return 0, fmt.Errorf("no cell matches %q; the names look like %s", o.matrix.cells, allCells()[0])
+	}
+	if o.matrix.apiserver != "" {
+		o.matrix.results = filepath.Join(o.matrix.results, "kubernetes")
+	}
+	m := &matrix{options: o, scratch: o.folder}
+	if m.store, err = openResults(o.matrix.results); err != nil {
+		return 0, err
+	}
+	if o.rounds > 0 {
+		err = m.run(ctx, cells)
+	}
+	worse, missing := m.store.report(os.Stdout, cells, o.matrix.apiserver != "")
+	if missing > 0 {
+		err = errors.Join(err, fmt.Errorf("%d cells have no results", missing))
+	}
+	return worse, err
+}
+
+// prepareNamespaces keeps all data in memory, so that the clusters do not share a disk's queue.
+func (m *matrix) prepareNamespaces() (err error) {
+	for _, kind := range []string{"mnt", "net"} {
+		ours, _ := os.Readlink("/proc/self/ns/" + kind)
+		parent, _ := os.Readlink(fmt.Sprintf("/proc/%d/ns/%s", os.Getppid(), kind))
+		if ours == parent {
+			return errors.New("-isolated is internal; run the command without it")
+		}
+	}
+	if out, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
+		return fmt.Errorf("ip link set lo up: %w: %s", err, out)
+	}
+	if err := unix.Mount("tmpfs", m.scratch, "tmpfs", 0, "size=75%"); err != nil {
+		return err
+	}
+	m.names, err = cluster.NewNames(m.scratch)
+	return err
+}
+
+func (m *matrix) run(ctx context.Context, cells []cell) error {
+	if len(m.programs) != 3 || len(m.beside) != 3 || m.matrix.parallel < 1 {
+		return errors.New("-matrix needs three members each in -programs and -beside, and a positive -parallel")
+	}
+	if err := m.prepareNamespaces(); err != nil {
+		return err
+	}
+	defer m.names.Close()
+	runtime.GOMAXPROCS(1) // the clients mostly sleep, and waking a second thread for each request costs more than it gains
+	type job struct {
+		cell
+		round, weight int
+	}
+	var jobs []job
+	for round := range m.rounds {
+		for _, c := range cells {
+			weight := max(1, c.fault.weight)
+			if m.matrix.apiserver != "" {
+				weight = apiserverWeight
+			}
+			jobs = append(jobs, job{c, round + 1, min(weight, m.matrix.parallel)})
+		}
+	}
+	// The cells that need much CPU run last, where they cannot disturb the others.
+	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Compare(a.weight, b.weight) })
+	m.store.forget(cells)
+
+	slots := make(chan struct{}, m.matrix.parallel)
+	var running sync.WaitGroup
+	var done, failed atomic.Int64
+	start := time.Now()
+	for _, j := range jobs {
+		for range j.weight {
+			slots <- struct{}{}
+		}
+		if ctx.Err() != nil {
+			break
+		}
+		running.Go(func() {
+			r, err := m.runRound(ctx, j.cell, j.round)
+			if err == nil {
+				err = m.store.add(j.cell, r)
+			}
+			outcome := r.String()
+			if err != nil {
+				failed.Add(1)
+				outcome = "FAILED: " + err.Error()
+			}
+			fmt.Fprintf(os.Stderr, "[%d/%d, %s] %s: %s\n", done.Add(1), len(jobs), time.Since(start).Round(time.Second), j.cell, outcome)
+			for range j.weight {
+				<-slots
+			}
+		})
+		sleep(ctx, 1500*time.Millisecond) // spreads the cost of starting clusters
+	}
+	running.Wait()
+	if failed.Load() > 0 {
+		return fmt.Errorf("%d rounds could not run", failed.Load())
+	}
+	return ctx.Err()
+}
+
+// runRound injects the fault into both clusters at the same time, so that both see the same load on the machine.
+func (m *matrix) runRound(ctx context.Context, c cell, number int) (round, error) {
+	var scores [2]score
+	var errs [2]error
+	var ready, finished sync.WaitGroup
+	ready.Add(2)
+	for side, programs := range [][]string{m.programs, m.beside} {
+		finished.Go(func() {
+			logs := filepath.Join(m.matrix.results, "logs", strings.ReplaceAll(c.String(), "/", "_"), fmt.Sprintf("%d-%s", number, sideNames[side]))
+			t := &trial{matrix: m, cell: c, logs: logs}
+			defer t.close()
+			err := t.start(ctx, programs)
+			ready.Done()
+			ready.Wait()
+			if err == nil {
+				scores[side], err = t.measure(ctx)
+			}
+			if err != nil {
+				errs[side] = fmt.Errorf("%s: %w", sideNames[side], err)
+			}
+		})
+	}
+	finished.Wait()
+	return round{Kedge: scores[0], Etcd: scores[1]}, errors.Join(errs[:]...)
+}
+
+var sideNames = [2]string{"kedge", "etcd"}
+
+// sleep returns false if the context was canceled first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return ctx.Err() == nil
+	}
+}
