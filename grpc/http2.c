@@ -4,6 +4,7 @@
  * no_http_messaging), because grpc-go responds to some requests that nghttp2 would reset. */
 #include "base/check.h"
 #include "grpc/server_impl.h"
+#include "grpc/session_limits.h"
 #include <stdlib.h>
 
 /* Frames that wait behind a socket that takes nothing; above it the connection is not read. */
@@ -284,6 +285,7 @@ void http2_globals(struct server *server)
      * call, and with a thousand connections it is cold memory that costs (docs/reference/performance.md). */
     nghttp2_option_set_max_deflate_dynamic_table_size(o, 0);
     nghttp2_option_set_max_outbound_ack(o, OUTBOUND_FRAMES);
+    session_limits_lift(o);
 }
 
 /* --- the connection's side ---------------------------------------------------------------------------------------- */

@@ -3,6 +3,7 @@
 #include "base/os/clock.h"
 #include "grpc/client/client_impl.h"
 #include "grpc/gzip.h"
+#include "grpc/session_limits.h"
 #include "grpc/status_client.h"
 #include "grpc/text.h"
 #include <stdio.h>
@@ -285,6 +286,7 @@ void client_wire_globals(struct client *client)
     client->callbacks = c;
     nghttp2_option_set_no_auto_window_update(client->session_options, 1);
     nghttp2_option_set_no_http_messaging(client->session_options, 1);
+    session_limits_lift(client->session_options);
 }
 
 /* --- calls -------------------------------------------------------------------------------------------------------- */
