@@ -187,6 +187,7 @@ static bool run_hook(struct loop_hook *hook)
 {
     struct server *server = container_of(hook, struct server, hook);
     struct list resumed, *node;
+    server->compressed_bytes = 0;
     if (server->releasing) { /* not in server_start, which the core calls in the middle of its turn */
         release_all(server);
     }

@@ -56,7 +56,8 @@ struct server {
     size_t session_count, stream_count;
     struct list pool; /* of stream.node: streams without a call, ready for the next */
     size_t pool_count;
-    size_t long_requests; /* that other threads work at */
+    size_t long_requests;    /* that other threads work at */
+    size_t compressed_bytes; /* of responses, since the hook last ran */
     struct request_memory request_memory;
     struct lane lanes[CALL_LANES];
     struct list resumed; /* of stream.resume_node: call_resume was called, or lane credit came */

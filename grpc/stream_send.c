@@ -16,6 +16,10 @@
 /* An answer that is copied behind its head rather than queued as two pieces. */
 #define SMALL_BYTES ((size_t)4096)
 
+/* What one event loop iteration compresses at most, and what a message counts beyond its size for zlib's setup. */
+#define COMPRESS_BYTES ((size_t)64 * 1024)
+#define COMPRESS_SETUP_BYTES ((size_t)1024)
+
 #define CONSTANT (NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE)
 
 static nghttp2_nv nv(const char *name, struct bytes value, uint8_t flags)
@@ -270,7 +274,19 @@ static void count_message(struct stream *s, size_t bytes)
     call_count_sent(&s->call, 1, bytes - FRAME_HEAD);
 }
 
-static void queue_packed(struct stream *s, struct bytes message)
+/* Charges the message to the iteration's budget if it is to be compressed. gRPC flags each message separately, so one
+ * that does not fit goes uncompressed. Clients apply their size limit to the uncompressed message in either case. */
+static bool may_compress(struct stream *s, size_t size)
+{
+    size_t *spent = &s->http2->server->compressed_bytes;
+    if (!s->gzip || size == 0 || *spent + size > COMPRESS_BYTES) {
+        return false;
+    }
+    *spent += size + COMPRESS_SETUP_BYTES;
+    return true;
+}
+
+static void queue_compressed(struct stream *s, struct bytes message)
 {
     struct buffer packed = {0};
     buffer_reserve(&packed, FRAME_HEAD);
@@ -296,8 +312,8 @@ static void reply(struct call *call, const ProtobufCMessage *message)
     size_t size = pb_size(message);
     uint8_t *framed = arena_alloc(&call->arena, FRAME_HEAD + size);
     pb_write(message, framed + FRAME_HEAD, size);
-    if (s->gzip && size > 0) {
-        queue_packed(s, bytes_of(framed + FRAME_HEAD, size));
+    if (may_compress(s, size)) {
+        queue_compressed(s, bytes_of(framed + FRAME_HEAD, size));
     } else {
         queue_framed(s, framed, size);
     }
@@ -308,8 +324,8 @@ static void reply(struct call *call, const ProtobufCMessage *message)
 static void reply_encoded(struct call *call, struct bytes encoded, bool copied)
 {
     struct stream *s = of(call);
-    if (s->gzip) {
-        queue_packed(s, encoded);
+    if (may_compress(s, encoded.len)) {
+        queue_compressed(s, encoded);
     } else if (encoded.len > 0 && encoded.len <= SMALL_BYTES) {
         uint8_t *framed = arena_alloc(&call->arena, FRAME_HEAD + encoded.len);
         memcpy(framed + FRAME_HEAD, encoded.data, encoded.len);
@@ -327,7 +343,7 @@ static void reply_encoded(struct call *call, struct bytes encoded, bool copied)
     wake(s);
 }
 
-/* Streamed answers go uncompressed, also to a client that packed its request: the flag is a message's own. */
+/* A streamed response is never compressed, because its length is sent first. */
 static void reply_stream(struct call *call, uint64_t length, struct call_source *source)
 {
     struct stream *s = of(call);
@@ -363,12 +379,12 @@ static void send_parts(struct call *call, const struct call_part *parts, size_t 
     for (size_t i = 0; i < count; i++) {
         length += parts[i].bytes.len;
     }
-    if (s->gzip && length > 0) {
+    if (may_compress(s, length)) {
         struct buffer whole = {0};
         for (size_t i = 0; i < count; i++) {
             buffer_append(&whole, parts[i].bytes.data, parts[i].bytes.len);
         }
-        queue_packed(s, buffer_bytes(&whole));
+        queue_compressed(s, buffer_bytes(&whole));
         buffer_free(&whole);
     } else {
         frame_put_head(outgoing_reserve(&s->out, FRAME_HEAD), false, (uint32_t)length);
