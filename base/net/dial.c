@@ -1,8 +1,10 @@
 /* Opens an outgoing connection without blocking the event loop. */
 #include "base/net/dial.h"
 #include "base/bytes.h"
+#include "base/net/lookup.h"
 #include "base/os/clock.h"
 #include <errno.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -11,21 +13,20 @@
 
 #define HEAD_START_MS 250
 
-/* A name that is being resolved. libuv's thread cannot be stopped in the midst of it, so it has a life of its own. */
-struct dial_lookup {
-    uv_getaddrinfo_t request;
-    struct dial *dial; /* NULL: nobody waits any more */
-};
+static void end_lookup(struct dial *d)
+{
+    if (d->lookup != NULL) {
+        loop_fd_close(d->loop, &d->resolved);
+        lookup_release(d->lookup);
+        d->lookup = NULL;
+    }
+}
 
 static void stop(struct dial *d)
 {
     loop_timer_stop(d->loop, &d->timer);
     loop_timer_stop(d->loop, &d->head_start);
-    if (d->lookup != NULL) {
-        d->lookup->dial = NULL;
-        uv_cancel((uv_req_t *)&d->lookup->request);
-        d->lookup = NULL;
-    }
+    end_lookup(d);
     for (size_t i = 0; i < d->next; i++) {
         if (d->attempts[i].fd.fd >= 0) {
             loop_fd_close(d->loop, &d->attempts[i].fd);
@@ -71,9 +72,8 @@ static void fail_soon(struct dial *d)
     loop_again(d->loop);
 }
 
-static void fail_lookup(struct dial *d, const char *host, int status)
+static void fail_lookup(struct dial *d, const char *host, const char *why)
 {
-    const char *why = status == UV_EAI_AGAIN ? "temporary failure in name resolution" : "no such host";
     snprintf(d->failure, sizeof d->failure, "dial tcp: lookup %.200s: %s", host, why);
     fail_soon(d);
 }
@@ -198,39 +198,36 @@ static void take_addresses(struct dial *d, const struct addrinfo *found)
     }
 }
 
-static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
+static void on_resolved(struct loop_fd *polled, int events)
 {
-    struct dial_lookup *lookup = container_of(request, struct dial_lookup, request);
-    struct dial *d = lookup->dial;
-    free(lookup);
-    if (d != NULL) {
-        d->lookup = NULL;
-        if (status != 0) {
-            fail_lookup(d, d->host, status);
-        } else {
-            take_addresses(d, found);
-            begin_connect(d);
-        }
+    struct dial *d = container_of(polled, struct dial, resolved);
+    const struct addrinfo *found;
+    (void)events;
+    int status = lookup_result(d->lookup, &found);
+    take_addresses(d, found);
+    end_lookup(d);
+    if (status != 0) {
+        fail_lookup(d, d->host, status == EAI_AGAIN ? "temporary failure in name resolution" : "no such host");
+    } else {
+        begin_connect(d);
     }
-    uv_freeaddrinfo(found);
 }
 
 static void begin_lookup(struct dial *d, const char *host, int port)
 {
-    char service[16];
-    snprintf(service, sizeof service, "%d", port);
     snprintf(d->host, sizeof d->host, "%s", host);
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
-    struct dial_lookup *lookup = mem_zalloc(sizeof *lookup);
-    lookup->dial = d;
-    int error = uv_getaddrinfo(&d->loop->uv, &lookup->request, on_resolved, host, service, &hints);
-    if (error != 0) {
-        free(lookup);
-        fail_lookup(d, host, error);
+    struct lookup *lookup = lookup_start(host, port);
+    int fd = lookup == NULL ? -1 : fcntl(lookup_fd(lookup), F_DUPFD_CLOEXEC, 0);
+    if (fd < 0) {
+        fail_lookup(d, host, address_error(errno));
+        if (lookup != NULL) {
+            lookup_release(lookup);
+        }
         return;
     }
     d->lookup = lookup;
-    loop_uv_changed(d->loop);
+    d->resolved = (struct loop_fd){.fd = fd, .on_event = on_resolved};
+    loop_fd_watch(d->loop, &d->resolved, LOOP_READABLE);
 }
 
 void dial_start(struct dial *d, struct loop *loop, const char *host, int port, uint64_t timeout_ms)
@@ -247,7 +244,7 @@ void dial_start(struct dial *d, struct loop *loop, const char *host, int port, u
         d->count = 1;
         begin_connect(d);
     } else if (port < 0) {
-        fail_lookup(d, host, 0);
+        fail_lookup(d, host, "no such host");
     } else {
         begin_lookup(d, host, port);
     }

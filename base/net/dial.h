@@ -1,4 +1,4 @@
-/* One attempt to connect. Names are resolved on libuv's thread pool, so nothing blocks.
+/* One attempt to connect. Names are resolved on other threads (base/net/lookup.h), so nothing blocks.
  *
  * If a name has several addresses, they are tried in turn: IPv4 first, then alternating between the families. Each
  * attempt gets a head start of 250 ms before the next one starts in parallel (RFC 8305), unless it is refused
@@ -11,7 +11,7 @@
 
 #define DIAL_ADDRESSES 8 /* of a name; the rest isn't tried */
 
-struct dial_lookup;
+struct lookup;
 struct dial;
 
 struct dial_attempt {
@@ -22,8 +22,9 @@ struct dial_attempt {
 
 struct dial {
     struct loop *loop;
-    struct dial_lookup *lookup; /* of a name, under way */
-    struct loop_timer timer;    /* the end of the time, or of what failed before a turn was over */
+    struct lookup *lookup;   /* of a name, under way */
+    struct loop_fd resolved; /* a duplicate of its descriptor, which other dials may watch too */
+    struct loop_timer timer; /* the end of the time, or of what failed before a turn was over */
     struct loop_timer head_start;
     struct dial_attempt attempts[DIAL_ADDRESSES];
     size_t count, next; /* attempts that there are; the first that hasn't begun */

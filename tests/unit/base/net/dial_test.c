@@ -5,8 +5,10 @@
 #include "base/os/clock.h"
 #include <arpa/inet.h>
 #include <dlfcn.h>
+#include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -18,12 +20,21 @@ static const char *const *addresses; /* NULL-terminated */
 
 typedef int resolver(const char *name, const char *service, const struct addrinfo *req, struct addrinfo **pai);
 
-/* In place of the C library's, also for libuv. */
+static pthread_mutex_t silence = PTHREAD_MUTEX_INITIALIZER; /* "silent.test" gets no response while this is locked */
+static atomic_uint silent_lookups;
+
+/* In place of the C library's. */
 int getaddrinfo(const char *name, const char *service, const struct addrinfo *req, struct addrinfo **pai)
 {
     resolver *next;
     *(void **)&next = dlsym(RTLD_NEXT, "getaddrinfo");
     bool literal = (req->ai_flags & AI_NUMERICHOST) != 0;
+    if (!literal && strcmp(name, "silent.test") == 0) {
+        silent_lookups++;
+        pthread_mutex_lock(&silence);
+        pthread_mutex_unlock(&silence);
+        return EAI_AGAIN;
+    }
     if (literal || strcmp(name, "many.test") != 0) {
         return !literal && strcmp(name, "slow.test") == 0 ? EAI_AGAIN : next(name, service, req, pai);
     }
@@ -189,6 +200,23 @@ static void test_silence_everywhere_ends_with_the_time(void **state)
     close_hole(holes[1]);
 }
 
+/* Each dial_it also closes its loop, which must not wait for the lookup either. */
+static void test_a_name_without_response_delays_no_other(void **state)
+{
+    int port = 0, listener = listen_at("127.0.0.1", &port, 8);
+    (void)state;
+    addresses = (const char *const[]){"127.0.0.1", NULL};
+    pthread_mutex_lock(&silence);
+    uint64_t begun_ns = clock_monotonic_ns();
+    for (int i = 0; i < 20; i++) {
+        assert_non_null(strstr(dial_it("silent.test", port, 2).text, "i/o timeout"));
+    }
+    assert_true(silent_lookups <= 1 + (clock_monotonic_ns() - begun_ns) / 1000000000);
+    assert_string_equal(dial_it("many.test", port, 5000).text, "127.0.0.1");
+    pthread_mutex_unlock(&silence);
+    close(listener);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -197,6 +225,7 @@ int main(void)
         cmocka_unit_test(test_families_take_turns_and_ipv4_is_first),
         cmocka_unit_test(test_the_first_failure_is_told),
         cmocka_unit_test(test_silence_everywhere_ends_with_the_time),
+        cmocka_unit_test(test_a_name_without_response_delays_no_other),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
