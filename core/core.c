@@ -221,6 +221,11 @@ void core_unreachable(struct core *core, uint64_t id)
     raft_unreachable(core->raft, id);
 }
 
+void core_peer_gone(struct core *core, uint64_t id)
+{
+    raft_peer_gone(core->raft, id);
+}
+
 void core_snapshot_reported(struct core *core, uint64_t id, bool taken)
 {
     raft_snapshot_reported(core->raft, id, taken);

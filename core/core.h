@@ -75,6 +75,8 @@ void core_job_done(struct core *core, struct core_job *job);
 void core_step(struct core *core, const struct raft_message *message);
 /* The transport could not deliver something to a member. */
 void core_unreachable(struct core *core, uint64_t id);
+/* A member's connections are closed, and its host refuses new ones (raft_peer_gone). */
+void core_peer_gone(struct core *core, uint64_t id);
 /* How core_env.send_snapshot ended: the other member has taken the image, or not. */
 void core_snapshot_reported(struct core *core, uint64_t id, bool taken);
 

@@ -94,7 +94,8 @@ struct lease_calls {
 /* updates.c: when a leader became known last, and of which term it was. */
 struct elected {
     uint64_t ms, term;
-    bool is_news; /* those who wait have still to be told */
+    uint64_t leader, previous; /* the one before it; RAFT_NONE = none is known */
+    bool is_news;              /* those who wait have still to be told */
 };
 
 /* wal_jobs.c */

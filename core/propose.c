@@ -327,12 +327,22 @@ void propose_leader_changed(struct core *core)
     }
 }
 
-/* Another entry was applied where its own was to be: it is lost for good. */
+/* The new leader's log is known up to its own first entry, and the old leader is not there to forward anything. */
+static bool old_leader_is_gone(const struct core *core)
+{
+    uint64_t old = core->elected.previous;
+    return old != RAFT_NONE && old != core->config.member_id && old != core->elected.leader &&
+           core->env->active_since_ms != NULL && members_active_since(core, old) == 0 &&
+           raft_term_at(core->raft, core->applied) == core->elected.term;
+}
+
+/* A proposal is lost if another entry was applied in its place, or if it went to a leader that is gone. */
 void propose_end_lost(struct core *core)
 {
     if (list_empty(&core->proposals.doubtful)) {
         return;
     }
+    bool gone = old_leader_is_gone(core);
     struct list now;
     list_init(&now);
     list_splice(&now, &core->proposals.doubtful);
@@ -340,7 +350,7 @@ void propose_end_lost(struct core *core)
     while ((node = list_pop_front(&now)) != NULL) {
         struct core_request *request = container_of(node, struct core_request, node);
         list_push_back(&core->proposals.doubtful, node);
-        if (request->index != 0 && request->index <= core->applied) {
+        if (request->index == 0 ? gone : request->index <= core->applied) {
             propose_end(core, request, ERR_TIMEOUT_DUE_TO_LEADER_FAIL);
         }
     }

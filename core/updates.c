@@ -59,6 +59,8 @@ static void soft_state(struct core *core, const struct raft_update *update)
         core->elected.is_news = true;
         core->elected.ms = core->now_ms;
         core->elected.term = update->term;
+        core->elected.previous = core->elected.leader;
+        core->elected.leader = update->leader;
         core->stats.leader_changes_total++;
     }
     core->role = update->role;

@@ -35,8 +35,8 @@ struct raft *raft_new(const struct raft_config *config)
     raft_log_init(&r->log, config->snapshot, config->log_bytes == 0 ? LOG_BYTES : config->log_bytes);
     raft_conf_state_copy(&r->conf, &config->conf);
     raft_build_members(r);
-    r->election_due_ms = r->heartbeat_due_ms = r->notice_due_ms = r->check_due_ms = r->transfer_due_ms =
-        r->disk_since_ms = RAFT_NEVER;
+    r->election_due_ms = r->early_due_ms = r->heartbeat_due_ms = r->notice_due_ms = r->check_due_ms =
+        r->transfer_due_ms = r->disk_since_ms = RAFT_NEVER;
     r->next_read_id = random_next(&r->random);
     return r;
 }
@@ -171,12 +171,13 @@ void raft_durable(struct raft *r, struct raft_save save)
         return;
     }
     CHECK(save.sequence <= r->save.sequence);
+    bool vote_waited = !raft_state_durable(r);
     r->durable_sequence = save.sequence;
     r->disk_since_ms = r->durable_sequence >= r->sync_sequence ? RAFT_NEVER : r->now_ms;
     r->dirty = r->dirty || r->member_count > 1 || r->held_count > 0 || r->ack.owed; /* what waited may leave */
     log_durable(r, save);
-    if (r->role == RAFT_CANDIDATE) {
-        raft_own_vote_durable(r);
+    if (vote_waited && raft_state_durable(r) && r->role != RAFT_LEADER) {
+        raft_vote_saved(r);
     } else if (r->role == RAFT_LEADER) {
         struct member *self = raft_member(r, r->id);
         if (self != NULL && self->progress.match < r->log.durable) {

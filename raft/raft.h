@@ -16,7 +16,7 @@
  * Rules that every caller relies on (raft.md "Persistence order", Raft thesis 3.8, 10.2.1):
  *   - WAL jobs become durable in the order in which updates gave them out. Several may be in flight.
  *   - What rests on the disk waits in here for raft_durable: the own vote, the own match, and messages that tell of
- *     them (AppResp, VoteResp, PreVoteResp, a candidate's requests) appear in an update only when they may leave.
+ *     them (AppResp, VoteResp, PreVoteResp, PreVote) appear in an update only when they may leave.
  *     Apps, heartbeats and their answers never wait for a disk.
  *   - Messages are made when an update is taken, from the state at that time: what many events of a turn ask for
  *     travels as one.
@@ -137,6 +137,11 @@ void raft_set_full(struct raft *r, bool full);
  * images). */
 void raft_unreachable(struct raft *r, uint64_t id);
 void raft_snapshot_reported(struct raft *r, uint64_t id, bool success);
+
+/* The member's process seems to have ended: its connections are closed, and its host refuses new ones. If it is the
+ * leader, this member asks for pre-votes within a heartbeat interval, and grants those of others. The leader's next
+ * message undoes that, and an election needs a quorum that has seen the same. Only timing depends on it. */
+void raft_peer_gone(struct raft *r, uint64_t id);
 
 /* The image that an update's `snapshot` asked to install is durable and in place: the log begins after it. `at` is the
  * image's. Or it could not be installed, and this member goes on with what it had. */

@@ -1,5 +1,8 @@
 /* Roles and campaigns (Raft thesis 3.4; pre-vote: 9.6; asynchronous disk: 10.2.1). A vote counts, also the own one,
- * only when it is durable. */
+ * only when it is durable.
+ *
+ * A sync may take longer than the election timeout. A candidate whose timeout passes asks for pre-votes again, but stays
+ * in its term, so it goes on counting the votes of that term. */
 #include "base/check.h"
 #include "raft/raft_impl.h"
 
@@ -21,16 +24,17 @@ static void reset(struct raft *r, uint64_t term)
     if (term > r->term) {
         r->term = term;
         r->vote = RAFT_NONE;
+        r->early_due_ms = RAFT_NEVER;
         raft_out_drop(r);
     }
     r->dirty = true;
     r->leader = r->transferee = RAFT_NONE;
-    r->heartbeat_wanted = false;
+    r->heartbeat_wanted = r->counts_votes = false;
     r->pending_conf_index = 0;
     r->ack.to = RAFT_NONE;
     r->ack.owed = false;
     for (size_t i = 0; i < r->member_count; i++) {
-        r->members[i].vote = VOTE_UNKNOWN;
+        r->members[i].votes[BALLOT_VOTE] = VOTE_UNKNOWN;
         progress_reset(r, &r->members[i]);
     }
     raft_reads_reset(r);
@@ -62,7 +66,7 @@ static void become_pre_candidate(struct raft *r)
     r->leader = RAFT_NONE;
     r->dirty = true;
     for (size_t i = 0; i < r->member_count; i++) {
-        r->members[i].vote = VOTE_UNKNOWN;
+        r->members[i].votes[BALLOT_PRE_VOTE] = VOTE_UNKNOWN;
     }
     raft_reads_reset(r);
 }
@@ -73,10 +77,13 @@ static void become_candidate(struct raft *r)
     reset(r, r->term + 1);
     r->role = RAFT_CANDIDATE;
     r->vote = r->id;
+    r->counts_votes = true;
     raft_draw_election_timeout(r);
 }
 
-/* Requests rest on the disk like votes: they say what this member's log holds and that it voted for itself. */
+/* A request says what this member's log holds, so the log must be durable. It does not wait for the member's own vote:
+ * the voters sync at the same time, and none of them starts a rival campaign meanwhile. A pre-vote waits for every sync,
+ * because a member whose disk does not respond should not campaign. */
 static void ask_for_votes(struct raft *r, enum campaign kind)
 {
     static const char transfer[] =
@@ -87,7 +94,9 @@ static void ask_for_votes(struct raft *r, enum campaign kind)
             continue;
         }
         bool pre = kind == CAMPAIGN_PRE;
-        struct raft_message *m = raft_message_durable(r, pre ? RAFT_MSG_PRE_VOTE : RAFT_MSG_VOTE, id);
+        enum raft_message_type type = pre ? RAFT_MSG_PRE_VOTE : RAFT_MSG_VOTE;
+        struct raft_message *m =
+            pre || r->log.durable < r->log.last ? raft_message_durable(r, type, id) : raft_message_now(r, type, id);
         m->term = pre ? r->term + 1 : r->term;
         m->index = r->log.last;
         m->log_term = raft_log_term(&r->log, r->log.last);
@@ -103,7 +112,7 @@ static void campaign(struct raft *r, enum campaign kind)
     if (kind == CAMPAIGN_PRE) {
         become_pre_candidate(r);
         ask_for_votes(r, kind);
-        raft_poll(r, r->id, true); /* rests on nothing new */
+        raft_poll(r, BALLOT_PRE_VOTE, r->id, true); /* rests on nothing new */
     } else {
         become_candidate(r);
         ask_for_votes(r, kind);
@@ -128,7 +137,8 @@ void raft_campaign_if_alone(struct raft *r)
  * Any entry of its log may be a change of members that isn't applied yet (4.1). */
 static void become_leader(struct raft *r)
 {
-    CHECK(r->role == RAFT_CANDIDATE);
+    CHECK(r->counts_votes && raft_state_durable(r));
+    raft_out_drop(r); /* a pre-vote that it granted while it waited for its disk would depose it */
     reset(r, r->term);
     r->role = RAFT_LEADER;
     r->leader = r->id;
@@ -142,33 +152,27 @@ static void become_leader(struct raft *r)
     raft_append_own(r, RAFT_ENTRY_NORMAL, NULL);
 }
 
-void raft_poll(struct raft *r, uint64_t from, bool granted)
+void raft_poll(struct raft *r, enum ballot ballot, uint64_t from, bool granted)
 {
     struct member *m = raft_member(r, from);
-    if (m == NULL || m->vote != VOTE_UNKNOWN) {
-        return;
+    if (m != NULL && m->votes[ballot] == VOTE_UNKNOWN) {
+        m->votes[ballot] = granted ? VOTE_GRANTED : VOTE_REJECTED;
     }
-    m->vote = granted ? VOTE_GRANTED : VOTE_REJECTED;
-    switch (raft_vote_outcome(r)) {
+    switch (raft_vote_outcome(r, ballot)) {
     case OUTCOME_WON:
-        if (r->role == RAFT_PRE_CANDIDATE) {
+        if (ballot == BALLOT_PRE_VOTE) {
             campaign(r, CAMPAIGN_ELECTION);
-        } else {
+        } else if (raft_state_durable(r)) { /* or after a crash it could win this term a second time */
             become_leader(r);
         }
         break;
     case OUTCOME_LOST:
-        raft_become_follower(r, r->term, RAFT_NONE);
+        if (ballot == BALLOT_PRE_VOTE || r->role == RAFT_CANDIDATE) {
+            raft_become_follower(r, r->term, RAFT_NONE);
+        }
         break;
     case OUTCOME_OPEN:
         break;
-    }
-}
-
-void raft_own_vote_durable(struct raft *r)
-{
-    if (r->role == RAFT_CANDIDATE && raft_state_durable(r)) {
-        raft_poll(r, r->id, true);
     }
 }
 

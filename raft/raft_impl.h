@@ -10,7 +10,7 @@
  *   raft_fetch.c       entries read back from the WAL
  *   raft_commit.c, raft_quorum.c
  *   raft_read.c        read index
- *   raft_transfer.c    leadership transfer, also by a leader whose disk hangs or is full
+ *   raft_transfer.c    leadership transfer, also by a leader whose disk stalls or is full
  *   raft_disk_full.c   members whose disks are full
  *   fitness.c          the wire form of priorities and sync times
  *   raft_members.c, raft_conf.c                         members and their changes
@@ -36,20 +36,25 @@ struct fetched {
     uint64_t wanted; /* read from here as soon as the WAL is free; 0 = nothing is wanted */
 };
 
+enum ballot { BALLOT_PRE_VOTE, BALLOT_VOTE, BALLOTS };
+enum vote { VOTE_UNKNOWN, VOTE_GRANTED, VOTE_REJECTED };
+
 /* What a leader knows of a member, itself included; and how a member voted. */
 struct member {
-    struct raft_progress progress;                           /* .active is filled in for queries only */
-    enum { VOTE_UNKNOWN, VOTE_GRANTED, VOTE_REJECTED } vote; /* answer to the campaign that is under way */
-    bool heard;                                              /* since the leader last counted its quorum */
-    uint64_t heard_ms;                                       /* when it was last heard of */
-    bool paused;                                             /* no App until something is heard (raft.md "Appending") */
-    bool append_wanted;                                      /* an App is due even if it has no entries */
-    uint64_t sent_commit;      /* the highest commit index that an App or heartbeat told it */
-    uint64_t commit_awaited;   /* its clients wait for this index: it is told of commits up to there at once */
-    uint64_t pending_snapshot; /* in state RAFT_SNAPSHOT: position that was asked for */
-    uint64_t read_ack;         /* reads of this leadership that it confirmed */
-    uint64_t fitness;          /* encoded, from its last heartbeat response */
-    bool has_fitness;          /* there was such a response in this term */
+    struct raft_progress progress; /* .active is filled in for queries only */
+    enum vote votes[BALLOTS];
+    bool heard;                     /* since the leader last counted its quorum */
+    uint64_t heard_ms;              /* when it was last heard of */
+    bool paused;                    /* no App until something is heard (raft.md "Appending") */
+    bool append_wanted;             /* an App is due even if it has no entries */
+    uint64_t sent_commit;           /* the highest commit index that an App or heartbeat told it */
+    uint64_t commit_awaited;        /* its clients wait for this index: it is told of commits up to there at once */
+    uint64_t pending_snapshot;      /* in state RAFT_SNAPSHOT: position that was asked for */
+    uint64_t read_ack;              /* reads of this leadership that it confirmed */
+    uint64_t fitness;               /* encoded, from its last heartbeat response */
+    bool has_fitness;               /* there was such a response in this term */
+    uint64_t timed_index, timed_ms; /* an entry that it has not acknowledged, and since when; 0 = it has all */
+    uint64_t ack_ms;                /* how long the last timed entries took */
     struct inflight inflight;
     struct fetched fetched;
 };
@@ -91,6 +96,7 @@ struct raft {
     uint64_t term, vote, commit, applied;
     enum raft_role role;
     uint64_t leader, transferee;
+    bool counts_votes; /* it campaigned in this term, and has neither won nor given up */
     struct raft_log log;
     uint64_t pending_conf_index; /* a change of members at or below this may not be applied yet */
 
@@ -103,6 +109,7 @@ struct raft {
     uint64_t now_ms;
     uint64_t election_timeout_ms; /* as drawn for this role and term */
     uint64_t election_due_ms;     /* not a leader: stands for election then */
+    uint64_t early_due_ms;        /* its leader is gone (raft_peer_gone): asks for pre-votes then */
     uint64_t leader_heard_ms;     /* a follower: last message of its leader */
     uint64_t heartbeat_due_ms;    /* a leader */
     uint64_t notice_due_ms;       /* a leader: tells what is committed, if no entries have told it */
@@ -178,7 +185,9 @@ uint64_t raft_deadline(const struct raft *r);
 void raft_draw_election_timeout(struct raft *r);         /* a new random one, beginning now */
 void raft_leader_heard(struct raft *r, uint64_t leader); /* a follower: its leader lives */
 void raft_arm_timers(struct raft *r);                    /* after role or members changed */
-bool raft_in_lease(const struct raft *r);                /* a leader is known and was heard of lately */
+void raft_vote_saved(struct raft *r);                    /* term and vote have become durable */
+bool raft_leader_gone(const struct raft *r);
+bool raft_in_lease(const struct raft *r); /* a leader is known and was heard of lately */
 
 /* raft_election.c */
 enum campaign { CAMPAIGN_PRE, CAMPAIGN_ELECTION, CAMPAIGN_TRANSFER };
@@ -186,9 +195,8 @@ bool raft_alone(const struct raft *r); /* the only voter, of both halves of a jo
 bool raft_is_voter(const struct raft *r, uint64_t id);
 void raft_campaign_if_alone(struct raft *r);            /* a member that nobody can object to doesn't wait */
 void raft_campaign(struct raft *r, enum campaign kind); /* if it may stand at all */
-void raft_poll(struct raft *r, uint64_t from, bool granted);
+void raft_poll(struct raft *r, enum ballot ballot, uint64_t from, bool granted);
 void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader);
-void raft_own_vote_durable(struct raft *r);
 
 /* A message of this member's term, or without one. Each stands with what it is about: step_*.c, raft_propose.c,
  * raft_read.c, raft_transfer.c, raft_snapshot.c. */
@@ -209,8 +217,9 @@ uint64_t raft_quorum_match(struct raft *r);
 uint64_t raft_quorum_read_ack(struct raft *r);
 bool raft_quorum_heard(struct raft *r);
 bool raft_quorum_has_room(struct raft *r); /* of those that were heard */
+bool raft_quorum_of(struct raft *r, uint64_t (*counts)(const struct raft *r, const struct member *m));
 enum vote_outcome { OUTCOME_OPEN, OUTCOME_WON, OUTCOME_LOST };
-enum vote_outcome raft_vote_outcome(struct raft *r);
+enum vote_outcome raft_vote_outcome(struct raft *r, enum ballot ballot);
 
 /* raft_commit.c */
 void raft_maybe_commit(struct raft *r); /* a leader: what a quorum has, if it is of its own term */
@@ -246,6 +255,8 @@ void progress_snapshot(struct member *m, uint64_t index);
 bool progress_acknowledged(struct member *m, uint64_t index); /* false: it is no news */
 bool progress_rejected(struct member *m, uint64_t rejected, uint64_t hint);
 void progress_sent(struct member *m, size_t entries, size_t bytes);
+void progress_time(const struct raft *r, struct member *m);             /* at each update */
+uint64_t progress_ack_ms(const struct raft *r, const struct member *m); /* how long it takes to store an entry */
 
 /* raft_fetch.c */
 void fetched_clear(struct fetched *f);
@@ -257,7 +268,8 @@ void raft_fetch_fill(struct raft *r, struct raft_update *u);
 void raft_transfer_progress(struct raft *r, struct member *m); /* m has acknowledged something */
 void raft_transfer_timeout(struct raft *r);
 bool raft_disk_stalled(const struct raft *r);
-void raft_leave(struct raft *r); /* a leader that others should replace */
+void raft_leave_if_stalled(struct raft *r); /* a leader */
+void raft_leave(struct raft *r);            /* a leader whose disk is full */
 
 /* raft_disk_full.c */
 bool raft_quorum_full(const struct raft *r);

@@ -17,7 +17,7 @@ void progress_reset(struct raft *r, struct member *m)
     m->progress.match = 0;
     m->progress.next = r->log.last + 1;
     m->sent_commit = m->commit_awaited = 0;
-    m->read_ack = 0;
+    m->read_ack = m->timed_index = m->ack_ms = 0;
     m->append_wanted = false;
     m->heard = m->progress.full = m->has_fitness = false;
     fetched_clear(&m->fetched);
@@ -111,4 +111,24 @@ void progress_sent(struct member *m, size_t entries, size_t bytes)
         inflight_add(&m->inflight, m->progress.next - 1, bytes);
     }
     m->paused = inflight_full(&m->inflight);
+}
+
+/* The leader times one entry after another, so it needs no report from the follower, which may be an etcd. */
+void progress_time(const struct raft *r, struct member *m)
+{
+    if (m->timed_index != 0 && m->progress.match >= m->timed_index) {
+        uint64_t took_ms = r->now_ms - m->timed_ms;
+        m->ack_ms = took_ms > m->ack_ms / 2 ? took_ms : m->ack_ms / 2; /* one quick sync does not make a disk fast */
+        m->timed_index = 0;
+    }
+    if (m->timed_index == 0 && m->progress.match < r->log.last) {
+        m->timed_index = r->log.last;
+        m->timed_ms = r->now_ms;
+    }
+}
+
+uint64_t progress_ack_ms(const struct raft *r, const struct member *m)
+{
+    uint64_t waits_ms = m->timed_index == 0 ? 0 : r->now_ms - m->timed_ms;
+    return waits_ms > m->ack_ms ? waits_ms : m->ack_ms;
 }

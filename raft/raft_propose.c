@@ -52,7 +52,7 @@ int raft_propose(struct raft *r, enum raft_entry_type type, struct shared *data,
     if (r->role == RAFT_LEADER) {
         return append(r, type, data, at);
     }
-    if (r->role != RAFT_FOLLOWER || r->leader == RAFT_NONE) {
+    if (r->role != RAFT_FOLLOWER || r->leader == RAFT_NONE || raft_leader_gone(r)) {
         return ERR_NO_LEADER;
     }
     raft_forward(r, RAFT_MSG_PROPOSE, r->id, &(struct raft_entry){.type = type, .data = data});

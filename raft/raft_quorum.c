@@ -89,13 +89,18 @@ bool raft_quorum_has_room(struct raft *r)
     return quorum_value(r, room_of) > 0;
 }
 
-static enum vote_outcome half_outcome(const struct raft *r, const struct raft_ids *voters)
+bool raft_quorum_of(struct raft *r, uint64_t (*counts)(const struct raft *r, const struct member *m))
+{
+    return quorum_value(r, counts) > 0;
+}
+
+static enum vote_outcome half_outcome(const struct raft *r, const struct raft_ids *voters, enum ballot ballot)
 {
     size_t granted = 0, rejected = 0;
     for (size_t i = 0; i < voters->count; i++) {
         const struct member *m = raft_member(r, voters->ids[i]);
-        granted += m != NULL && m->vote == VOTE_GRANTED;
-        rejected += m != NULL && m->vote == VOTE_REJECTED;
+        granted += m != NULL && m->votes[ballot] == VOTE_GRANTED;
+        rejected += m != NULL && m->votes[ballot] == VOTE_REJECTED;
     }
     size_t majority = voters->count / 2 + 1;
     if (voters->count == 0 || granted >= majority) {
@@ -104,9 +109,10 @@ static enum vote_outcome half_outcome(const struct raft *r, const struct raft_id
     return voters->count - rejected < majority ? OUTCOME_LOST : OUTCOME_OPEN;
 }
 
-enum vote_outcome raft_vote_outcome(struct raft *r)
+enum vote_outcome raft_vote_outcome(struct raft *r, enum ballot ballot)
 {
-    enum vote_outcome in = half_outcome(r, &r->conf.voters), out = half_outcome(r, &r->conf.voters_outgoing);
+    enum vote_outcome in = half_outcome(r, &r->conf.voters, ballot);
+    enum vote_outcome out = half_outcome(r, &r->conf.voters_outgoing, ballot);
     if (in == OUTCOME_LOST || out == OUTCOME_LOST) {
         return OUTCOME_LOST;
     }

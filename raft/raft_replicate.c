@@ -126,6 +126,7 @@ void raft_replicate(struct raft *r)
         if (m->progress.id == r->id) {
             continue;
         }
+        progress_time(r, m);
         if (r->heartbeat_wanted) {
             send_heartbeat(r, m);
         }

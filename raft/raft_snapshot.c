@@ -42,9 +42,10 @@ void raft_unreachable(struct raft *r, uint64_t id)
 {
     raft_event(r);
     struct member *m = raft_member(r, id);
-    /* What was sent without waiting is probably lost. */
+    /* What was sent without waiting is probably lost. The member may take this leader for gone, so it gets a probe now. */
     if (r->role == RAFT_LEADER && m != NULL && m->progress.state == RAFT_REPLICATE) {
         progress_probe(m);
+        m->append_wanted = true;
         r->dirty = true;
     }
 }

@@ -11,25 +11,26 @@ static bool others_vote(const struct raft *r)
 uint64_t raft_deadline(const struct raft *r)
 {
     if (r->role != RAFT_LEADER) {
-        return r->election_due_ms;
+        return earlier(r->election_due_ms, r->early_due_ms);
     }
     uint64_t due = earlier(earlier(r->heartbeat_due_ms, r->check_due_ms), r->notice_due_ms);
-    if (r->transferee != RAFT_NONE) {
-        return earlier(due, r->transfer_due_ms);
-    }
-    return r->disk_since_ms == RAFT_NEVER || !others_vote(r) ? due : earlier(due, r->disk_since_ms + r->election_ms);
+    return r->transferee == RAFT_NONE ? due : earlier(due, r->transfer_due_ms);
 }
 
 /* Random in [E, 1.5 E] (Raft thesis 3.4: so that split votes are rare). etcd draws up to 2E, in whole heartbeats, so
  * that two often draw the same; drawn in milliseconds half of that range is wide enough, and nobody leads for less
  * long. An arbiter draws from [1.75 E, 2 E], so it campaigns only if the others could not win. */
-void raft_draw_election_timeout(struct raft *r)
+static uint64_t random_timeout(struct raft *r)
 {
     if (r->fitness.priority == RAFT_PRIORITY_ARBITER) {
-        r->election_timeout_ms = 2 * (uint64_t)r->election_ms - random_below(&r->random, r->election_ms / 4 + 1);
-    } else {
-        r->election_timeout_ms = r->election_ms + random_below(&r->random, r->election_ms / 2 + 1);
+        return 2 * (uint64_t)r->election_ms - random_below(&r->random, r->election_ms / 4 + 1);
     }
+    return r->election_ms + random_below(&r->random, r->election_ms / 2 + 1);
+}
+
+void raft_draw_election_timeout(struct raft *r)
+{
+    r->election_timeout_ms = random_timeout(r);
     r->election_due_ms = RAFT_NEVER;
     raft_arm_timers(r);
 }
@@ -37,6 +38,7 @@ void raft_draw_election_timeout(struct raft *r)
 void raft_leader_heard(struct raft *r, uint64_t leader)
 {
     r->leader_heard_ms = r->now_ms;
+    r->early_due_ms = RAFT_NEVER;
     r->lateness_forgiven = false;
     r->passed_over = 0;
     if (r->election_due_ms != RAFT_NEVER) {
@@ -76,10 +78,50 @@ void raft_arm_timers(struct raft *r)
     }
 }
 
+/* The election that this member voted in has only now received the vote, so it gets a whole timeout from here. */
+void raft_vote_saved(struct raft *r)
+{
+    if (r->vote != RAFT_NONE && r->election_due_ms != RAFT_NEVER) {
+        r->election_due_ms = r->now_ms + r->election_timeout_ms;
+    }
+    if (r->counts_votes) {
+        raft_poll(r, BALLOT_VOTE, r->id, true);
+    }
+}
+
+bool raft_leader_gone(const struct raft *r)
+{
+    return r->early_due_ms != RAFT_NEVER;
+}
+
 bool raft_in_lease(const struct raft *r)
 {
-    return r->role == RAFT_LEADER || (r->leader != RAFT_NONE && r->now_ms < r->leader_heard_ms + r->election_ms);
+    return r->role == RAFT_LEADER ||
+           (r->leader != RAFT_NONE && !raft_leader_gone(r) && r->now_ms < r->leader_heard_ms + r->election_ms);
 }
+
+/* --- an early election -------------------------------------------------------------------------------------------- */
+
+/* 0.2 to 0.7 heartbeat intervals, and about one for an arbiter. A leader that lost only its connections makes itself
+ * heard in that time. The attempts repeat, because the other followers may not have noticed yet. They end when the
+ * ordinary election timeout takes over. */
+static void plan_early_pre_vote(struct raft *r)
+{
+    uint64_t wait_ms = 1 + (random_timeout(r) - r->election_ms * 4 / 5) * r->heartbeat_ms / r->election_ms;
+    r->early_due_ms = r->now_ms < r->leader_heard_ms + r->election_ms ? r->now_ms + wait_ms : RAFT_NEVER;
+}
+
+/* Without pre-vote, one follower's mistake would depose the leader. */
+void raft_peer_gone(struct raft *r, uint64_t id)
+{
+    raft_event(r);
+    if (r->pre_vote && r->role == RAFT_FOLLOWER && r->leader == id && !raft_leader_gone(r)) {
+        plan_early_pre_vote(r);
+        r->dirty = true;
+    }
+}
+
+/* --- ticks -------------------------------------------------------------------------------------------------------- */
 
 /* A tick that comes long after its due time means that this process didn't run, not that the others were silent: what
  * they sent waits in the sockets. They get a moment more, once. */
@@ -96,12 +138,15 @@ static bool forgive(struct raft *r, uint64_t *due_ms)
 
 static void election_timeout(struct raft *r)
 {
-    if (forgive(r, &r->election_due_ms)) {
+    if (r->now_ms >= r->early_due_ms) {
+        plan_early_pre_vote(r);
+    } else if (forgive(r, &r->election_due_ms)) {
         return;
+    } else {
+        raft_draw_election_timeout(r);
     }
-    raft_draw_election_timeout(r);
     /* Without a disk that answers it could neither vote for itself nor lead. */
-    if (!raft_disk_stalled(r) && !raft_passes_over(r)) {
+    if (!raft_disk_stalled(r) && raft_state_durable(r) && !raft_passes_over(r)) {
         raft_campaign(r, r->pre_vote ? CAMPAIGN_PRE : CAMPAIGN_ELECTION);
     }
 }
@@ -133,12 +178,8 @@ static void tick_leader(struct raft *r)
     if (r->now_ms >= r->heartbeat_due_ms) {
         r->heartbeat_wanted = true;
     }
-    if (r->transferee != RAFT_NONE) {
-        if (r->now_ms >= r->transfer_due_ms) {
-            raft_transfer_timeout(r);
-        }
-    } else if (raft_disk_stalled(r) && others_vote(r)) {
-        raft_leave(r);
+    if (r->transferee != RAFT_NONE && r->now_ms >= r->transfer_due_ms) {
+        raft_transfer_timeout(r);
     }
     if (r->role == RAFT_LEADER && r->now_ms >= r->check_due_ms) {
         check_quorum(r);
@@ -150,6 +191,9 @@ void raft_tick(struct raft *r, uint64_t now_ms)
     raft_event(r);
     CHECK(now_ms >= r->now_ms, "time went from %lu to %lu", (unsigned long)r->now_ms, (unsigned long)now_ms);
     r->now_ms = now_ms;
+    if (r->role == RAFT_LEADER) {
+        raft_leave_if_stalled(r);
+    }
     if (now_ms < raft_deadline(r)) {
         return;
     }

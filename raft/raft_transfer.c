@@ -4,6 +4,9 @@
 #include "base/error.h"
 #include "raft/raft_impl.h"
 
+#define FASTER_FACTOR 4
+#define HUNG_ELECTIONS 7 /* the default request timeout: no write that waits for this disk can succeed any more */
+
 /* Who is no member any more has nothing left to lead then (4.2.2), and nobody would tell it of its successor. */
 static void tell_to_stand(struct raft *r, uint64_t to)
 {
@@ -55,17 +58,23 @@ static bool better_heir(const struct raft *r, const struct member *m, const stru
     return m->progress.match > than->progress.match;
 }
 
-/* The best of the voters that responded recently and have disk space. */
-static struct member *best_heir(struct raft *r)
+static bool responds(const struct raft *r, const struct member *m)
+{
+    return r->now_ms < m->heard_ms + r->election_ms;
+}
+
+/* Another voter that responded recently and has disk space. */
+static uint64_t is_available(const struct raft *r, const struct member *m)
+{
+    return m->progress.id != r->id && !m->progress.learner && !m->progress.full && responds(r, m);
+}
+
+static struct member *best_heir(struct raft *r, uint64_t (*qualifies)(const struct raft *r, const struct member *m))
 {
     struct member *best = NULL;
     for (size_t i = 0; i < r->member_count; i++) {
         struct member *m = &r->members[i];
-        if (m->progress.id == r->id || m->progress.learner || m->progress.full ||
-            r->now_ms >= m->heard_ms + r->election_ms) {
-            continue;
-        }
-        if (best == NULL || better_heir(r, m, best)) {
+        if (qualifies(r, m) && (best == NULL || better_heir(r, m, best))) {
             best = m;
         }
     }
@@ -85,7 +94,7 @@ int raft_transfer(struct raft *r, uint64_t to)
         return to == RAFT_NONE ? ERR_BAD_LEADER_TRANSFEREE : 0;
     }
     if (to == RAFT_NONE) {
-        const struct member *heir = best_heir(r);
+        const struct member *heir = best_heir(r, is_available);
         to = heir == NULL ? RAFT_NONE : heir->progress.id;
     }
     return request(r, to);
@@ -117,7 +126,7 @@ void raft_step_timeout_now(struct raft *r, const struct raft_message *m)
     }
 }
 
-/* --- a leader whose disk hangs or is full ------------------------------------------------------------------------- */
+/* --- a leader whose disk stalls or is full ------------------------------------------------------------------------ */
 
 /* No answer for an election timeout, though one is owed: nothing that this leader appends becomes durable here. The
  * others can commit without it, but every client that it serves alone waits. */
@@ -126,9 +135,39 @@ bool raft_disk_stalled(const struct raft *r)
     return r->disk_since_ms != RAFT_NEVER && r->now_ms >= r->disk_since_ms + r->election_ms;
 }
 
+static uint64_t is_much_faster(const struct raft *r, const struct member *m)
+{
+    return is_available(r, m) && progress_ack_ms(r, m) * FASTER_FACTOR <= r->now_ms - r->disk_since_ms;
+}
+
+static uint64_t may_be_much_faster(const struct raft *r, const struct member *m)
+{
+    return is_much_faster(r, m) || (m->progress.id != r->id && !responds(r, m));
+}
+
+/* A leader with a stalled disk still serves slowly, and an election needs a sync on a quorum. So it leaves only for a
+ * quorum of much faster members. Once its disk counts as hung, it also counts the members that it cannot hear, because
+ * the transferee may reach them. NULL = it stays. */
+static struct member *heir_of_stalled(struct raft *r)
+{
+    if (!raft_disk_stalled(r)) {
+        return NULL;
+    }
+    bool hung = r->now_ms >= r->disk_since_ms + (uint64_t)HUNG_ELECTIONS * r->election_ms;
+    return raft_quorum_of(r, hung ? may_be_much_faster : is_much_faster) ? best_heir(r, is_much_faster) : NULL;
+}
+
+void raft_leave_if_stalled(struct raft *r)
+{
+    struct member *heir = r->transferee == RAFT_NONE ? heir_of_stalled(r) : NULL;
+    if (heir != NULL) {
+        begin(r, heir);
+    }
+}
+
 void raft_leave(struct raft *r)
 {
-    struct member *heir = best_heir(r);
+    struct member *heir = best_heir(r, is_available);
     if (heir != NULL) {
         begin(r, heir);
     } else {
@@ -140,7 +179,7 @@ void raft_transfer_timeout(struct raft *r)
 {
     r->transferee = RAFT_NONE;
     r->dirty = true;
-    if (raft_disk_stalled(r) || raft_degraded(r)) {
+    if (heir_of_stalled(r) != NULL || raft_degraded(r)) {
         raft_become_follower(r, r->term, RAFT_NONE);
     } else {
         raft_leave_joint(r); /* it may have stood in the way */

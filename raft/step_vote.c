@@ -17,6 +17,14 @@ static bool may_vote(const struct raft *r, const struct raft_message *m)
            (m->type == RAFT_MSG_PRE_VOTE && m->term > r->term);
 }
 
+/* Two pre-candidates whose requests cross would grant each other's, and then split the vote. The one with the shorter
+ * log gives up, or with equal logs the one with the higher ID. */
+static bool yields(const struct raft *r, const struct raft_message *m)
+{
+    bool same_log = m->index == r->log.last && m->log_term == raft_log_term(&r->log, r->log.last);
+    return r->role == RAFT_PRE_CANDIDATE && !r->counts_votes && (!same_log || m->from < r->id);
+}
+
 static void request(struct raft *r, const struct raft_message *m)
 {
     bool pre = m->type == RAFT_MSG_PRE_VOTE;
@@ -29,6 +37,8 @@ static void request(struct raft *r, const struct raft_message *m)
         if (!pre) {
             r->vote = CANARY(FORGOTTEN_VOTE) ? RAFT_NONE : m->from;
             raft_draw_election_timeout(r);
+        } else if (yields(r, m)) {
+            raft_become_follower(r, r->term, RAFT_NONE);
         }
     }
 }
@@ -41,14 +51,14 @@ void raft_step_vote(struct raft *r, const struct raft_message *m)
         request(r, m);
         break;
     case RAFT_MSG_VOTE_RESPONSE:
-        if (r->role == RAFT_CANDIDATE) {
-            raft_poll(r, m->from, !m->reject);
+        if (r->counts_votes) {
+            raft_poll(r, BALLOT_VOTE, m->from, !m->reject);
         }
         break;
     default:
         /* A grant is for the term that was asked for; an older campaign's doesn't count. */
         if (r->role == RAFT_PRE_CANDIDATE && (m->reject || m->term == r->term + 1)) {
-            raft_poll(r, m->from, !m->reject);
+            raft_poll(r, BALLOT_PRE_VOTE, m->from, !m->reject);
         }
         break;
     }

@@ -5,6 +5,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#define SECOND_DIAL_MS 10
+
 static const char *kind_name(enum stream_kind kind)
 {
     return kind == STREAM_MSGAPP ? "stream MsgApp v2" : "stream Message";
@@ -121,9 +123,17 @@ static void on_data(struct http1_client *client, struct bytes data)
     }
 }
 
+/* A firewall in front of a live member refuses too, but then the streams that the member dials stay open. */
+static bool is_gone(const struct peer *peer)
+{
+    return peer->failure.cause == PEER_CAUSE_NOT_LISTENING && peer->out[STREAM_MESSAGE].request == NULL;
+}
+
 static void on_done(struct http1_client *client, const char *failure)
 {
     struct stream_in *in = client->owner;
+    const struct peer_config *config = &in->peer->transport->config;
+    bool first_failure = !in->established && !in->refused && !in->unanswered;
     if (in->established) {
         bool ended = failure == NULL || client->failure_kind == NET_FAILURE_EOF ||
                      client->failure_kind == NET_FAILURE_UNEXPECTED_EOF;
@@ -138,13 +148,20 @@ static void on_done(struct http1_client *client, const char *failure)
         }
         peer_inactive(in->peer, "dial", why);
         peer_next_url(in->peer);
+        if (in->kind == STREAM_MESSAGE && is_gone(in->peer) && config->events->gone != NULL) {
+            config->events->gone(config->owner, in->peer->id);
+        }
     }
     redial_later(in);
+    if (first_failure && in->heard_from && in->kind == STREAM_MESSAGE && !is_gone(in->peer)) {
+        /* A dying process closes its sockets one by one, so its listener may still have accepted this dial. */
+        loop_timer_set(in->client.loop, &in->redial, loop_now_ms(in->client.loop) + SECOND_DIAL_MS);
+    }
     if (!in->heard_from && in->redial_ms < PEER_REDIAL_NEW_MS) { /* a member is added before it is started */
         in->redial_ms *= 2;
     }
     if (in->refused && client->status == 410) {
-        in->peer->transport->config.events->removed(in->peer->transport->config.owner);
+        config->events->removed(config->owner);
     }
 }
 

@@ -216,6 +216,13 @@ static void unreachable(void *owner, uint64_t id)
     loop_again(peers->member->loop);
 }
 
+static void gone(void *owner, uint64_t id)
+{
+    struct peers *peers = owner;
+    core_peer_gone(peers->member->core, id);
+    loop_again(peers->member->loop);
+}
+
 static void snapshot_reported(void *owner, uint64_t id, bool taken)
 {
     struct peers *peers = owner;
@@ -313,6 +320,7 @@ static void advance(struct loop_timer *timer)
 static const struct peer_events events = {
     .message = message,
     .unreachable = unreachable,
+    .gone = gone,
     .snapshot_reported = snapshot_reported,
     .removed = removed_elsewhere,
     .stopping = stopping,

@@ -441,6 +441,7 @@ static const struct {
     {"mend", dialogue_mend},
     {"step", dialogue_step},
     {"unreachable", dialogue_unreachable},
+    {"gone", dialogue_gone},
     {"propose", propose},
     {"change", change},
     {"read", read_index},

@@ -32,5 +32,6 @@ void dialogue_cut(struct raft_dialogue *d, struct words *w, struct buffer *out);
 void dialogue_mend(struct raft_dialogue *d, struct words *w, struct buffer *out);
 void dialogue_step(struct raft_dialogue *d, struct words *w, struct buffer *out);
 void dialogue_unreachable(struct raft_dialogue *d, struct words *w, struct buffer *out);
+void dialogue_gone(struct raft_dialogue *d, struct words *w, struct buffer *out);
 
 #endif

@@ -186,3 +186,12 @@ void dialogue_unreachable(struct raft_dialogue *d, struct words *w, struct buffe
         dialogue_settle(d, m);
     }
 }
+
+void dialogue_gone(struct raft_dialogue *d, struct words *w, struct buffer *out)
+{
+    struct raft_fixture_member *m = dialogue_member(d, w, out);
+    if (m != NULL) {
+        raft_peer_gone(m->raft, words_number(w, 0));
+        dialogue_settle(d, m);
+    }
+}
