@@ -48,9 +48,26 @@ struct gate observer_ready(struct observer *o)
     return gate_ready(&o->arena, o->members, o->sim->member_count);
 }
 
+void observer_propose(struct observer *o)
+{
+    struct sim_member *leader = sim_leader(o->sim);
+    struct raft_position at;
+    if (leader != NULL && sim_member_awake(leader) && !leader->full) {
+        (void)raft_propose(leader->raft, RAFT_ENTRY_NORMAL, NULL, &at);
+        leader->dirty = true;
+    }
+}
+
 struct gate observer_safe_to_stop(struct observer *o, const struct sim_member *member)
 {
-    return gate_safe_to_stop(&o->arena, o->members, o->sim->member_count, member->id);
+    struct gate gate = gate_safe_to_stop(&o->arena, o->members, o->sim->member_count, member->id, 0);
+    if (!gate.open) {
+        return gate;
+    }
+    uint64_t index = gate_next_index(o->members, o->sim->member_count);
+    observer_propose(o);
+    observer_second(o);
+    return gate_safe_to_stop(&o->arena, o->members, o->sim->member_count, member->id, index);
 }
 
 void observer_kill(struct sim_member *member)

@@ -27,6 +27,9 @@ void observer_free(struct observer *observer);
 /* Lets a second pass, and observes the cluster. */
 void observer_second(struct observer *observer);
 struct gate observer_ready(struct observer *observer);
+/* Gives the leader an empty entry, if there is a leader. */
+void observer_propose(struct observer *observer);
+/* Asks as kedgectl does. If the member looks safe to stop, a second passes while the others store a new entry. */
 struct gate observer_safe_to_stop(struct observer *observer, const struct sim_member *member);
 
 /* Records the first failure, with the last diagnosis. */

@@ -42,8 +42,14 @@ Kedgepb__Severity diagnosis_member_severity(const struct diagnosis *diagnosis, u
 /* Open if there is a leader, every member responds and has caught up, and no finding is critical. */
 struct gate gate_ready(struct arena *arena, const struct diagnosis_member *members, size_t count);
 
-/* Open if the voters other than `id` form a quorum that has caught up, can write and is connected. */
-struct gate gate_safe_to_stop(struct arena *arena, const struct diagnosis_member *members, size_t count, uint64_t id);
+/* Open if the voters other than `id` form a quorum that has caught up, can write and is connected, and that has stored
+ * and applied the entry at `index`.
+ *
+ * Only a new entry shows that a member accepts entries now. So the caller asks with index 0 first. If that opens the
+ * gate, it takes gate_next_index, proposes an entry that changes nothing, and asks again with new health stats. */
+struct gate gate_safe_to_stop(struct arena *arena, const struct diagnosis_member *members, size_t count, uint64_t id,
+                              uint64_t index);
+uint64_t gate_next_index(const struct diagnosis_member *members, size_t count);
 
 /* The leader that most of the responding members follow; 0 = none. */
 uint64_t diagnosis_leader(const struct diagnosis_member *members, size_t count);

@@ -49,7 +49,7 @@ struct gate gate_ready(struct arena *arena, const struct diagnosis_member *membe
 }
 
 /* Why a quorum cannot rely on the member; NULL if it can. */
-static const char *why_not_reliable(const struct cluster_view *view, const struct member_view *member)
+static const char *why_not_reliable(const struct cluster_view *view, const struct member_view *member, uint64_t index)
 {
     const Kedgepb__Vitals *vitals = member->vitals;
     if (vitals->disk_full) {
@@ -61,7 +61,22 @@ static const char *why_not_reliable(const struct cluster_view *view, const struc
     if (member_is_corrupt(view, member) || member_has_alarm(view, member, ETCDSERVERPB__ALARM_TYPE__CORRUPT)) {
         return "has corrupt data";
     }
-    return why_not_caught_up(view, member);
+    const char *why = why_not_caught_up(view, member);
+    bool has_entry = vitals->applied >= index && (vitals->durable == 0 || vitals->durable >= index);
+    return why != NULL || has_entry ? why : "has not stored a new entry";
+}
+
+uint64_t gate_next_index(const struct diagnosis_member *members, size_t count)
+{
+    uint64_t last = 0;
+    for (size_t i = 0; i < count; i++) {
+        const Kedgepb__Vitals *vitals = members[i].said;
+        if (vitals != NULL) {
+            last = vitals->committed > last ? vitals->committed : last;
+            last = vitals->durable > last ? vitals->durable : last;
+        }
+    }
+    return last + 1;
 }
 
 static bool are_connected(const struct member_view *a, const struct member_view *b)
@@ -96,7 +111,8 @@ static bool has_connected_group(const struct cluster_view *view, struct member_s
     return true;
 }
 
-struct gate gate_safe_to_stop(struct arena *arena, const struct diagnosis_member *members, size_t count, uint64_t id)
+struct gate gate_safe_to_stop(struct arena *arena, const struct diagnosis_member *members, size_t count, uint64_t id,
+                              uint64_t index)
 {
     const struct cluster_view view = view_of(arena, members, count);
     if (view_member(&view, id) == NULL) {
@@ -112,7 +128,7 @@ struct gate gate_safe_to_stop(struct arena *arena, const struct diagnosis_member
         if (member->id == id || member->learner) {
             continue;
         }
-        const char *why = why_not_reliable(&view, member);
+        const char *why = why_not_reliable(&view, member, index);
         if (why == NULL) {
             member_set_add(&remaining, member);
         } else {

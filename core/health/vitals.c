@@ -400,6 +400,7 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     out->term = raft.term;
     out->applied = kv.applied_index;
     out->committed = raft.commit;
+    out->durable = raft.durable_index;
     out->writes = tell_pace(v, arena, offsetof(struct vitals_second, writes), &last.writes);
     out->syncs = tell_pace(v, arena, offsetof(struct vitals_second, syncs), &last.syncs);
     out->applied_per_s = (double)(last.applied - recent->applied) / RECENT_S;

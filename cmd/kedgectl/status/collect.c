@@ -309,3 +309,18 @@ const char *status_try_read(struct session *s, struct status *status)
     add_finding(arena, &status->overview, finding);
     return error == NULL ? NULL : finding->sentence;
 }
+
+/* A list of alarms goes through the log, in etcd too. */
+const char *status_append_entry(struct session *s, const struct status *status)
+{
+    Etcdserverpb__AlarmRequest request = ETCDSERVERPB__ALARM_REQUEST__INIT;
+    const struct session_call what = {MAINTENANCE_ALARM, true, s->timeout_ms};
+    ProtobufCMessage *response;
+    struct client *leader = status->leader_url == NULL ? NULL : endpoints_client(s, status->leader_url);
+    const char *error = session_unary_on(s, leader != NULL ? leader : s->client, &s->call->arena, &what, &request.base,
+                                         &etcdserverpb__alarm_response__descriptor, &response);
+    if (leader != NULL) {
+        client_free(leader);
+    }
+    return error;
+}

@@ -14,6 +14,8 @@
 #include <unistd.h>
 
 #define POLL_MS 250
+#define ENTRY_POLL_MS 100
+#define ENTRY_WAIT_MS 2000       /* for the members to store a new entry */
 #define SHORTEST_TIMEOUT_MS 1000 /* a shorter one would make working members look dead */
 #define NEW_PROGRESS_MS 1000     /* the least time between two progress lines */
 #define SAME_PROGRESS_MS 10000   /* the same, if the reason has not changed */
@@ -25,7 +27,7 @@ const char status_about[] =
     "\n"
     "--wait exits with 0 once there is a leader, every member responds and has caught up, and no finding is critical.\n"
     "Warnings do not block it. --safe-to-stop exits with 0 only if the other voting members form a quorum that has\n"
-    "caught up. With both flags, status waits until that member is safe to stop.";
+    "caught up and stores a test entry. With both flags, status waits until that member is safe to stop.";
 
 const struct cli_flag status_flags[] = {
     {"wait", 0, CLI_BOOL, "false", NULL, false, "wait until the cluster is ready, or the member is safe to stop"},
@@ -43,6 +45,11 @@ struct check {
     int failure;      /* the exit status if nothing was collected */
     bool final;       /* waiting cannot help */
 };
+
+static uint64_t now_ms(void)
+{
+    return clock_monotonic_ns() / 1000000;
+}
 
 /* Otherwise such a member would only appear to be down. */
 static void report_plain_text(const struct session *s, const Kedgepb__Overview *overview)
@@ -65,8 +72,37 @@ static bool is_named(const Kedgepb__MemberOverview *m, const char *wanted)
     return strcmp(m->name, wanted) == 0 || strcasecmp(id, wanted + strspn(wanted, "0")) == 0;
 }
 
-static void check_safe_to_stop(struct arena *arena, const char *wanted, struct check *check)
+/* Opens the gate only once the remaining members have stored an entry that is proposed here. */
+static void try_without(struct session *s, uint64_t id, struct check *check)
 {
+    struct arena *arena = &s->call->arena;
+    const Kedgepb__Overview *o = &check->status.overview;
+    check->gate = gate_safe_to_stop(arena, overview_members(arena, o), o->n_members, id, 0);
+    if (!check->gate.open) {
+        return;
+    }
+    uint64_t index = gate_next_index(overview_members(arena, o), o->n_members);
+    const char *error = status_append_entry(s, &check->status);
+    uint64_t end_ms = now_ms() + ENTRY_WAIT_MS;
+    while (error == NULL) {
+        struct status status;
+        bool last = now_ms() >= end_ms;
+        error = status_collect(s, &status);
+        if (error == NULL) {
+            check->status = status;
+            check->gate = gate_safe_to_stop(arena, overview_members(arena, o), o->n_members, id, index);
+            if (check->gate.open || last) {
+                return;
+            }
+            usleep(ENTRY_POLL_MS * 1000);
+        }
+    }
+    check->gate = (struct gate){.reason = arena_printf(arena, "A test entry could not be committed: %s.", error)};
+}
+
+static void check_safe_to_stop(struct session *s, const char *wanted, struct check *check)
+{
+    struct arena *arena = &s->call->arena;
     const Kedgepb__Overview *o = &check->status.overview;
     const char *list = "";
     uint64_t id = 0;
@@ -81,7 +117,7 @@ static void check_safe_to_stop(struct arena *arena, const char *wanted, struct c
         }
     }
     if (matches == 1) {
-        check->gate = gate_safe_to_stop(arena, overview_members(arena, o), o->n_members, id);
+        try_without(s, id, check);
         return;
     }
     *check = (struct check){.failure = CLI_BAD_ARGS, .final = true};
@@ -113,7 +149,7 @@ static void look(struct session *s, struct check *check)
         return;
     }
     if (cli_given(s->call, "safe-to-stop")) {
-        check_safe_to_stop(arena, cli_string(s->call, "safe-to-stop"), check);
+        check_safe_to_stop(s, cli_string(s->call, "safe-to-stop"), check);
     } else if (cli_bool(s->call, "wait")) {
         check->gate = gate_ready(arena, overview_members(arena, o), o->n_members);
     } else {
@@ -124,11 +160,6 @@ static void look(struct session *s, struct check *check)
     if (failed != NULL) {
         check->gate = (struct gate){.reason = failed};
     }
-}
-
-static uint64_t now_ms(void)
-{
-    return clock_monotonic_ns() / 1000000;
 }
 
 struct progress_line {

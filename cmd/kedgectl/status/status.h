@@ -17,6 +17,8 @@ const char *status_collect(struct session *s, struct status *out);
 /* Tries a linearizable read, which can show a fault that no member reports. A failed or slow read becomes a finding.
  * Returns the finding's sentence if the read failed, and otherwise NULL. */
 const char *status_try_read(struct session *s, struct status *status);
+/* Commits a Raft entry that changes nothing. Returns NULL or an error message. */
+const char *status_append_entry(struct session *s, const struct status *status);
 /* Adds the cause and the next step to the error of a call to --endpoints. */
 const char *status_explain(struct session *s, const char *error);
 

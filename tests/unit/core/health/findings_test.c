@@ -636,13 +636,33 @@ static void test_a_restricted_viewer_sees_the_finding_without_the_bucket(void **
 
 static void expect_gates(bool ready, size_t target, bool safe, const char *reason)
 {
-    const struct gate gate = gate_safe_to_stop(&arena, members, count, FIRST_ID + target);
+    const struct gate gate = gate_safe_to_stop(&arena, members, count, FIRST_ID + target, 0);
     assert_int_equal(gate_ready(&arena, members, count).open, ready);
     assert_int_equal(gate.open, safe);
     if (strstr(gate.reason, reason) == NULL) {
         fail_msg("\"%s\" lacks \"%s\"", gate.reason, reason);
     }
     reset(3);
+}
+
+static void test_a_safe_stop_needs_a_new_entry_on_a_quorum(void **state)
+{
+    (void)state;
+    m[A].vitals.committed = m[A].vitals.applied;
+    uint64_t index = gate_next_index(members, count);
+    assert_int_equal(index, m[A].vitals.applied + 1);
+    m[A].vitals.applied = m[A].vitals.durable = index;
+    struct gate gate = gate_safe_to_stop(&arena, members, count, FIRST_ID + B, index);
+    assert_false(gate.open);
+    assert_non_null(strstr(gate.reason, "c has not stored a new entry"));
+
+    m[C].vitals.applied = index; /* a member applies a committed entry before its own sync */
+    m[C].vitals.durable = index - 1;
+    assert_false(gate_safe_to_stop(&arena, members, count, FIRST_ID + B, index).open);
+    m[C].vitals.durable = index;
+    assert_true(gate_safe_to_stop(&arena, members, count, FIRST_ID + B, index).open);
+    m[C].vitals.durable = 0; /* etcd */
+    assert_true(gate_safe_to_stop(&arena, members, count, FIRST_ID + B, index).open);
 }
 
 static void test_gates(void **state)
@@ -712,6 +732,7 @@ int main(void)
         cmocka_unit_test_setup(test_past_problems_are_no_findings, set_up),
         cmocka_unit_test_setup(test_a_restricted_viewer_sees_the_finding_without_the_bucket, set_up),
         cmocka_unit_test_setup(test_gates, set_up),
+        cmocka_unit_test_setup(test_a_safe_stop_needs_a_new_entry_on_a_quorum, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, tear_down);
 }
