@@ -1,4 +1,4 @@
-/* Tests the diagnosis and the gates (core/health/diagnosis.h) on simulated clusters, whose true state is known. */
+/* Tests the diagnosis, the gates (core/health/diagnosis.h) and liveness on simulated clusters, whose true state is known. */
 #ifndef CHAOS_SIM_DIAGNOSE_H
 #define CHAOS_SIM_DIAGNOSE_H
 
@@ -19,6 +19,11 @@ struct sim_diagnosis {
 /* Injects one fault, which the diagnosis must report as its only finding. */
 extern const size_t sim_trouble_count;
 void sim_diagnose(uint64_t seed, size_t trouble, struct sim_diagnosis *out);
+
+/* Injects faults that leave a quorum able to work, and leaves them in place. The cluster must keep committing entries,
+ * and must hold no election that the faults do not require. */
+extern const size_t sim_lasting_count;
+void sim_lasting(uint64_t seed, size_t fault, struct sim_diagnosis *out);
 
 /* Runs a cluster without faults. The load follows the time of day, and each hour begins with a rolling restart and
  * several leadership transfers. No second may have a finding. */

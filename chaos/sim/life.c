@@ -134,7 +134,7 @@ static struct raft_config raft_settings(struct sim_member *m)
     return (struct raft_config){
         .seed = random_next(random),
         .notice_ms = 1,
-        .pre_vote = m->sim->config.seed % 8 != 7,
+        .pre_vote = m->sim->config.fair || m->sim->config.seed % 8 != 7,
         .log_bytes = 100 + random_below(random, 2000), /* small: entries come back from the segments */
     };
 }
@@ -344,6 +344,9 @@ void sim_life_crash(struct sim_member *m)
     memory_fs_fail(m->disk, 0, 0, false);
     sim_nemesis_fill(m, false); /* a start needs some space */
     lose_power(m, power_loss);
+    for (unsigned i = 0; i < s->member_count && !power_loss; i++) {
+        sim_net_refuse(m, &s->members[i]);
+    }
     s->result->crashes++;
     bool soon = s->config.members == 1 || s->ending || !s->nemesis.storm;
     m->start_ms = m->stays_down ? SIM_NEVER : s->now_ms + sim_between(s, 20, soon ? 220 : 4000);

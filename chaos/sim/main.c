@@ -16,12 +16,13 @@
 
 struct options {
     struct sim_config config;
-    uint64_t crashes;  /* go on until there were so many */
-    uint64_t seeds;    /* go on until so many seeds were run */
-    double seconds;    /* run fresh seeds for so long */
-    const char *cell;  /* of the matrix */
-    bool once;         /* run each seed once only */
-    uint64_t hunt;     /* look for a seed that fails, among so many */
+    uint64_t crashes; /* go on until there were so many */
+    uint64_t seeds;   /* go on until so many seeds were run */
+    double seconds;   /* run fresh seeds for so long */
+    const char *cell; /* of the matrix */
+    bool once;        /* run each seed once only */
+    uint64_t hunt;    /* look for a seed that fails, among so many */
+    bool lasting;
     unsigned diagnose; /* is each trouble named, and so many seconds of health too? */
 };
 
@@ -51,6 +52,7 @@ static int usage(void)
             "  --once         each seed once; otherwise twice, the traces must be the same\n"
             "  --hunt N       stop at the first seed of N that fails, and say how many it took; fail if none does\n"
             "  --diagnose S   test the health diagnosis: each fault, one gated stop per seed, and S healthy seconds\n"
+            "  --lasting      test liveness while each fault lasts, with --seeds seeds\n"
             "  --canary NAME  plant a fault that must be found\n"
             "  --canaries     name them\n"
             "  --verbose      tell what happens\n");
@@ -99,6 +101,8 @@ static bool read_flag(struct options *o, const char *name)
         o->config.verbose = true;
     } else if (strcmp(name, "--fair") == 0) {
         o->config.fair = true;
+    } else if (strcmp(name, "--lasting") == 0) {
+        o->lasting = true;
     } else if (strcmp(name, "--recovery") == 0) {
         o->config.recovery = true;
     } else if (strcmp(name, "--matrix") == 0) {
@@ -383,6 +387,22 @@ static int diagnose(const struct options *o)
     return failed > 0;
 }
 
+static int lasting(const struct options *o)
+{
+    struct sim_diagnosis d = {0};
+    int failed = 0;
+    for (size_t i = 0; i < sim_lasting_count; i++) {
+        uint64_t seeds = 0;
+        do {
+            sim_lasting(o->config.seed + seeds, i, &d);
+        } while (++seeds < o->seeds && !d.failed);
+        printf("%s%s: %s\n", d.failed ? "FAILED " : "", d.trouble, d.failed ? d.message : d.sentence);
+        fflush(stdout);
+        failed += d.failed;
+    }
+    return failed > 0;
+}
+
 static int run_matrix(const struct options *o)
 {
     return matrix_run(&(struct matrix_request){.members = o->config.members,
@@ -419,6 +439,9 @@ int main(int argc, char **argv)
         return run_matrix(&o);
     }
     o.seeds = o.seeds != 0 ? o.seeds : 1;
+    if (o.lasting) {
+        return lasting(&o);
+    }
     if (o.diagnose > 0) {
         return diagnose(&o);
     }

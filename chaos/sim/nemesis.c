@@ -189,6 +189,11 @@ static void partition(struct sim *s, enum sim_fault kind)
         sim_net_cut(s, other, m->slot, true);
     }
     sim_net_links(s);
+    if (s->now_ms % 2 == 0) { /* a firewall that rejects: the member looks gone although it runs */
+        for (unsigned i = 0; i < s->member_count; i++) {
+            sim_net_refuse(m, &s->members[i]);
+        }
+    }
     s->nemesis.heal_ms = s->now_ms + sim_between(s, 100, sim_chance(s, 3) ? 12000 : 3000);
     if (s->client_count == SIM_CROWD) {
         crowd(s, m);

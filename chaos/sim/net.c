@@ -17,6 +17,7 @@ struct packet {
     uint64_t from, to;
     enum raft_message_type type;
     struct buffer bytes;
+    bool refusal; /* no message, but a refused connection */
 };
 
 static void put(struct sim *s, struct packet *p, uint64_t due_ms)
@@ -113,6 +114,16 @@ static void post(struct sim *s, struct sim_member *from, struct sim_member *to, 
     s->result->messages++;
 }
 
+/* It arrives after the messages that are under way, as the end of a connection does. */
+void sim_net_refuse(struct sim_member *host, struct sim_member *caller)
+{
+    if (caller != host && caller->state == SIM_UP) {
+        struct packet *p = mem_zalloc(sizeof *p);
+        *p = (struct packet){.from = host->id, .to = caller->id, .refusal = true};
+        put(host->sim, p, latency(host->sim, host, caller));
+    }
+}
+
 /* A message for a founder that was replaced reaches its replacement, which has the same peer URL. */
 static void reach_replacement(struct sim_member *from, uint64_t id)
 {
@@ -180,12 +191,20 @@ static void check_no_conflict(struct sim *s, const struct sim_member *from, cons
 static void deliver(struct sim *s, struct packet *p)
 {
     struct sim_member *from = sim_member_of(s, p->from), *to = sim_member_of(s, p->to);
-    if (from == NULL || to == NULL || to->state != SIM_UP || to->crashed || cut(s, from, to) || refused(to, from)) {
+    if (from == NULL || to == NULL || to->state != SIM_UP || to->crashed ||
+        (!p->refusal && (cut(s, from, to) || refused(to, from)))) {
         drop(p);
         return;
     }
     if (s->now_ms < to->paused_ms) { /* it waits in the socket */
         put(s, p, to->paused_ms);
+        return;
+    }
+    if (p->refusal) {
+        sim_trace(s, "refusal", from->slot, to->slot);
+        core_peer_gone(to->core, from->id);
+        to->dirty = true;
+        drop(p);
         return;
     }
     check_no_conflict(s, from, to);

@@ -11,6 +11,7 @@
  *   nemesis.c      faults
  *   damage*.c, repair*.c   damage mode: see damage.h
  *   diagnose*.c, observer.c   tests of the health diagnosis and the gates
+ *   lasting.c      liveness while faults last
  *   reshape.c      members added, promoted, removed; leadership handed over
  *   archive.c      the archived log, brought into a target by whoever comes
  *   client*.c      clients that write, read, hold leases, compact
@@ -295,7 +296,9 @@ void sim_net_run(struct sim *s); /* delivers what is due */
 uint64_t sim_net_due(const struct sim *s);
 void sim_net_cut(struct sim *s, unsigned from, unsigned to, bool cut);
 void sim_net_heal(struct sim *s);
-void sim_net_links(struct sim *s); /* who reaches whom has changed */
+void sim_net_refuse(struct sim_member *host,
+                    struct sim_member *caller); /* the caller takes the host's member for gone */
+void sim_net_links(struct sim *s);              /* who reaches whom has changed */
 void sim_net_free(struct sim *s);
 
 /* nemesis.c */
