@@ -3,6 +3,7 @@
 #include "base/check.h"
 
 #include <stddef.h>
+#include <string.h>
 
 static const struct {
     const char *name;
@@ -44,4 +45,19 @@ const char *error_text(int error)
 const char *error_name(int error)
 {
     return errors[ordinal(error)].name;
+}
+
+bool error_is_refusal(int error)
+{
+    return error == ERR_MEMBER_FULL || error == ERR_MEMBER_STALLED || error == ERR_MEMBER_FILES_MISSING;
+}
+
+bool error_text_is_refusal(const char *text)
+{
+    for (size_t i = 0; i < sizeof errors / sizeof errors[0]; i++) {
+        if (error_is_refusal(-(int)i) && strcmp(text, errors[i].text) == 0) {
+            return true;
+        }
+    }
+    return false;
 }

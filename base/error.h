@@ -4,6 +4,8 @@
 #ifndef BASE_ERROR_H
 #define BASE_ERROR_H
 
+#include <stdbool.h>
+
 /* gRPC status codes, as on the wire. */
 enum grpc_code {
     GRPC_OK = 0,
@@ -81,6 +83,8 @@ enum grpc_code {
     X(ERR_TIMEOUT_DUE_TO_CONNECTION_LOST, GRPC_UNAVAILABLE, "etcdserver: request timed out, possibly due to connection lost") \
     X(ERR_TIMEOUT_WAIT_APPLIED_INDEX, GRPC_UNAVAILABLE, "etcdserver: request timed out, waiting for the applied index took too long") \
     X(ERR_MEMBER_FULL, GRPC_UNAVAILABLE, "etcdserver: no space left on this member's disk, ask another member") \
+    X(ERR_MEMBER_STALLED, GRPC_UNAVAILABLE, "etcdserver: this member's disk is stalled or its data is behind, ask another member") \
+    X(ERR_MEMBER_FILES_MISSING, GRPC_UNAVAILABLE, "etcdserver: this member's data files were deleted or moved, ask another member") \
     X(ERR_CORRUPT_RECORD, GRPC_UNAVAILABLE, "etcdserver: a record in this member's database is corrupt, ask another member") \
     X(ERR_UNHEALTHY, GRPC_UNAVAILABLE, "etcdserver: unhealthy cluster") \
     X(ERR_CORRUPT, GRPC_DATA_LOSS, "etcdserver: corrupt cluster") \
@@ -138,5 +142,8 @@ enum grpc_code error_code(int error);            /* GRPC_OK for 0; CHECKs that t
 const char *grpc_code_name(enum grpc_code code); /* "ResourceExhausted"; "Unknown" for what is no code */
 const char *error_text(int error);               /* the text, never NULL; "" for 0 */
 const char *error_name(int error);               /* "ERR_COMPACTED", for the log */
+/* True if the error says that this member cannot serve and did not carry out the request, so another member may. */
+bool error_is_refusal(int error);
+bool error_text_is_refusal(const char *text); /* the same for a status text that a client received */
 
 #endif

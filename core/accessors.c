@@ -95,7 +95,7 @@ uint64_t core_cluster_id(const struct core *core)
 
 bool core_has_leader(const struct core *core)
 {
-    return core->leader != RAFT_NONE && !core->space.degraded;
+    return core->leader != RAFT_NONE && core_refusal(core) == 0;
 }
 
 /* When the oldest in a list was proposed; both are in that order. */

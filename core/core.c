@@ -8,16 +8,18 @@
 /* How much room there is, and what follows from that for clients and for the alarm. */
 static void room_slice(struct core *core)
 {
-    if (!space_look(core)) {
-        return;
+    if (space_look(core)) {
+        alarm_slice(core, core->space.full && core->space.quorum_full);
     }
-    if (core->space.degraded &&
-        !core->turned_away) { /* what was asked of this member and is not decided here won't be */
-        propose_leader_changed(core);
-        read_degrade(core);
+}
+
+static void refusal_slice(struct core *core)
+{
+    int refusal = serving_slice(core);
+    if (refusal != 0) {
+        propose_refuse(core, refusal);
+        read_refuse(core, refusal);
     }
-    core->turned_away = core->space.degraded;
-    alarm_slice(core, core->space.full && core->space.quorum_full);
 }
 
 static uint64_t room_deadline(const struct core *core)
@@ -60,13 +62,16 @@ bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms)
     heal_slice(core);
     corrupt_check_slice(core);
     wal_repair_slice(core);
-    restart_slice(core);
+    if (!core_files_missing(core)) { /* a restart would lose the open files */
+        restart_slice(core);
+    }
     priority_slice(core);
     watch_readers_slice(core);
     more |= watch_step(core->hub, now_ms, CORE_WATCH_BUDGET);
     more |= lease_expiry_slice(core);
     more |= lease_call_slice(core);
     room_slice(core);
+    refusal_slice(core);
     fence_slice(core);
     publish_slice(core);
     view_slice(core);
@@ -98,7 +103,7 @@ uint64_t core_deadline(const struct core *core)
     at = earlier(at, heal_promote_deadline(core));
     at = earlier(at, heal_hash_deadline(core));
     at = earlier(at, wal_repair_deadline(core));
-    at = earlier(at, restart_deadline(core));
+    at = core_files_missing(core) ? at : earlier(at, restart_deadline(core));
     at = earlier(at, priority_deadline(core));
     at = earlier(at, view_deadline(core));
     at = earlier(at, install_deadline(core));
@@ -202,7 +207,7 @@ void core_free(struct core *core)
 
 void core_step(struct core *core, const struct raft_message *message)
 {
-    if (!heal_log_admits(core, message) ||
+    if (serving_isolated(core) || !heal_log_admits(core, message) ||
         (message->type != RAFT_MSG_SNAPSHOT && FAILPOINT_FAILS(raftDropHeartbeat, NULL))) {
         if (message->type == RAFT_MSG_SNAPSHOT && core->env->drop_snapshot != NULL) {
             core->env->drop_snapshot(core->env, message->snapshot);
@@ -212,6 +217,7 @@ void core_step(struct core *core, const struct raft_message *message)
     } else if (!space_turns_away(core, message) && !forwarded_hold(core, message) &&
                !forwarded_hold_stand(core, message)) {
         raft_step(core->raft, message);
+        serving_step(core, message);
         watch_readers_step(core, message);
     }
 }

@@ -143,7 +143,7 @@ struct core_request {
 };
 
 /* Proposes a change. `internal` has the request in its field (internal->put = message), which was checked before
- * (kv_check_…). 0 = done comes; ERR_NO_SPACE, ERR_MEMBER_FULL, ERR_TOO_MANY_REQUESTS, ERR_REQUEST_TOO_LARGE,
+ * (kv_check_…). 0 = done comes; ERR_NO_SPACE, core_refusal, ERR_TOO_MANY_REQUESTS, ERR_REQUEST_TOO_LARGE,
  * ERR_CORRUPT, ERR_STOPPED. A follower forwards it. While there is no leader, or leadership is being handed over, the
  * proposal waits until its time is over (ERR_CONTEXT_DEADLINE_EXCEEDED, grpc.md). Of a proposal that is on its way
  * nobody knows whether it will be applied: it ends with one of the ERR_TIMEOUT errors, which clients take as that.
@@ -361,7 +361,15 @@ int64_t core_wall_ms(const struct core *core); /* since 1970, as the last turn w
 uint64_t core_now_ms(const struct core *core);
 uint64_t core_member_id(const struct core *core);
 uint64_t core_cluster_id(const struct core *core);
-bool core_has_leader(const struct core *core); /* that this member keeps up with: not while it stands aside */
+bool core_has_leader(const struct core *core); /* that this member keeps up with: not while core_refusal says why */
+/* 0 if this member can serve. Otherwise the error with which it refuses proposals and linearizable reads, so that its
+ * clients use another member: ERR_MEMBER_FULL, ERR_MEMBER_STALLED or ERR_MEMBER_FILES_MISSING (core/serving.c). A
+ * proposal that ends with one of these has reached no log. */
+int core_refusal(const struct core *core);
+/* Reports whether the WAL or the database is no longer at its path. While one is missing, the member accepts no writes
+ * and takes no part in Raft. If it is the only voter, it still serves reads and logins, for a snapshot. */
+void core_set_files_missing(struct core *core, bool missing);
+bool core_files_missing(const struct core *core);
 /* Its disk is full, and the others are a quorum that has room. Proposals and linearizable reads end with
  * ERR_MEMBER_FULL: nothing that is written comes here until there is room again. */
 bool core_degraded(const struct core *core);

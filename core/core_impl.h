@@ -54,8 +54,7 @@ struct core {
     uint64_t raft_deadline_ms;
 
     uint64_t applied;
-    bool leading;     /* leader of this term whose own empty entry was applied */
-    bool turned_away; /* who waited when this member began to stand aside */
+    bool leading; /* leader of this term whose own empty entry was applied */
 
     struct proposals proposals;
     struct forwarded forwarded;
@@ -97,6 +96,7 @@ struct core {
     struct notes notes;
     struct lease_clock clock;
     struct space space;
+    struct core_serving serving;
     struct alarm alarm;
     struct publish publish;
     struct fence fence;
@@ -128,6 +128,7 @@ bool propose_timeouts(struct core *core);       /* true: more are due */
 void propose_waiting(struct core *core);        /* there is a leader now */
 void propose_leader_changed(struct core *core); /* another one */
 void propose_end_lost(struct core *core);       /* after something was applied */
+void propose_refuse(struct core *core, int refusal);
 void propose_fail_all(struct core *core, int error);
 uint64_t propose_deadline(const struct core *core);
 /* A proposal of the core's own; repeated until it was applied. `on` is called with the result. */
@@ -207,8 +208,8 @@ void read_cancel(struct core *core, struct core_request *barrier);
 void read_ask(struct core *core);
 void read_answered(struct core *core, const struct raft_read *read);
 void read_leader_changed(struct core *core);
-void read_degrade(struct core *core);
-void read_ask_again(struct core *core); /* what was lost, now that somebody can answer */
+void read_refuse(struct core *core, int refusal); /* ends the barriers, which this member would not reach */
+void read_ask_again(struct core *core);           /* what was lost, now that somebody can answer */
 bool read_serve(struct core *core);
 bool read_retry(struct core *core); /* true: more have timed out */
 void read_fail_all(struct core *core, int error);
@@ -325,6 +326,11 @@ static inline void space_look_soon(struct core *core) /* something has changed: 
 bool space_look(struct core *core); /* false: it is not time yet */
 bool space_turns_away(const struct core *core, const struct raft_message *message);
 int space_admit(struct core *core, const Etcdserverpb__InternalRaftRequest *internal, size_t bytes);
+
+/* serving.c */
+void serving_step(struct core *core, const struct raft_message *message);
+int serving_slice(struct core *core);           /* core_refusal if the member has just begun to refuse, otherwise 0 */
+bool serving_isolated(const struct core *core); /* no Raft message may be sent or received */
 
 /* alarm.c */
 void alarm_started(struct core *core);                      /* all that the log had before this start is applied */

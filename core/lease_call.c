@@ -296,6 +296,9 @@ static int start(struct core *core, struct core_lease_call *call, bool question,
     if (core->stopping) {
         return ERR_STOPPED;
     }
+    if (core_refusal(core) == ERR_MEMBER_FILES_MISSING) { /* after other refusals, it can still ask the leader */
+        return ERR_MEMBER_FILES_MISSING;
+    }
     call->core = core;
     call->question = question;
     call->passed_on = passed_on;

@@ -131,6 +131,9 @@ static int may_promote(const struct core *core, uint64_t id)
 static int propose(struct core *core, struct core_request *request, enum raft_conf_change_type type, uint64_t node_id,
                    struct bytes context)
 {
+    if (core_files_missing(core)) {
+        return ERR_MEMBER_FILES_MISSING;
+    }
     struct buffer out = {0};
     request->id = core_next_id(core);
     raft_conf_change_encode(&out, &(struct raft_conf_change){request->id, type, node_id, context});

@@ -316,6 +316,15 @@ struct space {
     uint64_t check_ms;
 };
 
+/* serving.c: whether clients are sent to other members */
+struct core_serving {
+    uint64_t leader_commit; /* in the last append */
+    uint64_t applied;       /* at the last slice */
+    uint64_t stalls_at_ms;  /* unless it applies an entry first; 0 = it is not behind */
+    bool stalled, files_missing;
+    int refusal; /* at the last slice */
+};
+
 /* alarm.c: this member's NOSPACE alarm */
 struct alarm {
     bool judged;             /* the one that was on when this member started */

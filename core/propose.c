@@ -209,7 +209,8 @@ static void release_lost_holds(struct core *core)
 static int admit(struct core *core, struct core_request *request, const Etcdserverpb__InternalRaftRequest *internal,
                  size_t bytes)
 {
-    int error = space_admit(core, internal, bytes);
+    int error = core_refusal(core);
+    error = error != 0 ? error : space_admit(core, internal, bytes);
     if (error == 0 && internal->txn != NULL) {
         error = txn_mixed_admit(core->kv, request->who, internal->txn, &request->refusal);
     }
@@ -233,6 +234,9 @@ int propose_internal(struct core *core, struct core_request *request, Etcdserver
     request->refusal = NULL;
     if (core->stopping) {
         return ERR_STOPPED;
+    }
+    if (core_files_missing(core) && internal->authenticate == NULL) { /* a login stores nothing */
+        return ERR_MEMBER_FILES_MISSING;
     }
     Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;
     request->id = core_next_id(core);
@@ -325,6 +329,19 @@ void propose_leader_changed(struct core *core)
             list_push_back(&core->proposals.doubtful, node);
         }
     }
+}
+
+/* This member has stopped serving. Proposals that still wait for a leader are in no log, so their clients may send them
+ * elsewhere. It will not learn the outcome of the others. */
+void propose_refuse(struct core *core, int refusal)
+{
+    struct list waiting;
+    list_init(&waiting);
+    list_splice(&waiting, &core->proposals.waiting);
+    while (!list_empty(&waiting)) {
+        propose_end(core, list_first(&waiting, struct core_waiting, node)->request, refusal);
+    }
+    propose_leader_changed(core);
 }
 
 /* The new leader's log is known up to its own first entry, and the old leader is not there to forward anything. */

@@ -16,8 +16,9 @@ enum read_state { READ_NONE, READ_BARRIER, READ_READY, READ_RUNNING, READ_OPEN }
 
 int core_barrier(struct core *core, struct core_request *request)
 {
-    if (core->stopping || core->space.degraded) {
-        return core->stopping ? ERR_STOPPED : ERR_MEMBER_FULL;
+    int error = core->stopping ? ERR_STOPPED : core_refusal(core);
+    if (error != 0) {
+        return error;
     }
     if (core->reads.gathering == NULL) {
         core->reads.gathering = mem_zalloc(sizeof *core->reads.gathering);
@@ -463,10 +464,9 @@ static void end_barriers(struct core *core, int error)
     }
 }
 
-/* What they wait for doesn't come here. */
-void read_degrade(struct core *core)
+void read_refuse(struct core *core, int refusal)
 {
-    end_barriers(core, ERR_MEMBER_FULL);
+    end_barriers(core, refusal);
 }
 
 void read_fail_all(struct core *core, int error)

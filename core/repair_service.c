@@ -56,6 +56,9 @@ const char *core_repair_obstacle(struct core *core, uint64_t from, uint64_t min_
                  "it has applied index %" PRIu64 ", but %" PRIu64 " is needed", applied, min_index);
         return core->heal.obstacle;
     }
+    if (core_files_missing(core)) {
+        return "its own files are missing";
+    }
     if (core_disk_hangs(core) || core_degraded(core)) {
         return "its disk is full or does not respond";
     }

@@ -2,7 +2,7 @@
  * space, or the WAL has nearly used up its reserve).
  *
  * While the other members are a quorum with free space, a member with a full disk is degraded (raft_set_full). It
- * votes but accepts no entries, and turns clients away as if it had no leader. When the quorum needs this member, it
+ * votes but accepts no entries, and sends its clients elsewhere (serving.c). When the quorum needs this member, it
  * raises its NOSPACE alarm (alarm.c) and all members reject writes. The WAL's reserve is for votes and for entries
  * that free space. */
 #include "core/core_impl.h"
@@ -64,9 +64,6 @@ static int admit_room(struct core *core, const Etcdserverpb__InternalRaftRequest
 /* In etcd's order: the quota (which raises the alarm), too many, the size; what its appliers refuse comes last. */
 int space_admit(struct core *core, const Etcdserverpb__InternalRaftRequest *internal, size_t bytes)
 {
-    if (core->space.degraded) {
-        return ERR_MEMBER_FULL;
-    }
     bool over_quota = false;
     int refused = kv_admit(core->kv, internal, &over_quota);
     if (over_quota) {

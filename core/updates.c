@@ -11,7 +11,7 @@ static void send(struct core *core, const struct raft_message *messages, size_t 
     FAILPOINT_AWAIT_STALL();
     FAILPOINT_IF(raft_status(core->raft).role == RAFT_LEADER, raftBeforeLeaderSend);
     FAILPOINT_IF(raft_status(core->raft).role != RAFT_LEADER, raftBeforeFollowerSend);
-    if (count > 0 && core->env->send != NULL) {
+    if (count > 0 && core->env->send != NULL && !serving_isolated(core)) {
         core->env->send(core->env, messages, count);
     }
 }

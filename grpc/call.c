@@ -2,6 +2,7 @@
 #include "grpc/call.h"
 #include "base/check.h"
 #include "base/pb/pb.h"
+#include "grpc/redirect.h"
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -67,7 +68,9 @@ void call_finish(struct call *call, enum grpc_code code, const char *text)
 void call_fail(struct call *call, int error)
 {
     CHECK(error != 0, "a call fails with no error");
-    call->ops->finish(call, error_code(error), error_text(error));
+    bool redirects = call->redirects != NULL && error_is_refusal(error);
+    call->ops->finish(call, error_code(error),
+                      redirects ? redirect_text(call->redirects, call, error) : error_text(error));
 }
 
 void call_fail_text(struct call *call, enum grpc_code code, const char *format, ...)

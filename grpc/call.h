@@ -92,6 +92,7 @@ struct call_handler {
 
 struct call_ops; /* what a transport implements; at the end of this file */
 struct call_counts;
+struct redirects;
 
 struct call {
     const struct call_ops *ops;
@@ -124,7 +125,8 @@ struct call {
     /* Owned by the service: */
     const struct call_handler *handler;
     void *state;
-    struct list node; /* for a queue of the service's; initialised, the transport never touches it */
+    struct redirects *redirects; /* for call_fail (grpc/redirect.h); NULL = a refusal always has its own text */
+    struct list node;            /* for a queue of the service's; initialised, the transport never touches it */
 };
 
 /* An index below `slots` for caching data about the call's client. It is derived from the memory address of the peer

@@ -78,3 +78,12 @@ uint64_t dir_free_bytes(int fd)
     }
     return (uint64_t)(is_root() ? fs.f_bfree : fs.f_bavail) * fs.f_frsize;
 }
+
+bool dir_lacks(int fd, const char *path)
+{
+    struct stat named, own;
+    if (stat(path, &named) != 0) {
+        return errno == ENOENT || errno == ENOTDIR;
+    }
+    return fstat(fd, &own) == 0 && (named.st_dev != own.st_dev || named.st_ino != own.st_ino);
+}

@@ -3,6 +3,7 @@
 #ifndef BASE_OS_DIR_H
 #define BASE_OS_DIR_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* 0, or -1 with errno. */
@@ -11,6 +12,8 @@ int dir_sync(const char *path);
 int dir_sync_of(const char *file);
 /* Creates the missing parent directories of `path` durably, like mkdir -p. */
 int dir_make_parents(const char *path);
+/* True if `path` certainly does not lead to the open file: it was deleted, moved or replaced. */
+bool dir_lacks(int fd, const char *path);
 /* The free bytes available to this process on an open file's file system; UINT64_MAX if unknown. */
 uint64_t dir_free_bytes(int fd);
 

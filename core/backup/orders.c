@@ -59,7 +59,9 @@ static const char *why_unable(const struct backup_agent *agent)
                : run_since_s(agent->run) == 0 ? "this member is still cleaning up after its last backup"
                                               : "this member is already taking a backup";
     }
-    return core_degraded(core)     ? "this member's disk is full, so its data is behind: use another member"
+    return core_degraded(core) ? "this member's disk is full, so its data is behind: use another member"
+           : core_refusal(core) == ERR_MEMBER_FILES_MISSING
+               ? "this member's files are missing, so its data is behind: use another member"
            : core_disk_hangs(core) ? "this member's disk does not respond, so its data is behind: use another member"
                                    : NULL;
 }

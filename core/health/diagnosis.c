@@ -5,6 +5,7 @@ struct diagnosis diagnose(struct arena *arena, const struct diagnosis_member *me
 {
     struct cluster_view view = view_of(arena, members, count);
     struct report report = {.view = &view, .remarks = ""};
+    check_files(&report);
     check_histories(&report);
     check_certificates(&report);
     check_connectivity(&report);

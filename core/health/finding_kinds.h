@@ -9,6 +9,7 @@
 
 /* X(identifier, name, usual severity, anchor in docs/guides/troubleshooting.md) */
 #define FINDING_KINDS(X)                                                                                               \
+    X(FILES_MISSING, "files-missing", CRITICAL, "data-directory-deleted-or-moved")                                     \
     X(HISTORY_CONFLICT, "history-conflict", CRITICAL, "two-histories")                                                 \
     X(NO_LEADER, "no-leader", CRITICAL, "no-leader")                                                                   \
     X(NOT_JOINED, "not-joined", CRITICAL, "no-leader")                                                                 \

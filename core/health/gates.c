@@ -52,6 +52,9 @@ struct gate gate_ready(struct arena *arena, const struct diagnosis_member *membe
 static const char *why_not_reliable(const struct cluster_view *view, const struct member_view *member, uint64_t index)
 {
     const Kedgepb__Vitals *vitals = member->vitals;
+    if (vitals->files_missing) {
+        return "has lost its data files";
+    }
     if (vitals->disk_full) {
         return "has a full disk";
     }

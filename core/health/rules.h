@@ -35,6 +35,7 @@ bool report_has(const struct report *report, enum finding_kind kind);
 void mark_explained(struct member_set members);
 
 /* In the order in which they run, since a rule may look at the findings of earlier ones. */
+void check_files(struct report *report);
 void check_histories(struct report *report);
 void check_certificates(struct report *report);
 void check_connectivity(struct report *report); /* sets view->leader to 0 if the leader has lost its quorum */

@@ -1,4 +1,4 @@
-/* Rules for corruption, repairs, full disks and the storage quota. */
+/* Rules for missing files, corruption, repairs, full disks and the storage quota. */
 #include "core/health/rules.h"
 
 #include "kv/rpc.pb-c.h"
@@ -32,6 +32,33 @@ static const char *alarmed_members(const struct cluster_view *view, int32_t type
         }
     }
     return members->count > 0 ? view_names(view, *members) : removed;
+}
+
+/* --- missing files ------------------------------------------------------------------------------------------------ */
+
+static bool misses_files(const struct cluster_view *view, const struct member_view *member)
+{
+    (void)view;
+    return member->vitals->files_missing;
+}
+
+void check_files(struct report *report)
+{
+    const struct cluster_view *view = report->view;
+    const struct member_set members = view_select(view, misses_files);
+    if (members.count == 0) {
+        return;
+    }
+    bool others_serve = view->leader != 0 && view->voters >= view->quorum + members.count;
+    mark_explained(members);
+    Kedgepb__Finding *finding = report_finding(
+        report, FINDING_FILES_MISSING, members,
+        view_printf(view, "The data files of %s were deleted or moved; %s.", view_names(view, members),
+                    others_serve ? "the other members continue to accept writes" : "writes are rejected"),
+        others_serve ? "move the files back, or else stop the member and run kedgectl member replace for it"
+                     : "do not stop the member, which may hold the only copy: run kedgectl snapshot save against it "
+                       "now; then move the files back, or restore the snapshot");
+    finding->severity = others_serve ? KEDGEPB__SEVERITY__WARNING : finding->severity;
 }
 
 /* --- corruption and repairs --------------------------------------------------------------------------------------- */

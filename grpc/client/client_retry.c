@@ -1,5 +1,5 @@
 /* Sends a call again after the server refused it without executing it: because of its token, or because the server is
- * a learner. No other call is repeated here, so a write is never applied twice. */
+ * a learner or cannot serve. No other call is repeated here, so a write is never applied twice. */
 #include "grpc/client/client_impl.h"
 
 #define LEARNER_RETRY_MS 25
@@ -91,7 +91,7 @@ bool client_send_again(struct client_call *call, enum grpc_code code, const char
         return false;
     }
     if (may_try_another_endpoint(call) && call->link != NULL &&
-        strcmp(text, error_text(ERR_NOT_SUPPORTED_FOR_LEARNER)) == 0) {
+        (strcmp(text, error_text(ERR_NOT_SUPPORTED_FOR_LEARNER)) == 0 || error_text_is_refusal(text))) {
         retry_elsewhere(call);
         return true;
     }

@@ -126,11 +126,17 @@ static void health_get(struct health *health)
     struct http1_request *request = health->request;
     bool serializable = bytes_equal(http1_query(request, "serializable", 0), bytes_str("true"));
     const char *reason = alarm_reason(health->core, request);
+    if (reason == NULL && !serializable && core_files_missing(health->core)) {
+        reason = "THIS MEMBER'S DATA FILES ARE MISSING";
+    }
     if (reason == NULL && !serializable && core_degraded(health->core)) {
         reason = "NO SPACE ON THIS MEMBER'S DISK";
     }
     if (reason == NULL && !serializable && core_disk_hangs(health->core)) {
         reason = "THIS MEMBER'S DISK HANGS";
+    }
+    if (reason == NULL && !serializable && core_refusal(health->core) != 0) {
+        reason = "THIS MEMBER IS BEHIND";
     }
     if (reason == NULL && !serializable && !core_has_leader(health->core)) {
         reason = "RAFT NO LEADER";
@@ -168,9 +174,10 @@ static const char *check_failure(struct health *health, enum check check, int re
     case SERIALIZABLE_READ:
         return NULL; /* this very turn could read */
     case LINEARIZABLE_READ:
-        return core_disk_hangs(health->core) ? "this member's disk is not responding"
-               : read_error != 0             ? error_text(read_error)
-                                             : NULL;
+        return core_disk_hangs(health->core)      ? "this member's disk is not responding"
+               : core_files_missing(health->core) ? error_text(ERR_MEMBER_FILES_MISSING)
+               : read_error != 0                  ? error_text(read_error)
+                                                  : NULL;
     case NON_LEARNER:
         self = kv_member(core_kv(health->core), core_member_id(health->core));
         return self != NULL && self->learner ? "not supported for learner" : NULL;

@@ -1,8 +1,9 @@
 /* Checks that apply to every call, like etcd's interceptors: a learner serves only a few methods, and a call that
- * requires a leader (metadata hasleader) fails without one. */
+ * requires a leader (metadata hasleader) fails without one. A member that cannot serve accepts no watches. */
 #include "grpc/service/services.h"
 
 #include "base/pb/pb.h"
+#include "grpc/service/lock_queue.h"
 #include "grpc/status_client.h"
 
 #define NO_LEADER_PERIODS 3 /* election timeouts: limits.tsv "no-leader periods before streams are cut" */
@@ -13,10 +14,38 @@ static bool wants_leader(const struct call *call)
     return leader.data != NULL && bytes_equal(leader, bytes_str("true"));
 }
 
+int services_refusal(const struct services *services)
+{
+    int refusal = core_refusal(services->core);
+    /* Without a leader, the other members are no better than one whose disk is full. */
+    return refusal == ERR_MEMBER_FULL && core_raft_status(services->core).leader == RAFT_NONE ? 0 : refusal;
+}
+
+/* etcd's client resumes a watch at another member after a refusal, but abandons it after "no leader". */
+static bool lacks_leader(const struct services *services)
+{
+    return !core_has_leader(services->core) && services_refusal(services) == 0;
+}
+
+static bool is_watch(const struct call *call)
+{
+    return strcmp(call->route->path, "/etcdserverpb.Watch/Watch") == 0;
+}
+
+void service_watch_refusal(struct services *services)
+{
+    int before = services->refusal;
+    services->refusal = services_refusal(services);
+    if (before == 0 && services->refusal != 0) {
+        server_cut_streams(services->server, is_watch, services->refusal);
+        lock_queue_fail_waiters(services, services->refusal);
+    }
+}
+
 static void leaderless_too_long(struct loop_timer *timer)
 {
     struct services *services = container_of(timer, struct services, no_leader);
-    if (!core_has_leader(services->core)) {
+    if (lacks_leader(services)) {
         services->long_leaderless = true;
         server_cut_streams(services->server, wants_leader, ERR_NO_LEADER);
     }
@@ -24,7 +53,7 @@ static void leaderless_too_long(struct loop_timer *timer)
 
 void service_watch_leader(struct services *services)
 {
-    bool leaderless = !core_has_leader(services->core);
+    bool leaderless = lacks_leader(services);
     if (leaderless == services->leaderless) {
         return;
     }
@@ -89,8 +118,9 @@ int services_intercept(void *owner, struct call *call)
         return ERR_INVALID_CLIENT_API_VERSION;
     }
     client_counts_begin(&services->counts, call, version);
-    if (wants_leader(call) && !core_has_leader(services->core)) {
+    if (wants_leader(call) && lacks_leader(services)) {
         return ERR_NO_LEADER;
     }
-    return 0;
+    call->redirects = &services->redirects;
+    return services->refusal != 0 && is_watch(call) ? services->refusal : 0;
 }

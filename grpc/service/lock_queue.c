@@ -191,9 +191,20 @@ void lock_queue_fail_text(struct lock_queue *queue, const char *text)
     fail(queue, GRPC_UNKNOWN, text);
 }
 
+/* The client may repeat the call at another member. With the same lease, it finds its key if that is still there. */
+static void fail_unavailable(struct lock_queue *queue, int error)
+{
+    fail(queue, error_code(error),
+         error_is_refusal(error) ? redirect_text(&queue->services->redirects, queue->call, error) : error_text(error));
+}
+
 void lock_queue_fail(struct lock_queue *queue, int error)
 {
-    lock_queue_fail_text(queue, error_text(error));
+    if (error_is_refusal(error)) {
+        fail_unavailable(queue, error);
+    } else {
+        lock_queue_fail_text(queue, error_text(error));
+    }
 }
 
 static void cancelled(struct call *call, int reason)
@@ -369,8 +380,9 @@ bool lock_queue_may_see(const struct lock_queue *queue, struct bytes key, struct
 void lock_queue_watch(struct lock_queue *queue, const struct watch_request *request,
                       void (*on_response)(struct local_watch *, const Etcdserverpb__WatchResponse *))
 {
-    if (queue->services->stopping) {
-        fail(queue, error_code(ERR_STOPPED), error_text(ERR_STOPPED));
+    int error = queue->services->stopping ? ERR_STOPPED : services_refusal(queue->services);
+    if (error != 0) {
+        fail_unavailable(queue, error);
         return;
     }
     if (!lock_queue_may_see(queue, request->key, request->range_end)) {
@@ -384,7 +396,7 @@ void lock_queue_watch(struct lock_queue *queue, const struct watch_request *requ
     local_watch_hold(&queue->watch, queue->call->route->kind != CALL_UNARY && !call_writable(queue->call));
 }
 
-void lock_queue_stop_all(struct services *services)
+void lock_queue_fail_waiters(struct services *services, int error)
 {
     struct list all, *node;
     list_init(&all);
@@ -393,7 +405,7 @@ void lock_queue_stop_all(struct services *services)
         struct lock_queue *queue = container_of(node, struct lock_queue, node);
         list_push_back(&services->lock_queues, node);
         if (queue->watch.stream != NULL) {
-            fail(queue, error_code(ERR_STOPPED), error_text(ERR_STOPPED));
+            fail_unavailable(queue, error);
         }
     }
 }

@@ -65,8 +65,8 @@ void lock_queue_watch(struct lock_queue *queue, const struct watch_request *requ
                       void (*on_response)(struct local_watch *, const Etcdserverpb__WatchResponse *));
 /* Permissions may be revoked while it watches: may the caller see this, still? */
 bool lock_queue_may_see(const struct lock_queue *queue, struct bytes key, struct bytes range_end);
-/* All that watch end with ERR_STOPPED, and those that would begin to. */
-void lock_queue_stop_all(struct services *services);
+/* Ends all calls that wait for an event, with ERR_STOPPED or a refusal. */
+void lock_queue_fail_waiters(struct services *services, int error);
 
 /* Until no key with the prefix is older than the own one, of that revision. */
 void lock_queue_wait(struct lock_queue *queue, lock_queue_next *next);

@@ -1,6 +1,6 @@
 /* The grpc.health.v1.Health service. A member reports that it is not serving when it has had no leader for a long
- * time, or when its disk is stalled or full, so that load balancers and clients go elsewhere. A restart fixes none
- * of these. Liveness probes should therefore check the service "liveness", which is healthy whenever the member
+ * time, when its disk is stalled or full, or when its files are missing, so that load balancers and clients go
+ * elsewhere. A restart fixes none of these. Liveness probes should therefore check the service "liveness", which is healthy whenever the member
  * responds (as "" always is in etcd). */
 #include "grpc/service/services.h"
 
@@ -15,7 +15,8 @@ static bool serves(const struct services *services)
 #else
     const bool stalled = core_disk_hangs(services->core);
 #endif
-    return !services->long_leaderless && !core_degraded(services->core) && !stalled;
+    return !services->long_leaderless && core_refusal(services->core) == 0 && !core_files_missing(services->core) &&
+           !stalled;
 }
 
 static health_state state_of(const struct services *services, const char *name)

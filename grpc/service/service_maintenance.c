@@ -39,8 +39,9 @@ static void status_errors(struct services *services, struct arena *arena, Etcdse
     Etcdserverpb__AlarmMember **alarms =
         kv_alarms(core_kv(services->core), ETCDSERVERPB__ALARM_TYPE__NONE, arena, &count);
     response->errors = arena_alloc(arena, (count + member_count + 1) * sizeof *response->errors);
-    if (core_degraded(services->core)) {
-        response->errors[response->n_errors++] = (char *)error_text(ERR_MEMBER_FULL);
+    int refusal = core_files_missing(services->core) ? ERR_MEMBER_FILES_MISSING : core_refusal(services->core);
+    if (refusal != 0) {
+        response->errors[response->n_errors++] = (char *)error_text(refusal);
     } else if (!core_has_leader(services->core)) {
         response->errors[response->n_errors++] = (char *)error_text(ERR_NO_LEADER);
     }

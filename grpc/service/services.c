@@ -10,6 +10,7 @@ static bool run(struct loop_hook *hook)
 {
     struct services *services = container_of(hook, struct services, hook);
     service_watch_leader(services);
+    service_watch_refusal(services);
     service_health_run(services);
     bool more = service_watch_run(services);
     return service_tasks_run(services) || more;
@@ -73,7 +74,7 @@ void services_register(struct services *services, struct server *server)
 void services_stop(struct services *services)
 {
     services->stopping = true;
-    lock_queue_stop_all(services);
+    lock_queue_fail_waiters(services, ERR_STOPPED);
 }
 
 void services_close(struct services *services)

@@ -6,6 +6,7 @@
 #define GRPC_SERVICE_SERVICES_H
 
 #include "core/core.h"
+#include "grpc/redirect.h"
 #include "grpc/server.h"
 #include "grpc/service/access.h"
 #include "grpc/service/observe/audit.h"
@@ -44,15 +45,17 @@ struct services {
     struct loop_hook hook;
     struct loop_timer no_leader;      /* runs while there is no leader */
     bool leaderless, long_leaderless; /* there is no leader; and has been none for long */
-    bool starting;                    /* the member is not ready: only status calls are served */
-    bool serving;                     /* the status that the health service last reported */
-    struct list health;               /* health watchers (service_health.c) */
-    struct list tasks;                /* of service_task.node */
-    struct list watching;             /* watch streams with something to pull */
-    struct list watches;              /* all watch streams, except those in to_reauthorize */
-    struct list to_reauthorize;       /* watch streams to check again after an auth change */
-    uint64_t watches_as_of;           /* the auth revision of that check; 0 = authentication was disabled */
-    struct list lock_queues;          /* of contest.node */
+    int refusal;                      /* services_refusal in the last iteration */
+    struct redirects redirects;
+    bool starting;              /* the member is not ready: only status calls are served */
+    bool serving;               /* the status that the health service last reported */
+    struct list health;         /* health watchers (service_health.c) */
+    struct list tasks;          /* of service_task.node */
+    struct list watching;       /* watch streams with something to pull */
+    struct list watches;        /* all watch streams, except those in to_reauthorize */
+    struct list to_reauthorize; /* watch streams to check again after an auth change */
+    uint64_t watches_as_of;     /* the auth revision of that check; 0 = authentication was disabled */
+    struct list lock_queues;    /* of contest.node */
     bool stopping;
 };
 
@@ -99,6 +102,10 @@ bool service_tasks_run(struct services *services);                           /* 
 
 /* Called each iteration. Cancels streams that require a leader once there has been none for a long time. */
 void service_watch_leader(struct services *services);
+/* The error that sends watches and lock waiters to another member, because this one gets no more events; or 0. */
+int services_refusal(const struct services *services);
+/* Called each iteration. Cancels those calls when the member stops serving. */
+void service_watch_refusal(struct services *services);
 
 /* The argument of a watch stream: its owner's, embedded. ready: there is something to pull, not now but soon. */
 struct service_watcher {

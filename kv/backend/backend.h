@@ -187,6 +187,8 @@ bool backend_lmdb_is_checked(const struct backend *b); /* any thread */
 /* An open store's file, and its lock's, get these names in the same folder, in place of what is there; durable. The
  * store stays open. Whoever has the replaced file open goes on with it. 0, ERR_IO. Store thread. */
 int backend_lmdb_rename(struct backend *b, const char *path);
+/* The backend's path, if its file is no longer there; otherwise NULL. The caller frees it. The writer's thread only. */
+char *backend_lmdb_missing_path(struct backend *b);
 
 /* Writes the rows of one moment to a new file without free space, synced; what was at the path is replaced. Takes as
  * long as reading and writing all of it, and more, to leave the disk to others. Batches may be committed meanwhile. No

@@ -164,6 +164,9 @@ struct wal_space {
 };
 struct wal_space wal_space(struct wal *w);
 
+/* The path of the segment that is being written, if that file is no longer there; otherwise NULL. The caller frees it. */
+char *wal_missing_path(struct wal *w);
+
 /* Of records, since this log was opened. Any thread. */
 uint64_t wal_written_bytes(const struct wal *w);
 

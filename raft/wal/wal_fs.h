@@ -67,6 +67,8 @@ struct wal_fs {
     /* An exclusive lock on the whole file for as long as it is open (F_OFD_SETLK; etcd's WAL does the same, so the two
      * exclude each other). -EAGAIN if somebody else, also in this process, holds it. Needs WAL_FS_WRITE. */
     int (*lock)(struct wal_file *file);
+    /* True if `path` no longer leads to the file. Optional: NULL where only the member can change its files. */
+    bool (*is_missing)(struct wal_file *file, const char *path);
 };
 
 /* The real one. Never freed. */

@@ -250,6 +250,11 @@ static int posix_lock(struct wal_file *file)
     return errno == EACCES ? -EAGAIN : -errno;
 }
 
+static bool posix_is_missing(struct wal_file *file, const char *path)
+{
+    return dir_lacks(((struct posix_file *)file)->fd, path);
+}
+
 const struct wal_fs *wal_fs_posix(void)
 {
     static const struct wal_fs fs = {
@@ -269,6 +274,7 @@ const struct wal_fs *wal_fs_posix(void)
         .truncate = posix_truncate,
         .sync = posix_sync,
         .lock = posix_lock,
+        .is_missing = posix_is_missing,
     };
     return &fs;
 }

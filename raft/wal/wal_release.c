@@ -104,3 +104,14 @@ int wal_release(struct wal *w, uint64_t index, size_t max_files, size_t *removed
     }
     return error == ERR_LOCKED ? 0 : error;
 }
+
+char *wal_missing_path(struct wal *w)
+{
+    const struct wal_segment *last = &w->segments[w->segment_count - 1];
+    char *path = wal_path(w, last->name);
+    if (w->fs->is_missing != NULL && last->file != NULL && w->fs->is_missing(last->file, path)) {
+        return path;
+    }
+    free(path);
+    return NULL;
+}

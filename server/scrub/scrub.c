@@ -184,7 +184,7 @@ static void tick(struct loop_timer *timer)
     self->wal_corrupt &= finished_wal_repairs(self) <= self->wal_repairs;
     follow_decision(self);
     report_failed_read(self);
-    if (!self->running && core_ready(self->member->core) && is_due(self)) {
+    if (!self->running && core_ready(self->member->core) && !core_files_missing(self->member->core) && is_due(self)) {
         start_pass(self, "schedule");
     }
     loop_timer_set(self->member->loop, timer, loop_now_ms(self->member->loop) + TICK_MS);

@@ -119,10 +119,18 @@ static bool prepare(struct wal *wal, bool failing)
 /* False when the thread is to end. `jobs` stays empty after a timeout. */
 static bool wait_for_log_jobs(struct engine *engine, struct list *jobs, bool prepare_failing)
 {
-    if (prepare_failing || wal_marker_due(engine->log_jobs.wal) || log_retention_pending(&engine->log_jobs)) {
-        return mailbox_wait_ms(&engine->log.box, jobs, LOG_IDLE_MS);
+    bool idle_work =
+        prepare_failing || wal_marker_due(engine->log_jobs.wal) || log_retention_pending(&engine->log_jobs);
+    while (mailbox_wait_ms(&engine->log.box, jobs, LOG_IDLE_MS)) {
+        if (file_check_due(&engine->wal_check)) {
+            file_check_report(&engine->wal_check, engine->loop, wal_missing_path(engine->log_jobs.wal));
+        }
+        /* Idle work creates and deletes files by path, and another member's directory may be there now. */
+        if (!list_empty(jobs) || (idle_work && !engine->wal_check.missing)) {
+            return true;
+        }
     }
-    return mailbox_wait(&engine->log.box, jobs);
+    return false;
 }
 
 static void *log_thread(void *arg)
@@ -210,7 +218,10 @@ static void *store_thread(void *arg)
     list_init(&jobs);
     engine->store.id = gettid();
     bool may_write = background_verify_run(&engine->background_verify, engine->backend, &engine->giving_up);
-    while (mailbox_wait(&engine->store.box, &jobs)) {
+    while (mailbox_wait_ms(&engine->store.box, &jobs, FILE_CHECK_MS)) {
+        if (file_check_due(&engine->store_check)) {
+            file_check_report(&engine->store_check, engine->loop, backend_lmdb_missing_path(engine->backend));
+        }
         struct list *node;
         while ((node = list_pop_front(&jobs)) != NULL) {
             struct core_job *job = container_of(node, struct core_job, node);
@@ -445,6 +456,9 @@ static bool deliver(struct loop_hook *hook)
     struct list *node;
     while ((node = list_pop_front(&jobs)) != NULL) {
         core_job_done(engine->core, container_of(node, struct core_job, node));
+    }
+    if (engine->core != NULL) {
+        core_set_files_missing(engine->core, engine->wal_check.missing || engine->store_check.missing);
     }
     return false;
 }

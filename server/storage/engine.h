@@ -11,6 +11,7 @@
 #include "core/member/log_jobs.h"
 #include "server/storage/background_verify.h"
 #include "server/storage/defragment.h"
+#include "server/storage/file_check.h"
 #include "server/storage/generation.h"
 #include "server/storage/index_cache_file.h"
 #include "server/storage/slow_sync.h"
@@ -35,6 +36,7 @@ struct engine {
     struct list for_log; /* jobs for the WAL thread, queued until the iteration ends */
     struct loop_flush log_flush;
     struct slow_sync slow_sync;
+    struct file_check wal_check, store_check;
     struct histogram commits;                   /* how long each took */
     struct histogram log_works[LOG_WORKS];      /* the same; syncs have slow_sync.took */
     uint64_t log_began_ns;                      /* the log's thread has it */

@@ -63,6 +63,16 @@ def comes_back(cluster, small):
     cluster.same_hash()
 
 
+def check_clients_move(cluster, small):
+    """etcd's client repeats a write only after certain errors. etcdctl sends a call to the member that connects first."""
+    for program in [programs.KEDGECTL, *filter(programs.is_there, [programs.ETCDCTL])]:
+        for i in range(8):
+            moved = programs.run(program, "--endpoints", f"{small.endpoint},{cluster.members[0].endpoint}", "put", "k", str(i))
+            check(moved.status == 0, f"{program} did not move to the other member: {moved}")
+        alone = programs.run(program, "--endpoints", small.endpoint, "--command-timeout=30s", "put", "k", "v")
+        check("no space left on this member's disk" in alone.errors.splitlines()[-1], f"{program} names no cause: {alone}")
+
+
 def test_a_follower_with_a_full_disk_stops_nobody(cluster, small, others):
     lead(cluster, others[0])
     small_id = status(small).header.member_id
@@ -78,6 +88,7 @@ def test_a_follower_with_a_full_disk_stops_nobody(cluster, small, others):
         check(False, "it takes a write")
     except grpc.RpcError as error:
         check_equal("the answer to a write there", error.code(), grpc.StatusCode.UNAVAILABLE)
+    check_clients_move(cluster, small)
     file = os.path.join(others[0].folder, "snapshot.db")
     stale = programs.kedgectl("snapshot", "save", file, endpoints=small.endpoint)
     check(stale.status != 0 and "ask another member" in stale.errors, f"a snapshot without the latest writes: {stale}")

@@ -21,7 +21,6 @@ def test_a_store_is_read_by_who_may_write_nothing(member):
     path = os.path.join(member.data, "member/snap/db")
     program = shutil.copy(KEDGEUTL, member.folder)
     who = {"user": 65534, "group": 65534, "extra_groups": []} if os.geteuid() == 0 else {}
-    os.remove(path + "-lock")
     subprocess.run(["chmod", "-R", "a+rX,a-w", member.folder], check=True)
     with tempfile.TemporaryDirectory() as out:
         os.chmod(out, 0o777)

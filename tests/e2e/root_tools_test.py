@@ -46,7 +46,6 @@ def test_the_member_starts_after_each_tool(member):
     as_root("defrag", "--data-dir", member.data)
     check_starts(member, "defrag")
 
-    os.remove(db + "-lock")
     as_root("migrate", "--data-dir", member.data, "--target-version", "3.7")
     check_starts(member, "migrate")
 

@@ -44,11 +44,11 @@ static bool is_corrupt(struct source *source)
     return false;
 }
 
-/* Its disk is full, and the others go on without it. */
-static bool is_full(const Etcdserverpb__StatusResponse *status)
+/* It cannot serve, and the others continue without it. */
+static bool is_refusing(const Etcdserverpb__StatusResponse *status)
 {
     for (size_t i = 0; i < status->n_errors; i++) {
-        if (strcmp(status->errors[i], error_text(ERR_MEMBER_FULL)) == 0) {
+        if (error_text_is_refusal(status->errors[i])) {
             return true;
         }
     }
@@ -60,7 +60,7 @@ static int fault(struct source *source, uint64_t latest_index, uint64_t latest_t
 {
     const Etcdserverpb__StatusResponse *s = source->status;
     bool behind = s->raftappliedindex + BEHIND_ENTRIES < latest_index || s->raftterm < latest_term || s->leader == 0 ||
-                  is_full(s);
+                  is_refusing(s);
     return is_corrupt(source) * 8 + behind * 4 + s->islearner * 2 + (s->leader == s->header->member_id);
 }
 

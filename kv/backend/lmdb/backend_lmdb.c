@@ -300,14 +300,21 @@ int backend_open_lmdb(const struct backend_lmdb_config *config, struct backend *
 static int rename_durably(struct lmdb *l, const char *path)
 {
     char *lock_from = mem_printf("%s-lock", l->path), *lock_to = mem_printf("%s-lock", path);
-    int rc =
-        owner_copy(path, l->path) == 0 && owner_copy(path, lock_from) == 0 && rename(l->path, path) == 0 ? 0 : errno;
+    /* The lock file is usually in memory, and has no name. */
+    bool owned = owner_copy(path, l->path) == 0 && (owner_copy(path, lock_from) == 0 || errno == ENOENT);
+    int rc = owned && rename(l->path, path) == 0 ? 0 : errno;
     if (rc == 0 && rename(lock_from, lock_to) != 0 && errno != ENOENT) {
         rc = errno;
     }
     free(lock_from);
     free(lock_to);
     return rc != 0 ? rc : dir_sync_of(path) == 0 ? 0 : errno;
+}
+
+char *backend_lmdb_missing_path(struct backend *b)
+{
+    const struct lmdb *l = (const struct lmdb *)b;
+    return b->driver == &driver && dir_lacks(l->lock_fd, l->path) ? mem_strdup(l->path) : NULL;
 }
 
 int backend_lmdb_rename(struct backend *b, const char *path)

@@ -9,21 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
 #define MEMORY "/dev/shm"
-
-static bool copies_on_write(const char *path)
-{
-    static const unsigned kinds[] = {0x9123683e /* btrfs */, 0x2fc12fc1 /* ZFS */, 0xca451a4e /* bcachefs */};
-    struct statfs fs;
-    bool found = false;
-    for (size_t i = 0; statfs(path, &fs) == 0 && i < sizeof kinds / sizeof kinds[0]; i++) {
-        found |= (unsigned)fs.f_type == kinds[i];
-    }
-    return found;
-}
 
 /* Returns false if the disk is full. Without fallocate, the C library reserves the blocks by writing to them. */
 static bool reserve(const char *open_as, size_t bytes)
@@ -60,9 +48,9 @@ static bool in_memory(struct lmdb_lock_file *lock, const char *store, size_t byt
 void lmdb_lock_file_begin(struct lmdb_lock_file *lock, const char *store, size_t bytes)
 {
     *lock = (struct lmdb_lock_file){.open_as = NULL};
-    bool beside = !copies_on_write(store) && reserve(store, bytes);
-    if (beside || !in_memory(lock, store, bytes)) {
-        lock->open_as = mem_strdup(store); /* without a promise, the blocks may be there from before */
+    if (!in_memory(lock, store, bytes)) {
+        (void)reserve(store, bytes); /* on a full disk, the blocks may be there from before */
+        lock->open_as = mem_strdup(store);
     }
 }
 

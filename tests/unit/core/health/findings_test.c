@@ -307,6 +307,11 @@ static const char *cause_storage(enum finding_kind kind)
         m[C].integrity.corruption = "db";
         repair(C, "declined");
         return "critical/c Corruption was found on c";
+    case FINDING_FILES_MISSING:
+        m[C].vitals.files_missing = true;
+        m[C].vitals.leader = 0;
+        m[C].vitals.applied = 1;
+        return "warning/c The data files of c were deleted or moved; the other members continue";
     case FINDING_DISK_FULL:
         m[C].vitals.disk_full = true;
         m[C].vitals.applied = 1;

@@ -119,7 +119,7 @@ static void test_a_read_only_open_writes_nothing_beside_the_file(void **state)
     assert_int_equal(lmdb_fixture_put(b, 0, 10, 100), 0);
     backend_close(b);
     snprintf(lock, sizeof lock, "%s-lock", f->path);
-    assert_int_equal(unlink(lock), 0);
+    unlink(lock);
     assert_int_equal(chmod(f->path, 0444), 0);
     assert_int_equal(chmod(f->folder, 0555), 0);
     pid_t child = fork();
@@ -169,6 +169,25 @@ static void test_a_file_that_is_no_store_is_refused_and_left_alone(void **state)
     buffer_free(&after);
 }
 
+/* A write to a mapped page blocks while its file system is frozen, and every read writes to the reader table. */
+static void test_no_writable_map_is_on_the_disk_of_the_database(void **state)
+{
+    struct lmdb_fixture *f = *state;
+    if (access("/dev/shm", W_OK) != 0) {
+        skip();
+    }
+    struct backend *b = lmdb_fixture_open(f, 16 << 20);
+    FILE *maps = fopen("/proc/self/maps", "r");
+    assert_non_null(maps);
+    for (char line[512]; fgets(line, sizeof line, maps) != NULL;) {
+        if (strstr(line, " rw-s ") != NULL && strstr(line, f->folder) != NULL) {
+            fail_msg("mapped for writing: %s", line);
+        }
+    }
+    fclose(maps);
+    backend_close(b);
+}
+
 static void test_a_lock_file_full_of_rubbish_does_no_harm(void **state)
 {
     struct lmdb_fixture *f = *state;
@@ -178,7 +197,7 @@ static void test_a_lock_file_full_of_rubbish_does_no_harm(void **state)
     backend_close(b);
     snprintf(lock, sizeof lock, "%s-lock", f->path);
     for (int i = 0; i < 3; i++) {
-        FILE *file = fopen(lock, "r+");
+        FILE *file = fopen(lock, "w");
         assert_non_null(file);
         for (int n = 0; n < 100 << (8 * i / 2); n++) {
             fputc(0xa5 + i, file);
@@ -628,6 +647,7 @@ int main(void)
         TEST(test_a_read_only_open_writes_nothing_beside_the_file),
         TEST(test_what_a_crash_left_of_a_creation_is_made_anew),
         TEST(test_a_file_that_is_no_store_is_refused_and_left_alone),
+        TEST(test_no_writable_map_is_on_the_disk_of_the_database),
         TEST(test_a_lock_file_full_of_rubbish_does_no_harm),
         TEST(test_a_full_map_refuses_commits_and_takes_them_again_after_deletes_or_a_start),
         TEST(test_a_file_size_limit_is_no_space_and_ends_when_it_is_lifted),

@@ -1,0 +1,22 @@
+/* Notices that a file which the member writes is no longer at its path. Writes to such a file succeed, but the next
+ * start does not find them. The thread that writes a file also checks it, between two jobs, so the member's own renames
+ * never count. */
+#ifndef SERVER_STORAGE_FILE_CHECK_H
+#define SERVER_STORAGE_FILE_CHECK_H
+
+#include "base/net/loop.h"
+#include <stdatomic.h>
+
+#define FILE_CHECK_MS 1000
+
+/* Zeroed at first. */
+struct file_check {
+    atomic_bool missing; /* any thread may read it */
+    uint64_t due_ns;
+};
+
+bool file_check_due(const struct file_check *check);
+/* Takes the result of a check: the path of the missing file, which it frees, or NULL. Logs a change and wakes the loop. */
+void file_check_report(struct file_check *check, struct loop *loop, char *missing_path);
+
+#endif

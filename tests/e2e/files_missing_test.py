@@ -1,0 +1,83 @@
+#!/usr/bin/python3
+"""Files are deleted, moved or replaced under a running member. It stops accepting writes and says why, its clients move to
+another member, and a snapshot can still save the data."""
+
+import contextlib
+import glob
+import os
+import shutil
+
+import grpc
+from etcd3.etcdrpc import rpc_pb2 as pb
+from etcd3.etcdrpc import rpc_pb2_grpc as stubs
+
+import programs
+import tally
+from cluster import Cluster
+from health import page
+from tally import check, check_equal, wait_for
+
+CAUSE = "data files were deleted or moved"
+
+
+def refuses(member):
+    return CAUSE in programs.kedgectl("put", "probe", "v", endpoints=member.endpoint).errors
+
+
+def accepts(member):
+    return programs.kedgectl("put", "probe", "v", endpoints=member.endpoint).status == 0
+
+
+def replace_with_a_copy(path):
+    shutil.copy(path, path + ".copy")
+    os.rename(path + ".copy", path)
+
+
+def test_the_only_member_keeps_its_data_for_a_snapshot():
+    with contextlib.closing(Cluster(1)) as cluster:
+        member = cluster.start().members[0]
+        programs.said(member, "put", "k", "precious")
+        programs.said(member, "user", "add", "root:secret")
+        programs.said(member, "user", "grant-role", "root", "root")
+
+        segment = max(glob.glob(f"{member.data}/member/wal/*.wal"))
+        os.rename(segment, segment + ".moved")
+        wait_for("a refusal without the WAL segment", lambda: refuses(member))
+        os.rename(segment + ".moved", segment)
+        wait_for("writes with the segment back", lambda: accepts(member))
+
+        programs.said(member, "auth", "enable")
+        shutil.rmtree(member.data)
+        wait_for("a failing /health", lambda: page(member, "/health")[0] == 503)
+        root = ("--user", "root:secret")
+        status = programs.kedgectl(*root, "status", endpoints=member.endpoint)
+        check("deleted or moved" in status.out and "snapshot save" in status.out, f"the status: {status}")
+        file = os.path.join(member.folder, "saved.db")
+        programs.said(member, *root, "snapshot", "save", file)
+        with open(file, "rb") as saved:
+            check(b"precious" in saved.read(), "the snapshot lacks the data")
+        member.stop()
+
+
+def test_the_clients_of_a_leader_without_its_database_move():
+    with contextlib.closing(Cluster(3)) as cluster:
+        leader = cluster.start().leader()
+        create = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k"))
+        with grpc.insecure_channel(leader.endpoint.split("//")[-1]) as channel:
+            watch = stubs.WatchStub(channel).Watch(iter([create]), timeout=60, metadata=[("hasleader", "true")])
+            check(next(watch).created, "the watch was not created")
+            replace_with_a_copy(f"{leader.data}/member/snap/db")
+            try:
+                check(False, f"the watch got {next(watch)}")
+            except grpc.RpcError as error:
+                check_equal("the end of the watch", (error.code(), CAUSE in error.details()), (grpc.StatusCode.UNAVAILABLE, True))
+        check(cluster.leader() is not leader, "it is still the leader")
+        for _ in range(6):
+            moved = programs.kedgectl("put", "k", "v", endpoints=cluster.endpoints)
+            check(moved.status == 0, f"a write through all endpoints: {moved}")
+        status = programs.kedgectl("status", endpoints=cluster.endpoints)
+        check(f"The data files of {leader.name} were deleted or moved" in status.out, f"the status: {status}")
+
+
+tally.in_turn([test_the_only_member_keeps_its_data_for_a_snapshot, test_the_clients_of_a_leader_without_its_database_move])
+tally.end()
