@@ -37,7 +37,7 @@ void service_watch_refusal(struct services *services)
     int before = services->refusal;
     services->refusal = services_refusal(services);
     if (before == 0 && services->refusal != 0) {
-        server_cut_streams(services->server, is_watch, services->refusal);
+        service_watch_fail(services, is_watch, services->refusal);
         lock_queue_fail_waiters(services, services->refusal);
     }
 }
@@ -47,6 +47,7 @@ static void leaderless_too_long(struct loop_timer *timer)
     struct services *services = container_of(timer, struct services, no_leader);
     if (lacks_leader(services)) {
         services->long_leaderless = true;
+        service_watch_fail(services, wants_leader, ERR_NO_LEADER);
         server_cut_streams(services->server, wants_leader, ERR_NO_LEADER);
     }
 }

@@ -274,6 +274,21 @@ static void close_watch(struct watch_call *watch)
     watch_out_free(&watch->out);
 }
 
+void service_watch_fail(struct services *services, bool (*chosen)(const struct call *call), int error)
+{
+    struct list *both[] = {&services->watches, &services->to_reauthorize};
+    for (size_t i = 0; i < 2; i++) {
+        for (struct list *node = both[i]->next, *next; node != both[i]; node = next) {
+            struct watch_call *watch = container_of(node, struct watch_call, open);
+            next = node->next;
+            if (chosen(watch->call)) {
+                close_watch(watch);
+                call_fail(watch->call, error);
+            }
+        }
+    }
+}
+
 /* Comes while the turn's output is written: the services' part of it is over. */
 static void on_writable(struct call *call)
 {

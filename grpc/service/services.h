@@ -148,6 +148,8 @@ void service_migration(struct services *services, struct server *server);
 
 void service_health_run(struct services *services); /* reports changes of the serving status */
 bool service_watch_run(struct services *services);  /* pulls for streams that have become ready */
+/* Ends the chosen watch streams, including those of the JSON gateway. */
+void service_watch_fail(struct services *services, bool (*chosen)(const struct call *call), int error);
 /* Visits every open watch stream and its call. */
 void service_watch_each(const struct services *services,
                         void (*visit)(void *arg, const char *peer, const struct watch_stream_info *facts), void *arg);

@@ -6,6 +6,7 @@ import contextlib
 import glob
 import os
 import shutil
+import urllib.request
 
 import grpc
 from etcd3.etcdrpc import rpc_pb2 as pb
@@ -63,7 +64,8 @@ def test_the_clients_of_a_leader_without_its_database_move():
     with contextlib.closing(Cluster(3)) as cluster:
         leader = cluster.start().leader()
         create = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k"))
-        with grpc.insecure_channel(leader.endpoint.split("//")[-1]) as channel:
+        with grpc.insecure_channel(leader.endpoint) as channel, urllib.request.urlopen(
+                f"http://{leader.endpoint}/v3/watch", b'{"create_request": {"key": "aw=="}}', timeout=60) as gateway:
             watch = stubs.WatchStub(channel).Watch(iter([create]), timeout=60, metadata=[("hasleader", "true")])
             check(next(watch).created, "the watch was not created")
             replace_with_a_copy(f"{leader.data}/member/snap/db")
@@ -71,6 +73,7 @@ def test_the_clients_of_a_leader_without_its_database_move():
                 check(False, f"the watch got {next(watch)}")
             except grpc.RpcError as error:
                 check_equal("the end of the watch", (error.code(), CAUSE in error.details()), (grpc.StatusCode.UNAVAILABLE, True))
+            check(CAUSE in gateway.read().decode(), "the watch through the gateway ended without the cause")
         check(cluster.leader() is not leader, "it is still the leader")
         for _ in range(6):
             moved = programs.kedgectl("put", "k", "v", endpoints=cluster.endpoints)
