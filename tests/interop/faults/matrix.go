@@ -29,6 +29,7 @@ type matrixOptions struct {
 	results   string
 	parallel  int
 	apiserver string
+	add       bool
 	isolated  bool
 }
 
@@ -36,6 +37,7 @@ func (m *matrixOptions) register() {
 	flag.BoolVar(&m.enabled, "matrix", false, "run the fault matrix on -programs and -beside, instead of scenarios (needs root)")
 	flag.StringVar(&m.cells, "cells", "", "regular expression that selects cells, which are named FAULT/{leader,follower,all}/{up,down}")
 	flag.StringVar(&m.results, "results", "build/fault-matrix", "directory for the rounds and server logs; a run replaces only the cells that it selects")
+	flag.BoolVar(&m.add, "add", false, "add to the stored rounds of the selected cells, instead of replacing them")
 	flag.IntVar(&m.parallel, "parallel", 9, "cells that run at the same time; a cell that needs much CPU counts as several")
 	flag.StringVar(&m.apiserver, "apiserver", "", "path of a kube-apiserver to use as the client, for the disk faults and the crash")
 	flag.BoolVar(&m.isolated, "isolated", false, "internal: the process is already in its own namespaces")
@@ -171,6 +173,9 @@ func (m *matrix) run(ctx context.Context, cells []cell) error {
 	}
 	defer m.names.Close()
 	runtime.GOMAXPROCS(1) // the clients mostly sleep, and waking a second thread for each request costs more than it gains
+	if !m.matrix.add {
+		m.store.forget(cells)
+	}
 	type job struct {
 		cell
 		round, weight int
@@ -182,12 +187,11 @@ func (m *matrix) run(ctx context.Context, cells []cell) error {
 			if m.matrix.apiserver != "" {
 				weight = apiserverWeight
 			}
-			jobs = append(jobs, job{c, round + 1, min(weight, m.matrix.parallel)})
+			jobs = append(jobs, job{c, len(m.store.rounds[c.String()]) + round + 1, min(weight, m.matrix.parallel)})
 		}
 	}
 	// The cells that need much CPU run last, where they cannot disturb the others.
 	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Compare(a.weight, b.weight) })
-	m.store.forget(cells)
 
 	slots := make(chan struct{}, m.matrix.parallel)
 	var running sync.WaitGroup
