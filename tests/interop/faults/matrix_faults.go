@@ -169,7 +169,10 @@ func limit(n *cluster.Node, resource int, value uint64) (func() error, error) {
 		if n.Ended() != "" {
 			return nil
 		}
-		return unix.Prlimit(n.Pid(), resource, &old, nil)
+		if err := unix.Prlimit(n.Pid(), resource, &old, nil); !errors.Is(err, unix.ESRCH) {
+			return err
+		}
+		return nil // the member has just exited
 	}
 	return heal, unix.Prlimit(n.Pid(), resource, &unix.Rlimit{Cur: value, Max: old.Max}, nil)
 }
