@@ -26,7 +26,7 @@ void forwarded_init(struct core *core)
 static bool can_be_taken(const struct core *core)
 {
     struct raft_status status = raft_status(core->raft);
-    return status.leader != RAFT_NONE && status.transferee == RAFT_NONE;
+    return status.leader != RAFT_NONE && !status.leader_gone && status.transferee == RAFT_NONE;
 }
 
 static void drop(struct core *core, struct held *held)

@@ -239,8 +239,9 @@ static bool leader_takes_changes(const struct core *core)
 
 static bool may_propose(const struct core *core)
 {
-    return core->leader != RAFT_NONE && (core->role != RAFT_LEADER || leader_takes_changes(core)) &&
-           !change_under_way(core) && propose_find((struct core *)core, core->members.change_id) == NULL;
+    return core->leader != RAFT_NONE && !raft_status(core->raft).leader_gone &&
+           (core->role != RAFT_LEADER || leader_takes_changes(core)) && !change_under_way(core) &&
+           propose_find((struct core *)core, core->members.change_id) == NULL;
 }
 
 static void propose_next(struct core *core)

@@ -344,6 +344,7 @@ struct raft_status raft_status(const struct raft *r)
                                 .role = r->role,
                                 .voter = raft_is_voter(r, r->id),
                                 .learner = raft_ids_has(&r->conf.learners, r->id),
+                                .leader_gone = raft_leader_gone(r),
                                 .installing = r->installing,
                                 .full = r->full,
                                 .hangs = raft_disk_stalled(r),

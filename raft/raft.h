@@ -227,6 +227,7 @@ struct raft_status {
     uint64_t id, leader, term, vote, commit, applied, last_index, durable_index;
     enum raft_role role;
     bool voter, learner;    /* what this member is, as applied so far; neither: not a member (yet or any more) */
+    bool leader_gone;       /* raft_peer_gone: proposals are refused as if there were no leader */
     bool installing;        /* an image was given out and isn't in place yet */
     bool hangs;             /* its disk: nothing has become durable for an election timeout, though something waits */
     bool full;              /* its disk is (raft_set_full) */
