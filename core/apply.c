@@ -141,6 +141,7 @@ static void answer(struct core *core)
     core->stats.writes.count++;
     core->stats.writes.ns += request->begun_ns == 0 ? 0 : core->clock_ns - request->begun_ns;
     request->arena = apply->arena;
+    request->deferred = apply->deferred;
     request->agreed_ns = core->apply.begun_ns;
     request->logged_ns = save_logged_ns(core, apply->index);
     request->done(request, apply->error, apply->response);
@@ -218,6 +219,17 @@ static uint64_t entry_cost(const struct core *core, size_t pending_before)
            (pending > pending_before ? pending - pending_before : 0) / 1024;
 }
 
+/* Before each step, because a long entry's ID is known only after some steps. */
+static void find_waiter(struct core *core)
+{
+    struct kv_apply *apply = &core->apply.entry;
+    const struct core_request *request = apply->request_id == 0 ? NULL : propose_find(core, apply->request_id);
+    apply->wanted = request != NULL;
+    if (request != NULL) {
+        apply->deferred.above_bytes = request->deferred.above_bytes;
+    }
+}
+
 /* As many as the turn has room for. False: one of them took all the steps of long work that a turn has. */
 static bool apply_entries(struct core *core)
 {
@@ -227,8 +239,7 @@ static bool apply_entries(struct core *core)
         if (!core->apply.running && !begin(core)) {
             break;
         }
-        core->apply.entry.wanted =
-            core->apply.entry.request_id != 0 && propose_find(core, core->apply.entry.request_id) != NULL;
+        find_waiter(core);
         int progress = kv_apply_step(core->kv, &core->apply.entry, KV_BUDGET);
         CHECK(progress >= 0, "entry %llu: %s", (unsigned long long)core->apply.entry.index, error_name(progress));
         if (progress == KV_MORE) {

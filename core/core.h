@@ -118,6 +118,8 @@ struct core_request {
     /* core_propose of a put, a deletion or a txn: its encoded bytes, if the caller has them, so that they are not made
      * again. Valid until core_propose returns. */
     struct bytes encoded;
+    /* core_propose: the caller may set above_bytes. It must then check in done whether reads were deferred. */
+    struct kv_deferred deferred;
     /* For done, with a response: where it lies. It may be taken over (copied, and this one zeroed), so that the
      * response outlives done. */
     struct arena *arena;
@@ -212,7 +214,8 @@ struct core_txn_read {
     void (*done)(struct core_txn_read *txn, int error, Etcdserverpb__TxnResponse *response); /* header complete */
     core_who *who;                                                                           /* as a range's */
     void *owner;
-    uint64_t agreed_ns; /* out: as a request's */
+    size_t defer_above_bytes; /* becomes read.deferred.above_bytes */
+    uint64_t agreed_ns;       /* out: as a request's */
 
     /* private */
     struct core_request barrier;

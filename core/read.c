@@ -340,7 +340,8 @@ int core_txn_read(struct core *core, struct core_txn_read *txn, const Etcdserver
 {
     txn->core = core;
     txn->kv = NULL;
-    txn->read = (struct kv_txn_read){.request = request, .arena = arena};
+    txn->read =
+        (struct kv_txn_read){.request = request, .arena = arena, .deferred.above_bytes = txn->defer_above_bytes};
     txn->barrier = (struct core_request){.done = txn_ready, .owner = txn};
     if (!kv_txn_serializable(request)) {
         txn->state = READ_BARRIER;

@@ -146,6 +146,11 @@ static int quota_after(struct kv *kv, struct kv_apply *apply, bool over)
 
 /* --- keys --------------------------------------------------------------------------------------------------------- */
 
+static struct kv_deferred *deferred_of(struct kv_apply *apply)
+{
+    return apply->wanted ? &apply->deferred : NULL;
+}
+
 static int start_put(struct kv *kv, struct kv_apply *apply)
 {
     const Etcdserverpb__PutRequest *put = apply->request->put;
@@ -156,7 +161,7 @@ static int start_put(struct kv *kv, struct kv_apply *apply)
     }
     Etcdserverpb__PutResponse *response = response_new(apply, PutResponse, put_response);
     kv_write_begin(kv);
-    error = txn_put(kv, put, apply->wanted, apply->arena, response);
+    error = txn_put(kv, put, deferred_of(apply), apply->arena, response);
     if (error != 0) {
         return error;
     }
@@ -174,15 +179,21 @@ static struct work *work_new(struct kv_apply *apply, enum state state)
 
 static int start_delete(struct kv *kv, struct kv_apply *apply)
 {
-    if (bulk_delete_fits(kv, apply->request->delete_range, apply->wanted)) {
+    const Etcdserverpb__DeleteRangeRequest *request = apply->request->delete_range;
+    Etcdserverpb__DeleteRangeResponse *response = response_new(apply, DeleteRangeResponse, delete_range_response);
+    bool prev = request->prev_kv && apply->wanted;
+    answer(apply, response);
+    if ((!prev || apply->deferred.above_bytes != 0) && bulk_delete_fits(kv, request)) {
+        if (prev) {
+            deferred_add_previous(kv, &apply->deferred, apply->arena, &response->base, request->key,
+                                  request->range_end);
+        }
         apply->state = STATE_PURGE;
         return KV_MORE;
     }
-    Etcdserverpb__DeleteRangeResponse *response = response_new(apply, DeleteRangeResponse, delete_range_response);
     struct work *work = work_new(apply, STATE_DELETE);
     kv_write_begin(kv);
-    txn_delete_begin(&work->del, kv, apply->request->delete_range, apply->wanted, response);
-    answer(apply, response);
+    txn_delete_begin(&work->del, kv, request, deferred_of(apply), apply->arena, response);
     return KV_MORE;
 }
 
@@ -192,10 +203,10 @@ static int continue_purge(struct kv *kv, struct kv_apply *apply, size_t *budget)
     if (bulk_delete_decide(kv, apply->request->delete_range, budget) == KV_MORE) {
         return KV_MORE;
     }
-    Etcdserverpb__DeleteRangeResponse *response = response_new(apply, DeleteRangeResponse, delete_range_response);
+    Etcdserverpb__DeleteRangeResponse *response = (Etcdserverpb__DeleteRangeResponse *)apply->response;
     response->header = kv_header(apply->arena, kv->revision);
     response->deleted = kv->purge.keys;
-    return answer(apply, response);
+    return KV_DONE;
 }
 
 static int continue_delete(struct kv *kv, struct kv_apply *apply, size_t *budget)
@@ -213,7 +224,7 @@ static int start_txn(struct kv *kv, struct kv_apply *apply)
     struct work *work = work_new(apply, STATE_TXN);
     work->over_quota = !op_within_quota(kv, kv_request_cost(apply->request));
     kv_write_begin(kv);
-    work->txn = txn_begin(kv, apply->request->txn, kv->revision, false, apply->wanted, apply->arena);
+    work->txn = txn_begin(kv, apply->request->txn, kv->revision, false, deferred_of(apply), apply->arena);
     return KV_MORE;
 }
 

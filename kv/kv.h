@@ -29,7 +29,12 @@
 
 struct kv;
 
-enum kv_progress { KV_DONE = 0, KV_MORE = 1, KV_COLD = 2 /* of kv_range_read alone */ };
+enum kv_progress {
+    KV_DONE = 0,
+    KV_MORE = 1,
+    KV_COLD = 2,       /* of kv_range_read and kv_response_read alone */
+    KV_UNRESOLVED = 3, /* of kv_response_read alone */
+};
 #define KV_BUDGET 1000
 /* Of rows that a step only looks at: so many bytes cost as much as a key, so that 256 KiB end a step of KV_BUDGET. */
 #define KV_BUDGET_BYTES 256
@@ -216,6 +221,18 @@ struct kv_conf_change {
     uint64_t node_id; /* 0 = voided: refused at apply, raft takes it as nothing */
 };
 
+/* The reads that were left out of a response because they are large or slow: ranges of a txn, and previous key-value
+ * pairs. Such a response is incomplete, and only kv/mvcc/response.h can encode it. */
+struct kv_deferred {
+    size_t above_bytes;          /* in: the most bytes of records to put into the response; 0 = nothing is deferred */
+    struct deferred_read *first; /* out: NULL = the response is complete. In the response's arena */
+
+    /* private */
+    struct deferred_read *last;
+    struct kv *kv;
+    size_t built_bytes, spent_budget;
+};
+
 /* One entry on its way through the state machine; owned by the caller, who zeroes it and fills the first part. */
 struct kv_apply {
     /* in */
@@ -226,6 +243,7 @@ struct kv_apply {
     bool wanted;         /* somebody waits here: to be set between two steps as soon as request_id is known */
     uint64_t now_ms;     /* monotonic, for the lease clock */
     int64_t wall_s;      /* since 1970, for the timeline; 0 = nothing is noted */
+    struct kv_deferred deferred; /* of the response; set above_bytes together with `wanted` */
 
     /* out, after begin, or of a long entry after some steps, of which none has changed anything: */
     uint64_t request_id;                              /* whom to wake; 0 for an empty entry */
@@ -335,6 +353,7 @@ struct kv_txn_read {
     struct arena *arena;
     int error;
     Etcdserverpb__TxnResponse *response;
+    struct kv_deferred deferred;
     /* private */
     struct kv_pin pin;
     void *judge;

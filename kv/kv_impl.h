@@ -52,7 +52,8 @@ struct kv {
 
     struct pending pending;
     struct batches batches;
-    struct list pins; /* of struct kv_pin, ascending revision */
+    struct list pins;  /* of struct kv_pin, ascending revision */
+    size_t kept_bytes; /* of the copies that open ranges keep of partly sent records */
     struct compactions compactions;
     struct bulk_delete purge;
     struct index_cache_writer index_cache;

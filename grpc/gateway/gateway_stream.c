@@ -1,8 +1,10 @@
-/* Converts a large protobuf response to JSON incrementally. */
+/* Converts a large protobuf response to JSON incrementally. Fields are printed when they are complete, except that a
+ * large message or bytes field is entered and printed piece by piece. */
 #include "grpc/gateway/gateway_stream.h"
 
 #include "base/check.h"
 #include "base/pb/pb.h"
+#include "base/text/gojson.h"
 #include "grpc/gateway/json.h"
 #include <stdlib.h>
 
@@ -11,17 +13,24 @@
 #define STALL_MS 30000
 #define READ_BYTES ((size_t)16 * 1024) /* call.h: what source->read may be asked for */
 
+/* The response, or a field that was entered. */
+struct level {
+    const ProtobufCMessageDescriptor *type; /* NULL: a bytes field */
+    uint64_t left;                          /* its bytes that are not printed or entered yet */
+    unsigned open_list;                     /* number of the repeated field whose ']' is not written yet; 0 = none */
+    bool begun;
+};
+
 struct gateway_stream {
     struct http1_request *request;
-    const ProtobufCMessageDescriptor *type;
     struct call_source *source;
     struct loop *loop;
     struct loop_flush slice;
     struct loop_timer stall;
     uint64_t left;         /* bytes that are still to come from the source */
     struct buffer encoded; /* fields that are not complete yet */
-    unsigned open_list;    /* number of the repeated field whose ']' is not written yet; 0 = none */
-    bool begun;
+    struct level level;    /* the innermost */
+    struct buffer outer;   /* a stack of the levels around it */
     void (*on_end)(void *owner);
     void *owner;
 };
@@ -32,6 +41,7 @@ static void finish(struct gateway_stream *s)
     loop_flush_cancel(&s->slice);
     loop_timer_stop(s->loop, &s->stall);
     buffer_free(&s->encoded);
+    buffer_free(&s->outer);
     s->on_end(s->owner);
     free(s);
 }
@@ -71,86 +81,168 @@ void gateway_stream_ready(struct gateway_stream *s)
 
 /* --- cutting the encoding into fields ----------------------------------------------------------------------------- */
 
-/* Bytes of the first field of `in`, 0 if it is not complete. *number is its number. */
-static size_t field_size(struct bytes in, unsigned *number)
+struct field {
+    unsigned number;
+    size_t start_len;     /* of its tag and its length, or of all of a varint field */
+    uint64_t content_len; /* what follows */
+};
+
+/* False if the start of the first field of `in` is not complete. Our responses have varints and lengths only. */
+static bool field_start(struct bytes in, struct field *field)
 {
     uint64_t tag, value;
     size_t n = varint_get(in, &tag);
-    if (n == 0) {
-        return 0;
+    size_t m = n == 0 ? 0 : varint_get(bytes_skip(in, n), &value);
+    if (m > 0) {
+        *field = (struct field){(unsigned)(tag >> 3), n + m, (tag & 7) == 0 ? 0 : value};
     }
-    *number = (unsigned)(tag >> 3);
-    size_t m = varint_get(bytes_skip(in, n), &value);
-    if (m == 0 || (tag & 7) == 0) {
-        return m == 0 ? 0 : n + m;
-    }
-    return value <= in.len - n - m ? n + m + (size_t)value : 0; /* our answers have varints and lengths only */
+    return m > 0;
 }
 
 /* All complete fields at the front: their bytes, and the numbers of the first and the last one. */
 static size_t complete(struct bytes in, unsigned *first, unsigned *last)
 {
-    size_t n = 0, size;
-    unsigned number;
-    while ((size = field_size(bytes_skip(in, n), &number)) > 0) {
-        *first = n == 0 ? number : *first;
-        *last = number;
-        n += size;
+    size_t n = 0;
+    struct field field;
+    while (field_start(bytes_skip(in, n), &field) && field.content_len <= in.len - n - field.start_len) {
+        *first = n == 0 ? field.number : *first;
+        *last = field.number;
+        n += field.start_len + (size_t)field.content_len;
     }
     return n;
 }
 
 /* --- writing ------------------------------------------------------------------------------------------------------ */
 
-static bool is_repeated(const struct gateway_stream *s, unsigned number)
+static void put_text(struct buffer *out, const char *text)
 {
-    const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field(s->type, number);
-    return field != NULL && field->label == PROTOBUF_C_LABEL_REPEATED;
+    buffer_append(out, text, strlen(text));
 }
 
-/* `text` is a whole object of some of the fields. Its braces go; a list that the last piece left open is gone on with,
- * or closed; a list at its end is left open. */
-static void join(struct gateway_stream *s, struct bytes text, unsigned first, unsigned last)
+/* Writes what precedes the fields from `first` to `last`. True: `first` continues the open list, so its name is there. */
+static bool separate(struct level *level, unsigned first, unsigned last, struct buffer *out)
+{
+    const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field(level->type, last);
+    bool continues = level->open_list == first;
+    put_text(out, !level->begun ? "{" : level->open_list == 0 || continues ? "," : "],");
+    level->begun = true;
+    level->open_list = field != NULL && field->label == PROTOBUF_C_LABEL_REPEATED ? last : 0;
+    return continues;
+}
+
+/* `text` is a whole object of some of the fields. Its braces go; a list that the last piece left open is continued or
+ * closed; a list at its end is left open. */
+static void join(struct level *level, struct bytes text, unsigned first, unsigned last, struct buffer *out)
 {
     struct bytes inner = bytes_of(text.data + 1, text.len - 2);
-    const char *between = s->begun ? "," : "{";
-    if (s->open_list != 0 && s->open_list == first) {
+    if (separate(level, first, last, out)) {
         const uint8_t *bracket = memchr(inner.data, '[', inner.len);
-        inner = bytes_of(bracket + 1, inner.len - (size_t)(bracket + 1 - inner.data));
-    } else if (s->open_list != 0) {
-        between = "],";
+        inner = bytes_skip(inner, (size_t)(bracket + 1 - inner.data));
     }
-    s->open_list = is_repeated(s, last) ? last : 0;
-    inner.len -= s->open_list != 0 ? 1 : 0;
-    struct buffer out = {0};
-    buffer_append(&out, between, strlen(between));
-    buffer_append(&out, inner.data, inner.len);
-    s->begun = true;
-    http1_stream_write(s->request, buffer_bytes(&out));
-    buffer_free(&out);
+    buffer_append(out, inner.data, inner.len - (level->open_list != 0 ? 1 : 0));
+}
+
+/* The next three print from the front of `in`, and return how many bytes they took: 0 = more are needed, negative = it
+ * is no message. */
+
+static ssize_t print_fields(struct level *level, struct bytes in, struct buffer *out)
+{
+    unsigned first = 0, last = 0;
+    size_t len = complete(in, &first, &last);
+    if (len == 0) {
+        return 0;
+    }
+    struct arena arena = {0};
+    struct buffer text = {0};
+    const ProtobufCMessage *message = pb_unpack(level->type, bytes_of(in.data, len), &arena, NULL);
+    if (message != NULL) {
+        json_print_message(message, &text);
+        if (text.len > 2) {
+            join(level, buffer_bytes(&text), first, last, out);
+        }
+    }
+    buffer_free(&text);
+    arena_free(&arena);
+    level->left -= len;
+    return message != NULL ? (ssize_t)len : -1;
+}
+
+/* Base64 takes three bytes at a time, and pads only the end. */
+static ssize_t print_bytes(struct level *level, struct bytes in, struct buffer *out)
+{
+    size_t len = in.len == level->left ? in.len : in.len / 3 * 3;
+    struct buffer quoted = {0};
+    gojson_bytes(&quoted, bytes_of(in.data, len));
+    buffer_append(out, quoted.data + 1, quoted.len - 2);
+    buffer_free(&quoted);
+    level->left -= len;
+    return (ssize_t)len;
+}
+
+static ssize_t enter_field(struct gateway_stream *s, struct bytes in, struct buffer *out)
+{
+    struct field field;
+    if (!field_start(in, &field) || field.content_len <= SLICE_BYTES) {
+        return 0;
+    }
+    const ProtobufCFieldDescriptor *known = protobuf_c_message_descriptor_get_field(s->level.type, field.number);
+    if (known == NULL || (known->type != PROTOBUF_C_TYPE_MESSAGE && known->type != PROTOBUF_C_TYPE_BYTES)) {
+        return 0;
+    }
+    if (field.content_len > s->level.left - field.start_len) {
+        return -1;
+    }
+    if (!separate(&s->level, field.number, field.number, out)) {
+        buffer_printf(out, "\"%s\":%s", known->name, s->level.open_list != 0 ? "[" : "");
+    }
+    s->level.left -= field.start_len + field.content_len;
+    buffer_append(&s->outer, &s->level, sizeof s->level);
+    s->level = (struct level){.left = field.content_len};
+    if (known->type == PROTOBUF_C_TYPE_MESSAGE) {
+        s->level.type = known->descriptor;
+    } else {
+        put_text(out, "\"");
+    }
+    return (ssize_t)field.start_len;
+}
+
+static const char *closing(const struct level *level)
+{
+    return level->type == NULL ? "\"" : level->open_list != 0 ? "]}" : level->begun ? "}" : "{}";
+}
+
+static void leave_finished_fields(struct gateway_stream *s, struct buffer *out)
+{
+    while (s->level.left == 0 && s->outer.len > 0) {
+        put_text(out, closing(&s->level));
+        s->outer.len -= sizeof s->level;
+        memcpy(&s->level, s->outer.data + s->outer.len, sizeof s->level);
+    }
 }
 
 /* False: what came from the source is no message. */
 static bool transcode(struct gateway_stream *s)
 {
-    unsigned first = 0, last = 0;
-    size_t len = complete(buffer_bytes(&s->encoded), &first, &last);
-    if (len == 0) {
-        return s->left > 0 || s->encoded.len == 0;
-    }
-    struct arena arena = {0};
-    struct buffer text = {0};
-    const ProtobufCMessage *message = pb_unpack(s->type, bytes_of(s->encoded.data, len), &arena, NULL);
-    if (message != NULL) {
-        json_print_message(message, &text);
-        if (text.len > 2) {
-            join(s, buffer_bytes(&text), first, last);
+    struct buffer out = {0};
+    size_t used = 0;
+    ssize_t n = 1;
+    while (n > 0 && used < s->encoded.len) {
+        struct bytes in = bytes_skip(buffer_bytes(&s->encoded), used);
+        in.len = in.len < s->level.left ? in.len : (size_t)s->level.left;
+        if (s->level.type == NULL) {
+            n = print_bytes(&s->level, in, &out);
+        } else if ((n = print_fields(&s->level, in, &out)) == 0) {
+            n = enter_field(s, in, &out);
         }
-        buffer_consume(&s->encoded, len);
+        used += n > 0 ? (size_t)n : 0;
+        leave_finished_fields(s, &out);
     }
-    buffer_free(&text);
-    arena_free(&arena);
-    return message != NULL;
+    buffer_consume(&s->encoded, used);
+    if (out.len > 0) {
+        http1_stream_write(s->request, buffer_bytes(&out));
+    }
+    buffer_free(&out);
+    return n >= 0 && (s->left > 0 || s->encoded.len == 0);
 }
 
 /* Negative: the source failed. 0: it has nothing now, or there is no more. */
@@ -175,8 +267,7 @@ static ssize_t read_slice(struct gateway_stream *s)
 static void end(struct gateway_stream *s)
 {
     struct http1_request *request = s->request;
-    const char *tail = s->open_list != 0 ? "]}" : s->begun ? "}" : "{}";
-    http1_stream_write(request, bytes_str(tail));
+    http1_stream_write(request, bytes_str(closing(&s->level)));
     finish(s);
     http1_stream_end(request);
 }
@@ -206,7 +297,7 @@ struct gateway_stream *gateway_stream_begin(struct http1_request *request, const
 {
     struct gateway_stream *s = mem_zalloc(sizeof *s);
     *s = (struct gateway_stream){.request = request,
-                                 .type = type,
+                                 .level = {.type = type, .left = length},
                                  .source = source,
                                  .loop = request->loop,
                                  .left = length,

@@ -1,6 +1,5 @@
 /* Converts a large response from protobuf to JSON, one slice per loop iteration, so that the gateway neither buffers
- * all of it nor blocks the core. Fields must be in ascending order, as in all of kedge's responses. Elements are
- * read one by one, so only one has to fit in memory. */
+ * all of it nor blocks the core. Fields must be in ascending order, as in all of kedge's responses. */
 #ifndef GRPC_GATEWAY_GATEWAY_STREAM_H
 #define GRPC_GATEWAY_GATEWAY_STREAM_H
 

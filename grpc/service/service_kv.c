@@ -1,4 +1,5 @@
 /* The etcdserverpb.KV service. Range is in service_range.c and RangeStream in service_range_stream.c. */
+#include "grpc/service/deferred_reply.h"
 #include "grpc/service/long_reply.h"
 #include "grpc/service/service_range.h"
 
@@ -45,6 +46,8 @@ static void txn_read_done(struct core_txn_read *read, int error, Etcdserverpb__T
     client_counts_read_txn(core_times(txn->services->core), txn->call, error);
     if (error != 0) {
         call_fail(txn->call, error);
+    } else if (read->read.deferred.first != NULL) {
+        deferred_reply(txn->services, txn->call, &response->base, &read->read.deferred);
     } else {
         long_reply(txn->services, txn->call, &response->base, NULL);
     }
@@ -71,6 +74,7 @@ static void txn_read(struct services *services, struct call *call, const Etcdser
     txn->read.done = txn_read_done;
     txn->read.owner = txn;
     txn->read.who = txn_who;
+    txn->read.defer_above_bytes = BUILD_WHOLE_BYTES;
     int error = core_txn_read(services->core, &txn->read, request, &call->arena);
     if (error != 0) {
         call_fail(call, error);

@@ -5,9 +5,6 @@
 #include "base/check.h"
 #include "grpc/service/range_fetch.h"
 
-#define BUILD_WHOLE_BYTES ((size_t)64 * 1024) /* architecture.md, law 4: what the core reads in a turn */
-#define MAX_SEND_BYTES ((uint64_t)2147483647) /* grpc.md "Messages" */
-
 struct range_call {
     struct core_range range;
     struct call_source source;
@@ -55,6 +52,12 @@ size_t range_tail_encode(const struct kv_range *range, uint8_t *out)
 }
 
 /* --- large answers ------------------------------------------------------------------------------------------------ */
+
+void range_fail_too_large(struct call *call, uint64_t length)
+{
+    call_fail_text(call, GRPC_RESOURCE_EXHAUSTED, "trying to send message larger than max (%llu vs. %llu)",
+                   (unsigned long long)length, (unsigned long long)MAX_SEND_BYTES);
+}
 
 static size_t take(uint8_t *out, size_t cap, const uint8_t *edge, size_t len, size_t *sent)
 {
@@ -143,8 +146,7 @@ static void resolved(struct core_range *core_range, int error)
     uint64_t length = range->head_len + kv_range->kvs_bytes + range->tail_len;
     if (length > MAX_SEND_BYTES) {
         kv_range_end(kv_range);
-        call_fail_text(range->call, GRPC_RESOURCE_EXHAUSTED, "trying to send message larger than max (%llu vs. %llu)",
-                       (unsigned long long)length, (unsigned long long)MAX_SEND_BYTES);
+        range_fail_too_large(range->call, length);
     } else if (length <= BUILD_WHOLE_BYTES) {
         range->whole = arena_alloc(&range->call->arena, length + 1);
         range->whole_len = (size_t)length;

@@ -1,4 +1,5 @@
 /* The common path of write calls: proposes the request to Raft and responds with the result of applying it. */
+#include "grpc/service/deferred_reply.h"
 #include "grpc/service/long_reply.h"
 #include "grpc/service/observe/write_record.h"
 #include "grpc/service/service_range.h"
@@ -26,6 +27,9 @@ static void written(struct core_request *request, int error, ProtobufCMessage *r
         call_fail(write->call, error);
     } else if (write->after != NULL) {
         write->after(write, response);
+    } else if (request->deferred.first != NULL) {
+        arena_join(&write->call->arena, request->arena);
+        deferred_reply(write->services, write->call, response, &request->deferred);
     } else if (!reply_header(write, response)) {
         long_reply(write->services, write->call, response, request->arena);
     }
@@ -67,6 +71,7 @@ void service_propose(struct services *services, struct call *call, Etcdserverpb_
     write->after = after;
     write->request.done = written;
     write->request.owner = write;
+    write->request.deferred.above_bytes = after == NULL ? BUILD_WHOLE_BYTES : 0;
     write->request.encoded = as_sent(call, internal);
     int error = costly_write(services, call, internal) ? access_user(services, call, &write->request.who)
                                                        : access_who(services, call, &write->request.who);

@@ -292,6 +292,32 @@ const struct index_change *index_at(const struct index *index, const struct inde
     return live && !(main >= index->doom.main && index_range_deleted(index, index_key_bytes(key))) ? change : NULL;
 }
 
+/* The key's last change before `at`, dead or alive. */
+static const struct index_change *change_before_sub(const struct index_key *key, struct revision at)
+{
+    if (revision_compare((struct revision){key->newest.main, key->newest.sub}, at) < 0) {
+        return &key->newest;
+    }
+    for (uint32_t n = index_chunks_until(key->history, at.main); n > 0; n--) {
+        const struct chunk *chunk = key->history->chunks[n - 1];
+        for (const struct index_change *end = chunk_at(chunk, at.main) + 1; end > chunk->changes; end--) {
+            if (end[-1].main < at.main || end[-1].sub < at.sub) {
+                return &end[-1];
+            }
+        }
+    }
+    return NULL;
+}
+
+const struct index_change *index_at_sub(const struct index *index, const struct index_key *key, struct revision at)
+{
+    const struct index_change *change = at.sub == 0 ? NULL : change_before_sub(key, at);
+    if (change == NULL || change->main < at.main) {
+        return index_at(index, key, at.main - 1);
+    }
+    return index_change_live(change) ? change : NULL;
+}
+
 static bool end_is_open(struct bytes end)
 {
     return end.len == 1 && end.data[0] == 0;

@@ -87,6 +87,8 @@ struct index *index_load_end(struct index_loader *loader); /* frees the loader *
 struct index_key *index_find(const struct index *index, struct bytes key);
 /* The change of this key that a reader at `main` sees; NULL if it did not exist then or was deleted. */
 const struct index_change *index_at(const struct index *index, const struct index_key *key, int64_t main);
+/* The same for a reader inside the transaction `at.main`, which sees only its changes before `at.sub`. */
+const struct index_change *index_at_sub(const struct index *index, const struct index_key *key, struct revision at);
 
 /* The key's newest change below `main`, dead or alive; of several in one transaction the last. NULL: there is none. */
 const struct index_change *index_change_before(const struct index_key *key, int64_t main);

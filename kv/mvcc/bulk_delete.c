@@ -11,12 +11,12 @@ static struct index_range range_of(const Etcdserverpb__DeleteRangeRequest *reque
     return (struct index_range){op_bytes(request->key), op_bytes(request->range_end)};
 }
 
-bool bulk_delete_fits(const struct kv *kv, const Etcdserverpb__DeleteRangeRequest *request, bool wanted)
+bool bulk_delete_fits(const struct kv *kv, const Etcdserverpb__DeleteRangeRequest *request)
 {
     const struct index_range range = range_of(request);
     uint64_t least = kv->config.bulk_delete_keys == 0 ? BULK_DELETE_KEYS : kv->config.bulk_delete_keys;
     bool free = kv->purge.main == 0 && kv->batches.purged == 0; /* their rows are in no limit: one at a time */
-    return free && range.end.len > 0 && !(request->prev_kv && wanted) && index_measure(kv->index, &range).keys >= least;
+    return free && range.end.len > 0 && index_measure(kv->index, &range).keys >= least;
 }
 
 /* --- deciding ----------------------------------------------------------------------------------------------------- */

@@ -29,7 +29,7 @@ struct bulk_delete {
 };
 
 /* Is this deletion to be one? */
-bool bulk_delete_fits(const struct kv *kv, const Etcdserverpb__DeleteRangeRequest *request, bool wanted);
+bool bulk_delete_fits(const struct kv *kv, const Etcdserverpb__DeleteRangeRequest *request);
 /* Inside the entry: unbinds the keys from their leases, then decides. KV_MORE, or KV_DONE. */
 int bulk_delete_decide(struct kv *kv, const Etcdserverpb__DeleteRangeRequest *request, size_t *budget);
 /* Does this entry have to wait for the one under way? */

@@ -8,6 +8,9 @@
 
 #include <stdlib.h>
 
+#define KVS_TAG 0x12      /* RangeResponse.kvs and PutResponse.prev_kv */
+#define PREV_KVS_TAG 0x1a /* DeleteRangeResponse.prev_kvs */
+
 /* --- start -------------------------------------------------------------------------------------------------------- */
 
 bool range_has_filter(const Etcdserverpb__RangeRequest *r)
@@ -32,12 +35,14 @@ static uint64_t request_limit(const Etcdserverpb__RangeRequest *r)
     return r->limit > 0 ? (uint64_t)r->limit : UINT64_MAX;
 }
 
-void range_start_at(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t current, struct kv_range *range)
+static void open_range(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t current,
+                       struct kv_range *range)
 {
     struct kv_range_work *work = mem_zalloc(sizeof *work);
     work->range = (struct index_range){op_bytes(request->key), op_bytes(request->range_end)};
     work->request = request;
     work->current = current;
+    work->tag = KVS_TAG;
     work->chunk_left = UINT64_MAX;
     work->collected = !request->count_only && (is_sorted(request) || range_has_filter(request));
     /* A sort order asked for, or a filter: all keys are fetched and the limit comes last. A sort target alone sorts
@@ -55,7 +60,21 @@ void range_start_at(struct kv *kv, const Etcdserverpb__RangeRequest *request, in
         .work = work,
     };
     kv_pin_take(kv, &range->pin, range->revision);
+}
+
+void range_start_at(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t current, struct kv_range *range)
+{
+    open_range(kv, request, current, range);
     kv->counts.ranges++;
+}
+
+void range_start_deferred(struct kv *kv, const struct deferred_read *read, struct kv_range *range)
+{
+    open_range(kv, read->request, read->revision, range);
+    range->work->own_changes = read->own_changes;
+    if (read->response->descriptor == &etcdserverpb__delete_range_response__descriptor) {
+        range->work->tag = PREV_KVS_TAG;
+    }
 }
 
 int kv_range_start(struct kv *kv, const Etcdserverpb__RangeRequest *request, struct kv_range *range)
@@ -82,6 +101,7 @@ void kv_range_end(struct kv_range *range)
     range_items_free(&work->items);
     range_sort_free(&work->sort);
     buffer_free(&work->made);
+    range->kv->kept_bytes -= work->kept_bytes;
     free(work);
     range->work = NULL;
 }
@@ -90,7 +110,8 @@ void kv_range_end(struct kv_range *range)
 
 bool range_item_at(struct range_item *item, const struct index_key *key, const struct kv_range *range)
 {
-    const struct index_change *change = index_at(range->kv->index, key, range->revision);
+    const struct revision at = {range->revision + 1, range->work->own_changes};
+    const struct index_change *change = index_at_sub(range->kv->index, key, at);
     if (change == NULL) {
         return false;
     }
@@ -191,6 +212,9 @@ static int count(struct kv_range *range, size_t *budget)
 {
     struct kv_range_work *work = range->work;
     work->stage = STAGE_COLLECT;
+    if (work->own_changes > 0) {
+        return KV_DONE; /* the index counts whole revisions only, so the keys are walked */
+    }
     if (!work->counting.begun && range->revision == kv_write_revision(range->kv)) {
         if (measure_present(range)) {
             ready(range);
@@ -411,9 +435,9 @@ static int resolve(struct kv_range *range, size_t *budget)
     return KV_DONE;
 }
 
-int range_resolve(struct kv_range *range, size_t budget)
+int range_resolve(struct kv_range *range, size_t *budget)
 {
-    int progress = resolve(range, &budget);
+    int progress = resolve(range, budget);
     index_walk_pause(&range->work->walk);
     row_reader_end(&range->work->rows);
     return range->work->corrupt ? ERR_CORRUPT_DATA : progress;
@@ -422,5 +446,5 @@ int range_resolve(struct kv_range *range, size_t budget)
 int kv_range_resolve(struct kv_range *range, size_t budget)
 {
     client_read_begin(range->kv);
-    return client_read_end(range->kv, range_resolve(range, budget));
+    return client_read_end(range->kv, range_resolve(range, &budget));
 }

@@ -4,13 +4,16 @@
 
 #include "kv/kv.h"
 #include "kv/kv_impl.h"
+#include "kv/mvcc/deferred.h"
 #include "kv/mvcc/row.h"
 
 /* A range inside a txn: reads at `current` (the txn's view of the present) unless the request names a revision. The
  * revision was checked. */
 void range_start_at(struct kv *kv, const Etcdserverpb__RangeRequest *request, int64_t current, struct kv_range *range);
+/* The same for a deferred read, whose revision the caller has kept pinned. It is not counted as another operation. */
+void range_start_deferred(struct kv *kv, const struct deferred_read *read, struct kv_range *range);
 /* kv_range_resolve for a range in a txn, which may be part of an entry: KV_DONE, KV_MORE or ERR_CORRUPT_DATA. */
-int range_resolve(struct kv_range *range, size_t budget);
+int range_resolve(struct kv_range *range, size_t *budget);
 
 /* The next kv of a resolved range, one by one, instead of kv_range_read: fields are views valid until
  * row_reader_end(rows). KV_MORE = *fields is filled, KV_DONE = there is none any more, or an error. */

@@ -9,7 +9,9 @@ enum range_stage { STAGE_COUNT, STAGE_COLLECT, STAGE_SORT, STAGE_MEASURE, STAGE_
 
 struct kv_range_work {
     struct index_range range;
-    int64_t current; /* the present for this reader: a write transaction's own changes count for it */
+    int64_t current;     /* the present for this reader: a write transaction's own changes count for it */
+    int64_t own_changes; /* it also sees this many changes of the revision after its own (range_start_deferred) */
+    uint8_t tag;         /* of the response's field that holds the records */
     const Etcdserverpb__RangeRequest *request;
     enum range_stage stage;
     bool collected; /* the answer is a list of items */
@@ -37,6 +39,7 @@ struct kv_range_work {
     size_t offset;      /* of what is copied, head included; 0 = none open */
     struct buffer made; /* a row that is not the stored one (keys only), or one that goes out in several slices */
     bool kept;          /* made holds the open row */
+    size_t kept_bytes;  /* its share of kv->kept_bytes */
     /* rows that are not in memory */
     bool cold;      /* they are fetched before they are read */
     size_t fetched; /* of the next ones */

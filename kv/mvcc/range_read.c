@@ -3,9 +3,9 @@
 #include "kv/mvcc/op.h"
 #include "kv/mvcc/range_impl.h"
 
-#define KVS_TAG 0x12 /* RangeResponse.kvs */
 #define READ_BYTES (64u << 10)
 #define READ_ROWS 500
+#define KEPT_BYTES ((size_t)64 << 20)
 
 /* --- bytes -------------------------------------------------------------------------------------------------------- */
 
@@ -64,12 +64,19 @@ static bool copy_item(struct kv_range_work *work, struct bytes row, uint8_t *out
     return work->offset == total;
 }
 
-/* A row that goes out in several slices is fetched and checked once. */
-static void keep(struct kv_range_work *work, struct bytes row)
+/* A record that goes out in several slices is copied, so that it is fetched and checked once. Many slow clients would
+ * hold a copy each, so beyond KEPT_BYTES it is fetched again for every slice. */
+static void keep(struct kv_range *range, struct bytes row)
 {
+    struct kv_range_work *work = range->work;
     if (!work->kept && row.data != work->made.data) {
+        if (row.len > work->made.capacity && range->kv->kept_bytes + row.len > KEPT_BYTES) {
+            return;
+        }
         work->made.len = 0;
         buffer_append(&work->made, row.data, row.len);
+        range->kv->kept_bytes += work->made.capacity - work->kept_bytes;
+        work->kept_bytes = work->made.capacity;
     }
     work->kept = true;
 }
@@ -104,12 +111,12 @@ static int read_some(struct kv_range *range, struct row_reader *rows, uint8_t *o
         }
         if (!open) {
             notice(work, rows);
-            work->head[0] = KVS_TAG;
+            work->head[0] = work->tag;
             work->head_len = 1 + varint_put(work->head + 1, row.len);
             work->offset = 0;
         }
         if (!copy_item(work, row, out, cap, n)) {
-            keep(work, row);
+            keep(range, row);
             return KV_MORE;
         }
         work->head_len = 0;

@@ -31,7 +31,8 @@ struct txn_run {
     struct kv *kv;
     struct arena *arena;
     int64_t current;
-    bool read_only, wanted;
+    bool read_only;
+    struct kv_deferred *deferred; /* NULL: no client waits for the response */
     enum pass pass;
     Etcdserverpb__TxnResponse *response;
 
@@ -316,23 +317,44 @@ static int pass_check(struct txn_run *run, size_t *budget, int *error)
 
 /* --- execute ------------------------------------------------------------------------------------------------------ */
 
+/* The range was started, and is read later instead, from the state that it would see now. */
+static void defer_range(struct txn_run *run, const struct op *op)
+{
+    const Etcdserverpb__RangeRequest *request = op->request->request_range;
+    op->answer->response_range =
+        range_response(&(struct kv_range){.header_revision = run->range.header_revision}, run->arena);
+    const struct deferred_read read = {
+        .response = &op->answer->response_range->base,
+        .request = request,
+        .revision = request->revision > 0 ? request->revision : run->current,
+        .own_changes = request->revision > 0 || run->read_only ? 0 : run->kv->write.sub,
+    };
+    deferred_add(run->kv, run->deferred, run->arena, read);
+    kv_range_end(&run->range);
+}
+
 static int run_range(struct txn_run *run, const struct op *op, size_t *budget)
 {
     op->answer->response_case = ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE;
-    if (!run->wanted) {
+    if (run->deferred == NULL) {
+        budget_spend(budget, 1);
         op->answer->response_range = range_response(&(struct kv_range){0}, run->arena);
         return KV_DONE;
     }
     if (!run->op_open) {
         int64_t current = run->read_only ? run->current : kv_write_revision(run->kv);
         range_start_at(run->kv, op->request->request_range, current, &run->range);
+        budget_spend(budget, 1);
+        if (!deferred_range_fits(run->deferred, &run->range, budget)) {
+            defer_range(run, op);
+            return KV_DONE;
+        }
         run->op_open = true;
         run->range_answer = NULL;
     }
     if (run->range_answer == NULL) {
-        int progress = range_resolve(&run->range, *budget);
+        int progress = range_resolve(&run->range, budget);
         if (progress != KV_DONE) {
-            *budget = 0;
             return progress;
         }
         run->range_answer = op->answer->response_range = range_response(&run->range, run->arena);
@@ -348,7 +370,7 @@ static int run_range(struct txn_run *run, const struct op *op, size_t *budget)
 /* Of the row that a put has to read first; 0 = of none. */
 static size_t old_bytes(const struct txn_run *run, const Etcdserverpb__PutRequest *put)
 {
-    if (!put->ignore_value && !put->ignore_lease && !(put->prev_kv && run->wanted)) {
+    if (!put->ignore_value && !put->ignore_lease && !(put->prev_kv && run->deferred != NULL)) {
         return 0;
     }
     const struct index_key *key = index_find(run->kv->index, op_bytes(put->key));
@@ -362,7 +384,7 @@ static int run_put(struct txn_run *run, const struct op *op, size_t *budget)
     op->answer->response_case = ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_PUT;
     op->answer->response_put = answer;
     kv_spend_row(budget, old_bytes(run, op->request->request_put));
-    return txn_put(run->kv, op->request->request_put, run->wanted, run->arena, answer);
+    return txn_put(run->kv, op->request->request_put, run->deferred, run->arena, answer);
 }
 
 static int run_delete(struct txn_run *run, const struct op *op, size_t *budget)
@@ -372,7 +394,7 @@ static int run_delete(struct txn_run *run, const struct op *op, size_t *budget)
         etcdserverpb__delete_range_response__init(answer);
         op->answer->response_case = ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_DELETE_RANGE;
         op->answer->response_delete_range = answer;
-        txn_delete_begin(&run->del, run->kv, op->request->request_delete_range, run->wanted, answer);
+        txn_delete_begin(&run->del, run->kv, op->request->request_delete_range, run->deferred, run->arena, answer);
         run->op_open = true;
     }
     int progress = txn_delete_step(&run->del, run->kv, run->arena, budget);
@@ -415,14 +437,14 @@ static int pass_execute(struct txn_run *run, size_t *budget)
 /* --- runs --------------------------------------------------------------------------------------------------------- */
 
 struct txn_run *txn_begin(struct kv *kv, const Etcdserverpb__TxnRequest *request, int64_t current, bool read_only,
-                          bool wanted, struct arena *arena)
+                          struct kv_deferred *deferred, struct arena *arena)
 {
     struct txn_run *run = arena_zalloc(arena, sizeof *run);
     run->kv = kv;
     run->arena = arena;
     run->current = current;
     run->read_only = read_only;
-    run->wanted = wanted;
+    run->deferred = deferred;
     run->response = answer_new(arena);
     run->comparing = request;
     run->compared = run->response;
@@ -513,7 +535,7 @@ int kv_txn_read_step(struct kv *kv, struct kv_txn_read *read, size_t budget)
     }
     if (read->work == NULL) {
         kv_pin_take(kv, &read->pin, kv->revision);
-        read->work = txn_begin(kv, read->request, kv->revision, true, true, read->arena);
+        read->work = txn_begin(kv, read->request, kv->revision, true, &read->deferred, read->arena);
     }
     client_read_begin(kv);
     int progress = client_read_end(kv, txn_step(read->work, &budget, &read->error, &read->response));

@@ -11,9 +11,9 @@
 
 /* On the state before the write transaction: 0, ERR_LEASE_NOT_FOUND, ERR_KEY_NOT_FOUND. */
 int txn_check_put(const struct kv *kv, const Etcdserverpb__PutRequest *request);
-/* Inside a write transaction. wanted: the answer is read by somebody. ERR_CORRUPT_DATA when an old row cannot be
+/* Inside a write transaction. deferred, here and below: NULL if no client waits for the response. ERR_CORRUPT_DATA when an old row cannot be
  * read. */
-int txn_put(struct kv *kv, const Etcdserverpb__PutRequest *request, bool wanted, struct arena *arena,
+int txn_put(struct kv *kv, const Etcdserverpb__PutRequest *request, struct kv_deferred *deferred, struct arena *arena,
             Etcdserverpb__PutResponse *response);
 
 /* --- delete range ------------------------------------------------------------------------------------------------- */
@@ -24,11 +24,11 @@ struct txn_delete {
     struct index_range range;
     struct index_walk walk;
     size_t capacity; /* of response->prev_kvs */
-    bool wanted;
+    bool prev;       /* the previous key-value pairs go into the response */
 };
 
 void txn_delete_begin(struct txn_delete *del, struct kv *kv, const Etcdserverpb__DeleteRangeRequest *request,
-                      bool wanted, Etcdserverpb__DeleteRangeResponse *response);
+                      struct kv_deferred *deferred, struct arena *arena, Etcdserverpb__DeleteRangeResponse *response);
 /* KV_DONE, KV_MORE or ERR_CORRUPT_DATA. The header's revision is set when done. */
 int txn_delete_step(struct txn_delete *del, struct kv *kv, struct arena *arena, size_t *budget);
 
@@ -38,7 +38,7 @@ struct txn_run;
 
 /* current: the revision that its reads and compares see as the present. read_only: changes nothing. */
 struct txn_run *txn_begin(struct kv *kv, const Etcdserverpb__TxnRequest *request, int64_t current, bool read_only,
-                          bool wanted, struct arena *arena);
+                          struct kv_deferred *deferred, struct arena *arena);
 /* KV_DONE (*error and *response are filled), KV_MORE, or ERR_CORRUPT_DATA. Nothing was changed when *error != 0. The
  * write transaction is begun by the caller before the first step, and ended by it. */
 int txn_step(struct txn_run *run, size_t *budget, int *error, Etcdserverpb__TxnResponse **response);

@@ -20,7 +20,7 @@ int txn_check_put(const struct kv *kv, const Etcdserverpb__PutRequest *request)
     return 0;
 }
 
-static int put_over_old(struct kv *kv, struct index_key *key, const Etcdserverpb__PutRequest *request, bool wanted,
+static int put_over_old(struct kv *kv, struct index_key *key, const Etcdserverpb__PutRequest *request, bool prev,
                         struct arena *arena, Etcdserverpb__PutResponse *response)
 {
     struct row_reader rows = {0};
@@ -31,7 +31,7 @@ static int put_over_old(struct kv *kv, struct index_key *key, const Etcdserverpb
     if (error == 0) {
         struct bytes value = request->ignore_value ? old.value : op_bytes(request->value);
         int64_t lease = request->ignore_lease ? old.lease : request->lease;
-        if (request->prev_kv && wanted) {
+        if (prev) {
             response->prev_kv = range_message(&old, arena);
         }
         kv_write_put(kv, key, op_bytes(request->key), value, lease);
@@ -40,7 +40,7 @@ static int put_over_old(struct kv *kv, struct index_key *key, const Etcdserverpb
     return error;
 }
 
-int txn_put(struct kv *kv, const Etcdserverpb__PutRequest *request, bool wanted, struct arena *arena,
+int txn_put(struct kv *kv, const Etcdserverpb__PutRequest *request, struct kv_deferred *deferred, struct arena *arena,
             Etcdserverpb__PutResponse *response)
 {
     int error = 0;
@@ -48,9 +48,13 @@ int txn_put(struct kv *kv, const Etcdserverpb__PutRequest *request, bool wanted,
     kv->counts.put_bytes += request->key.len + request->value.len;
     struct index_key *key = index_find(kv->index, op_bytes(request->key));
     bool live = key != NULL && index_change_live(&key->newest);
-    bool old_wanted = request->ignore_value || request->ignore_lease || (request->prev_kv && wanted);
-    if (live && old_wanted) {
-        error = put_over_old(kv, key, request, wanted, arena, response);
+    bool prev = live && request->prev_kv && deferred != NULL;
+    if (prev && !deferred_fits(deferred, key->newest.len)) {
+        deferred_add_previous(kv, deferred, arena, &response->base, request->key, (ProtobufCBinaryData){0});
+        prev = false;
+    }
+    if (live && (prev || request->ignore_value || request->ignore_lease)) {
+        error = put_over_old(kv, key, request, prev, arena, response);
     } else {
         kv_write_put(kv, key, op_bytes(request->key), op_bytes(request->value), request->lease);
     }
@@ -61,12 +65,16 @@ int txn_put(struct kv *kv, const Etcdserverpb__PutRequest *request, bool wanted,
 /* --- delete ------------------------------------------------------------------------------------------------------- */
 
 void txn_delete_begin(struct txn_delete *del, struct kv *kv, const Etcdserverpb__DeleteRangeRequest *request,
-                      bool wanted, Etcdserverpb__DeleteRangeResponse *response)
+                      struct kv_deferred *deferred, struct arena *arena, Etcdserverpb__DeleteRangeResponse *response)
 {
     kv->counts.deletes++;
-    *del = (struct txn_delete){.request = request, .response = response, .wanted = wanted};
+    *del = (struct txn_delete){.request = request, .response = response, .prev = request->prev_kv && deferred != NULL};
     del->range = (struct index_range){op_bytes(request->key), op_bytes(request->range_end)};
     index_walk_range(&del->walk, kv->index, &del->range);
+    if (del->prev && !deferred_fits(deferred, index_measure(kv->index, &del->range).bytes)) {
+        deferred_add_previous(kv, deferred, arena, &response->base, request->key, request->range_end);
+        del->prev = false;
+    }
 }
 
 static int add_prev(struct txn_delete *del, struct kv *kv, struct row_reader *rows, const struct index_key *key,
@@ -93,13 +101,12 @@ static int add_prev(struct txn_delete *del, struct kv *kv, struct row_reader *ro
 static int delete_some(struct txn_delete *del, struct kv *kv, struct row_reader *rows, struct arena *arena,
                        size_t *budget)
 {
-    bool prev = del->request->prev_kv && del->wanted;
     while (*budget > 0 && rows->bytes < PREV_BYTES) {
         struct index_key *key = index_walk_next(&del->walk);
         if (key == NULL) {
             return KV_DONE;
         }
-        if (prev) {
+        if (del->prev) {
             kv_spend_row(budget, key->newest.len);
         } else {
             budget_spend(budget, 1);
@@ -107,7 +114,7 @@ static int delete_some(struct txn_delete *del, struct kv *kv, struct row_reader 
         if (!index_change_live(&key->newest)) {
             continue;
         }
-        if (prev && add_prev(del, kv, rows, key, arena) != 0) {
+        if (del->prev && add_prev(del, kv, rows, key, arena) != 0) {
             return ERR_CORRUPT_DATA;
         }
         kv_write_delete(kv, key, false);

@@ -80,6 +80,7 @@ static void apply(struct kv_fixture *bed, enum kv_entry_type type, struct bytes 
         .data = data,
         .arena = &bed->arena,
         .wanted = wanted,
+        .deferred.above_bytes = bed->defer_above_bytes,
         .wall_s = bed->wall_s,
     };
     kv_apply_begin(bed->kv, &bed->apply);
@@ -106,7 +107,7 @@ ProtobufCMessage *kv_fixture_entry(struct kv_fixture *bed, enum kv_entry_type ty
     }
     apply(bed, type, data, true);
     *error = bed->apply.error;
-    return bed->apply.response;
+    return kv_fixture_complete(bed, bed->apply.response, &bed->apply.deferred);
 }
 
 ProtobufCMessage *kv_fixture_apply(struct kv_fixture *bed, Etcdserverpb__InternalRaftRequest *request, int *error)
@@ -218,16 +219,55 @@ Etcdserverpb__RangeRequest *kv_fixture_range_request(struct kv_fixture *bed, con
     return request;
 }
 
+static void fetch_rows(struct kv_range *range)
+{
+    struct kv_fetch *fetch = kv_range_fetch(range);
+    kv_fetch_run(fetch);
+    kv_fetch_end(fetch, range);
+}
+
 int kv_fixture_read(struct kv_range *range, uint8_t *out, size_t cap, size_t *n)
 {
     int progress = kv_range_read(range, out, cap, n);
     if (progress != KV_COLD) {
         return progress;
     }
-    struct kv_fetch *fetch = kv_range_fetch(range);
-    kv_fetch_run(fetch);
-    kv_fetch_end(fetch, range);
+    fetch_rows(range);
     return KV_MORE;
+}
+
+struct bytes kv_fixture_encode(struct kv_fixture *bed, struct kv_response *response)
+{
+    struct buffer out = {0};
+    size_t cap = 7 * step_budget(bed), n;
+    for (int progress = KV_UNRESOLVED; progress != KV_DONE; out.len += n) {
+        if (progress == KV_UNRESOLVED) {
+            while ((progress = kv_response_resolve(response, step_budget(bed))) == KV_MORE) {
+            }
+        } else if (progress == KV_COLD) {
+            fetch_rows(kv_response_range(response));
+        }
+        CHECK(progress >= 0, "%s", error_name(progress));
+        progress = kv_response_read(response, buffer_reserve(&out, cap), cap, &n);
+    }
+    CHECK(out.len == kv_response_bytes(response), "expected %llu bytes, got %zu",
+          (unsigned long long)kv_response_bytes(response), out.len);
+    kv_response_end(response);
+    struct bytes encoded = arena_copy(&bed->arena, buffer_bytes(&out));
+    buffer_free(&out);
+    return encoded;
+}
+
+ProtobufCMessage *kv_fixture_complete(struct kv_fixture *bed, ProtobufCMessage *response,
+                                      const struct kv_deferred *deferred)
+{
+    if (deferred->first == NULL) {
+        return response;
+    }
+    struct bytes encoded = kv_fixture_encode(bed, kv_response_start(response, deferred));
+    ProtobufCMessage *complete = pb_unpack(response->descriptor, encoded, &bed->arena, NULL);
+    CHECK(complete != NULL && bytes_equal(pb_pack(complete, &bed->arena), encoded), "the encoding is not canonical");
+    return complete;
 }
 
 static void read_all(struct kv_range *range, struct buffer *out, size_t cap)

@@ -3,6 +3,7 @@
 #define TESTS_SUPPORT_KV_FIXTURE_H
 
 #include "kv/kv.h"
+#include "kv/mvcc/response.h"
 
 struct kv_fixture_logged {
     enum kv_entry_type type;
@@ -17,6 +18,7 @@ struct kv_fixture {
     struct arena arena;            /* of requests and answers; emptied by kv_fixture_forget */
     struct kv_apply apply;         /* the last one */
     size_t budget;                 /* of each step; 0 = KV_BUDGET */
+    size_t defer_above_bytes;      /* of each entry; its response is completed with kv_fixture_complete */
     struct auth_who who;           /* who proposes what comes next; name NULL = nobody has said */
     uint64_t index, term;          /* of the last entry */
     int64_t wall_s;                /* 0 = nothing notes the time */
@@ -38,6 +40,12 @@ void kv_fixture_replay(struct kv_fixture *bed);
 /* Applies one entry: the answer (NULL with an error) and its error in *error. */
 ProtobufCMessage *kv_fixture_entry(struct kv_fixture *bed, enum kv_entry_type type, struct bytes data, int *error);
 ProtobufCMessage *kv_fixture_apply(struct kv_fixture *bed, Etcdserverpb__InternalRaftRequest *request, int *error);
+
+/* The response as a client decodes it, with its deferred reads. */
+ProtobufCMessage *kv_fixture_complete(struct kv_fixture *bed, ProtobufCMessage *response,
+                                      const struct kv_deferred *deferred);
+/* Resolves and reads a started response in small steps, checks its length and ends it. The bytes are in the arena. */
+struct bytes kv_fixture_encode(struct kv_fixture *bed, struct kv_response *response);
 
 /* Short ways. Keys and values are C strings, or bytes. */
 ProtobufCBinaryData kv_fixture_bytes(const char *text);

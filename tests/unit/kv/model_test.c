@@ -277,7 +277,7 @@ static void do_history(struct kv_run *r)
 
 static void do_txn_read(struct kv_run *r)
 {
-    struct kv_txn_read read = {.arena = &r->bed.arena};
+    struct kv_txn_read read = {.arena = &r->bed.arena, .deferred.above_bytes = r->bed.defer_above_bytes};
     Etcdserverpb__TxnRequest *txn = kv_run_random_txn(r, 0);
     if (!kv_txn_read_only(txn)) {
         return;
@@ -288,6 +288,7 @@ static void do_txn_read(struct kv_run *r)
     }
     assert_int_equal(read.error, want);
     if (want == 0) {
+        read.response = (Etcdserverpb__TxnResponse *)kv_fixture_complete(&r->bed, &read.response->base, &read.deferred);
         kv_run_expect_branches(r, txn, read.response);
         kv_run_model_txn(r, txn, read.response);
         assert_int_equal(read.response->header->revision, r->model.revision);
@@ -309,6 +310,7 @@ static void one_step(struct kv_run *r)
 {
     uint64_t which = kv_run_below(r, 100);
     r->bed.budget = 1 + kv_run_below(r, 30);
+    r->bed.defer_above_bytes = (size_t[]){0, 1, 60}[r->step % 3]; /* no read, every read or some are deferred */
     if (which < 30) {
         do_put(r);
     } else if (which < 40) {
