@@ -376,6 +376,10 @@ bool core_files_missing(const struct core *core);
 /* Its disk is full, and the others are a quorum that has room. Proposals and linearizable reads end with
  * ERR_MEMBER_FULL: nothing that is written comes here until there is room again. */
 bool core_degraded(const struct core *core);
+/* A snapshot from the leader could not be received or installed, because the disk is full. */
+void core_snapshot_does_not_fit(struct core *core);
+/* Its disk is full, or too full for the snapshot that it needs. */
+bool core_disk_full(const struct core *core);
 /* Its disk hangs: what it applies waits, and so do linearizable reads. */
 bool core_disk_hangs(const struct core *core);
 /* How far a member is. False if this one does not lead. */

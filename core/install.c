@@ -122,6 +122,7 @@ static void recorded(struct core_job *job)
     buffer_free(&job->checkpoint.data_owner);
     CHECK(error == 0 || error == ERR_DISK_FULL);
     if (error != 0) {
+        core_snapshot_does_not_fit(core);
         give_up(core); /* the leader comes again */
         return;
     }
@@ -152,6 +153,9 @@ static void built(struct core_job *job)
 {
     struct core *core = job->owner;
     core->install.kv = job->error == 0 ? job->install.kv : NULL;
+    if (job->error == ERR_DISK_FULL) {
+        core_snapshot_does_not_fit(core);
+    }
     if (job->error != 0 || core->stopping) {
         give_up(core);
     } else {

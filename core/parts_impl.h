@@ -314,6 +314,7 @@ struct space {
     bool full;                  /* raft was told so: the store or the log has no room */
     bool degraded, quorum_full; /* as raft_status had it at the last look */
     uint64_t check_ms;
+    uint64_t snapshot_failed_ms, snapshot_applied; /* when a snapshot last did not fit, and the applied index then */
 };
 
 /* serving.c: whether clients are sent to other members */

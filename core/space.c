@@ -8,6 +8,7 @@
 #include "core/core_impl.h"
 
 #define LOOK_MS 200
+#define SNAPSHOT_RETRY_MS 10000
 
 /* Deletes make room only by and by: they leave this much of the log's reserve to the others. */
 #define KEPT_FROM_DELETES ((size_t)512 << 10)
@@ -25,9 +26,17 @@ static bool short_of_room(const struct core *core, size_t bytes)
     return core->space.disk_full || core->env->space(core->env).ordinary_bytes < bytes + core->saves.bytes;
 }
 
+static bool snapshot_lacks_room(const struct core *core)
+{
+    return core->space.snapshot_failed_ms != 0 && core->applied == core->space.snapshot_applied;
+}
+
+/* Only another attempt shows whether a snapshot fits by now, and the leader sends none to a full member. So that state
+ * ends after a while. */
 static void look(struct core *core)
 {
-    bool full = short_of_room(core, CORE_BATCH_BYTES);
+    bool waits = snapshot_lacks_room(core) && core->now_ms < core->space.snapshot_failed_ms + SNAPSHOT_RETRY_MS;
+    bool full = waits || short_of_room(core, CORE_BATCH_BYTES);
     if (full != core->space.full) {
         core->space.full = full;
         raft_set_full(core->raft, full);
@@ -43,6 +52,18 @@ void space_disk_full(struct core *core, bool full)
     if (full) {
         space_look_soon(core);
     }
+}
+
+void core_snapshot_does_not_fit(struct core *core)
+{
+    core->space.snapshot_failed_ms = core->now_ms;
+    core->space.snapshot_applied = core->applied;
+    space_look_soon(core);
+}
+
+bool core_disk_full(const struct core *core)
+{
+    return core->space.full || snapshot_lacks_room(core);
 }
 
 /* --- admission ---------------------------------------------------------------------------------------------------- */

@@ -405,7 +405,7 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     out->syncs = tell_pace(v, arena, offsetof(struct vitals_second, syncs), &last.syncs);
     out->applied_per_s = (double)(last.applied - recent->applied) / RECENT_S;
     out->files_missing = core_files_missing(v->core);
-    out->disk_full = raft.full;
+    out->disk_full = core_disk_full(v->core);
     out->size = kv.size_bytes;
     out->in_use = kv.size_in_use_bytes;
     out->quota = kv.quota_bytes;

@@ -123,6 +123,9 @@ static void done(struct snapshot_receive *in)
         histogram_observe(&peers->snapshot_receives, clock_monotonic_ns() - in->begun_ns);
         tell(peers, image->message);
     }
+    if (error == ERR_DISK_FULL) {
+        core_snapshot_does_not_fit(peers->member->core);
+    }
     in->image = NULL;
     end(in);
     peer_snapshot_done(image, error, error == 0 ? NULL : reason);

@@ -36,6 +36,7 @@ struct core_fixture {
     bool giving_up;
     bool commits_full; /* commits end with ERR_DISK_FULL */
     bool defragment_held;
+    bool installs_full; /* so do installations of a snapshot */
     struct core_space space;
     size_t checkpoints, commits, full_commits, views, repacks, log_reads, defragments; /* carried out */
     struct raft_position checkpoint;                                                   /* the last one's */

@@ -32,7 +32,7 @@ int core_fixture_install(struct core_fixture *bed, struct core_install *install)
     const struct kv_config settings = {
         .member_id = bed->id, .quota_bytes = bed->quota_bytes, .lease = {.min_ttl_s = 2, .retry_ms = 7000}};
     struct backend *backend = backend_open_memory();
-    int error = install_into(bed, install->at, backend);
+    int error = bed->installs_full ? ERR_DISK_FULL : install_into(bed, install->at, backend);
     error = error != 0 ? error : kv_open(&settings, backend, &install->kv, NULL);
     if (error != 0) {
         backend_close(backend);

@@ -277,7 +277,7 @@ static void test_an_image_is_of_the_members_as_they_are(void **state)
     cluster_fixture_close(&a.c);
 }
 
-/* The member has enough space for its WAL, so it does not report a full disk, but it never gets to apply the alarm. */
+/* The member does not report a full disk, but it never gets to apply the alarm. */
 static void test_the_leader_clears_the_alarm_of_a_member_that_cannot_install_a_snapshot(void **state)
 {
     (void)state;
@@ -301,10 +301,35 @@ static void test_the_leader_clears_the_alarm_of_a_member_that_cannot_install_a_s
     cluster_fixture_close(&a.c);
 }
 
+static void test_a_member_without_room_for_a_snapshot_reports_a_full_disk(void **state)
+{
+    (void)state;
+    struct away a;
+    away_open(&a);
+    leave(&a);
+    late(&a)->installs_full = true;
+    come_back(&a);
+    assert_int_equal(late(&a)->refused, 1); /* the leader does not send one snapshot after another */
+    assert_int_equal(core_refusal(late(&a)->core), ERR_MEMBER_FULL);
+    for (unsigned ms = 0; ms < 10000; ms += 100) {
+        assert_true(core_disk_full(late(&a)->core));
+        cluster_fixture_advance(&a.c, 100);
+    }
+    assert_int_equal(late(&a)->refused, 2);
+
+    late(&a)->installs_full = false;
+    cluster_fixture_advance(&a.c, 11000);
+    assert_same(&a);
+    assert_false(core_disk_full(late(&a)->core));
+    assert_int_equal(core_refusal(late(&a)->core), 0);
+    cluster_fixture_close(&a.c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_leader_clears_the_alarm_of_a_member_that_cannot_install_a_snapshot),
+        cmocka_unit_test(test_a_member_without_room_for_a_snapshot_reports_a_full_disk),
         cmocka_unit_test(test_a_member_that_was_away_gets_an_image_and_goes_on),
         cmocka_unit_test(test_an_open_range_goes_on_in_the_old_generation),
         cmocka_unit_test(test_a_watcher_sees_each_revision_once_across_an_image),
