@@ -6,7 +6,8 @@
 #include "grpc/service/lock_queue.h"
 #include "grpc/status_client.h"
 
-#define NO_LEADER_PERIODS 3 /* election timeouts: limits.tsv "no-leader periods before streams are cut" */
+/* Election timeouts. etcd looks once per timeout and cuts streams at the third look, which takes two to three. */
+#define NO_LEADER_PERIODS 2
 
 static bool wants_leader(const struct call *call)
 {
