@@ -228,6 +228,13 @@ static int admit(struct core *core, struct core_request *request, const Etcdserv
     return error;
 }
 
+/* Logins and listings of the alarms go through the log, as in etcd. */
+static bool stores_nothing(const Etcdserverpb__InternalRaftRequest *internal)
+{
+    return internal->authenticate != NULL ||
+           (internal->alarm != NULL && internal->alarm->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET);
+}
+
 int propose_internal(struct core *core, struct core_request *request, Etcdserverpb__InternalRaftRequest *internal,
                      enum propose_kind kind)
 {
@@ -235,7 +242,7 @@ int propose_internal(struct core *core, struct core_request *request, Etcdserver
     if (core->stopping) {
         return ERR_STOPPED;
     }
-    if (core_files_missing(core) && internal->authenticate == NULL) { /* a login stores nothing */
+    if (core_files_missing(core) && !stores_nothing(internal)) {
         return ERR_MEMBER_FILES_MISSING;
     }
     Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;

@@ -53,6 +53,7 @@ def test_the_only_member_keeps_its_data_for_a_snapshot():
         root = ("--user", "root:secret")
         status = programs.kedgectl(*root, "status", endpoints=member.endpoint)
         check("deleted or moved" in status.out and "snapshot save" in status.out, f"the status: {status}")
+        programs.said(member, *root, "alarm", "list")
         file = os.path.join(member.folder, "saved.db")
         programs.said(member, *root, "snapshot", "save", file)
         with open(file, "rb") as saved:
