@@ -3,9 +3,9 @@
  * the last one is cleared.
  *
  * There are two causes. A full disk (space.c) raises the alarm only if the members with free space are no quorum.
- * The quota works as in etcd: the backend file has grown to it. Compaction does not shrink the file, so the member
- * then defragments automatically. It also does so before the quota is reached, if the file is close to it and has
- * much free space.
+ * The other cause is the quota (op_within_quota). Compaction does not shrink the backend file, so the member then
+ * defragments automatically. It also does so before the quota is reached, if the file is close to it and has much
+ * free space.
  *
  * An alarm that a client raised for this member stays until it is disarmed. The origin of an alarm is not stored, so
  * a member treats one that is active at startup as its own. */
@@ -130,12 +130,13 @@ static bool shrink(struct core *core)
 }
 
 /* What has room in its file, or may have some when a compaction is through, needs a copy of it and no alarm. So it is
- * with a member that joins: it goes through what the others have compacted since, and says nothing of that time. */
+ * with a member that joins: it goes through what the others have compacted since, and says nothing of that time.
+ * A refused write did not fit even with that room, and its client expects an alarm, as in etcd. */
 static void over_quota(struct core *core)
 {
     struct kv_stats stats = kv_stats(core->kv);
-    bool may_fit = has_much_free_space(&stats) ||
-                   (near_quota(&stats) && (is_worth_a_copy(&stats) || !kv_compact_stored(core->kv)));
+    bool has_room = has_much_free_space(&stats) || (near_quota(&stats) && is_worth_a_copy(&stats));
+    bool may_fit = (has_room && !core->alarm.refused_write) || (near_quota(&stats) && !kv_compact_stored(core->kv));
     if (may_fit && shrink(core)) {
         return;
     }
@@ -253,8 +254,8 @@ void alarm_slice(struct core *core, bool disk_lacks)
     }
     shrink_if_useful(core);
     if (core->alarm.met_quota) {
-        core->alarm.met_quota = false;
         over_quota(core);
+        core->alarm.met_quota = core->alarm.refused_write = false;
     }
     if (disk_lacks || core->alarm.raise_waits) {
         raise_own(core);

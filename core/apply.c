@@ -186,7 +186,7 @@ static void finish(struct core *core)
         change_members(core);
     }
     if (apply->effects & KV_EFFECT_RAISE_NO_SPACE) {
-        alarm_over_quota(core);
+        alarm_over_quota(core, apply->wanted);
     }
     if (apply->effects & KV_EFFECT_ALARMS) {
         core->stats.alarm_changes_total++;

@@ -342,11 +342,12 @@ void alarm_propose(struct core *core, struct core_own *own, Etcdserverpb__AlarmR
                    Etcdserverpb__AlarmType type, uint64_t member,
                    void (*done)(struct core_request *request, int error, ProtobufCMessage *response));
 /* Something was refused, or done, over quota: the next slice comes at once. What the log had before this start says
- * nothing of now. */
-static inline void alarm_over_quota(struct core *core)
+ * nothing of now. refused: a client of this member gets the error. */
+static inline void alarm_over_quota(struct core *core, bool refused)
 {
     if (core->alarm.judged) {
         core->alarm.met_quota = true;
+        core->alarm.refused_write |= refused;
         space_look_soon(core);
     }
 }

@@ -331,6 +331,7 @@ struct alarm {
     bool judged;             /* the one that was on when this member started */
     bool ours;               /* raised by this member itself */
     bool over_quota;         /* for the quota's sake */
+    bool refused_write;      /* met_quota, and a client was refused */
     bool met_quota;          /* something was refused, or done, over quota since the last slice */
     bool raise_waits;        /* this member wants its alarm on, and could not ask for it yet */
     bool raise_open;         /* nobody knows whether the alarm that was proposed comes yet */

@@ -88,7 +88,7 @@ int space_admit(struct core *core, const Etcdserverpb__InternalRaftRequest *inte
     bool over_quota = false;
     int refused = kv_admit(core->kv, internal, &over_quota);
     if (over_quota) {
-        alarm_over_quota(core);
+        alarm_over_quota(core, true);
         return refused;
     }
     if (core->commit - core->applied > CORE_MAX_UNAPPLIED && internal->lease_revoke == NULL) {

@@ -409,8 +409,15 @@ void kv_set_watch(struct kv *kv, struct watch_hub *hub)
     kv->config.watch = hub;
 }
 
+/* The margin keeps writes going while the member defragments. In a small file, one commit alone frees many pages. */
 bool op_within_quota(const struct kv *kv, uint64_t cost)
 {
+    enum { MARGIN_PARTS = 16, LEAST_MARGIN_BYTES = 1 << 20 };
     uint64_t quota = quota_bytes(kv);
-    return cost == 0 || quota == 0 || backend_stats(kv->backend).size_bytes + cost < quota;
+    if (cost == 0 || quota == 0) {
+        return true;
+    }
+    uint64_t margin = quota / MARGIN_PARTS > LEAST_MARGIN_BYTES ? quota / MARGIN_PARTS : LEAST_MARGIN_BYTES;
+    struct backend_stats stats = backend_stats(kv->backend);
+    return stats.size_in_use_bytes + cost < quota && stats.size_bytes + cost < quota + margin;
 }

@@ -364,7 +364,7 @@ static void test_the_quotas_alarm_stays(void **state)
     core_fixture_close(&bed);
 }
 
-static void test_a_file_that_only_has_to_be_copied_raises_no_alarm(void **state)
+static void test_a_file_that_only_has_to_be_copied_refuses_no_write(void **state)
 {
     (void)state;
     struct core_fixture bed = {.quota_bytes = 100000};
@@ -378,16 +378,13 @@ static void test_a_file_that_only_has_to_be_copied_raises_no_alarm(void **state)
     bed.defragment_held = true;
     assert_int_equal(core_fixture_compact(&bed, &compact, kv_revision(bed.kv)), 0);
     core_fixture_advance(&bed, 1000);
-    assert_int_equal(core_fixture_put_bytes(&bed, &late, "k", 10000), ERR_NO_SPACE);
+    assert_int_equal(core_fixture_put_bytes(&bed, &late, "k", 10000), 0);
     core_fixture_advance(&bed, 1000);
+    assert_int_equal(late.error, 0);
     bed.defragment_held = false;
     core_fixture_advance(&bed, 5000);
     assert_int_equal(bed.defragments, 1);
     assert_false(kv_alarm(bed.kv, NOSPACE));
-    assert_int_equal(core_fixture_put_bytes(&bed, &late, "k", 10000),
-                     ERR_NO_SPACE); /* the bed's store keeps its size */
-    core_fixture_run(&bed);
-    assert_true(kv_alarm(bed.kv, NOSPACE));
     core_fixture_close(&bed);
 }
 
@@ -428,17 +425,56 @@ static void test_a_compaction_that_frees_nothing_starts_no_defragmentation(void 
     core_fixture_close(&bed);
 }
 
-static void test_a_large_write_that_is_refused_far_below_the_quota_shrinks_the_file(void **state)
+static void test_a_refused_write_raises_the_alarm_although_the_file_has_free_space(void **state)
 {
     (void)state;
     struct core_fixture bed;
     struct bed_request large;
     fill_and_compact(&bed, 6, true);
-    assert_int_equal(bed.defragments, 0);
-    assert_int_equal(core_fixture_put_bytes(&bed, &large, "k", 50000), ERR_NO_SPACE);
+    assert_int_equal(core_fixture_put_bytes(&bed, &large, "k", 95000), ERR_NO_SPACE);
     core_fixture_advance(&bed, 500);
-    assert_int_equal(bed.defragments, 1);
-    assert_false(kv_alarm(bed.kv, NOSPACE));
+    assert_true(kv_alarm(bed.kv, NOSPACE));
+    core_fixture_advance(&bed, 3000);
+    assert_false(kv_alarm(bed.kv, NOSPACE)); /* smaller writes fit */
+    core_fixture_close(&bed);
+}
+
+static void test_a_write_that_exceeds_the_quota_after_admission_raises_it_too(void **state)
+{
+    (void)state;
+    struct core_fixture bed;
+    struct bed_request first, second;
+    fill_and_compact(&bed, 7, true);
+    assert_int_equal(core_fixture_put_bytes(&bed, &first, "a", 30000), 0);
+    core_fixture_run(&bed);
+    bed.log_held = true;
+    assert_int_equal(core_fixture_put_bytes(&bed, &second, "b", 70000), 0);
+    core_fixture_advance(&bed, 200); /* the first is committed to the backend */
+    bed.log_held = false;
+    core_fixture_run(&bed);
+    assert_int_equal(second.error, ERR_NO_SPACE);
+    assert_true(kv_alarm(bed.kv, NOSPACE));
+    core_fixture_close(&bed);
+}
+
+static void test_free_space_takes_the_file_only_a_little_over_the_quota(void **state)
+{
+    (void)state;
+    struct core_fixture bed = {.quota_bytes = 4000000};
+    struct bed_request request;
+    core_fixture_open(&bed);
+    core_fixture_ready(&bed);
+    for (unsigned i = 0; i < 3; i++) {
+        assert_int_equal(core_fixture_put_bytes(&bed, &request, "k", 1300000), 0);
+        core_fixture_advance(&bed, 200);
+    }
+    assert_int_equal(core_fixture_compact(&bed, &request, kv_revision(bed.kv)), 0);
+    core_fixture_advance(&bed, 5000); /* the fixture's store keeps its size */
+    assert_int_equal(core_fixture_put_bytes(&bed, &request, "k", 1000000), 0);
+    core_fixture_advance(&bed, 200);
+    assert_int_equal(core_fixture_put_bytes(&bed, &request, "k", 1300000), ERR_NO_SPACE);
+    core_fixture_run(&bed);
+    assert_true(kv_alarm(bed.kv, NOSPACE));
     core_fixture_close(&bed);
 }
 
@@ -488,10 +524,12 @@ int main(void)
         cmocka_unit_test(test_all_disks_full_and_still_somebody_leads),
         cmocka_unit_test(test_the_alarm_of_a_member_that_is_away_ends_when_the_others_have_room),
         cmocka_unit_test(test_the_quotas_alarm_stays),
-        cmocka_unit_test(test_a_file_that_only_has_to_be_copied_raises_no_alarm),
+        cmocka_unit_test(test_a_file_that_only_has_to_be_copied_refuses_no_write),
         cmocka_unit_test(test_a_compaction_near_the_quota_shrinks_the_file_before_a_write_is_refused),
         cmocka_unit_test(test_a_compaction_that_frees_nothing_starts_no_defragmentation),
-        cmocka_unit_test(test_a_large_write_that_is_refused_far_below_the_quota_shrinks_the_file),
+        cmocka_unit_test(test_a_refused_write_raises_the_alarm_although_the_file_has_free_space),
+        cmocka_unit_test(test_a_write_that_exceeds_the_quota_after_admission_raises_it_too),
+        cmocka_unit_test(test_free_space_takes_the_file_only_a_little_over_the_quota),
         cmocka_unit_test(test_over_quota_is_said_before_too_large),
         cmocka_unit_test(test_deletes_leave_room_for_what_makes_more),
     };
