@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdbool.h>
@@ -178,7 +179,8 @@ static void opened(int fd, char *path, int flags, bool existed)
 static int open_at(int folder, const char *path, int flags, mode_t mode)
 {
     pthread_mutex_lock(&lock);
-    char *below = below_root(folder, path);
+    char target[PATH_MAX]; /* LMDB opens the database through a symbolic link (kv/backend/lmdb/lmdb_lock_file.h) */
+    char *below = below_root(folder, path[0] == '/' && realpath(path, target) != NULL ? target : path);
     struct stat st;
     bool existed = below != NULL && fstatat(folder, path, &st, 0) == 0;
     int fd = REAL(openat)(folder, path, flags, mode);
