@@ -1,5 +1,5 @@
 /* Responses with deferred reads: they take little memory and work during apply, and have the same bytes as whole ones
- * whatever is applied while they are sent. kv/model_test.c compares random ones with a model. */
+ * whatever is applied while they are sent. The model test compares random ones with a model. */
 #include "base/pb/pb.h"
 #include "kv/kv_impl.h"
 #include "tests/support/kv_fixture.h"
