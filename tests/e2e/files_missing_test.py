@@ -8,15 +8,15 @@ import os
 import shutil
 import urllib.request
 
-import grpc
-from etcd3.etcdrpc import rpc_pb2 as pb
-from etcd3.etcdrpc import rpc_pb2_grpc as stubs
-
 import programs
 import tally
 from cluster import Cluster
+from etcd3.etcdrpc import rpc_pb2 as pb
+from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 from health import page
 from tally import check, check_equal, wait_for
+
+import grpc
 
 CAUSE = "data files were deleted or moved"
 
