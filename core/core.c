@@ -232,6 +232,11 @@ void core_peer_gone(struct core *core, uint64_t id)
     raft_peer_gone(core->raft, id);
 }
 
+void core_peer_connected(struct core *core)
+{
+    raft_peer_connected(core->raft);
+}
+
 void core_snapshot_reported(struct core *core, uint64_t id, bool taken)
 {
     raft_snapshot_reported(core->raft, id, taken);

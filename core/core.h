@@ -77,6 +77,8 @@ void core_step(struct core *core, const struct raft_message *message);
 void core_unreachable(struct core *core, uint64_t id);
 /* A member's connections are closed, and its host refuses new ones (raft_peer_gone). */
 void core_peer_gone(struct core *core, uint64_t id);
+/* A member has connected (raft_peer_connected). */
+void core_peer_connected(struct core *core);
 /* How core_env.send_snapshot ended: the other member has taken the image, or not. */
 void core_snapshot_reported(struct core *core, uint64_t id, bool taken);
 

@@ -142,6 +142,8 @@ void raft_snapshot_reported(struct raft *r, uint64_t id, bool success);
  * leader, this member asks for pre-votes within a heartbeat interval, and grants those of others. The leader's next
  * message undoes that, and an election needs a quorum that has seen the same. Only timing depends on it. */
 void raft_peer_gone(struct raft *r, uint64_t id);
+/* A member has connected. It may complete a quorum, so a pre-candidate asks again instead of waiting for its timeout. */
+void raft_peer_connected(struct raft *r);
 
 /* The image that an update's `snapshot` asked to install is durable and in place: the log begins after it. `at` is the
  * image's. Or it could not be installed, and this member goes on with what it had. */

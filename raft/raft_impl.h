@@ -186,6 +186,7 @@ void raft_draw_election_timeout(struct raft *r);         /* a new random one, be
 void raft_leader_heard(struct raft *r, uint64_t leader); /* a follower: its leader lives */
 void raft_arm_timers(struct raft *r);                    /* after role or members changed */
 void raft_vote_saved(struct raft *r);                    /* term and vote have become durable */
+void raft_campaign_if_able(struct raft *r);              /* unless its disk is stalled or full */
 bool raft_leader_gone(const struct raft *r);
 bool raft_in_lease(const struct raft *r); /* a leader is known and was heard of lately */
 

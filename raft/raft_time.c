@@ -100,6 +100,14 @@ bool raft_in_lease(const struct raft *r)
            (r->leader != RAFT_NONE && !raft_leader_gone(r) && r->now_ms < r->leader_heard_ms + r->election_ms);
 }
 
+/* Without a disk that answers it could neither vote for itself nor lead. */
+void raft_campaign_if_able(struct raft *r)
+{
+    if (!raft_disk_stalled(r) && raft_state_durable(r) && !raft_passes_over(r)) {
+        raft_campaign(r, r->pre_vote ? CAMPAIGN_PRE : CAMPAIGN_ELECTION);
+    }
+}
+
 /* --- an early election -------------------------------------------------------------------------------------------- */
 
 /* 0.2 to 0.7 heartbeat intervals, and about one for an arbiter. A leader that lost only its connections makes itself
@@ -118,6 +126,14 @@ void raft_peer_gone(struct raft *r, uint64_t id)
     if (r->pre_vote && r->role == RAFT_FOLLOWER && r->leader == id && !raft_leader_gone(r)) {
         plan_early_pre_vote(r);
         r->dirty = true;
+    }
+}
+
+void raft_peer_connected(struct raft *r)
+{
+    raft_event(r);
+    if (r->role == RAFT_PRE_CANDIDATE) {
+        raft_campaign_if_able(r);
     }
 }
 
@@ -145,10 +161,7 @@ static void election_timeout(struct raft *r)
     } else {
         raft_draw_election_timeout(r);
     }
-    /* Without a disk that answers it could neither vote for itself nor lead. */
-    if (!raft_disk_stalled(r) && raft_state_durable(r) && !raft_passes_over(r)) {
-        raft_campaign(r, r->pre_vote ? CAMPAIGN_PRE : CAMPAIGN_ELECTION);
-    }
+    raft_campaign_if_able(r);
 }
 
 /* Raft thesis 6.2: a leader that hasn't heard of a quorum for an election timeout steps down, so that its clients look

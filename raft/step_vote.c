@@ -25,6 +25,14 @@ static bool yields(const struct raft *r, const struct raft_message *m)
     return r->role == RAFT_PRE_CANDIDATE && !r->counts_votes && (!same_log || m->from < r->id);
 }
 
+/* The pre-candidate's log is too short, and neither of them has a leader. The election may then need this member, which
+ * would otherwise wait for its own timeout. */
+static bool takes_over(const struct raft *r, const struct raft_message *m)
+{
+    return r->pre_vote && r->role == RAFT_FOLLOWER && m->term > r->term && !raft_in_lease(r) && !up_to_date(r, m) &&
+           r->fitness.priority != RAFT_PRIORITY_ARBITER;
+}
+
 static void request(struct raft *r, const struct raft_message *m)
 {
     bool pre = m->type == RAFT_MSG_PRE_VOTE;
@@ -40,6 +48,8 @@ static void request(struct raft *r, const struct raft_message *m)
         } else if (yields(r, m)) {
             raft_become_follower(r, r->term, RAFT_NONE);
         }
+    } else if (pre && takes_over(r, m)) {
+        raft_campaign_if_able(r);
     }
 }
 

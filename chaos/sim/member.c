@@ -167,8 +167,12 @@ uint64_t sim_member_due(const struct sim_member *m)
     return earlier(due, m->crash_ms);
 }
 
-static void tell_unreachable(struct sim_member *m)
+static void tell_of_connections(struct sim_member *m)
 {
+    if (m->connected) {
+        m->connected = false;
+        core_peer_connected(m->core);
+    }
     for (unsigned i = 0; i < m->sim->member_count; i++) {
         if (m->unreachable[i]) {
             m->unreachable[i] = false;
@@ -194,7 +198,7 @@ static void turns(struct sim_member *m)
 {
     struct sim *s = m->sim;
     m->dirty = false;
-    tell_unreachable(m);
+    tell_of_connections(m);
     unsigned count = 0;
     bool more = true;
     while (more && !m->crashed && !s->result->failed) {

@@ -58,6 +58,7 @@ void sim_net_links(struct sim *s)
                 m->reached_since_ms[j] = 0;
             } else if (m->reached_since_ms[j] == 0) {
                 m->reached_since_ms[j] = s->now_ms;
+                m->connected = m->dirty = true;
             }
         }
     }

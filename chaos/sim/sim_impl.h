@@ -166,6 +166,7 @@ struct sim_member {
     uint64_t recovered;                         /* last entry of the log at this start */
     uint64_t reached_since_ms[SIM_MEMBERS_MAX]; /* by slot; 0 = not reached */
     bool unreachable[SIM_MEMBERS_MAX];          /* to be told */
+    bool connected;                             /* to be told: it reaches another member again */
     struct core_hash *hash;                     /* asked for */
 };
 

@@ -33,7 +33,7 @@ struct peer_snapshot;
 #define PEER_DESCRIPTION_BYTES 3000
 
 /* --- what the transport tells its owner ------------------------------------------------------------------------------
- * All get `owner`. Only `gone`, `stopping`, `describe` and `conflict` may be NULL. */
+ * All get `owner`. Only `gone`, `connected`, `stopping`, `describe` and `conflict` may be NULL. */
 struct peer_events {
     /* A message for this member, from one that wasn't removed. The message and what it points to live until the
      * callback returns (raft takes references of its own). Never RAFT_MSG_SNAPSHOT: that is an image. */
@@ -43,6 +43,8 @@ struct peer_events {
     /* No stream is left with this member, and its host refuses connections. Repeats while that lasts. For
      * core_peer_gone. */
     void (*gone)(void *owner, uint64_t id);
+    /* A member has opened its stream for messages from this one. For core_peer_connected. */
+    void (*connected)(void *owner);
     /* What became of an image that was given to peer_send_snapshot: exactly once for each. */
     void (*snapshot_reported)(void *owner, uint64_t id, bool ok);
     /* Another member says that this one was removed from the cluster: it stops for good. May come several times. */

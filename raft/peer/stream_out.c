@@ -148,6 +148,10 @@ void stream_out_attach(struct stream_out *out, struct http1_request *request)
     log_info(
         "established TCP streaming connection with remote peer", log_str("stream-writer-type", kind_name(out->kind)),
         log_hex("local-member-id", out->peer->transport->config.member_id), log_hex("remote-peer-id", out->peer->id));
+    const struct peer_config *config = &out->peer->transport->config;
+    if (out->kind == STREAM_MESSAGE && config->events->connected != NULL) {
+        config->events->connected(config->owner);
+    }
 }
 
 bool stream_out_send(struct stream_out *out, const struct raft_message *m)

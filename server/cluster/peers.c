@@ -223,6 +223,13 @@ static void gone(void *owner, uint64_t id)
     loop_again(peers->member->loop);
 }
 
+static void connected(void *owner)
+{
+    struct peers *peers = owner;
+    core_peer_connected(peers->member->core);
+    loop_again(peers->member->loop);
+}
+
 static void snapshot_reported(void *owner, uint64_t id, bool taken)
 {
     struct peers *peers = owner;
@@ -321,6 +328,7 @@ static const struct peer_events events = {
     .message = message,
     .unreachable = unreachable,
     .gone = gone,
+    .connected = connected,
     .snapshot_reported = snapshot_reported,
     .removed = removed_elsewhere,
     .stopping = stopping,

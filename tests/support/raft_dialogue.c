@@ -442,6 +442,7 @@ static const struct {
     {"step", dialogue_step},
     {"unreachable", dialogue_unreachable},
     {"gone", dialogue_gone},
+    {"connected", dialogue_connected},
     {"propose", propose},
     {"change", change},
     {"read", read_index},

@@ -32,6 +32,7 @@ void dialogue_cut(struct raft_dialogue *d, struct words *w, struct buffer *out);
 void dialogue_mend(struct raft_dialogue *d, struct words *w, struct buffer *out);
 void dialogue_step(struct raft_dialogue *d, struct words *w, struct buffer *out);
 void dialogue_unreachable(struct raft_dialogue *d, struct words *w, struct buffer *out);
+void dialogue_connected(struct raft_dialogue *d, struct words *w, struct buffer *out);
 void dialogue_gone(struct raft_dialogue *d, struct words *w, struct buffer *out);
 
 #endif

@@ -195,3 +195,12 @@ void dialogue_gone(struct raft_dialogue *d, struct words *w, struct buffer *out)
         dialogue_settle(d, m);
     }
 }
+
+void dialogue_connected(struct raft_dialogue *d, struct words *w, struct buffer *out)
+{
+    struct raft_fixture_member *m = dialogue_member(d, w, out);
+    if (m != NULL) {
+        raft_peer_connected(m->raft);
+        dialogue_settle(d, m);
+    }
+}
