@@ -44,7 +44,7 @@ var faults = []*fault{
 	{name: "sync-5s", prepare: interceptSyncs, inject: breakSyncs(5*time.Second, 0), kubernetes: true, duration: 25 * time.Second},
 	{name: "disk-hung", prepare: interceptSyncs, inject: breakSyncs(time.Hour, 0), kubernetes: true},
 	{name: "disk-frozen", prepare: mount((*cluster.Node).MountExt4), inject: onTargets((*cluster.Node).Freeze), kubernetes: true},
-	{name: "disk-full", prepare: mount((*cluster.Node).MountTmpfs), inject: fillDisks, kubernetes: true, weight: 2},
+	{name: "disk-full", prepare: mount((*cluster.Node).MountTmpfs), inject: fillDisks, kubernetes: true, weight: 2, refusal: true},
 	{name: "disk-failing", prepare: interceptSyncs, inject: breakSyncs(0, unix.EIO), kubernetes: true},
 	// etcd notices when it purges old files, every 30 s.
 	{name: "directory-deleted", inject: onTargets(deleteData), kubernetes: true, duration: 32 * time.Second, refusal: true},
