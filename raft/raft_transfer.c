@@ -135,9 +135,13 @@ bool raft_disk_stalled(const struct raft *r)
     return r->disk_since_ms != RAFT_NEVER && r->now_ms >= r->disk_since_ms + r->election_ms;
 }
 
+/* A member that has just failed still looks fast. So it must have responded since the disk counts as stalled, and to one
+ * of the last two heartbeats. */
 static uint64_t is_much_faster(const struct raft *r, const struct member *m)
 {
-    return is_available(r, m) && progress_ack_ms(r, m) * FASTER_FACTOR <= r->now_ms - r->disk_since_ms;
+    bool alive =
+        m->heard_ms >= r->disk_since_ms + r->election_ms && r->now_ms <= m->heard_ms + 2 * (uint64_t)r->heartbeat_ms;
+    return alive && is_available(r, m) && progress_ack_ms(r, m) * FASTER_FACTOR <= r->now_ms - r->disk_since_ms;
 }
 
 static uint64_t may_be_much_faster(const struct raft *r, const struct member *m)

@@ -15,12 +15,13 @@ enum role { LEADER, FIRST, SECOND, ROLES };
 enum event {
     NO_EVENT,
     SECOND_DOWN,
-    LEADER_KILLED,   /* its host refuses connections */
-    LEADER_VANISHES, /* its host does not respond */
-    LEADER_RESETS,   /* all of its connections break again and again, and a new one is refused each time */
-    SECOND_REJECTED, /* a firewall between it and the leader refuses connections */
-    SECOND_ISOLATED, /* the same, with both other members */
-    SECOND_CUT_OFF,  /* from the leader, silently */
+    SECOND_FAILS_LATE, /* just before a sync that began with the fault counts as stalled */
+    LEADER_KILLED,     /* its host refuses connections */
+    LEADER_VANISHES,   /* its host does not respond */
+    LEADER_RESETS,     /* all of its connections break again and again, and a new one is refused each time */
+    SECOND_REJECTED,   /* a firewall between it and the leader refuses connections */
+    SECOND_ISOLATED,   /* the same, with both other members */
+    SECOND_CUT_OFF,    /* from the leader, silently */
 };
 
 static const struct fault {
@@ -36,6 +37,7 @@ static const struct fault {
     {"all disks take 1.5 s, and a member is down", {1500, 1500, 1500}, SECOND_DOWN, 3200, 0},
     {"the leader's disk takes 1.5 s, and a member is down", {1500, 0, 0}, SECOND_DOWN, 3200, 0},
     {"the leader's disk takes 5 s, and a member is down", {5000, 0, 0}, SECOND_DOWN, 10200, 0},
+    {"the leader's disk takes 4 s, and then a member fails", {4000, 0, 0}, SECOND_FAILS_LATE, 8200, 0},
     {"a follower's disk takes 5 s, and the other is down", {0, 5000, 0}, SECOND_DOWN, 10200, 0},
     {"the disks of the leader and a follower take 5 s", {5000, 5000, 0}, NO_EVENT, 10200, 0},
     {"the leader's disk takes 5 s", {5000, 0, 0}, NO_EVENT, 300, 1},
@@ -61,7 +63,7 @@ static void cut_both_ways(const struct sim_member *a, const struct sim_member *b
 
 static void begin(enum event event, struct sim_member **members)
 {
-    if (event == SECOND_DOWN) {
+    if (event == SECOND_DOWN || event == SECOND_FAILS_LATE) {
         observer_kill(members[SECOND]);
     }
     if (event == LEADER_KILLED) {
@@ -129,9 +131,12 @@ void sim_lasting(uint64_t seed, size_t index, struct sim_diagnosis *out)
     }
     s->thin = 4; /* a light load keeps the run cheap */
     uint64_t elections = o->result.elections;
-    sim_pass(
-        s, s->now_ms + (fault->event == LEADER_KILLED || fault->event == LEADER_VANISHES ? sim_between(s, 0, 900) : 0),
-        NULL);
+    if (fault->event == SECOND_FAILS_LATE) {
+        observer_propose(o);
+        sim_pass(s, s->now_ms + sim_between(s, 800, 950), NULL);
+    } else if (fault->event == LEADER_KILLED || fault->event == LEADER_VANISHES) {
+        sim_pass(s, s->now_ms + sim_between(s, 0, 900), NULL);
+    }
     begin(fault->event, members);
     uint64_t gap_ms = longest_gap(o, fault, members);
     elections = o->result.elections - elections;
