@@ -5,6 +5,7 @@
 
 /* With the log of a member that has room the others can go on; but they may lack what only this one has. */
 #define TIMES_PASSED_OVER 2
+#define AWAITED_COUNTS 7 /* election timeouts, as long as a request waits by default */
 
 void raft_set_full(struct raft *r, bool full)
 {
@@ -27,6 +28,13 @@ bool raft_passes_over(struct raft *r)
     return raft_degraded(r) && r->passed_over++ < TIMES_PASSED_OVER;
 }
 
+static uint64_t may_have_room(const struct raft *r, const struct member *m)
+{
+    return m->progress.id == r->id ? !r->full : !m->progress.full;
+}
+
+/* If the quorum only lacks a member that is away, that member may be restarting. Writes wait for it before they are
+ * refused. */
 void raft_count_room(struct raft *r)
 {
     bool full = r->full;
@@ -34,6 +42,10 @@ void raft_count_room(struct raft *r)
         full |= r->members[i].progress.full;
     }
     full = full && !raft_quorum_has_room(r);
+    r->counts_without_room = full ? r->counts_without_room + 1 : 0;
+    if (full && !r->quorum_full && r->counts_without_room < AWAITED_COUNTS) {
+        full = !raft_quorum_of(r, may_have_room);
+    }
     r->heartbeat_wanted = r->heartbeat_wanted || full != r->quorum_full; /* all are told */
     r->quorum_full = full;
 }

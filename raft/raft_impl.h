@@ -119,6 +119,7 @@ struct raft {
     uint64_t disk_since_ms;       /* the WAL owes an answer and gave none since */
     bool lateness_forgiven;       /* once for each due time */
     bool full, quorum_full;       /* raft_disk_full.c */
+    unsigned counts_without_room; /* a leader: in a row, at which the members with room were no quorum */
     unsigned passed_over;         /* how often it has let others stand, since it heard of a leader */
     bool heartbeat_wanted;        /* with the next update */
     bool notice_held;             /* a follower is to be told of a commit at notice_due_ms */

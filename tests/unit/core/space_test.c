@@ -268,6 +268,31 @@ static void test_a_quorum_without_room_raises_the_alarms_of_those_that_lack_it(v
     cluster_fixture_close(&c);
 }
 
+static void test_writes_wait_for_a_restart_while_another_disk_is_full(void **state)
+{
+    (void)state;
+    struct cluster_fixture c = {0};
+    struct bed_request put = {0}, refused;
+    cluster_fixture_open(&c, 3);
+    size_t leader = cluster_fixture_ready(&c), a = (leader + 1) % 3, b = (leader + 2) % 3;
+    full(&c.beds[a], true);
+    cluster_fixture_advance(&c, 1000);
+    cluster_fixture_isolate(&c, b, true);
+    cluster_fixture_advance(&c, 4000);
+    assert_int_equal(core_fixture_put(&c.beds[leader], &put, "k", "v", 0), 0);
+    cluster_fixture_isolate(&c, b, false);
+    cluster_fixture_advance(&c, 2000);
+    assert_int_equal(put.ended, 1);
+    assert_int_equal(put.error, 0);
+
+    cluster_fixture_isolate(&c, b, true);
+    cluster_fixture_advance(&c, 10000);
+    assert_int_equal(core_fixture_put(&c.beds[leader], &refused, "k", "v", 0), ERR_NO_SPACE);
+    assert_int_equal(alarms(&c.beds[leader]), 1);
+    cluster_fixture_isolate(&c, b, false);
+    cluster_fixture_close(&c);
+}
+
 /* Who doesn't lead afterwards doesn't forget either that it was its own disk. */
 static void test_after_a_crash_of_followers_their_alarms_end_by_themselves(void **state)
 {
@@ -521,6 +546,7 @@ int main(void)
         cmocka_unit_test(test_a_leader_with_a_full_disk_hands_over_and_does_not_come_back),
         cmocka_unit_test(test_a_quorum_without_room_raises_the_alarms_of_those_that_lack_it),
         cmocka_unit_test(test_after_a_crash_of_followers_their_alarms_end_by_themselves),
+        cmocka_unit_test(test_writes_wait_for_a_restart_while_another_disk_is_full),
         cmocka_unit_test(test_all_disks_full_and_still_somebody_leads),
         cmocka_unit_test(test_the_alarm_of_a_member_that_is_away_ends_when_the_others_have_room),
         cmocka_unit_test(test_the_quotas_alarm_stays),
