@@ -60,14 +60,15 @@ void observer_propose(struct observer *o)
 
 struct gate observer_safe_to_stop(struct observer *o, const struct sim_member *member)
 {
-    struct gate gate = gate_safe_to_stop(&o->arena, o->members, o->sim->member_count, member->id, 0);
+    struct gate gate =
+        gate_safe_to_stop(&o->arena, o->members, o->sim->member_count, member->id, (struct gate_entry){0});
     if (!gate.open) {
         return gate;
     }
-    uint64_t index = gate_next_index(o->members, o->sim->member_count);
+    const struct gate_entry entry = {gate_next_index(o->members, o->sim->member_count), 1000};
     observer_propose(o);
     observer_second(o);
-    return gate_safe_to_stop(&o->arena, o->members, o->sim->member_count, member->id, index);
+    return gate_safe_to_stop(&o->arena, o->members, o->sim->member_count, member->id, entry);
 }
 
 void observer_kill(struct sim_member *member)

@@ -42,13 +42,18 @@ Kedgepb__Severity diagnosis_member_severity(const struct diagnosis *diagnosis, u
 /* Open if there is a leader, every member responds and has caught up, and no finding is critical. */
 struct gate gate_ready(struct arena *arena, const struct diagnosis_member *members, size_t count);
 
+struct gate_entry {
+    uint64_t index;
+    uint64_t age_ms; /* from its commit until the members were asked */
+};
+
 /* Open if the voters other than `id` form a quorum that has caught up, can write and is connected, and that has stored
- * and applied the entry at `index`.
+ * and applied the entry.
  *
- * Only a new entry shows that a member accepts entries now. So the caller asks with index 0 first. If that opens the
+ * Only a new entry shows that a member accepts entries now. So the caller asks with a zeroed entry first. If that opens the
  * gate, it takes gate_next_index, proposes an entry that changes nothing, and asks again with new health stats. */
 struct gate gate_safe_to_stop(struct arena *arena, const struct diagnosis_member *members, size_t count, uint64_t id,
-                              uint64_t index);
+                              struct gate_entry entry);
 uint64_t gate_next_index(const struct diagnosis_member *members, size_t count);
 
 /* The leader that most of the responding members follow; 0 = none. */

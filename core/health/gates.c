@@ -48,8 +48,18 @@ struct gate gate_ready(struct arena *arena, const struct diagnosis_member *membe
     return (struct gate){.open = true, .reason = "Every member answers and has caught up."};
 }
 
+/* kedge applies a committed entry before its own sync. An older release does not report what is durable, but a sync that
+ * has been waiting for about as long as the entry exists may be that entry's. */
+static bool has_stored(const Kedgepb__Vitals *vitals, struct gate_entry entry)
+{
+    bool synced = vitals->durable != 0 ? vitals->durable >= entry.index
+                                       : vitals->syncs == NULL || vitals->syncs->waiting_ms <= entry.age_ms / 2;
+    return entry.index == 0 || (vitals->applied >= entry.index && synced);
+}
+
 /* Why a quorum cannot rely on the member; NULL if it can. */
-static const char *why_not_reliable(const struct cluster_view *view, const struct member_view *member, uint64_t index)
+static const char *why_not_reliable(const struct cluster_view *view, const struct member_view *member,
+                                    struct gate_entry entry)
 {
     const Kedgepb__Vitals *vitals = member->vitals;
     if (vitals->files_missing) {
@@ -65,8 +75,7 @@ static const char *why_not_reliable(const struct cluster_view *view, const struc
         return "has corrupt data";
     }
     const char *why = why_not_caught_up(view, member);
-    bool has_entry = vitals->applied >= index && (vitals->durable == 0 || vitals->durable >= index);
-    return why != NULL || has_entry ? why : "has not stored a new entry";
+    return why != NULL || has_stored(vitals, entry) ? why : "has not stored a new entry";
 }
 
 uint64_t gate_next_index(const struct diagnosis_member *members, size_t count)
@@ -115,7 +124,7 @@ static bool has_connected_group(const struct cluster_view *view, struct member_s
 }
 
 struct gate gate_safe_to_stop(struct arena *arena, const struct diagnosis_member *members, size_t count, uint64_t id,
-                              uint64_t index)
+                              struct gate_entry entry)
 {
     const struct cluster_view view = view_of(arena, members, count);
     if (view_member(&view, id) == NULL) {
@@ -131,7 +140,7 @@ struct gate gate_safe_to_stop(struct arena *arena, const struct diagnosis_member
         if (member->id == id || member->learner) {
             continue;
         }
-        const char *why = why_not_reliable(&view, member, index);
+        const char *why = why_not_reliable(&view, member, entry);
         if (why == NULL) {
             member_set_add(&remaining, member);
         } else {

@@ -77,24 +77,24 @@ static void try_without(struct session *s, uint64_t id, struct check *check)
 {
     struct arena *arena = &s->call->arena;
     const Kedgepb__Overview *o = &check->status.overview;
-    check->gate = gate_safe_to_stop(arena, overview_members(arena, o), o->n_members, id, 0);
+    check->gate = gate_safe_to_stop(arena, overview_members(arena, o), o->n_members, id, (struct gate_entry){0});
     if (!check->gate.open) {
         return;
     }
-    uint64_t index = gate_next_index(overview_members(arena, o), o->n_members);
+    struct gate_entry entry = {.index = gate_next_index(overview_members(arena, o), o->n_members)};
     const char *error = status_append_entry(s, &check->status);
-    uint64_t end_ms = now_ms() + ENTRY_WAIT_MS;
+    uint64_t committed_ms = now_ms();
     while (error == NULL) {
         struct status status;
-        bool last = now_ms() >= end_ms;
+        usleep(ENTRY_POLL_MS * 1000);
+        entry.age_ms = now_ms() - committed_ms;
         error = status_collect(s, &status);
         if (error == NULL) {
             check->status = status;
-            check->gate = gate_safe_to_stop(arena, overview_members(arena, o), o->n_members, id, index);
-            if (check->gate.open || last) {
+            check->gate = gate_safe_to_stop(arena, overview_members(arena, o), o->n_members, id, entry);
+            if (check->gate.open || entry.age_ms >= ENTRY_WAIT_MS) {
                 return;
             }
-            usleep(ENTRY_POLL_MS * 1000);
         }
     }
     check->gate = (struct gate){.reason = arena_printf(arena, "A test entry could not be committed: %s.", error)};

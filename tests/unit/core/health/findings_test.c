@@ -641,7 +641,7 @@ static void test_a_restricted_viewer_sees_the_finding_without_the_bucket(void **
 
 static void expect_gates(bool ready, size_t target, bool safe, const char *reason)
 {
-    const struct gate gate = gate_safe_to_stop(&arena, members, count, FIRST_ID + target, 0);
+    const struct gate gate = gate_safe_to_stop(&arena, members, count, FIRST_ID + target, (struct gate_entry){0});
     assert_int_equal(gate_ready(&arena, members, count).open, ready);
     assert_int_equal(gate.open, safe);
     if (strstr(gate.reason, reason) == NULL) {
@@ -655,19 +655,22 @@ static void test_a_safe_stop_needs_a_new_entry_on_a_quorum(void **state)
     (void)state;
     m[A].vitals.committed = m[A].vitals.applied;
     uint64_t index = gate_next_index(members, count);
+    const struct gate_entry entry = {index, 100};
     assert_int_equal(index, m[A].vitals.applied + 1);
     m[A].vitals.applied = m[A].vitals.durable = index;
-    struct gate gate = gate_safe_to_stop(&arena, members, count, FIRST_ID + B, index);
+    struct gate gate = gate_safe_to_stop(&arena, members, count, FIRST_ID + B, entry);
     assert_false(gate.open);
     assert_non_null(strstr(gate.reason, "c has not stored a new entry"));
 
     m[C].vitals.applied = index; /* a member applies a committed entry before its own sync */
     m[C].vitals.durable = index - 1;
-    assert_false(gate_safe_to_stop(&arena, members, count, FIRST_ID + B, index).open);
+    assert_false(gate_safe_to_stop(&arena, members, count, FIRST_ID + B, entry).open);
     m[C].vitals.durable = index;
-    assert_true(gate_safe_to_stop(&arena, members, count, FIRST_ID + B, index).open);
-    m[C].vitals.durable = 0; /* etcd */
-    assert_true(gate_safe_to_stop(&arena, members, count, FIRST_ID + B, index).open);
+    assert_true(gate_safe_to_stop(&arena, members, count, FIRST_ID + B, entry).open);
+    m[C].vitals.durable = 0; /* an older release */
+    assert_true(gate_safe_to_stop(&arena, members, count, FIRST_ID + B, entry).open);
+    m[C].vitals.syncs->waiting_ms = 100;
+    assert_false(gate_safe_to_stop(&arena, members, count, FIRST_ID + B, entry).open);
 }
 
 static void test_gates(void **state)
