@@ -11,6 +11,9 @@
 #define STATUS_CLIENT_SETTING 0xf6b5
 #define STATUS_CLIENT_METADATA "kedge-status"
 
+/* kedgectl adds this to a login if it has one endpoint, and can therefore use a token that no other member knows. */
+#define LOCAL_LOGIN_METADATA "kedge-local-login"
+
 #define HTTP2_PREFACE "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
 /* True if the bytes contain that setting, or if their first request is for /status or a page below it. False may change

@@ -414,7 +414,7 @@ const char *session_unary_code(const struct session *s, struct client *client, s
                                const ProtobufCMessageDescriptor *type, ProtobufCMessage **response,
                                enum grpc_code *code)
 {
-    struct client_status status = {0};
+    struct client_status status = {0}, refusal = {0};
     uint64_t end = now_ms() + what->timeout_ms, left = what->timeout_ms;
     size_t size = protobuf_c_message_get_packed_size(request);
     if (s->no_time && what->timeout_ms == s->timeout_ms) {
@@ -432,6 +432,11 @@ const char *session_unary_code(const struct session *s, struct client *client, s
         *code = client_unary(client, what->path, left, request, type, arena, response, &status);
         if (*code == GRPC_OK) {
             return NULL;
+        }
+        if (status.text != NULL && error_text_is_refusal(status.text)) {
+            refusal = status;
+        } else if (*code == GRPC_DEADLINE_EXCEEDED && refusal.text != NULL) {
+            status = refusal; /* it names the cause */
         }
         uint64_t now = now_ms();
         bool again = *code == GRPC_UNAVAILABLE && what->repeatable &&

@@ -6,11 +6,12 @@
 #include "kv/rpc.pb-c.h"
 #include <stdlib.h>
 
-/* Other errors have the same status codes, so etcd's exact text is the only signal on the wire. */
+/* Other errors have the same status codes, so etcd's exact text is the only signal on the wire. A member that cannot
+ * serve knows no token that the others have issued since. */
 static bool refused(enum grpc_code code, const char *text)
 {
     (void)code;
-    return strcmp(text, error_text(ERR_INVALID_AUTH_TOKEN)) == 0 ||
+    return error_text_is_refusal(text) || strcmp(text, error_text(ERR_INVALID_AUTH_TOKEN)) == 0 ||
            strcmp(text, error_text(ERR_AUTH_OLD_REVISION)) == 0 || strcmp(text, error_text(ERR_USER_EMPTY)) == 0;
 }
 

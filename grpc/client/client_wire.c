@@ -326,6 +326,10 @@ void client_wire_start(struct client_link *link, struct client_call *call)
     if (link->client->options.for_status) {
         head[n++] = nv(bytes_str(STATUS_CLIENT_METADATA), bytes_str("true"), 0);
     }
+    const struct client_tokens *tokens = link->client->options.tokens;
+    if (tokens != NULL && link->client->endpoint_count == 1 && strcmp(call->path, tokens->path) == 0) {
+        head[n++] = nv(bytes_str(LOCAL_LOGIN_METADATA), bytes_str("true"), 0);
+    }
     const char *token = client_token_of(call);
     if (token != NULL) {
         head[n++] = nv(bytes_str("token"), bytes_str(token), NGHTTP2_NV_FLAG_NONE);

@@ -1,11 +1,15 @@
 /* Auth.Authenticate: exchanges a password for a token. The password is verified here and never leaves this member. A
  * simple token is then replicated through the Raft log; a JWT is signed on the thread pool and needs no replication.
- * If users or roles changed in the meantime, the password is verified again. */
+ * If users or roles changed in the meantime, the password is verified again.
+ *
+ * A member that cannot serve (core_refusal) gives kedgectl a token without Raft, for its status or a snapshot. It goes by
+ * the users that it knows, which are as old as the data that the token can read. */
 #include "grpc/service/services.h"
 
 #include "base/check.h"
 #include "base/log.h"
 #include "grpc/service/password.h"
+#include "grpc/status_client.h"
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
 #include <stdlib.h>
@@ -30,6 +34,7 @@ struct authenticate_call {
     struct call *call;
     struct services *services;
     char *name, *password;
+    bool local;
     uint64_t revision;          /* of auth, when the password was checked */
     struct bytes password_hash; /* the user's at that revision */
 };
@@ -71,6 +76,17 @@ static void fail(struct authenticate_call *a, int error)
 
 static void check(struct authenticate_call *a);
 
+static void reply(struct authenticate_call *a, char *token)
+{
+    Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
+    Etcdserverpb__AuthenticateResponse response = ETCDSERVERPB__AUTHENTICATE_RESPONSE__INIT;
+    core_header(a->services->core, &header, true);
+    response.header = &header;
+    response.token = token;
+    service_wipe(a->password);
+    call_reply(a->call, &response.base);
+}
+
 static void sign(struct loop_work *work)
 {
     struct signing *s = container_of(work, struct signing, work);
@@ -88,13 +104,7 @@ static void is_signed(struct loop_work *work)
     if (a != NULL && s->error != 0) {
         fail(a, s->error);
     } else if (a != NULL) {
-        Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-        Etcdserverpb__AuthenticateResponse response = ETCDSERVERPB__AUTHENTICATE_RESPONSE__INIT;
-        core_header(a->services->core, &header, true);
-        response.header = &header;
-        response.token = s->token;
-        service_wipe(a->password);
-        call_reply(a->call, &response.base);
+        reply(a, s->token);
     }
     arena_free(&s->arena);
     free(s);
@@ -145,6 +155,27 @@ static void make_prefix(char out[TOKEN_PREFIX_LETTERS + 1])
     out[TOKEN_PREFIX_LETTERS] = '\0';
 }
 
+static void assign_locally(struct authenticate_call *a, const Etcdserverpb__InternalRaftRequest *internal)
+{
+    struct core *core = a->services->core;
+    struct auth_entry entry = {.request = internal,
+                               .index = kv_applied_index(core_kv(core)),
+                               .now_ms = core_now_ms(core),
+                               .arena = &a->call->arena};
+    if (a->revision != users(a)->revision) {
+        check(a);
+        return;
+    }
+    int error = auth_apply(users(a), &entry);
+    if (error != 0) {
+        fail(a, error);
+    } else if (users(a)->signer != NULL) {
+        start_signing(a);
+    } else {
+        reply(a, entry.token);
+    }
+}
+
 static void propose(struct authenticate_call *a)
 {
     char prefix[TOKEN_PREFIX_LETTERS + 1] = "";
@@ -156,6 +187,10 @@ static void propose(struct authenticate_call *a)
     authenticate.name = a->name;
     authenticate.simple_token = prefix;
     internal.authenticate = &authenticate;
+    if (a->local) {
+        assign_locally(a, &internal);
+        return;
+    }
     a->request = (struct core_request){.done = assigned, .owner = a};
     int error = core_propose(a->services->core, &a->request, &internal);
     if (error != 0) {
@@ -229,7 +264,10 @@ void service_authenticate(void *service, struct call *call, const ProtobufCMessa
     call->state = a;
     call->handler = &handler;
     int error = core_barrier(a->services->core, &a->request);
-    if (error != 0) {
+    a->local = error_is_refusal(error) && call_metadata(call, LOCAL_LOGIN_METADATA).data != NULL;
+    if (a->local) {
+        check(a);
+    } else if (error != 0) {
         fail(a, error);
     }
 }

@@ -83,5 +83,36 @@ def test_the_clients_of_a_leader_without_its_database_move():
         check(f"The data files of {leader.name} were deleted or moved" in status.out, f"the status: {status}")
 
 
-tally.in_turn([test_the_only_member_keeps_its_data_for_a_snapshot, test_the_clients_of_a_leader_without_its_database_move])
+def test_a_password_user_gets_the_cause_and_a_snapshot():
+    with contextlib.closing(Cluster(3)) as cluster:
+        leader = cluster.start().leader()
+        programs.said(leader, "put", "k", "precious")
+        programs.said(leader, "user", "add", "root:secret")
+        programs.said(leader, "user", "grant-role", "root", "root")
+        broken = cluster.followers()[0]
+        programs.said(leader, "auth", "enable")
+        root = ("--user", "root:secret")
+        programs.said(broken, *root, "get", "k")
+        rescue(cluster, broken, root)
+
+
+def rescue(cluster, broken, root):
+    shutil.rmtree(broken.data)
+    wait_for("a failing /health", lambda: page(broken, "/health")[0] == 503)
+    status = programs.kedgectl(*root, "status", endpoints=cluster.endpoints)
+    check(f"The data files of {broken.name} were deleted or moved" in status.out, f"the status: {status}")
+    for member in cluster.members:
+        shutil.rmtree(member.data, ignore_errors=True)
+    for member in cluster.members:
+        wait_for("a failing /health", lambda member=member: page(member, "/health")[0] == 503)
+    file = os.path.join(broken.folder, "saved.db")
+    programs.said(broken, *root, "snapshot", "save", file)
+    with open(file, "rb") as saved:
+        check(b"precious" in saved.read(), "the snapshot lacks the data")
+    wrong = programs.kedgectl("--user", "root:wrong", "snapshot", "save", file, endpoints=broken.endpoint)
+    check("authentication failed" in wrong.errors, f"a wrong password: {wrong}")
+
+
+tally.in_turn([test_the_only_member_keeps_its_data_for_a_snapshot, test_the_clients_of_a_leader_without_its_database_move,
+               test_a_password_user_gets_the_cause_and_a_snapshot])
 tally.end()
