@@ -55,7 +55,8 @@ static bool show_log(struct sim_member *m)
     uint64_t at = m->imaged ? m->contents.first_index : wal_first_index(m->wal);
     const struct raft_position snapshot = m->contents.snapshot;
     /* A repair may have written this checkpoint, or the crash came while a received snapshot was recorded. */
-    if (snapshot.index > (damage ? 0 : m->shadow.count)) {
+    if (snapshot.index > (damage ? 0 : m->shadow.count) ||
+        (snapshot.index > 0 && m->shadow.entries[snapshot.index - 1].term != snapshot.term)) {
         sim_check_image(m, snapshot);
         at = m->contents.first_index;
     }
