@@ -34,8 +34,9 @@ struct proposals {
     struct core_request *table[CORE_TABLE_BUCKETS];
     struct list fresh; /* came since the last turn; their time begins with the next one */
     struct list timeouts;
-    struct list doubtful; /* on their way when another leader came, maybe lost */
-    struct list waiting;  /* of core_waiting */
+    struct list doubtful;   /* on their way when another leader came, maybe lost */
+    struct list waiting;    /* of core_waiting */
+    uint64_t held_until_ms; /* after a pause of this process */
 };
 
 /* forwarded.c: what other members sent that cannot be taken up yet. */

@@ -156,9 +156,19 @@ static void enter(struct core *core, struct core_request *request)
     core->stats.proposals_pending++;
 }
 
+/* Whether this process has not run for an election timeout past Raft's deadline. */
+static bool was_paused(const struct core *core, uint64_t now_ms)
+{
+    return core->raft_deadline_ms != 0 && now_ms > core->raft_deadline_ms &&
+           now_ms - core->raft_deadline_ms > core->config.election_ms;
+}
+
 /* Between two turns the core's clock stands still, maybe for long. */
 void propose_stamp(struct core *core)
 {
+    if (was_paused(core, core->now_ms)) {
+        core->proposals.held_until_ms = core->now_ms + 2 * (uint64_t)core->config.heartbeat_ms;
+    }
     list_each(node, &core->proposals.fresh)
     {
         struct core_request *request = container_of(node, struct core_request, node);
@@ -183,12 +193,22 @@ static bool must_wait(int error)
     return error == ERR_NO_LEADER || error == ERR_PROPOSAL_DROPPED;
 }
 
+/* After a pause, the other members may have closed their connections and elected another leader. The proposals of all
+ * clients that waited would be lost, so they wait a little longer, until this member has found out. */
+static bool is_held(const struct core *core)
+{
+    return core->now_ms < core->proposals.held_until_ms || was_paused(core, core_clock_ns(core) / 1000000);
+}
+
 /* 0, and the entry's index if this member leads. */
 static int hand_over(struct core *core, struct core_request *request, struct shared *data, enum propose_kind kind)
 {
     struct raft_position at = {0};
     if (kind == PROPOSE_LEADING && raft_status(core->raft).role != RAFT_LEADER) {
         return ERR_NOT_LEADER;
+    }
+    if (kind != PROPOSE_LEADING && is_held(core)) {
+        return ERR_NO_LEADER;
     }
     int error = raft_propose(core->raft, RAFT_ENTRY_NORMAL, data, &at);
     request->index = at.index;
@@ -423,6 +443,10 @@ static struct core_request *first_due(struct core *core, struct list *list)
 
 bool propose_timeouts(struct core *core)
 {
+    if (core->proposals.held_until_ms != 0 && core->now_ms >= core->proposals.held_until_ms) {
+        core->proposals.held_until_ms = 0;
+        propose_waiting(core);
+    }
     for (unsigned i = 0; i < CORE_TURN_ENTRIES; i++) {
         struct core_request *request = first_due(core, &core->proposals.doubtful);
         if (request != NULL) {
@@ -459,7 +483,8 @@ uint64_t propose_deadline(const struct core *core)
         uint64_t doubtful = list_first(&core->proposals.doubtful, struct core_request, node)->expires_ms;
         at = doubtful < at ? doubtful : at;
     }
-    return at;
+    uint64_t held = core->proposals.held_until_ms;
+    return held != 0 && held < at ? held : at;
 }
 
 void own_propose(struct core *core, struct core_own *own, Etcdserverpb__InternalRaftRequest *internal,

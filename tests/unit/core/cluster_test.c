@@ -552,6 +552,27 @@ static size_t open_calm(struct cluster_fixture *c, size_t *follower)
     return leader;
 }
 
+static void test_after_a_pause_an_old_leader_sends_writes_to_the_new_one(void **state)
+{
+    (void)state;
+    struct cluster_fixture c = {0};
+    struct bed_request put = {0};
+    cluster_fixture_open(&c, 3);
+    size_t old = cluster_fixture_ready(&c);
+    c.paused[old] = true;
+    cluster_fixture_isolate(&c, old, true);
+    cluster_fixture_elect(&c, old);
+    cluster_fixture_advance(&c, 2000);
+    c.paused[old] = false;
+    cluster_fixture_advance(&c, 1);
+    assert_int_equal(core_fixture_put(&c.beds[old], &put, "k", "v", 0), 0);
+    cluster_fixture_isolate(&c, old, false);
+    cluster_fixture_advance(&c, 1000);
+    assert_int_equal(put.ended, 1);
+    assert_int_equal(put.error, 0);
+    cluster_fixture_close(&c);
+}
+
 static void test_puts_go_on_while_leadership_is_handed_over(void **state)
 {
     (void)state;
@@ -733,6 +754,7 @@ int main(void)
         cmocka_unit_test(test_a_renewal_that_was_passed_on_clears_the_checkpoint),
         cmocka_unit_test(test_checkpoints_of_many_leases_keep_to_their_interval),
         cmocka_unit_test(test_after_a_pause_an_old_leader_renews_nothing_and_reads_nothing_old),
+        cmocka_unit_test(test_after_a_pause_an_old_leader_sends_writes_to_the_new_one),
         cmocka_unit_test(test_puts_go_on_while_leadership_is_handed_over),
         cmocka_unit_test(test_leadership_is_handed_to_a_member_that_is_not_taken_for_active_yet),
         cmocka_unit_test(test_handing_over_ends_when_the_other_member_goes_away),
