@@ -37,7 +37,7 @@ func (f *figures) String() string {
 		f.quantile(0.5), f.quantile(0.95), f.quantile(1), len(f.samples))
 }
 
-// The bars of the issue, in election timeouts.
+// The limits of -bars, in election timeouts.
 const (
 	barMedian  = 1.5
 	bar95      = 2.5
