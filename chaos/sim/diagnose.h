@@ -23,7 +23,7 @@ void sim_diagnose(uint64_t seed, size_t trouble, struct sim_diagnosis *out);
 /* Injects faults that leave a quorum able to work, and leaves them in place. The cluster must keep committing entries,
  * and must hold no election that the faults do not require. */
 extern const size_t sim_lasting_count;
-void sim_lasting(uint64_t seed, size_t fault, struct sim_diagnosis *out);
+void sim_lasting(uint64_t seed, size_t index, struct sim_diagnosis *out);
 
 /* Runs a cluster without faults. The load follows the time of day, and each hour begins with a rolling restart and
  * several leadership transfers. No second may have a finding. */
