@@ -93,12 +93,22 @@ static void repeat(enum event event, struct sim_member **members)
     }
 }
 
+static uint64_t commit_index(const struct sim *s)
+{
+    uint64_t highest = 0;
+    for (unsigned i = 0; i < s->member_count; i++) {
+        uint64_t commit = s->members[i].state == SIM_UP ? raft_status(s->members[i].raft).commit : 0;
+        highest = commit > highest ? commit : highest;
+    }
+    return highest;
+}
+
 /* The longest time without a commit. The simulator's clients may all be waiting for one member, so the leader also gets
  * entries directly. */
 static uint64_t longest_gap(struct observer *o, const struct fault *fault, struct sim_member **members)
 {
     struct sim *s = o->sim;
-    size_t committed = s->check.log_count;
+    uint64_t committed = commit_index(s);
     uint64_t longest_ms = 0, committed_ms = s->now_ms;
     for (uint64_t ms = STEP_MS; ms <= LASTS_MS + 2 * fault->gap_ms && !o->result.failed; ms += STEP_MS) {
         sim_pass(s, s->now_ms + STEP_MS, NULL);
@@ -109,8 +119,8 @@ static uint64_t longest_gap(struct observer *o, const struct fault *fault, struc
             observer_propose(o);
         }
         longest_ms = s->now_ms - committed_ms > longest_ms ? s->now_ms - committed_ms : longest_ms;
-        if (s->check.log_count > committed) {
-            committed = s->check.log_count;
+        if (commit_index(s) > committed) {
+            committed = commit_index(s);
             committed_ms = s->now_ms;
         }
     }
