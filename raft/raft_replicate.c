@@ -87,8 +87,8 @@ static bool tells_commit(struct raft *r, const struct member *m)
 
 static void send_appends(struct raft *r, struct member *m)
 {
-    if (m->progress.full && !raft_quorum_full(r)) {
-        return; /* it would take nothing */
+    if (m->progress.full && !raft_quorum_full(r) && r->counts_without_room == 0) {
+        return; /* it would probably take nothing, and the quorum does not need it */
     }
     while (!m->paused && m->progress.state != RAFT_SNAPSHOT) {
         if (m->progress.next <= r->log.start.index) {
