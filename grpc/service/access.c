@@ -297,19 +297,12 @@ static bool ahead(struct services *services, const struct call *call)
     return is;
 }
 
-/* A root's rights are checked against the latest state. A member that cannot serve has only its own, and its operator
- * still needs a snapshot or a defragmentation. It refuses every change anyway. */
-static bool needs_latest_state(const struct door *door, const ProtobufCMessage *request)
-{
-    return needs(door->rule, request) == ACCESS_ROOT && core_refusal(door->services->core) == 0;
-}
-
 static void arrive(struct door *door, struct call *call, const ProtobufCMessage *request)
 {
     const struct access_rule *rule = door->rule;
     bool is_free = !users(door->services)->enabled || rule->needs == ACCESS_FREE ||
                    (rule->before != NULL && rule->before(request) != 0);
-    if (!is_free && (needs_latest_state(door, request) || ahead(door->services, call))) {
+    if (!is_free && (needs(rule, request) == ACCESS_ROOT || ahead(door->services, call))) {
         wait(door, call, request);
     } else if (is_free || rule->needs == ACCESS_BY_PERMISSIONS) {
         enter(door, call, request);
