@@ -26,8 +26,8 @@
     X(PROGRESS_AHEAD, "a progress notification is sent before the events that it covers")                              \
     X(OLD_LEADER_REVOKES, "a deposed leader keeps revoking leases")                                                    \
     X(LEASES_NOT_EXTENDED, "a new leader counts leases from before its term")                                          \
-    X(IMAGE_RESETS_APPLIED, "a snapshot does not advance the applied index")                                           \
-    X(IMAGE_OF_TWO_MOMENTS, "the membership sent with a snapshot is newer than the snapshot")                          \
+    X(SNAPSHOT_RESETS_APPLIED, "a snapshot does not advance the applied index")                                        \
+    X(SNAPSHOT_OF_TWO_MOMENTS, "the membership sent with a snapshot is newer than the snapshot")                       \
     X(REPLACED_ENTRIES_RETURN, "entries that a snapshot replaced are read back from the log")                          \
     X(REVOKED_YET_ALLOWED, "a read is authorized against the permissions its member knew on arrival")                  \
     X(NESTED_UNJUDGED, "operations of a nested txn skip the permission check")                                         \

@@ -180,7 +180,7 @@ static void finish(struct core *core)
     core->applied = apply->index;
     core->apply.running = false;
     core->stats.applied_total++;
-    store_entry_applied(core, apply->request);
+    batches_entry_applied(core, apply->request);
     notice_own_term(core);
     if (apply->effects & KV_EFFECT_CONF_CHANGE) {
         change_members(core);
@@ -193,7 +193,7 @@ static void finish(struct core *core)
         alarm_changed(core, apply->request_id);
     }
     if (apply->effects & KV_EFFECT_CHECKPOINT) {
-        store_want_checkpoint(core);
+        batches_want_checkpoint(core);
     }
     if (apply->effects & KV_EFFECT_CLUSTER_VERSION) {
         kv_update_storage_version(core->kv);
@@ -271,11 +271,11 @@ bool apply_slice(struct core *core)
         raft_applied(core->raft, core->applied);
         forwarded_stand(core);
         propose_end_lost(core);
-        store_applied(core);
+        backend_applied(core);
     }
     bool purging = kv_bulk_deleting(core->kv);
     if (purging && room && kv_bulk_delete_step(core->kv, core_budget(core)) == KV_DONE) {
-        store_applied(core);
+        backend_applied(core);
     }
     if (core->apply.spent.blocks != NULL) {
         arena_free_some(&core->apply.spent, SPENT_BLOCKS);

@@ -13,23 +13,23 @@
 #define SMALL_BATCH_MS 10000
 #define QUOTA_MARGIN_BYTES (4 * SMALL_BATCH_BYTES) /* more than the commit of a small batch adds to the file */
 
-void store_init(struct core *core, uint64_t checkpoint_index)
+void batches_init(struct core *core, uint64_t checkpoint_index)
 {
     core->checkpoints.index = checkpoint_index;
     list_init(&core->commits.job.node);
     /* The last run may have ended between a downgrade and its checkpoint (core/member/etcd_version.h). */
     if (core->config.checkpoints_told && version_cluster_at_least(core->kv, VERSION_MAJOR, VERSION_OLDEST_MINOR) &&
         !version_cluster_at_least(core->kv, VERSION_MAJOR, VERSION_MINOR)) {
-        store_want_checkpoint(core);
+        batches_want_checkpoint(core);
     }
 }
 
-void store_free(struct core *core)
+void batches_free(struct core *core)
 {
     buffer_free(&core->repacks.job.repack.cursor);
 }
 
-void store_replaced(struct core *core, uint64_t index)
+void backend_replaced(struct core *core, uint64_t index)
 {
     core->checkpoints.index = index;
     core->commits.due_ms = core->commits.retry_ms = 0;
@@ -37,7 +37,7 @@ void store_replaced(struct core *core, uint64_t index)
     space_disk_full(core, false);
 }
 
-void store_applied(struct core *core)
+void backend_applied(struct core *core)
 {
     if (core->commits.due_ms == 0 && kv_batch_wanted(core->kv)) {
         core->commits.since_ms = core->now_ms;
@@ -51,13 +51,13 @@ void store_applied(struct core *core)
 
 /* Startup and the offline tools read members, users, alarms and versions from the backend. Those rarely change, so
  * deferring them would gain nothing. */
-void store_entry_applied(struct core *core, const Etcdserverpb__InternalRaftRequest *request)
+void batches_entry_applied(struct core *core, const Etcdserverpb__InternalRaftRequest *request)
 {
     bool keys_or_leases = request != NULL && (request->txn != NULL || request->put != NULL ||
                                               request->delete_range != NULL || request->lease_grant != NULL ||
                                               request->lease_revoke != NULL || request->lease_checkpoint != NULL);
     if (!keys_or_leases) {
-        store_do_not_defer(core);
+        batches_do_not_defer(core);
     }
 }
 
@@ -103,7 +103,7 @@ static void checkpoint(struct core *core, struct raft_position stored)
     }
     /* The .snap file lists the current members, and etcd 3.6 panics if a later entry adds one of them again. */
     if (repair == NULL && core->config.checkpoints_told && stored.index < core->apply.members_changed_at) {
-        store_want_checkpoint(core);
+        batches_want_checkpoint(core);
         return;
     }
     core->checkpoints.job.kind = CORE_CHECKPOINT;
@@ -160,7 +160,7 @@ static void committed(struct core_job *job)
         core->stats.commits_total++;
         checkpoint(core, core->config.checkpoints_told ? core->checkpoints.told : stored);
     }
-    store_applied(core);
+    backend_applied(core);
 }
 
 /* What the log has not made durable must not get into the store: after a crash the store would be ahead of the log. */
@@ -259,7 +259,7 @@ static void repack(struct core *core)
     core_job_start(core, &core->repacks.job);
 }
 
-void store_slice(struct core *core)
+void batches_slice(struct core *core)
 {
     defragment_patience(core);
     commit(core);
@@ -267,7 +267,7 @@ void store_slice(struct core *core)
     defragment_slice(core);
 }
 
-uint64_t store_deadline(const struct core *core)
+uint64_t batches_deadline(const struct core *core)
 {
     if (core->commits.due_ms == 0 || commit_blocked(core)) {
         return UINT64_MAX;
@@ -275,7 +275,7 @@ uint64_t store_deadline(const struct core *core)
     return core->commits.due_ms > core->commits.retry_ms ? core->commits.due_ms : core->commits.retry_ms;
 }
 
-bool store_idle(const struct core *core)
+bool batches_idle(const struct core *core)
 {
     bool stored = core->commits.given_up || core->saves.refused || !kv_batch_wanted(core->kv);
     return !core->commits.out && !core->repacks.out && !core->defragment.out && !core->checkpoints.out && stored;

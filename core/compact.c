@@ -51,7 +51,7 @@ static void tell_waiters(struct core *core)
         }
     }
     if (!list_empty(&core->compaction.waiting) && kv_compact_state(core->kv) == KV_COMPACT_IDLE) {
-        store_hurry(core); /* all of it is done, and has to be stored */
+        batches_hurry(core); /* all of it is done, and has to be stored */
     }
 }
 
@@ -95,13 +95,13 @@ bool compact_slice(struct core *core)
         break;
     case KV_COMPACT_RUN:
         if (kv_compact_backlogged(core->kv)) {
-            store_hurry(core); /* the end of that commit wakes the loop */
+            batches_hurry(core); /* the end of that commit wakes the loop */
         } else if (!core->stopping) {
             uint64_t begun_ns = core_clock_ns(core);
             int progress = kv_compact_step(core->kv, core_budget(core));
             CHECK(progress >= 0, "%s", error_name(progress));
             histogram_observe(&core->times.compaction_slices, core_clock_ns(core) - begun_ns);
-            store_applied(core);
+            backend_applied(core);
             more = progress == KV_MORE;
         }
         break;

@@ -27,12 +27,12 @@ static uint64_t room_deadline(const struct core *core)
     return core->space.full || core->space.quorum_full || alarm_watches(core) ? core->space.check_ms : UINT64_MAX;
 }
 
-static void heal_slice(struct core *core)
+static void repair_slice(struct core *core)
 {
-    heal_peers_slice(core);
-    heal_log_slice(core);
-    heal_promote_slice(core);
-    heal_hash_slice(core);
+    repair_peers_slice(core);
+    repair_lost_log_slice(core);
+    repair_promote_slice(core);
+    repair_hash_slice(core);
 }
 
 /* One turn of the core. The order matters only for latency: what events brought is turned into log jobs first, so that
@@ -59,7 +59,7 @@ bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms)
     more |= read_retry(core);
     more |= compact_slice(core);
     auto_compact_slice(core);
-    heal_slice(core);
+    repair_slice(core);
     corrupt_check_slice(core);
     wal_repair_slice(core);
     if (!core_files_missing(core)) { /* a restart would lose the open files */
@@ -76,7 +76,7 @@ bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms)
     publish_slice(core);
     view_slice(core);
     install_slice(core);
-    store_slice(core);
+    batches_slice(core);
     more |= index_cache_slice(core);
     more |= log_evict_slice(core);
     more |= kv_free_committed(core->kv);
@@ -88,7 +88,7 @@ bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms)
 uint64_t core_deadline(const struct core *core)
 {
     uint64_t at = raft_update_pending(core->raft) ? core->now_ms : core->raft_deadline_ms;
-    at = earlier(at, store_deadline(core));
+    at = earlier(at, batches_deadline(core));
     if (core->stopping) { /* nothing else is begun any more */
         return at;
     }
@@ -100,8 +100,8 @@ uint64_t core_deadline(const struct core *core)
     at = earlier(at, compact_deadline(core));
     at = earlier(at, auto_compact_deadline(core));
     at = earlier(at, corrupt_check_deadline(core));
-    at = earlier(at, heal_promote_deadline(core));
-    at = earlier(at, heal_hash_deadline(core));
+    at = earlier(at, repair_promote_deadline(core));
+    at = earlier(at, repair_hash_deadline(core));
     at = earlier(at, wal_repair_deadline(core));
     at = core_files_missing(core) ? at : earlier(at, restart_deadline(core));
     at = earlier(at, priority_deadline(core));
@@ -155,14 +155,14 @@ struct core *core_new(const struct core_config *config, struct raft *raft, struc
     promote_init(core);
     read_init(core);
     lease_call_init(core);
-    store_init(core, checkpoint_index);
+    batches_init(core, checkpoint_index);
     view_init(core);
     hash_init(core);
     compaction_init(core);
     defragment_init(core);
-    heal_peers_init(core);
-    heal_log_init(core);
-    heal_hash_init(core);
+    repair_peers_init(core);
+    repair_lost_log_init(core);
+    repair_hash_init(core);
     return core;
 }
 
@@ -174,8 +174,8 @@ static void end_all(struct core *core)
     members_fail_all(core, ERR_STOPPED);
     version_stop(core);
     corrupt_check_stop(core);
-    heal_log_stop(core);
-    heal_hash_stop(core);
+    repair_lost_log_stop(core);
+    repair_hash_stop(core);
     wal_repair_stop(core);
     restart_stop(core);
     priority_stop(core);
@@ -201,13 +201,13 @@ void core_free(struct core *core)
     kv_close(core->kv);
     raft_free(core->raft);
     apply_free(core);
-    store_free(core);
+    batches_free(core);
     free(core);
 }
 
 void core_step(struct core *core, const struct raft_message *message)
 {
-    if (serving_isolated(core) || !heal_log_admits(core, message) ||
+    if (serving_isolated(core) || !repair_lost_log_admits(core, message) ||
         (message->type != RAFT_MSG_SNAPSHOT && FAILPOINT_FAILS(raftDropHeartbeat, NULL))) {
         if (message->type == RAFT_MSG_SNAPSHOT && core->env->drop_snapshot != NULL) {
             core->env->drop_snapshot(core->env, message->snapshot);
@@ -257,5 +257,5 @@ void core_stop(struct core *core)
 bool core_stopped(const struct core *core)
 {
     return core->stopping && core->jobs_out == 0 && !core->apply.running && !kv_bulk_deleting(core->kv) &&
-           core->views.out == 0 && core->install.stage == INSTALL_NONE && store_idle(core);
+           core->views.out == 0 && core->install.stage == INSTALL_NONE && batches_idle(core);
 }

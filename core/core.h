@@ -45,9 +45,9 @@ struct core_config {
     uint64_t lineage_seed;              /* random; makes the ids of new lineages unique */
     uint64_t filed_history;             /* in the history file; 0 = there is none */
     enum self_heal self_heal;
-    bool promote_self;        /* this learner replaces a voter, and promotes itself once it keeps up (core/heal.h) */
-    bool hash_rebuilt;        /* a repair rebuilt the store; CORE_HEAL_HASH_AGREES is still due */
-    bool store_replayed;      /* that repair used the WAL or the copy for etcd, not a peer's snapshot */
+    bool promote_self;        /* this learner replaces a voter, and promotes itself once it keeps up (core/repair.h) */
+    bool hash_rebuilt;        /* a repair rebuilt the store; CORE_REPAIR_HASH_AGREES is still due */
+    bool backend_replayed;    /* that repair used the WAL or the copy for etcd, not a peer's snapshot */
     bool has_leader_priority; /* false: the default priority */
     unsigned leader_priority;
     const char *name; /* published through the log at start; must outlive the core */
@@ -412,7 +412,7 @@ enum core_event_kind {
     CORE_EVENT_COMPACTION_SAME,     /* count, own */
     CORE_EVENT_COMPACTION_SKIPPED,  /* count, own: not all could be compared, an older one may do */
     CORE_EVENT_COMPACTION_DIFFERS,  /* member, own, other, quorum: there is a majority to go by */
-    /* Self-repair (core/heal.h) */
+    /* Self-repair (core/repair.h) */
     CORE_EVENT_FOUNDER_CHECKED,   /* member: the peer that was asked; error: it did not answer */
     CORE_EVENT_REPLACE_REFUSED,   /* member, reason */
     CORE_EVENT_REPLACE_REMOVED,   /* member */
@@ -424,7 +424,7 @@ enum core_event_kind {
     CORE_EVENT_COMPARE_DIFFERS,   /* own, other; count: of the voters that agree on `other` */
     CORE_EVENT_COMPARE_UNDECIDED, /* reason; error: ERR_AGAIN if it will be repeated */
     CORE_EVENT_COMPARE_CONFLICT,  /* member, own, other; reason: what differs. Nothing is discarded */
-    CORE_EVENT_STORE_CONFIRMED,   /* the store now counts as an independent copy */
+    CORE_EVENT_BACKEND_CONFIRMED, /* the store now counts as an independent copy */
     CORE_EVENT_REBUILD_HELD,      /* a rebuilt store differs, so this member serves no clients */
     CORE_EVENT_REBUILD_FAILED,    /* as CORE_EVENT_COMPARE_DIFFERS, after a rebuild: this member must stop */
     CORE_EVENT_ALARM_CLEARED,     /* member */

@@ -2,10 +2,10 @@
 #ifndef CORE_CORE_IMPL_H
 #define CORE_CORE_IMPL_H
 
-#include "core/heal_impl.h"
 #include "core/own_writes.h"
 #include "core/parts_impl.h"
 #include "core/priority_impl.h"
+#include "core/repair_impl.h"
 #include "core/wal_repair_impl.h"
 #include <stdlib.h>
 
@@ -89,7 +89,7 @@ struct core {
 
     struct auto_compact auto_compact;
     struct corrupt_check corrupt_check;
-    struct core_heal heal;
+    struct core_repair repair;
     struct wal_repair wal_repair;
     struct restart *restart; /* NULL unless the database is known to be corrupt */
     struct priority priority;
@@ -221,26 +221,26 @@ void watch_readers_step(struct core *core, const struct raft_message *message);
 void watch_readers_slice(struct core *core);
 
 /* batches.c */
-void store_init(struct core *core, uint64_t checkpoint_index);
-void store_free(struct core *core);
-void store_replaced(struct core *core, uint64_t index); /* by one that has the log up to there */
-void store_slice(struct core *core);
-void store_applied(struct core *core);            /* something was applied: a commit is due in a while */
-static inline void store_hurry(struct core *core) /* somebody waits for what was applied: it is due now */
+void batches_init(struct core *core, uint64_t checkpoint_index);
+void batches_free(struct core *core);
+void backend_replaced(struct core *core, uint64_t index); /* by one that has the log up to there */
+void batches_slice(struct core *core);
+void backend_applied(struct core *core);            /* something was applied: a commit is due in a while */
+static inline void batches_hurry(struct core *core) /* somebody waits for what was applied: it is due now */
 {
     core->commits.wanted = true;
 }
-static inline void store_do_not_defer(struct core *core) /* what is applied now waits one batch interval at most */
+static inline void batches_do_not_defer(struct core *core) /* what is applied now waits one batch interval at most */
 {
     core->commits.urgent_index = core->applied;
 }
-void store_entry_applied(struct core *core, const Etcdserverpb__InternalRaftRequest *request); /* NULL: it has none */
-static inline void store_want_checkpoint(struct core *core) /* at what is applied now, or later */
+void batches_entry_applied(struct core *core, const Etcdserverpb__InternalRaftRequest *request); /* NULL: it has none */
+static inline void batches_want_checkpoint(struct core *core) /* at what is applied now, or later */
 {
     core->checkpoints.wanted_index = core->applied;
 }
-uint64_t store_deadline(const struct core *core);
-bool store_idle(const struct core *core);
+uint64_t batches_deadline(const struct core *core);
+bool batches_idle(const struct core *core);
 
 /* defragment.c */
 void defragment_init(struct core *core);
@@ -286,7 +286,7 @@ void auto_compact_free(struct core *core);
 
 /* peer_hashes.c: count 0 = there is nobody, and done does not come */
 void peer_hashes_ask(struct core *core, struct peer_hashes *asked, int64_t revision);
-struct store_summary peer_hashes_summary(const struct core *core);
+struct backend_summary peer_hashes_summary(const struct core *core);
 bool peer_hashes_independent(const struct core *core); /* may this store count as evidence against another? */
 bool peer_hash_parse(struct bytes response, struct peer_hash *out); /* false: it is no hash response */
 void peer_hashes_free(struct peer_hashes *asked);                   /* at any time; done does not come any more */

@@ -41,7 +41,7 @@ static void end_round(struct core *core)
     check->data.due_ms = core->now_ms + core->config.corrupt_check_ms;
 }
 
-static bool same_store(const struct kv_hash_result *a, const struct kv_hash_result *b)
+static bool same_backend(const struct kv_hash_result *a, const struct kv_hash_result *b)
 {
     return a->hash == b->hash || a->hash_revision != b->hash_revision || a->compact_revision != b->compact_revision;
 }
@@ -69,7 +69,7 @@ static enum core_event_kind judge(const struct corrupt_check *check, const struc
 static void compare_data(struct core *core)
 {
     struct corrupt_check *check = &core->corrupt_check;
-    bool accused = !same_store(&check->data.before, &check->data.after);
+    bool accused = !same_backend(&check->data.before, &check->data.after);
     size_t checked = 0;
     if (accused) {
         event_add(core, &(struct core_event){.kind = CORE_EVENT_OWN_HASH_CHANGED,
@@ -126,9 +126,9 @@ static void compare_initial(struct core *core)
         }
         event_add(core, &note);
     }
-    if (error != 0 && heal_enabled(core)) { /* a peer that differs may be the wrong one */
+    if (error != 0 && repair_enabled(core)) { /* a peer that differs may be the wrong one */
         core->corrupt_check.initial = INITIAL_DISPUTED;
-        heal_hash_compare(core, "the initial corruption check found a difference");
+        repair_hash_compare(core, "the initial corruption check found a difference");
         return;
     }
     end_initial(core, error);
@@ -137,9 +137,9 @@ static void compare_initial(struct core *core)
 /* If the evidence against this member suffices, the check never ends: the host restarts the member. */
 static void settle_initial(struct core *core)
 {
-    enum heal_verdict verdict = core->heal.hash.verdict;
-    if (core->corrupt_check.initial == INITIAL_DISPUTED && (verdict == HEAL_AGREES || heal_hash_unresolved(core))) {
-        end_initial(core, verdict == HEAL_AGREES ? 0 : ERR_CORRUPT);
+    enum repair_verdict verdict = core->repair.hash.verdict;
+    if (core->corrupt_check.initial == INITIAL_DISPUTED && (verdict == REPAIR_AGREES || repair_hash_unresolved(core))) {
+        end_initial(core, verdict == REPAIR_AGREES ? 0 : ERR_CORRUPT);
     }
 }
 

@@ -42,22 +42,22 @@ static void answer(struct core *core, int error)
 static void close_unread(struct core *core)
 {
     size_t kept = 0;
-    for (size_t i = 0; i < core->defragment.old_store_count; i++) {
-        struct backend *old = core->defragment.old_stores[i];
+    for (size_t i = 0; i < core->defragment.old_backend_count; i++) {
+        struct backend *old = core->defragment.old_backends[i];
         if (backend_has_readers(old)) {
-            core->defragment.old_stores[kept++] = old;
+            core->defragment.old_backends[kept++] = old;
         } else {
-            core->env->close_store(core->env, old);
+            core->env->close_backend(core->env, old);
         }
     }
-    core->defragment.old_store_count = kept;
+    core->defragment.old_backend_count = kept;
 }
 
 static void keep_old(struct core *core, struct backend *old)
 {
-    core->defragment.old_stores =
-        mem_realloc(core->defragment.old_stores, (core->defragment.old_store_count + 1) * sizeof(struct backend *));
-    core->defragment.old_stores[core->defragment.old_store_count++] = old;
+    core->defragment.old_backends =
+        mem_realloc(core->defragment.old_backends, (core->defragment.old_backend_count + 1) * sizeof(struct backend *));
+    core->defragment.old_backends[core->defragment.old_backend_count++] = old;
 }
 
 /* --- the copy ----------------------------------------------------------------------------------------------------- */
@@ -66,8 +66,8 @@ static void copied(struct core_job *job)
 {
     struct core *core = job->owner;
     core->defragment.out = false;
-    if (job->defragment.store != NULL) {
-        keep_old(core, kv_replace_backend(core->kv, job->defragment.store));
+    if (job->defragment.backend != NULL) {
+        keep_old(core, kv_replace_backend(core->kv, job->defragment.backend));
         core->stats.defragments_total++;
         histogram_observe(&core->times.defragments, core_clock_ns(core) - core->defragment.begun_ns);
     }
@@ -100,7 +100,7 @@ static bool worth_it(const struct core *core)
 
 void defragment_slice(struct core *core)
 {
-    if (core->defragment.old_store_count > 0) {
+    if (core->defragment.old_backend_count > 0) {
         close_unread(core);
     }
     if (list_empty(&core->defragment.waiting) || core->defragment.out || core->stopping || install_holds(core) ||
@@ -157,7 +157,7 @@ void defragment_patience(struct core *core)
 
 uint64_t defragment_deadline(const struct core *core)
 {
-    uint64_t at = core->defragment.old_store_count > 0 ? core->now_ms + OLD_CHECK_MS : UINT64_MAX;
+    uint64_t at = core->defragment.old_backend_count > 0 ? core->now_ms + OLD_CHECK_MS : UINT64_MAX;
     bool waiting = !list_empty(&core->defragment.waiting) && !core->defragment.out && !core->defragment.next;
     return waiting && core->defragment.at_ms < at ? core->defragment.at_ms : at;
 }
@@ -170,7 +170,7 @@ int core_defragment(struct core *core, struct core_request *request)
     if (list_empty(&core->defragment.waiting)) {
         core->defragment.asked_ms = core->now_ms;
         core->defragment.at_ms = core->now_ms + PATIENCE_MS;
-        store_hurry(core);
+        batches_hurry(core);
     }
     request->state = REQUEST_DEFRAGMENT;
     list_push_back(&core->defragment.waiting, &request->node);
@@ -184,8 +184,8 @@ void defragment_fail_all(struct core *core, int error)
 
 void defragment_free(struct core *core)
 {
-    for (size_t i = 0; i < core->defragment.old_store_count; i++) {
-        backend_close(core->defragment.old_stores[i]);
+    for (size_t i = 0; i < core->defragment.old_backend_count; i++) {
+        backend_close(core->defragment.old_backends[i]);
     }
-    free(core->defragment.old_stores);
+    free(core->defragment.old_backends);
 }

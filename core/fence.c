@@ -129,7 +129,7 @@ static void yield_if_younger(struct core *core, const Kedgepb__History *other)
     struct arena arena = {0};
     if (core->env->damaged != NULL && raft_status(core->raft).voter &&
         yields_to(core_history_describe(core, &arena), other)) {
-        heal_log_report(
+        repair_lost_log_report(
             core, CORE_DAMAGE_DIVERGED,
             arena_printf(&arena,
                          "this member has bootstrapped a second cluster: member %s at %s has an older history of "

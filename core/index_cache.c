@@ -27,7 +27,7 @@ static void kept(struct core_job *job)
 static void give(struct core *core)
 {
     struct keep *k = &core->keep;
-    store_do_not_defer(core); /* after a crash, a cache that is ahead of the backend is useless */
+    batches_do_not_defer(core); /* after a crash, a cache that is ahead of the backend is useless */
     k->out = true;
     k->job = (struct core_job){.kind = CORE_WORK, .owner = core, .done = kept};
     k->job.work = (struct core_work){.run = write_index_cache, .arg = core};

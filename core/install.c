@@ -79,7 +79,7 @@ static void swap(struct core *core)
     core->kv = kv;
     core->applied = at.index;
     core->commit = core->commit > at.index ? core->commit : at.index;
-    store_replaced(core, at.index);
+    backend_replaced(core, at.index);
     save_forget_commit(core);
     raft_snapshot_done(core->raft, at, &core->install.conf);
     auth_take_tokens(kv_auth(kv), kv_auth(old));
@@ -90,7 +90,7 @@ static void swap(struct core *core)
     core->stats.snapshots_installed_total++;
     over(core);
     retire(core, old);
-    store_applied(core);
+    backend_applied(core);
     if (core->env->members_changed != NULL) {
         core->env->members_changed(core->env);
     }

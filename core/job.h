@@ -49,7 +49,7 @@ struct core_checkpoint {
     struct bytes data;        /* the .snap file's data (the v2 JSON): the environment's to make, in start */
     struct buffer data_owner; /* holds it; freed by the core */
     const struct kv *kv;      /* whose members the data tells; NULL = the core's */
-    uint64_t store_bytes;     /* the backend's size; set together with data */
+    uint64_t backend_bytes;   /* the backend's size; set together with data */
     uint64_t first_index;     /* out: the oldest entry that the log still has */
     /* Not NULL: the log is corrupt, and is replaced by one that begins here. */
     const struct core_wal_repair *repair;
@@ -66,8 +66,8 @@ struct core_install {
 /* Other jobs of the store go on meanwhile. What comes back before this one was done to the old store, and is in the new
  * one too; what comes back after it was done to the new one. */
 struct core_defragment {
-    struct backend *store; /* out: the new one; NULL: the old one stays */
-    int error;             /* out: why; the job itself only fails when it is not known what a crash would leave */
+    struct backend *backend; /* out: the new one; NULL: the old one stays */
+    int error;               /* out: why; the job itself only fails when it is not known what a crash would leave */
 };
 
 struct core_log_read {
@@ -176,7 +176,7 @@ struct core_env {
     void (*lease_ran_out)(struct core_env *env, int64_t id);
     /* A store that another file took the place of, and nobody reads from: to be closed, on whatever thread. NULL if
      * there is no CORE_DEFRAGMENT. */
-    void (*close_store)(struct core_env *env, struct backend *store);
+    void (*close_backend)(struct core_env *env, struct backend *backend);
     /* Many small things were freed at once: the heap may give their memory back, on another thread. NULL = it keeps it. */
     void (*heap_freed)(struct core_env *env);
     /* The image that arrived at this position is of no use (any more): another one is being installed, the log has what

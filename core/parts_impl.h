@@ -199,8 +199,8 @@ struct defragment {
     bool out;
     bool next; /* it begins when no repacking is out */
     uint64_t asked_ms, at_ms, begun_ns;
-    struct backend **old_stores; /* replaced by a copy, and still read from */
-    size_t old_store_count;
+    struct backend **old_backends; /* replaced by a copy, and still read from */
+    size_t old_backend_count;
     struct core_request after_deletion;
 };
 
@@ -237,7 +237,7 @@ struct auto_compact {
 };
 
 /* The state that the KV hash does not cover. */
-struct store_summary {
+struct backend_summary {
     uint64_t applied;               /* the index at which it holds; 0 = unknown */
     uint64_t members, auth, leases; /* a digest of the IDs and learner flags; revision and switch; their number */
 };
@@ -251,7 +251,7 @@ struct peer_hash {
     /* etcd and older releases leave these zero. */
     uint64_t history;
     bool independent;
-    struct store_summary summary;
+    struct backend_summary summary;
 };
 struct peer_hashes {
     struct core *core;

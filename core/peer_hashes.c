@@ -12,7 +12,7 @@
 
 /* --- the response ------------------------------------------------------------------------------------------------- */
 
-struct store_summary peer_hashes_summary(const struct core *core)
+struct backend_summary peer_hashes_summary(const struct core *core)
 {
     size_t count;
     const struct kv_member *members = kv_members(core->kv, &count);
@@ -25,22 +25,22 @@ struct store_summary peer_hashes_summary(const struct core *core)
         next[16] = members[i].learner;
         hash128(bytes_of(next, sizeof next), digest);
     }
-    return (struct store_summary){.applied = core->apply.running ? 0 : kv_applied_index(core->kv),
-                                  .members = digest[0],
-                                  .auth = auth->revision << 1 | auth->enabled,
-                                  .leases = lease_count(kv_leases(core->kv))};
+    return (struct backend_summary){.applied = core->apply.running ? 0 : kv_applied_index(core->kv),
+                                    .members = digest[0],
+                                    .auth = auth->revision << 1 | auth->enabled,
+                                    .leases = lease_count(kv_leases(core->kv))};
 }
 
 bool peer_hashes_independent(const struct core *core)
 {
-    return kv_provenance(core->kv) == KV_INDEPENDENT && !core->heal.hash.held;
+    return kv_provenance(core->kv) == KV_INDEPENDENT && !core->repair.hash.held;
 }
 
 const char *core_hash_response(const struct core *core, const struct kv_hash_result *result, struct arena *arena)
 {
     const char *own = "";
     if (core != NULL) {
-        const struct store_summary summary = peer_hashes_summary(core);
+        const struct backend_summary summary = peer_hashes_summary(core);
         own = arena_printf(arena,
                            ",\"kedge\":{\"history\":\"%" PRIx64 "\",\"independent\":%s,\"applied\":\"%" PRIx64
                            "\",\"members\":\"%" PRIx64 "\",\"auth\":\"%" PRIx64 "\",\"leases\":\"%" PRIx64 "\"}",
@@ -67,10 +67,10 @@ bool peer_hash_parse(struct bytes response, struct peer_hash *out)
     const struct bytes extra = json_field(response, "kedge", &arena);
     out->history = hex_field(extra, "history", &arena);
     out->independent = json_is(json_field(extra, "independent", &arena), "true");
-    out->summary = (struct store_summary){.applied = hex_field(extra, "applied", &arena),
-                                          .members = hex_field(extra, "members", &arena),
-                                          .auth = hex_field(extra, "auth", &arena),
-                                          .leases = hex_field(extra, "leases", &arena)};
+    out->summary = (struct backend_summary){.applied = hex_field(extra, "applied", &arena),
+                                            .members = hex_field(extra, "members", &arena),
+                                            .auth = hex_field(extra, "auth", &arena),
+                                            .leases = hex_field(extra, "leases", &arena)};
     arena_free(&arena);
     return kv_parse_hash_response(response, &out->result);
 }

@@ -118,8 +118,8 @@ void publish_slice(struct core *core)
     if (core->stopping || core->leader == RAFT_NONE) {
         return;
     }
-    /* heal_log.c relies on a founding member not being known as started. */
-    if (has_news(core) && !core->heal.log.founding && fence_caught_up(core) && !core->publish.own.in_flight &&
+    /* repair_lost_log.c relies on a founding member not being known as started. */
+    if (has_news(core) && !core->repair.log.founding && fence_caught_up(core) && !core->publish.own.in_flight &&
         core->now_ms >= core->publish.own.retry_ms) {
         publish(core);
     }
@@ -129,7 +129,7 @@ void publish_slice(struct core *core)
         kv_update_storage_version(core->kv);
     }
     if (!core->publish.ready && core->publish.done && kv_cluster_version(core->kv) != NULL &&
-        corrupt_initial_over(core) && !heal_hash_holds_clients(core) && !fence_holds_clients(core)) {
+        corrupt_initial_over(core) && !repair_hash_holds_clients(core) && !fence_holds_clients(core)) {
         core->publish.ready = true;
         if (core->publish.on_ready != NULL) {
             core->publish.on_ready(core->publish.on_ready_arg);

@@ -45,16 +45,16 @@ const char *core_repair_obstacle(struct core *core, uint64_t from, uint64_t min_
     if (members_active_since(core, from) != 0) {
         return "it is still connected to a running member with the sender's ID";
     }
-    if (heal_doubt_unexplained(core)) {
+    if (repair_doubt_unexplained(core)) {
         return "its data differs from another member's, and no majority shows which is right; run kedgectl status";
     }
-    if (core_store_suspect(core)) {
+    if (core_backend_suspect(core)) {
         return "its own database may be corrupt";
     }
     if (applied < min_index) {
-        snprintf(core->heal.obstacle, sizeof core->heal.obstacle,
+        snprintf(core->repair.obstacle, sizeof core->repair.obstacle,
                  "it has applied index %" PRIu64 ", but %" PRIu64 " is needed", applied, min_index);
-        return core->heal.obstacle;
+        return core->repair.obstacle;
     }
     if (core_files_missing(core)) {
         return "its own files are missing";
@@ -62,5 +62,5 @@ const char *core_repair_obstacle(struct core *core, uint64_t from, uint64_t min_
     if (core_disk_hangs(core) || core_degraded(core)) {
         return "its disk is full or does not respond";
     }
-    return heal_doubt_obstacle(core);
+    return repair_doubt_obstacle(core);
 }

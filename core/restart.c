@@ -91,13 +91,13 @@ static enum member_state own_state(const struct core *core)
 {
     const struct restart *restart = core->restart;
     if (core->stopping || !core_ready(core) || !core_has_leader(core) || core_disk_hangs(core) ||
-        heal_hash_holds_clients(core) || (restart != NULL && restart->requested)) {
+        repair_hash_holds_clients(core) || (restart != NULL && restart->requested)) {
         return STATE_UNAVAILABLE;
     }
     if (restart != NULL && restart->claiming) {
         return STATE_CLAIMING;
     }
-    return core->config.self_heal == SELF_HEAL_OFF || core_store_suspect(core) ? STATE_AVAILABLE : STATE_SOURCE;
+    return core->config.self_heal == SELF_HEAL_OFF || core_backend_suspect(core) ? STATE_AVAILABLE : STATE_SOURCE;
 }
 
 const char *core_restart_state(const struct core *core)
@@ -136,7 +136,7 @@ static void start_round(struct core *core)
     size_t count;
     const struct kv_member *members = kv_members(core->kv, &count);
     restart->peers = mem_zalloc((count + 1) * sizeof *restart->peers);
-    for (size_t i = 0; i < count && heal_enabled(core) && core->env->peer_call != NULL; i++) {
+    for (size_t i = 0; i < count && repair_enabled(core) && core->env->peer_call != NULL; i++) {
         if (members[i].id != core->config.member_id && members_active_since(core, members[i].id) != 0) {
             struct peer *peer = &restart->peers[restart->peer_count++];
             *peer = (struct peer){.open = true,
@@ -182,7 +182,7 @@ static struct restart_facts gather_facts(const struct core *core)
     struct restart_facts facts = {.host = restart->resources(restart->arg),
                                   .database_bytes = kv_stats(core->kv).size_in_use_bytes,
                                   .wal_complete = core_checkpoint_index(core) == 0};
-    facts.host.allowed &= heal_enabled(core);
+    facts.host.allowed &= repair_enabled(core);
     size_t count;
     const struct kv_member *members = kv_members(core->kv, &count);
     for (size_t i = 0; i < count; i++) {
@@ -253,7 +253,7 @@ void core_database_corrupt(struct core *core, const char *reason, struct restart
         *core->restart = (struct restart){.reason = mem_strdup(reason),
                                           .resources = resources,
                                           .arg = arg,
-                                          .decision = heal_enabled(core) ? RESTART_UNDECIDED : RESTART_DISABLED,
+                                          .decision = repair_enabled(core) ? RESTART_UNDECIDED : RESTART_DISABLED,
                                           .due_ms = core->now_ms};
     }
 }

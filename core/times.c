@@ -8,7 +8,7 @@
 #define MS UINT64_C(1000000)
 
 static const struct histogram_scale hash_scale = {.first = 10 * MS, .count = 15};
-static const struct histogram_scale image_scale = {.first = 10 * MS, .count = 17};
+static const struct histogram_scale snapshot_scale = {.first = 10 * MS, .count = 17};
 static const struct histogram_scale slice_scale = {.first = MS / 2, .count = 14, .one = MS};
 static const struct histogram_scale ttl_scale = {.first = 1, .count = 24, .one = 1};
 
@@ -23,7 +23,7 @@ void core_times_init(struct core_times *times)
     times->ranges[0].scale = times->ranges[1].scale = &HISTOGRAM_WORK;
     times->lease_ttls.scale = &ttl_scale;
     times->hashes.scale = times->revision_hashes.scale = &hash_scale;
-    times->images.scale = &image_scale;
+    times->snapshots.scale = &snapshot_scale;
     times->defragments.scale = &HISTOGRAM_SLOW;
     times->compaction_slices.scale = &slice_scale;
 }

@@ -19,7 +19,7 @@ struct core_times {
     struct histogram ranges[2];               /* looked up, once they might be; [1]: without an error */
     struct histogram lease_ttls;              /* in seconds, of leases that were granted */
     struct histogram hashes, revision_hashes; /* of the whole store; of the keys up to a revision */
-    struct histogram images;                  /* views of the store for somebody who takes it as an image */
+    struct histogram snapshots;               /* views of the store for somebody who takes it as an image */
     struct histogram defragments;
     struct histogram compaction_slices; /* of the index: what waits meanwhile */
 };

@@ -47,7 +47,7 @@ static void log_read_start(struct core *core, const struct raft_update *update)
                                            .log_read = {.from = update->log_read.from,
                                                         .to = update->log_read.to,
                                                         .max_bytes = update->log_read.max_bytes,
-                                                        .repairable = heal_enabled(core)}};
+                                                        .repairable = repair_enabled(core)}};
     list_init(&core->log_read.job.node);
     core_job_start(core, &core->log_read.job);
 }
@@ -81,8 +81,8 @@ static void take_up(struct core *core, const struct raft_update *update)
 {
     save_update(core, update);
     send(core, update->messages, update->message_count);
-    for (size_t i = 0; i < update->image_count && core->env->send_snapshot != NULL; i++) {
-        snapshot_wanted(core, &update->images[i]);
+    for (size_t i = 0; i < update->snapshot_count && core->env->send_snapshot != NULL; i++) {
+        snapshot_wanted(core, &update->snapshots[i]);
     }
     if (update->soft_changed) {
         soft_state(core, update);

@@ -13,8 +13,8 @@
 #define MAX_VIEWS 2
 #define MAX_CLIENT_VIEWS 1
 #define STALL_MS 30000
-#define COMMIT_WAIT_MS 1000  /* then the view no longer counts on a commit that has not started */
-#define STORE_WAIT_MS 300000 /* long, because the first commit may wait for the check of the whole store */
+#define COMMIT_WAIT_MS 1000    /* then the view no longer counts on a commit that has not started */
+#define BACKEND_WAIT_MS 300000 /* long, because the first commit may wait for the check of the whole store */
 
 /* WAITING: in view_waits; for the store since progress_ms. OPENING, WORKING: a job has it. */
 enum view_state { VIEW_NONE, VIEW_WAITING, VIEW_OPENING, VIEW_OPEN, VIEW_WORKING };
@@ -30,7 +30,7 @@ static void measure(const struct core_view *view)
 {
     struct core *core = view->core;
     if (view->read != NULL && view->cut != NULL) {
-        histogram_observe(&core->times.images, core_clock_ns(core) - view->opened_ns);
+        histogram_observe(&core->times.snapshots, core_clock_ns(core) - view->opened_ns);
     }
 }
 
@@ -153,7 +153,7 @@ static void open_waiting(struct core *core)
             continue;
         }
         if (!is_stored(view) && !copy_unstored(view)) {
-            store_hurry(core);
+            batches_hurry(core);
             continue;
         }
         list_remove(&view->node);
@@ -243,7 +243,7 @@ static void fail_overdue(struct core *core)
     list_each(node, &core->views.waiting)
     {
         struct core_view *view = container_of(node, struct core_view, node);
-        if (core->now_ms >= view->progress_ms + STORE_WAIT_MS) {
+        if (core->now_ms >= view->progress_ms + BACKEND_WAIT_MS) {
             list_remove(&view->node);
             view->opened(view, ERR_TIMEOUT);
             return; /* the callback may have changed the list */

@@ -21,7 +21,7 @@ static void wait_for_last_entry(struct core *core)
 void core_wal_damaged(struct core *core, const char *reason)
 {
     struct wal_repair *repair = &core->wal_repair;
-    if (repair->needed || core->stopping || !heal_enabled(core)) {
+    if (repair->needed || core->stopping || !repair_enabled(core)) {
         return;
     }
     *repair =

@@ -59,7 +59,7 @@ void kv_rows_free(struct kv_rows *rows); /* NULL is allowed */
  * tally tells. */
 struct index_cache;
 struct kv_rows *kv_rows_count(void);
-void kv_rows_from_cache(struct kv_rows *rows, struct index_cache *image);
+void kv_rows_from_cache(struct kv_rows *rows, struct index_cache *cache);
 
 /* For who gives no rows to kv_open, because the store is large, and sees them only behind it. Before anything is applied:
  * rows to be counted, and what they must come to. After the last one: what is wrong with them; NULL = nothing. */

@@ -266,8 +266,8 @@ static void fill_messages(struct raft *r, struct raft_update *u)
     raft_replicate(r);
     u->messages = r->out;
     u->message_count = r->out_count;
-    u->images = r->images;
-    u->image_count = r->image_count;
+    u->snapshots = r->snapshots;
+    u->snapshot_count = r->snapshot_count;
 }
 
 const struct raft_update *raft_update(struct raft *r)

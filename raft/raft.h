@@ -178,8 +178,8 @@ struct raft_update {
     size_t message_count;
     /* RAFT_MSG_SNAPSHOT, without image and configuration: the member `to` needs one of message.snapshot or later (the
      * store's view decides; the sender fills in what the view has). raft_snapshot_reported follows. */
-    const struct raft_message *images;
-    size_t image_count;
+    const struct raft_message *snapshots;
+    size_t snapshot_count;
 
     /* Entries up to this index are committed: read them with raft_entry, from applied + 1 on. */
     uint64_t commit;

@@ -166,8 +166,8 @@ struct raft {
 
     struct raft_message *out;
     size_t out_count, out_capacity;
-    struct raft_message *images;
-    size_t image_count, image_capacity;
+    struct raft_message *snapshots;
+    size_t snapshot_count, snapshot_capacity;
     struct held_message *held;
     size_t held_count, held_capacity;
     struct attached *attached; /* in use, newest first */

@@ -171,7 +171,7 @@ void raft_out_drop(struct raft *r)
 
 void raft_out_done(struct raft *r)
 {
-    r->out_count = r->image_count = 0;
+    r->out_count = r->snapshot_count = 0;
     r->propose_bytes = 0;
     detach_all(r);
 }
@@ -185,6 +185,6 @@ void raft_out_free(struct raft *r)
         free(block);
     }
     free(r->out);
-    free(r->images);
+    free(r->snapshots);
     free(r->held);
 }

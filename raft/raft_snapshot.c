@@ -9,11 +9,11 @@ void raft_want_snapshot(struct raft *r, struct member *m)
     if (r->now_ms >= m->heard_ms + r->election_ms) {
         return;
     }
-    if (r->image_count == r->image_capacity) {
-        r->image_capacity = r->image_capacity * 2 + 4;
-        r->images = mem_realloc(r->images, r->image_capacity * sizeof *r->images);
+    if (r->snapshot_count == r->snapshot_capacity) {
+        r->snapshot_capacity = r->snapshot_capacity * 2 + 4;
+        r->snapshots = mem_realloc(r->snapshots, r->snapshot_capacity * sizeof *r->snapshots);
     }
-    r->images[r->image_count++] = (struct raft_message){
+    r->snapshots[r->snapshot_count++] = (struct raft_message){
         .type = RAFT_MSG_SNAPSHOT,
         .to = m->progress.id,
         .from = r->id,

@@ -4,12 +4,12 @@
 #include "base/error.h"
 #include "base/os/clock.h"
 #include "base/random.h"
-#include "core/heal.h"
 #include "core/member/assemble.h"
+#include "core/repair.h"
 #include "grpc/service/services.h"
-#include "server/heal/restart.h"
 #include "server/migrate/convert.h"
 #include "server/migrate/etcd_readable.h"
+#include "server/repair/restart.h"
 #include "server/security/token_signer.h"
 #include "server/startup/bootstrap.h"
 #include "server/startup/data_dir.h"
@@ -39,7 +39,7 @@ struct wal_config member_wal_settings(const struct member *member)
 
 bool member_needs_conversion(const struct member *member)
 {
-    bool converted = member->config->etcd_readable && access(member->store_path, F_OK) == 0;
+    bool converted = member->config->etcd_readable && access(member->backend_path, F_OK) == 0;
     return !converted && convert_is_needed(member->db_path);
 }
 
@@ -74,7 +74,7 @@ static struct core_config core_settings(struct member *member, bool have_log)
         .self_heal = config->self_heal,
         .promote_self = (member->marks & REPAIR_MARK_PROMOTE) != 0,
         .hash_rebuilt = (member->marks & REPAIR_MARK_REBUILT) != 0,
-        .store_replayed = (member->marks & REPAIR_MARK_REPLAYED) != 0,
+        .backend_replayed = (member->marks & REPAIR_MARK_REPLAYED) != 0,
         .has_leader_priority = true,
         .leader_priority = (unsigned)config->leader_priority,
         .name = config->name,
@@ -83,10 +83,10 @@ static struct core_config core_settings(struct member *member, bool have_log)
     };
 }
 
-static void on_heal(void *arg, enum core_heal_outcome outcome)
+static void on_repair(void *arg, enum core_repair_outcome outcome)
 {
     const struct member *member = arg;
-    if (outcome != CORE_HEAL_HASH_DIFFERS_AGAIN) {
+    if (outcome != CORE_REPAIR_HASH_DIFFERS_AGAIN) {
         /* A mark that stays only makes the next run come to the same outcome. */
         (void)repair_marks_clear(member->repairs, repair_marks_settled_by(outcome));
     }
@@ -112,13 +112,13 @@ static void make_core(struct member *member, bool have_log)
     };
     char *reason = NULL;
     struct assembled parts;
-    member->engine.env.damaged = heal_restart_damaged; /* core_new looks at it */
+    member->engine.env.damaged = repair_restart_damaged; /* core_new looks at it */
     if (assemble(&assembly, &parts, &reason) != 0) {
         refuse_start("failed to read the write-ahead log", member->wal_dir, reason, NULL);
     }
     member->core = parts.core;
     member->hub = parts.hub;
-    core_on_heal(member->core, on_heal, member);
+    core_on_repair(member->core, on_repair, member);
 }
 
 static struct background_verify what_is_left_to_check(struct member *member)
@@ -126,7 +126,7 @@ static struct background_verify what_is_left_to_check(struct member *member)
     if (backend_lmdb_is_checked(member->backend)) {
         return (struct background_verify){0};
     }
-    return (struct background_verify){.path = member->store_path,
+    return (struct background_verify){.path = member->backend_path,
                                       .snap_dir = member->snap_dir,
                                       .advice = verdict_for_corruption(member),
                                       .rows = kv_rows_again(member->kv)};
@@ -146,7 +146,7 @@ static void start_engine(struct member *member)
         .repairs = member->repairs};
     const struct background_verify background_verify = what_is_left_to_check(member);
     engine_start(&member->engine, member->loop, &log, member->backend, &background_verify);
-    member->engine.env.damaged = heal_restart_damaged;
+    member->engine.env.damaged = repair_restart_damaged;
     engine_enable_snapshot_install(&member->engine, &member->generation);
     engine_attach(&member->engine, member->core);
 }
@@ -169,7 +169,7 @@ void member_start(struct member *member, struct config *config, struct loop *loo
     member->traffic = traffic_new(random_entropy());
     data_dir_prepare(member);
     const bool have_log = host_open_data(member);
-    heal_restart_allow(member);
+    repair_restart_allow(member);
     if (!config->etcd_readable) {
         generation_remove_snapshots(&member->generation, UINT64_MAX);
     }
@@ -191,7 +191,7 @@ void member_stop(struct member *member)
     engine_stop_threads(&member->engine);
     etcd_readable_checkpoint(member);
     index_cache_file_write(member->snap_dir, core_kv(member->core));
-    heal_restart_allow(NULL);
+    repair_restart_allow(NULL);
     core_free(member->core);
     watch_hub_free(member->hub);
     traffic_free(member->traffic);

@@ -14,7 +14,7 @@ struct member {
     struct config *config;
     struct arena arena; /* paths */
     const char *member_dir, *snap_dir, *wal_dir, *db_path;
-    const char *store_path; /* the live database: db_path, except with --etcd-readable */
+    const char *backend_path; /* the live database: db_path, except with --etcd-readable */
     uint64_t id, cluster_id;
     const struct repair_log *repairs;
     struct engine engine;
@@ -47,14 +47,14 @@ void member_stop(struct member *member);
  * heap-allocated text or to NULL; the others exit if they fail. */
 struct wal_config member_wal_settings(const struct member *member);
 bool member_needs_conversion(const struct member *member);
-bool member_has_spare(const struct member *member);          /* --etcd-readable has written its copy of the database */
-int member_open_store(struct member *member, char **reason); /* or creates an empty one; this locks it */
+bool member_has_spare(const struct member *member); /* --etcd-readable has written its copy of the database */
+int member_open_backend(struct member *member, char **reason); /* or creates an empty one; this locks it */
 int member_open_state(struct member *member, char **reason);
 void member_set_generation(struct member *member);
 /* Installs the snapshot that the WAL records, if the last run ended before it had done so. */
 void member_take_snapshot(struct member *member, const struct wal_contents *log);
 /* Closes the state machine and the database, as far as they are open. */
-void member_close_store(struct member *member);
+void member_close_backend(struct member *member);
 
 /* Exits if the database belongs to a cluster whose version is too new for this binary. */
 void member_check_cluster_version(const struct kv *kv);

@@ -8,8 +8,8 @@
 #include "base/version.h"
 #include "grpc/http/health_endpoint.h"
 #include "server/fd_limits.h"
-#include "server/heal/restart.h"
 #include "server/notify.h"
+#include "server/repair/restart.h"
 #include "server/report/log_maintenance.h"
 #include "server/report/log_settings.h"
 #include "server/serve_impl.h"
@@ -159,7 +159,7 @@ static void stop(struct serving *serving)
 
 static void restart_now(void *owner)
 {
-    heal_restart_exec();
+    repair_restart_exec();
     stop_clients(owner); /* a signal arrived during the transfer */
 }
 
@@ -211,7 +211,7 @@ static void on_signal(uv_signal_t *handle, int signum)
         return;
     }
     serving->stop_signal = signum;
-    heal_restart_cancel();
+    repair_restart_cancel();
     log_info("received signal; shutting down", log_str("signal", signum == SIGINT ? "interrupt" : "terminated"));
     stop(serving);
 }
@@ -428,7 +428,7 @@ int serve(struct config *config)
     peers_start(&serving->peers, &serving->member, removed, serving);
     leadership_init(&serving->leadership, &serving->peers);
     serving->restart.fire = restart_due;
-    heal_restart_attach(&serving->restart);
+    repair_restart_attach(&serving->restart);
     log_events_init(&serving->news, &serving->member);
     log_maintenance_begin(&serving->member);
     audit_log_start(&serving->audit, &serving->loop, config);
@@ -453,7 +453,7 @@ int serve(struct config *config)
     log_info("closed etcd server", log_str("name", config->name), log_str("data-dir", config->data_dir));
     if (rejoins) {
         log_warn("restarting the member to rejoin the cluster under a new ID");
-        heal_restart_exec();
+        repair_restart_exec();
     }
     notify_end();
     return serving->stop_signal;

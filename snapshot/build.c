@@ -18,7 +18,7 @@ enum { REVISION = 17 };
 
 struct snapshot_build {
     struct snapshot_build_config config;
-    struct backend *store;
+    struct backend *backend;
     enum backend_table table; /* of the bucket that comes; BACKEND_TABLES = one that is left out */
     uint64_t rows[BACKEND_TABLES];
     uint64_t index, term;     /* as the image says */
@@ -40,16 +40,16 @@ __attribute__((format(printf, 3, 4))) static int fail(struct snapshot_build *b, 
     return error;
 }
 
-static int fail_image(struct snapshot_build *b, const char *what)
+static int fail_snapshot(struct snapshot_build *b, const char *what)
 {
-    return fail(b, ERR_CORRUPT_DATA, "%s: bucket %s: %s", b->config.image,
+    return fail(b, ERR_CORRUPT_DATA, "%s: bucket %s: %s", b->config.snapshot,
                 b->table < BACKEND_TABLES ? backend_table_name(b->table) : "?", what);
 }
 
-static int fail_store(struct snapshot_build *b, int error, const char *what)
+static int fail_backend(struct snapshot_build *b, int error, const char *what)
 {
-    char *fault = b->store == NULL ? NULL : backend_fault(b->store);
-    fail(b, error, "%s: %s: %s", b->config.store, what, fault != NULL ? fault : error_text(error));
+    char *fault = b->backend == NULL ? NULL : backend_fault(b->backend);
+    fail(b, error, "%s: %s: %s", b->config.backend, what, fault != NULL ? fault : error_text(error));
     free(fault);
     return error;
 }
@@ -59,13 +59,13 @@ static int fail_store(struct snapshot_build *b, int error, const char *what)
 static int commit(struct snapshot_build *b, uint64_t index, uint64_t term)
 {
     int error = build_commit_batch(&b->commit, index, term);
-    return error == 0 ? 0 : fail_store(b, error, error == ERR_DISK_FULL ? "no space left" : "cannot write");
+    return error == 0 ? 0 : fail_backend(b, error, error == ERR_DISK_FULL ? "no space left" : "cannot write");
 }
 
 static int settle(struct snapshot_build *b)
 {
     int error = build_commit_wait(&b->commit);
-    return error == 0 ? 0 : fail_store(b, error, error == ERR_DISK_FULL ? "no space left" : "cannot write");
+    return error == 0 ? 0 : fail_backend(b, error, error == ERR_DISK_FULL ? "no space left" : "cannot write");
 }
 
 static int add(struct snapshot_build *b, enum backend_table table, struct bytes key, struct bytes value)
@@ -97,7 +97,7 @@ int snapshot_build_bucket(struct snapshot_build *b, struct bytes name)
 static int take_position(struct snapshot_build *b, struct bytes value, uint64_t *number)
 {
     if (value.len != 8) {
-        return fail_image(b, "consistent_index or term is not a valid number");
+        return fail_snapshot(b, "consistent_index or term is not a valid number");
     }
     *number = get_be64(value.data);
     return 0;
@@ -122,7 +122,7 @@ int snapshot_build_row(struct snapshot_build *b, struct bytes key, struct bytes 
         return 0;
     }
     if (key.len > (size_t)(names ? BACKEND_NAME_MAX : BACKEND_KEY_MAX)) {
-        return fail_image(b, "a key exceeds the backend's maximum key length");
+        return fail_snapshot(b, "a key exceeds the backend's maximum key length");
     }
     if (b->table == BACKEND_META) {
         return take_meta(b, key, value);
@@ -143,11 +143,11 @@ int snapshot_build_add(struct snapshot_build *b, const struct backend_op *row)
 
 /* --- the store ---------------------------------------------------------------------------------------------------- */
 
-static void remove_store(const struct snapshot_build *b)
+static void remove_backend(const struct snapshot_build *b)
 {
     static const char *const endings[] = {"", "-lock", ".new", ".new-lock"};
     for (size_t k = 0; k < sizeof endings / sizeof endings[0]; k++) {
-        char *path = mem_printf("%s%s", b->config.store, endings[k]);
+        char *path = mem_printf("%s%s", b->config.backend, endings[k]);
         unlink(path);
         free(path);
     }
@@ -156,19 +156,19 @@ static void remove_store(const struct snapshot_build *b)
 int snapshot_build_begin(struct snapshot_build *b)
 {
     if (b->config.into != NULL) {
-        b->store = b->config.into;
-        build_commit_begin(&b->commit, b->store, NULL, false);
+        b->backend = b->config.into;
+        build_commit_begin(&b->commit, b->backend, NULL, false);
         return 0;
     }
-    remove_store(b);
+    remove_backend(b);
     /* Synced once, at the end: nobody sees it before. */
-    const struct backend_lmdb_config config = {.path = b->config.store, .unsafe_no_sync = true, .unchecked = true};
+    const struct backend_lmdb_config config = {.path = b->config.backend, .unsafe_no_sync = true, .unchecked = true};
     char *reason = NULL;
-    int error = backend_open_lmdb(&config, &b->store, &reason);
+    int error = backend_open_lmdb(&config, &b->backend, &reason);
     if (error != 0) {
         fail(b, error, "%s", reason != NULL ? reason : error_text(error));
     } else {
-        build_commit_begin(&b->commit, b->store, b->config.store, b->config.threaded);
+        build_commit_begin(&b->commit, b->backend, b->config.backend, b->config.threaded);
     }
     free(reason);
     return error;
@@ -177,43 +177,43 @@ int snapshot_build_begin(struct snapshot_build *b)
 static int check_counts(struct snapshot_build *b)
 {
     struct backend_read *read;
-    int error = backend_read_begin(b->store, &read);
+    int error = backend_read_begin(b->backend, &read);
     if (error != 0) {
-        return fail_store(b, error, "cannot read");
+        return fail_backend(b, error, "cannot read");
     }
     for (unsigned k = 0; k < SNAPSHOT_TABLES && error == 0; k++) {
         enum backend_table table = snapshot_tables[k];
         uint64_t extra = table == BACKEND_META ? 1 + (b->term != 0) : 0; /* the position */
         if (backend_count(read, table) != b->rows[table] + extra) {
-            error = fail_store(b, ERR_CORRUPT_DATA, "the new database is missing records of the snapshot");
+            error = fail_backend(b, ERR_CORRUPT_DATA, "the new database is missing records of the snapshot");
         }
     }
     backend_read_end(read);
     return error;
 }
 
-static int sync_store(struct snapshot_build *b)
+static int sync_backend(struct snapshot_build *b)
 {
-    int fd = open(b->config.store, O_RDWR | O_CLOEXEC);
+    int fd = open(b->config.backend, O_RDWR | O_CLOEXEC);
     int failed = fd < 0 || fsync(fd) != 0 ? errno : 0;
     if (fd >= 0) {
         close(fd);
     }
     return failed == 0 ? 0
                        : fail(b, failed == ENOSPC || failed == EDQUOT ? ERR_DISK_FULL : ERR_IO, "%s: %s",
-                              b->config.store, strerror(failed));
+                              b->config.backend, strerror(failed));
 }
 
 static int set_position(struct snapshot_build *b, uint64_t index, uint64_t term)
 {
     if (index == 0) {
         return b->index > 0 ? 0
-                            : fail(b, ERR_CORRUPT_DATA, "%s: the snapshot has no consistent index", b->config.image);
+                            : fail(b, ERR_CORRUPT_DATA, "%s: the snapshot has no consistent index", b->config.snapshot);
     }
     if (b->index > index && !b->config.new_cluster) {
         return fail(b, ERR_CORRUPT_DATA,
                     "%s: the snapshot's consistent index %" PRIu64 " is higher than the expected %" PRIu64,
-                    b->config.image, b->index, index);
+                    b->config.snapshot, b->index, index);
     }
     b->index = index;
     b->term = term;
@@ -230,7 +230,7 @@ static int bump(struct snapshot_build *b)
     }
     if (by > (uint64_t)INT64_MAX - main) {
         return fail(b, ERR_INVALID, "%s: bumping revision %" PRIu64 " by %" PRIu64 " would exceed the maximum revision",
-                    b->config.image, main, by);
+                    b->config.snapshot, main, by);
     }
     uint8_t revision[REVISION] = {[8] = '_'};
     put_be64(revision, main + by);
@@ -242,13 +242,13 @@ int snapshot_build_end(struct snapshot_build *b, uint64_t index, uint64_t term)
 {
     int error = bump(b);
     error = error != 0 ? error : set_position(b, index, term);
-    error = error != 0 ? error : commit(b, CANARY(IMAGE_RESETS_APPLIED) ? b->index / 2 : b->index, b->term);
+    error = error != 0 ? error : commit(b, CANARY(SNAPSHOT_RESETS_APPLIED) ? b->index / 2 : b->index, b->term);
     error = error != 0 ? error : settle(b);
     error = error != 0 ? error : check_counts(b);
     if (error == 0 && b->config.into == NULL) {
-        backend_close(b->store);
-        b->store = NULL;
-        error = sync_store(b);
+        backend_close(b->backend);
+        b->backend = NULL;
+        error = sync_backend(b);
     }
     b->done = error == 0;
     return error;
@@ -275,11 +275,11 @@ void snapshot_build_free(struct snapshot_build *b)
         return;
     }
     build_commit_free(&b->commit);
-    if (b->store != NULL && b->config.into == NULL) {
-        backend_close(b->store);
+    if (b->backend != NULL && b->config.into == NULL) {
+        backend_close(b->backend);
     }
     if (!b->done && b->config.into == NULL) {
-        remove_store(b);
+        remove_backend(b);
     }
     free(b);
 }

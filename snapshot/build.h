@@ -9,8 +9,8 @@
 #include "snapshot/tables.h"
 
 struct snapshot_build_config {
-    const char *image;    /* the snapshot's name, for error messages */
-    const char *store;    /* path of the new file; a leftover there is removed */
+    const char *snapshot; /* the snapshot's name, for error messages */
+    const char *backend;  /* path of the new file; a leftover there is removed */
     struct backend *into; /* in its place: an empty store, which stays the caller's (tests, the simulator); or NULL */
     /* For a new cluster: the members and members_removed buckets are skipped, and the consistent index is the one
      * passed to snapshot_build_end, whatever the snapshot says. */

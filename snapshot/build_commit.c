@@ -14,7 +14,7 @@
  * appends nearly all of its pages, so the final sync has little left to do. */
 static int write_back(struct build_commit *c)
 {
-    off_t size = (off_t)backend_stats(c->store).size_bytes;
+    off_t size = (off_t)backend_stats(c->backend).size_bytes;
     int failed = 0;
     while (c->file >= 0 && failed == 0 && size >= c->written + WRITEBACK_BYTES) {
         off_t before = c->written == 0 ? 0 : c->written - WRITEBACK_BYTES;
@@ -35,7 +35,7 @@ static int commit_now(struct build_commit *c, struct build_batch *batch)
     }
     const struct backend_batch ops = {
         .ops = batch->ops, .count = batch->count, .bytes = batch->data.len, .index = batch->index, .term = batch->term};
-    int error = backend_commit(c->store, &ops);
+    int error = backend_commit(c->backend, &ops);
     batch->count = 0;
     batch->data.len = 0;
     return error != 0 ? error : write_back(c);
@@ -82,9 +82,9 @@ static int hand_over(struct build_commit *c, struct build_batch *batch)
 
 /* --- the face ----------------------------------------------------------------------------------------------------- */
 
-void build_commit_begin(struct build_commit *c, struct backend *store, const char *path, bool threaded)
+void build_commit_begin(struct build_commit *c, struct backend *backend, const char *path, bool threaded)
 {
-    c->store = store;
+    c->backend = backend;
     c->filling = &c->batches[0];
     c->file = path == NULL ? -1 : open(path, O_RDONLY | O_CLOEXEC);
     pthread_mutex_init(&c->lock, NULL);

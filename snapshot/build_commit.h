@@ -18,7 +18,7 @@ struct build_batch {
 };
 
 struct build_commit {
-    struct backend *store;
+    struct backend *backend;
     int file;      /* the store's; -1 = none */
     off_t written; /* writeback has begun up to here */
     struct build_batch batches[2];
@@ -33,7 +33,7 @@ struct build_commit {
 };
 
 /* path: of the store's file; NULL = one without. */
-void build_commit_begin(struct build_commit *c, struct backend *store, const char *path, bool threaded);
+void build_commit_begin(struct build_commit *c, struct backend *backend, const char *path, bool threaded);
 /* Adds a row to the batch that is filled. */
 void build_commit_add(struct build_commit *c, enum backend_table table, struct bytes key, struct bytes value);
 bool build_commit_is_full(const struct build_commit *c);

@@ -29,7 +29,7 @@ struct snapshot_input {
     bool beside;                    /* the checksum is reckoned by another thread, from the first step on: */
     struct snapshot_checksum *checksum;
 
-    struct backend *store;
+    struct backend *backend;
     struct backend_read *view;
     unsigned table; /* position in snapshot_tables */
     bool bucket_told;
@@ -75,12 +75,12 @@ bool snapshot_input_is_lmdb(struct snapshot_source *source)
     return found;
 }
 
-static int open_store(struct snapshot_input *input)
+static int open_backend(struct snapshot_input *input)
 {
     const struct backend_lmdb_config config = {.path = input->path, .read_only = true};
     char *reason = NULL;
-    int error = backend_open_lmdb(&config, &input->store, &reason);
-    error = error != 0 ? error : backend_read_begin(input->store, &input->view);
+    int error = backend_open_lmdb(&config, &input->backend, &reason);
+    error = error != 0 ? error : backend_read_begin(input->backend, &input->view);
     if (error != 0) {
         snprintf(input->reason, sizeof input->reason, "%s", reason != NULL ? reason : error_text(error));
     }
@@ -141,7 +141,7 @@ int snapshot_input_open(const char *path, struct snapshot_source *source, const 
     }
     if (source == NULL && snapshot_input_is_lmdb(input->source)) {
         input->kind = SNAPSHOT_INPUT_LMDB;
-        return open_store(input);
+        return open_backend(input);
     }
     if (source == NULL && snapshot_source_starts_with(input->source, "\x1f\x8b", &ignored) > 0) {
         return fail(input, ERR_CORRUPT_DATA, "the file is compressed with gzip: decompress it first (gzip -d)");
@@ -168,8 +168,8 @@ void snapshot_input_close(struct snapshot_input *input)
     if (input->view != NULL) {
         backend_read_end(input->view);
     }
-    if (input->store != NULL) {
-        backend_close(input->store);
+    if (input->backend != NULL) {
+        backend_close(input->backend);
     }
     snapshot_file_close(&input->file);
     buffer_free(&input->cursor);
@@ -210,7 +210,7 @@ static int table_slice(struct snapshot_input *input, struct snapshot_visitor *vi
     error = error != 0 ? error : backend_scan(input->view, table, buffer_bytes(&from), visit, &s);
     buffer_free(&from);
     if (error != 0 && s.error == 0) {
-        char *fault = backend_fault(input->store);
+        char *fault = backend_fault(input->backend);
         fail(input, error, fault != NULL ? fault : error_text(error));
         free(fault);
     }
@@ -218,7 +218,7 @@ static int table_slice(struct snapshot_input *input, struct snapshot_visitor *vi
     return error != 0 ? error : s.stopped ? SNAPSHOT_MORE : SNAPSHOT_DONE;
 }
 
-static int store_step(struct snapshot_input *input, struct snapshot_visitor *visitor, size_t rows)
+static int backend_step(struct snapshot_input *input, struct snapshot_visitor *visitor, size_t rows)
 {
     while (input->table < SNAPSHOT_TABLES) {
         int progress = table_slice(input, visitor, &rows);
@@ -247,7 +247,7 @@ static int end_checksum(struct snapshot_input *input, int result)
 int snapshot_input_step(struct snapshot_input *input, struct snapshot_visitor *visitor, size_t rows)
 {
     if (input->reader == NULL) {
-        return store_step(input, visitor, rows);
+        return backend_step(input, visitor, rows);
     }
     if (input->beside) {
         input->beside = false;
@@ -311,7 +311,7 @@ enum snapshot_input_kind snapshot_input_kind(const struct snapshot_input *input)
 
 uint64_t snapshot_input_bytes(const struct snapshot_input *input)
 {
-    return input->reader != NULL ? snapshot_reader_bytes(input->reader) : backend_stats(input->store).size_bytes;
+    return input->reader != NULL ? snapshot_reader_bytes(input->reader) : backend_stats(input->backend).size_bytes;
 }
 
 void snapshot_input_progress(const struct snapshot_input *input, uint64_t *done, uint64_t *all)

@@ -42,9 +42,9 @@ static int begin(struct snapshot_install *i)
 {
     struct snapshot_source *source = i->config.source;
     if (source == NULL) {
-        int failed = -snapshot_file_open(&i->file, i->config.image);
+        int failed = -snapshot_file_open(&i->file, i->config.snapshot);
         if (failed != 0) {
-            return fail(i, failed == ENOENT ? ERR_ABSENT : ERR_IO, "%s: %s", i->config.image, strerror(failed));
+            return fail(i, failed == ENOENT ? ERR_ABSENT : ERR_IO, "%s: %s", i->config.snapshot, strerror(failed));
         }
         source = &i->file.source;
     }
@@ -68,7 +68,8 @@ struct snapshot_install *snapshot_install_new(const struct snapshot_install_conf
     i->visitor = (struct snapshot_visitor){.bucket = visit_bucket, .row = visit_row};
     i->config = *config;
     i->file.fd = -1;
-    const struct snapshot_build_config build = {.image = config->image, .store = config->store, .into = config->into};
+    const struct snapshot_build_config build = {
+        .snapshot = config->snapshot, .backend = config->backend, .into = config->into};
     i->build = snapshot_build_new(&build);
     return i;
 }
@@ -80,7 +81,7 @@ int snapshot_install_step(struct snapshot_install *i, size_t rows)
         result = snapshot_reader_step(i->reader, &i->visitor, rows);
         const char *reason = snapshot_reader_reason(i->reader);
         if (result < 0 && reason[0] != '\0') {
-            fail(i, result, "%s: %s", i->config.image, reason);
+            fail(i, result, "%s: %s", i->config.snapshot, reason);
         }
     }
     return result == SNAPSHOT_DONE ? finish(i) : result;

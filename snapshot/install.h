@@ -12,8 +12,8 @@
 #include "snapshot/tables.h"
 
 struct snapshot_install_config {
-    const char *image; /* path of the file */
-    const char *store; /* path of the new one; a leftover there is removed */
+    const char *snapshot; /* path of the file */
+    const char *backend;  /* path of the new one; a leftover there is removed */
     /* In place of files, for tests and the simulator (NULL = files; image and store are then only names): */
     struct snapshot_source *source;
     struct backend *into; /* empty */

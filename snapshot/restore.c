@@ -100,8 +100,8 @@ static int begin(struct snapshot_restore *r)
 /* Only when the first bucket comes: a file whose checksum is wrong is refused before anything is made. */
 static int begin_build(struct snapshot_restore *r)
 {
-    const struct snapshot_build_config config = {.image = snapshot_input_name(r->input),
-                                                 .store = r->config.into != NULL ? "the database" : r->place.store,
+    const struct snapshot_build_config config = {.snapshot = snapshot_input_name(r->input),
+                                                 .backend = r->config.into != NULL ? "the database" : r->place.backend,
                                                  .into = r->config.into,
                                                  .new_cluster = true,
                                                  .disable_auth = r->config.disable_auth,

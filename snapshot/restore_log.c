@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "kv/cluster/members_json.h"
-#include "kv/recovery/store_meta.h"
+#include "kv/recovery/backend_meta.h"
 #include "raft/ids.h"
 #include "raft/wal/snap_file.h"
 #include "raft/wal/wal.h"

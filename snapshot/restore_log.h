@@ -16,7 +16,7 @@ struct restore_log {
     uint64_t cluster_id, member_id;
     struct backend_op *rows; /* of table members */
     size_t row_count;
-    struct backend_op marks[3]; /* by which the store knows this log (kv/recovery/store_meta.h) */
+    struct backend_op marks[3]; /* by which the store knows this log (kv/recovery/backend_meta.h) */
     struct raft_position at;    /* of the checkpoint: the store's position */
     char reason[700];
 };

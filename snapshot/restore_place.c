@@ -234,7 +234,7 @@ static void set_paths(struct restore_place *p, const char *data_dir, const char 
     p->target = mem_printf("%s/member", p->data_dir);
     p->snap = mem_printf("%s/snap", p->member);
     p->wal = below != NULL ? mem_printf("%s/%s", p->member, below) : mem_printf("%s" PART, p->wal_dir);
-    p->store = mem_printf("%s/db", p->snap);
+    p->backend = mem_printf("%s/db", p->snap);
     free(log);
 }
 
@@ -362,5 +362,5 @@ void restore_place_free(struct restore_place *p)
     free(p->target);
     free(p->snap);
     free(p->wal);
-    free(p->store);
+    free(p->backend);
 }

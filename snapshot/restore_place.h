@@ -14,7 +14,7 @@
 struct restore_place {
     char *data_dir, *wal_dir;      /* final; wal_dir NULL = inside of data_dir */
     char *stage, *member, *target; /* in the end `member` becomes `target`; or stage itself, if data_dir is absent */
-    char *snap, *wal, *store;      /* while it is made: directories, and the store's file */
+    char *snap, *wal, *backend;    /* while it is made: directories, and the store's file */
     bool made_data_dir;            /* it was not there, and is now: the log's directory is in it */
     bool inside;                   /* data_dir is there and empty: the stage is in it */
     bool staged, log_placed, done;

@@ -23,32 +23,32 @@ enum { MACHINES_MAX = 5 };
 /* --- volumes ------------------------------------------------------------------------------------------------------ */
 
 /* The in-memory database has no blocks, so its corruption is modeled by the effect. */
-enum store_fault {
-    STORE_SOUND,
-    STORE_LATENT, /* it opens, and a scrub or an export finds the corruption */
-    STORE_CORRUPT,
+enum volume_fault {
+    BACKEND_SOUND,
+    BACKEND_LATENT, /* it opens, and a scrub or an export finds the corruption */
+    BACKEND_CORRUPT,
 };
 
 /* A member's data directory. */
 struct volume {
-    struct memory_fs *disk; /* NULL = there is no volume */
-    struct backend *store;  /* NULL = there is no database */
-    enum store_fault fault;
+    struct memory_fs *disk;  /* NULL = there is no volume */
+    struct backend *backend; /* NULL = there is no database */
+    enum volume_fault fault;
     struct buffer spare; /* the copy that --etcd-readable keeps; empty = none */
 };
 
 struct volume volume_new(void);
 struct volume volume_copy(const struct volume *from);
 void volume_free(struct volume *volume);
-void volume_drop_store(struct volume *volume);
+void volume_drop_backend(struct volume *volume);
 void volume_allow_forcing(struct volume *volume); /* removes the mark, as the log advises before a second force */
 uint64_t volume_applied_index(const struct volume *volume);
 
-struct backend *store_copy(struct backend *store);
-void store_export(struct backend *store, struct buffer *out);
+struct backend *volume_backend_copy(struct backend *backend);
+void volume_backend_export(struct backend *backend, struct buffer *out);
 /* Installs a snapshot in an empty store. A position means that it came from a peer; index 0 keeps the snapshot's own. */
-int store_install(struct snapshot_source *source, struct raft_position at, struct backend *into);
-struct backend *store_from_snapshot(const struct buffer *snapshot, struct raft_position at);
+int volume_backend_install(struct snapshot_source *source, struct raft_position at, struct backend *into);
+struct backend *backend_from_snapshot(const struct buffer *snapshot, struct raft_position at);
 
 /* --- machines ----------------------------------------------------------------------------------------------------- */
 
@@ -99,7 +99,7 @@ struct machine {
     struct buffer raft_snapshot; /* the last one that arrived */
     struct repair_log repairs;
     bool dirty, dying, disk_full;
-    bool keeps_store; /* start.kept_store */
+    bool keeps_backend; /* start.kept_backend */
 
     /* While it waits in the start procedure. */
     struct memory_start starting;

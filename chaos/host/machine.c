@@ -3,10 +3,10 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "core/heal.h"
 #include "core/member/assemble.h"
+#include "core/member/backend_jobs.h"
 #include "core/member/checkpoint.h"
-#include "core/member/store_jobs.h"
+#include "core/repair.h"
 #include "core/restart.h"
 #include "core/wal_repair.h"
 #include "tests/support/core_fixture.h"
@@ -56,17 +56,17 @@ static struct core_space space(struct core_env *env)
 
 static void retire(struct core_env *env, struct kv *kv)
 {
-    struct backend *store = kv_backend(kv);
+    struct backend *backend = kv_backend(kv);
     (void)env;
     kv_close(kv);
-    backend_close(store);
+    backend_close(backend);
 }
 
 /* A real member makes no checkpoint without a new spare database, so the WAL continues from the spare one in either case. */
 static void refresh_spare(struct machine *m)
 {
     if (m->network->settings.keeps_spare) {
-        store_export(m->volume.store, &m->volume.spare);
+        volume_backend_export(m->volume.backend, &m->volume.spare);
     }
 }
 
@@ -89,7 +89,7 @@ static void log_trouble(struct log_jobs *log, const char *what, const char *reas
 static int install(struct machine *m, struct core_install *job)
 {
     const struct kv_config settings = machine_kv_settings(m->id);
-    CHECK(kv_open(&settings, store_from_snapshot(&m->raft_snapshot, job->at), &job->kv, NULL) == 0);
+    CHECK(kv_open(&settings, backend_from_snapshot(&m->raft_snapshot, job->at), &job->kv, NULL) == 0);
     machine_note(m, "installs a Raft snapshot at %" PRIu64, job->at.index);
     CALL_HOOK(m, installed, m, job->at);
     return 0;
@@ -103,9 +103,9 @@ static int carry_out(struct machine *m, struct core_job *job)
     if (job->kind == CORE_INSTALL || job->kind == CORE_WORK) {
         return job->kind == CORE_INSTALL ? install(m, &job->install) : job->work.run(job->work.arg);
     }
-    const int error = store_job(&m->volume.store, job);
+    const int error = volume_backend_job(&m->volume.backend, job);
     if (job->kind == CORE_PLACE) {
-        m->volume.fault = STORE_SOUND;
+        m->volume.fault = BACKEND_SOUND;
         refresh_spare(m);
     }
     return error;
@@ -160,10 +160,10 @@ static void members_changed(struct core_env *env)
     }
 }
 
-static void healed(void *arg, enum core_heal_outcome outcome)
+static void healed(void *arg, enum core_repair_outcome outcome)
 {
     struct machine *m = arg;
-    if (outcome == CORE_HEAL_HASH_DIFFERS_AGAIN) {
+    if (outcome == CORE_REPAIR_HASH_DIFFERS_AGAIN) {
         exit_for(m, EXIT_DIFFERS, "its hash differs again after a rebuild");
     } else if (!m->dying) {
         (void)repair_marks_clear(&m->repairs, repair_marks_settled_by(outcome));
@@ -259,7 +259,7 @@ static struct core_config core_settings(const struct machine *m, const struct st
                                 .self_heal = settings->self_heal,
                                 .promote_self = (marks & REPAIR_MARK_PROMOTE) != 0,
                                 .hash_rebuilt = (marks & REPAIR_MARK_REBUILT) != 0,
-                                .store_replayed = (marks & REPAIR_MARK_REPLAYED) != 0,
+                                .backend_replayed = (marks & REPAIR_MARK_REPLAYED) != 0,
                                 .name = m->network->members[m->slot].name,
                                 .client_urls = urls,
                                 .client_url_count = 1};
@@ -282,7 +282,7 @@ static void assemble_core(struct machine *m, const struct start *start)
     CHECK(assemble(&assembly, &parts, &reason) == 0, "%s", reason);
     m->core = parts.core;
     m->hub = parts.hub;
-    core_on_heal(m->core, healed, m);
+    core_on_repair(m->core, healed, m);
 }
 
 void machine_run(struct machine *m, struct start *start)
@@ -290,7 +290,7 @@ void machine_run(struct machine *m, struct start *start)
     m->id = start->contents.metadata.node_id;
     m->cluster_id = start->contents.metadata.cluster_id;
     m->started_ms = machine_now_ms(m);
-    m->keeps_store = start->kept_store;
+    m->keeps_backend = start->kept_backend;
     m->disk_full = wal_space(start->wal).ordinary_bytes != UINT64_MAX;
     m->log = (struct log_jobs){.wal = start->wal,
                                .fs = m->repairs.fs,
@@ -323,7 +323,7 @@ static void free_core(struct machine *m)
     core_free(m->core);
     watch_hub_free(m->hub);
     wal_abandon(m->log.wal);
-    m->volume.store = backend_memory_crash(m->volume.store, backend_memory_commits(m->volume.store));
+    m->volume.backend = backend_memory_crash(m->volume.backend, backend_memory_commits(m->volume.backend));
     buffer_free(&m->raft_snapshot);
     m->core = NULL;
     m->dying = m->dirty = false;
@@ -353,7 +353,7 @@ bool machine_export(struct machine *m, struct buffer *out, struct raft_position 
 {
     bool open = false;
     struct core_view view = {.opened = view_opened, .owner = &open};
-    if (m->volume.fault != STORE_SOUND) {
+    if (m->volume.fault != BACKEND_SOUND) {
         machine_find_corruption(m);
         return false;
     }
@@ -373,7 +373,7 @@ bool machine_export(struct machine *m, struct buffer *out, struct raft_position 
 static struct restart_resources resources(void *arg)
 {
     struct machine *m = arg;
-    return (struct restart_resources){.allowed = !m->keeps_store,
+    return (struct restart_resources){.allowed = !m->keeps_backend,
                                       .within_limit =
                                           repair_log_allows(&m->repairs, REPAIR_DATABASE, machine_wall_ms(m)),
                                       .has_spare = m->volume.spare.len > 0,
@@ -384,10 +384,10 @@ static struct restart_resources resources(void *arg)
 /* The member may not start again with this database. */
 void machine_find_corruption(struct machine *m)
 {
-    if (m->volume.fault == STORE_LATENT) {
+    if (m->volume.fault == BACKEND_LATENT) {
         machine_note(m, "finds its database corrupt");
     }
-    m->volume.fault = STORE_CORRUPT;
+    m->volume.fault = BACKEND_CORRUPT;
     core_database_corrupt(m->core, "db: a page is corrupt", resources, m);
     m->dirty = true;
 }
@@ -408,7 +408,7 @@ static int scrub_wal(struct machine *m, char **reason)
 void machine_scrub(struct machine *m)
 {
     char *reason = NULL;
-    if (m->volume.fault != STORE_SOUND) {
+    if (m->volume.fault != BACKEND_SOUND) {
         machine_find_corruption(m);
     } else if (scrub_wal(m, &reason) == 0) {
         core_database_intact(m->core);

@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "core/heal.h"
+#include "core/repair.h"
 #include <inttypes.h>
 
 enum { RETRY_MS = 1000, ALLOCATION_BYTES = 8192 };
@@ -27,14 +27,14 @@ static bool has_spare(struct start *start)
     return of_start(start)->volume.spare.len > 0;
 }
 
-static int open_store(struct start *start, bool create, struct kv **kv, char **reason)
+static int open_backend(struct start *start, bool create, struct kv **kv, char **reason)
 {
     struct machine *m = of_start(start);
-    if (m->volume.store == NULL && has_spare(start)) {
+    if (m->volume.backend == NULL && has_spare(start)) {
         return ERR_NOT_CAPABLE;
     }
-    m->starting.corrupt = m->volume.fault == STORE_CORRUPT;
-    return m->memory_host.open_store(start, create, kv, reason);
+    m->starting.corrupt = m->volume.fault == BACKEND_CORRUPT;
+    return m->memory_host.open_backend(start, create, kv, reason);
 }
 
 static int convert(struct start *start, char **reason)
@@ -43,12 +43,12 @@ static int convert(struct start *start, char **reason)
     const int error = reach_disk(m);
     (void)reason;
     if (error == 0) {
-        m->volume.store = store_from_snapshot(&m->volume.spare, (struct raft_position){0});
+        m->volume.backend = backend_from_snapshot(&m->volume.spare, (struct raft_position){0});
     }
     return error;
 }
 
-static int set_store_aside(struct start *start, const char *dir, bool keep_spare, char **reason)
+static int set_backend_aside(struct start *start, const char *dir, bool keep_spare, char **reason)
 {
     struct machine *m = of_start(start);
     const int error = reach_disk(m);
@@ -56,8 +56,8 @@ static int set_store_aside(struct start *start, const char *dir, bool keep_spare
         return error;
     }
     m->volume.spare.len = keep_spare ? m->volume.spare.len : 0;
-    m->volume.fault = STORE_SOUND;
-    return m->memory_host.set_store_aside(start, dir, keep_spare, reason);
+    m->volume.fault = BACKEND_SOUND;
+    return m->memory_host.set_backend_aside(start, dir, keep_spare, reason);
 }
 
 static int place(struct start *start, struct raft_position at, char **reason)
@@ -66,7 +66,7 @@ static int place(struct start *start, struct raft_position at, char **reason)
     int error = reach_disk(m);
     error = error != 0 ? error : m->memory_host.place(start, at, reason);
     if (error == 0 && m->network->settings.keeps_spare) {
-        store_export(m->volume.store, &m->volume.spare);
+        volume_backend_export(m->volume.backend, &m->volume.spare);
     }
     return error;
 }
@@ -103,7 +103,7 @@ static int refuse(int error, const char *text, char **reason)
     return error;
 }
 
-/* As in server/heal/peer_client.c, the request names the history that the survey found, not the sender's own. So only the
+/* As in server/repair/peer_client.c, the request names the history that the survey found, not the sender's own. So only the
  * start procedure keeps a member from repairing itself from another history. */
 static int admit(struct start *start, const struct survey_peer *to, enum core_repair_request request, uint64_t from,
                  char **reason)
@@ -136,7 +136,7 @@ static int download(struct start *start, const struct survey_peer *from, uint64_
         return refuse(ERR_AGAIN, obstacle != NULL ? obstacle : "it cannot read its database", reason);
     }
     machine_note(m, "downloads the database of m%u at %" PRIu64, peer->slot, at->index);
-    CHECK(m->starting.downloaded == NULL && kv_open(&settings, store_from_snapshot(&snapshot, *at), kv, NULL) == 0);
+    CHECK(m->starting.downloaded == NULL && kv_open(&settings, backend_from_snapshot(&snapshot, *at), kv, NULL) == 0);
     m->starting.downloaded = *kv;
     buffer_free(&snapshot);
     return 0;
@@ -230,13 +230,13 @@ static void begin(struct machine *m)
     memory_fs_limit_allocations(m->volume.disk, m->network->settings.fills_disks ? 0 : ALLOCATION_BYTES);
     const struct start_settings settings = settings_of(m);
     struct start_host *host = &m->starting.host;
-    memory_start_init(&m->starting, &settings, &m->volume.store);
+    memory_start_init(&m->starting, &settings, &m->volume.backend);
     m->starting.kv = machine_kv_settings(0);
     m->memory_host = *host;
-    host->open_store = open_store;
+    host->open_backend = open_backend;
     host->convert = convert;
     host->has_spare = has_spare;
-    host->set_store_aside = set_store_aside;
+    host->set_backend_aside = set_backend_aside;
     host->place = place;
     host->ask = ask;
     host->replace = replace;

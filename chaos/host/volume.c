@@ -21,12 +21,12 @@ static bool copy_row(void *arg, struct bytes key, struct bytes value)
     return true;
 }
 
-struct backend *store_copy(struct backend *store)
+struct backend *volume_backend_copy(struct backend *backend)
 {
     struct backend *copy = backend_open_memory();
     struct copying c = {0};
     struct backend_read *read;
-    CHECK(backend_read_begin(store, &read) == 0);
+    CHECK(backend_read_begin(backend, &read) == 0);
     for (c.table = 0; c.table < BACKEND_TABLES; c.table++) {
         CHECK(backend_scan(read, c.table, (struct bytes){0}, copy_row, &c) == 0);
     }
@@ -37,19 +37,19 @@ struct backend *store_copy(struct backend *store)
     return copy;
 }
 
-void store_export(struct backend *store, struct buffer *out)
+void volume_backend_export(struct backend *backend, struct buffer *out)
 {
     struct backend_read *read;
-    CHECK(backend_read_begin(store, &read) == 0);
+    CHECK(backend_read_begin(backend, &read) == 0);
     core_fixture_export(read, out);
     backend_read_end(read);
 }
 
-int store_install(struct snapshot_source *source, struct raft_position at, struct backend *into)
+int volume_backend_install(struct snapshot_source *source, struct raft_position at, struct backend *into)
 {
     const struct backend_op copied = kv_provenance_row(KV_COPIED);
-    const struct snapshot_install_config config = {.image = "snapshot",
-                                                   .store = "store",
+    const struct snapshot_install_config config = {.snapshot = "snapshot",
+                                                   .backend = "store",
                                                    .source = source,
                                                    .into = into,
                                                    .verify = true,
@@ -65,13 +65,13 @@ int store_install(struct snapshot_source *source, struct raft_position at, struc
     return progress;
 }
 
-struct backend *store_from_snapshot(const struct buffer *snapshot, struct raft_position at)
+struct backend *backend_from_snapshot(const struct buffer *snapshot, struct raft_position at)
 {
-    struct backend *store = backend_open_memory();
+    struct backend *backend = backend_open_memory();
     struct snapshot_memory memory;
     snapshot_memory_init(&memory, buffer_bytes(snapshot));
-    CHECK(store_install(&memory.source, at, store) == SNAPSHOT_DONE);
-    return store;
+    CHECK(volume_backend_install(&memory.source, at, backend) == SNAPSHOT_DONE);
+    return backend;
 }
 
 /* --- volumes ------------------------------------------------------------------------------------------------------ */
@@ -84,7 +84,7 @@ struct volume volume_new(void)
 struct volume volume_copy(const struct volume *from)
 {
     struct volume copy = {.disk = memory_fs_copy(from->disk),
-                          .store = from->store != NULL ? store_copy(from->store) : NULL,
+                          .backend = from->backend != NULL ? volume_backend_copy(from->backend) : NULL,
                           .fault = from->fault};
     if (from->spare.len > 0) {
         buffer_append(&copy.spare, from->spare.data, from->spare.len);
@@ -92,13 +92,13 @@ struct volume volume_copy(const struct volume *from)
     return copy;
 }
 
-void volume_drop_store(struct volume *volume)
+void volume_drop_backend(struct volume *volume)
 {
-    if (volume->store != NULL) {
-        backend_close(volume->store);
+    if (volume->backend != NULL) {
+        backend_close(volume->backend);
     }
-    volume->store = NULL;
-    volume->fault = STORE_SOUND;
+    volume->backend = NULL;
+    volume->fault = BACKEND_SOUND;
 }
 
 void volume_free(struct volume *volume)
@@ -106,7 +106,7 @@ void volume_free(struct volume *volume)
     if (volume->disk != NULL) {
         memory_fs_free(volume->disk);
     }
-    volume_drop_store(volume);
+    volume_drop_backend(volume);
     buffer_free(&volume->spare);
     *volume = (struct volume){0};
 }
@@ -119,10 +119,10 @@ void volume_allow_forcing(struct volume *volume)
 uint64_t volume_applied_index(const struct volume *volume)
 {
     struct kv *kv;
-    if (volume->store == NULL) {
+    if (volume->backend == NULL) {
         return 0;
     }
-    CHECK(kv_open(&(struct kv_config){.member_id = 1}, volume->store, &kv, NULL) == 0);
+    CHECK(kv_open(&(struct kv_config){.member_id = 1}, volume->backend, &kv, NULL) == 0);
     const uint64_t index = kv_applied_index(kv);
     kv_close(kv);
     return index;
@@ -143,7 +143,7 @@ const char *machine_restore(const struct machine *m, unsigned members, struct sn
     struct snapshot_restore_member listed[MACHINES_MAX];
     const char *urls[MACHINES_MAX];
     *out = volume_new();
-    out->store = backend_open_memory();
+    out->backend = backend_open_memory();
     const struct wal_config wal = machine_wal(m, out);
     for (unsigned slot = 0; slot < network->count; slot++) {
         urls[slot] = network->members[slot].peer_urls.items[0].text;
@@ -157,7 +157,7 @@ const char *machine_restore(const struct machine *m, unsigned members, struct sn
     config.members = listed;
     config.name = network->members[m->slot].name;
     config.token = network->token;
-    config.into = out->store;
+    config.into = out->backend;
     config.wal = &wal;
     struct snapshot_restore *restore = snapshot_restore_new(&config);
     int progress;

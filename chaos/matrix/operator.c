@@ -70,18 +70,18 @@ static bool force(struct member *m)
 
 static bool restore_files(struct member *m, unsigned slots)
 {
-    struct backend *store = member_recover(m);
+    struct backend *backend = member_recover(m);
     struct buffer snapshot = {0};
-    if (store == NULL || m->machine.volume.fault != STORE_SOUND) {
-        backend_close(store);
+    if (backend == NULL || m->machine.volume.fault != BACKEND_SOUND) {
+        backend_close(backend);
         return false;
     }
     trial_count(m->trial, COUNT_RESTORE_FILES);
     announce(m->trial, ~member_holds(m));
-    store_export(store, &snapshot);
+    volume_backend_export(backend, &snapshot);
     m->trial->kept = m->trial->incarnations;
     command_restore(m->trial, &snapshot, slots);
-    backend_close(store);
+    backend_close(backend);
     buffer_free(&snapshot);
     return true;
 }
@@ -345,7 +345,7 @@ static bool move_files(struct member *m, enum start_advice step)
     if (step == ADVICE_LIFT_LIMIT) {
         memory_fs_lose(m->machine.volume.disk, HOST_DATA_DIR "/damaged/repairs.log");
     } else {
-        volume_drop_store(&m->machine.volume);
+        volume_drop_backend(&m->machine.volume);
     }
     member_start(m);
     return true;

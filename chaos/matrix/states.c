@@ -8,7 +8,7 @@
 /* --- a wrong value ------------------------------------------------------------------------------------------------ */
 
 struct altering {
-    struct backend *store;
+    struct backend *backend;
     uint8_t change;
     bool done;
 };
@@ -26,17 +26,17 @@ static bool alter_row(void *arg, struct bytes key, struct bytes encoded)
     buffer_append(&copy, encoded.data, encoded.len);
     copy.data[row.value.data - encoded.data] ^= a->change;
     struct backend_op put = {BACKEND_PUT, BACKEND_KEY, key, buffer_bytes(&copy)};
-    a->done = backend_commit(a->store, &(struct backend_batch){.ops = &put, .count = 1}) == 0;
+    a->done = backend_commit(a->backend, &(struct backend_batch){.ops = &put, .count = 1}) == 0;
     buffer_free(&copy);
     return false;
 }
 
 static void alter_value(struct member *m)
 {
-    struct altering a = {.store = m->machine.volume.store,
+    struct altering a = {.backend = m->machine.volume.backend,
                          .change = (uint8_t)(m->trial->options.wrong_alike ? 1 : 1 + m->machine.slot)};
     struct backend_read *read;
-    CHECK(backend_read_begin(a.store, &read) == 0);
+    CHECK(backend_read_begin(a.backend, &read) == 0);
     (void)backend_scan(read, BACKEND_KEY, (struct bytes){0}, alter_row, &a);
     backend_read_end(read);
     CHECK(a.done);
@@ -141,7 +141,7 @@ void member_give_state(struct member *m, enum member_state state)
     m->incarnation = has_data ? INCARNATION_ORIGIN : INCARNATION_NONE;
     m->forgot = state == STATE_OLD || state == STATE_WAL_END;
     if (state == STATE_CORRUPT) {
-        machine->volume.fault = t->options.latent ? STORE_LATENT : STORE_CORRUPT;
+        machine->volume.fault = t->options.latent ? BACKEND_LATENT : BACKEND_CORRUPT;
     } else if (state == STATE_WRONG) {
         alter_value(m);
     } else if (state == STATE_WAL_GAP) {

@@ -14,11 +14,11 @@ void write_value(unsigned number, uint8_t value[VALUE_BYTES])
 }
 
 /* A cluster whose databases are all corrupt still takes writes, but no file that can be read has them. */
-static bool has_sound_store(struct trial *t, unsigned incarnation)
+static bool has_sound_backend(struct trial *t, unsigned incarnation)
 {
     each_member(m, t)
     {
-        if (member_runs(m) && m->incarnation == incarnation && m->machine.volume.fault == STORE_SOUND) {
+        if (member_runs(m) && m->incarnation == incarnation && m->machine.volume.fault == BACKEND_SOUND) {
             return true;
         }
     }
@@ -35,7 +35,7 @@ static void written(struct core_request *request, int error, ProtobufCMessage *r
         const unsigned number = (unsigned)(write - t->writes);
         write->incarnation = m->incarnation;
         t->acknowledged |= write_bit(number);
-        t->required |= has_sound_store(t, m->incarnation) ? write_bit(number) : 0;
+        t->required |= has_sound_backend(t, m->incarnation) ? write_bit(number) : 0;
         trial_note(t, "m%u acknowledges write %u", m->machine.slot, number);
     }
 }
@@ -115,12 +115,12 @@ static int apply_entry(void *replay, const struct raft_entry *entry)
 }
 
 /* As cmd/kedgeutl/member_files.c: every entry that follows the database without a gap. Returns whether there were any. */
-static bool apply_wal(const struct wal_config *wal, struct backend *store)
+static bool apply_wal(const struct wal_config *wal, struct backend *backend)
 {
     struct replay *replay;
     struct wal_salvage salvage;
     uint64_t end;
-    CHECK(replay_open(store, &replay, NULL) == 0);
+    CHECK(replay_open(backend, &replay, NULL) == 0);
     const uint64_t index = replay_at(replay).index;
     const bool readable = wal_salvage_after(wal, index, &salvage, &end, NULL) == 0;
     const bool follows = readable && salvage.first_index <= index + 1 && salvage.last_index > index &&
@@ -140,30 +140,30 @@ struct backend *member_recover(struct member *m)
 {
     const struct volume *volume = &m->machine.volume;
     const struct wal_config wal = machine_wal(&m->machine, volume);
-    const bool is_sound = volume->store != NULL && volume->fault == STORE_SOUND, has_spare = volume->spare.len > 0;
-    struct backend *store = is_sound    ? store_copy(volume->store)
-                            : has_spare ? store_from_snapshot(&volume->spare, (struct raft_position){0})
-                                        : backend_open_memory();
+    const bool is_sound = volume->backend != NULL && volume->fault == BACKEND_SOUND, has_spare = volume->spare.len > 0;
+    struct backend *backend = is_sound    ? volume_backend_copy(volume->backend)
+                              : has_spare ? backend_from_snapshot(&volume->spare, (struct raft_position){0})
+                                          : backend_open_memory();
     memory_fs_quiet(volume->disk, true);
-    const bool applied = apply_wal(&wal, store);
+    const bool applied = apply_wal(&wal, backend);
     memory_fs_quiet(volume->disk, false);
     if (is_sound || has_spare || applied) {
-        return store;
+        return backend;
     }
-    backend_close(store);
+    backend_close(backend);
     return NULL;
 }
 
 uint64_t member_holds(struct member *m)
 {
-    struct backend *store = member_recover(m);
+    struct backend *backend = member_recover(m);
     struct kv *kv;
-    if (store == NULL) {
+    if (backend == NULL) {
         return 0;
     }
-    CHECK(kv_open(&(struct kv_config){.member_id = 1}, store, &kv, NULL) == 0);
+    CHECK(kv_open(&(struct kv_config){.member_id = 1}, backend, &kv, NULL) == 0);
     const uint64_t right = holdings_of(kv).right;
     kv_close(kv);
-    backend_close(store);
+    backend_close(backend);
     return right;
 }

@@ -243,7 +243,7 @@ static void check_named_lineage(struct world *w, const struct restore *r, const 
 void check_restore(struct world *w, struct restore *r)
 {
     const struct state restored = {.revision = r->result.source_revision,
-                                   .content = history_read_store(r->volume.store)};
+                                   .content = history_read_backend(r->volume.backend)};
     const struct backup_restore_goal aim = r->request.aim;
     r->source = find_source(w, r, &restored);
     if (r->source == NULL) {

@@ -161,11 +161,11 @@ static bool read_row(void *arg, struct bytes key, struct bytes value)
     return true;
 }
 
-struct content history_read_store(struct backend *store)
+struct content history_read_backend(struct backend *backend)
 {
     struct content content = {0};
     struct backend_read *read;
-    CHECK(backend_read_begin(store, &read) == 0);
+    CHECK(backend_read_begin(backend, &read) == 0);
     CHECK(backend_scan(read, BACKEND_KEY, (struct bytes){0}, read_row, &content) == 0);
     backend_read_end(read);
     return content;

@@ -64,6 +64,6 @@ bool history_has(const struct incarnation *i, const struct state *state);
 bool history_had_lineage(const struct incarnation *i, uint64_t lineage);
 
 /* The keys that exist in a store. */
-struct content history_read_store(struct backend *store);
+struct content history_read_backend(struct backend *backend);
 
 #endif

@@ -32,22 +32,22 @@ static const char *from_save(struct world *w, struct restore *r, struct arena *a
 static const char *replay(struct world *w, struct restore *r, struct backup_rebuild *rebuild,
                           const struct buffer *backup, struct arena *arena)
 {
-    struct backend *store = backend_open_memory();
+    struct backend *backend = backend_open_memory();
     struct snapshot_memory memory;
     struct snapshot_wrapping wrapping;
     struct buffer rebuilt = {0};
     snapshot_memory_init(&memory, buffer_bytes(backup));
     bool readable = snapshot_wrapping_open(&wrapping, &memory.source, NULL) == 0 &&
-                    store_install(wrapping.inside, (struct raft_position){0}, store) == SNAPSHOT_DONE;
+                    volume_backend_install(wrapping.inside, (struct raft_position){0}, backend) == SNAPSHOT_DONE;
     snapshot_wrapping_close(&wrapping);
-    const char *error = readable ? backup_rebuild(rebuild, store, arena) : "the backup is corrupt";
+    const char *error = readable ? backup_rebuild(rebuild, backend, arena) : "the backup is corrupt";
     if (error == NULL) {
-        store_export(store, &rebuilt);
+        volume_backend_export(backend, &rebuilt);
         error = from_bytes(r, &rebuilt, arena);
         world_count(w, RECOVERY_REPLAYED);
     }
     buffer_free(&rebuilt);
-    backend_close(store);
+    backend_close(backend);
     return error;
 }
 

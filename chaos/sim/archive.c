@@ -25,7 +25,7 @@ struct thing {
 
 /* A full backup: the store of a member, as it was. */
 struct full {
-    struct backend *store;
+    struct backend *backend;
     uint64_t index;
 };
 
@@ -132,7 +132,7 @@ void sim_archive_free(struct sim_archive *a)
         buffer_free(&a->things[i].content);
     }
     for (size_t i = 0; i < a->full_count; i++) {
-        backend_close(a->fulls[i].store);
+        backend_close(a->fulls[i].backend);
     }
     free(a->things);
     free(a->fulls);
@@ -160,11 +160,11 @@ static bool copy_row(void *arg, struct bytes key, struct bytes value)
     return true;
 }
 
-struct backend *sim_store_copy(struct backend *store)
+struct backend *sim_backend_copy(struct backend *backend)
 {
     struct copying c = {0};
     struct backend_read *read;
-    CHECK(backend_read_begin(store, &read) == 0);
+    CHECK(backend_read_begin(backend, &read) == 0);
     for (int table = 0; table < BACKEND_TABLES; table++) {
         c.table = (enum backend_table)table;
         CHECK(backend_scan(read, c.table, (struct bytes){0}, copy_row, &c) == 0);
@@ -185,9 +185,9 @@ static int64_t wall_s(const struct sim *s)
 
 static void take_full(struct sim *s, struct sim_archive *a, struct sim_member *m)
 {
-    struct full full = {.store = sim_store_copy(m->backend)};
+    struct full full = {.backend = sim_backend_copy(m->backend)};
     struct replay *replay;
-    CHECK(replay_open(full.store, &replay, NULL) == 0);
+    CHECK(replay_open(full.backend, &replay, NULL) == 0);
     full.index = replay_at(replay).index;
     struct backup_manifest note = {.time_s = wall_s(s),
                                    .state_s = wall_s(s) + 1,
@@ -250,11 +250,11 @@ void sim_archive_run(struct sim *s)
 
 /* --- what comes back ---------------------------------------------------------------------------------------------- */
 
-static void check_hash(struct sim *s, struct backend *store, int64_t revision)
+static void check_hash(struct sim *s, struct backend *backend, int64_t revision)
 {
     const struct model *model = &s->check.model;
     struct backend_read *view;
-    CHECK(backend_view_open(store, &view) == 0);
+    CHECK(backend_view_open(backend, &view) == 0);
     struct kv_hash *hash = kv_hash_new(KV_HASH_KV, 0, view);
     while (kv_hash_step(hash, 1000) == KV_MORE) {
     }
@@ -268,11 +268,11 @@ static void check_hash(struct sim *s, struct backend *store, int64_t revision)
     }
 }
 
-static struct backend *store_of(const struct sim_archive *a, uint64_t index)
+static struct backend *backend_of(const struct sim_archive *a, uint64_t index)
 {
     for (size_t i = 0; i < a->full_count; i++) {
         if (a->fulls[i].index == index) {
-            return sim_store_copy(a->fulls[i].store);
+            return sim_backend_copy(a->fulls[i].backend);
         }
     }
     return NULL;
@@ -287,16 +287,16 @@ static void restore(struct sim *s, const struct backup_lineage *lineage, const s
     const struct backup_restore_goal aim = {.revision = backup->revision +
                                                         (int64_t)random_below(&a->random, (uint64_t)more + 1)};
     struct backup_rebuild rebuild = {.store = &a->store, .plan = &plan};
-    struct backend *store = store_of(a, backup->index);
-    CHECK(store != NULL);
+    struct backend *backend = backend_of(a, backup->index);
+    CHECK(backend != NULL);
     const char *error = backup_plan_make(&arena, lineage, backup, aim, false, &plan);
-    error = error != NULL ? error : backup_rebuild(&rebuild, store, &arena);
+    error = error != NULL ? error : backup_rebuild(&rebuild, backend, &arena);
     if (error != NULL) {
         sim_fail(s, "cannot restore revision %" PRId64 ": %s", aim.revision, error);
     } else {
-        check_hash(s, store, aim.revision);
+        check_hash(s, backend, aim.revision);
     }
-    backend_close(store);
+    backend_close(backend);
     arena_free(&arena);
 }
 

@@ -16,6 +16,6 @@ void sim_archive_run(struct sim *s);   /* after each moment */
 void sim_archive_check(struct sim *s); /* at the end */
 void sim_archive_free(struct sim_archive *a);
 
-struct backend *sim_store_copy(struct backend *store); /* of its last commit */
+struct backend *sim_backend_copy(struct backend *backend); /* of its last commit */
 
 #endif

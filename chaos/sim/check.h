@@ -39,9 +39,9 @@ void sim_check_synced(struct sim_member *m, const struct raft_entry *entries, si
 void sim_check_recovered(struct sim_member *m, const struct raft_entry *entry);
 void sim_check_recovered_all(struct sim_member *m, uint64_t last_index, struct raft_hard_state state);
 /* An image is sent: what is told of the members beside it is of the same moment. */
-void sim_check_image_sent(struct sim_member *m, const struct raft_conf_state *conf);
+void sim_check_snapshot_sent(struct sim_member *m, const struct raft_conf_state *conf);
 /* An image has taken the place of the log up to `at`. */
-void sim_check_image(struct sim_member *m, struct raft_position at);
+void sim_check_snapshot(struct sim_member *m, struct raft_position at);
 
 /* --- leaders ------------------------------------------------------------------------------------------------------ */
 
@@ -143,8 +143,8 @@ void sim_check_watches_complete(struct sim *s); /* nothing may be missing */
 /* Calm begins. room_ms: some disks stay full, a majority's are not, and so long it may take until something is stored
  * for a client; 0 = none is full. */
 void sim_check_healed(struct sim *s, uint64_t within_ms, uint64_t room_ms);
-void sim_check_heal_over(struct sim *s); /* the next storm begins */
-void sim_check_heal(struct sim *s);      /* after each moment */
+void sim_check_repair_over(struct sim *s); /* the next storm begins */
+void sim_check_repairs(struct sim *s);     /* after each moment */
 
 struct sim_check {
     struct model model;
@@ -171,7 +171,7 @@ struct sim_check {
     size_t told_count;
 
     uint64_t heal_from_ms, heal_until_ms; /* 0 = not waiting */
-    size_t heal_log_count;
+    size_t repair_lost_log_count;
     uint64_t room_until_ms,
         room_stored; /* until when a client's write must succeed while a few disks are full; 0 = not waiting */
 };

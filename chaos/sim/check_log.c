@@ -144,7 +144,7 @@ void sim_check_recovered_all(struct sim_member *m, uint64_t last_index, struct r
     shadow->led_term = 0;
 }
 
-void sim_check_image_sent(struct sim_member *m, const struct raft_conf_state *conf)
+void sim_check_snapshot_sent(struct sim_member *m, const struct raft_conf_state *conf)
 {
     size_t count, same = 0;
     const struct kv_member *members = kv_members(m->kv, &count); /* the v2 JSON is made of these */
@@ -158,7 +158,7 @@ void sim_check_image_sent(struct sim_member *m, const struct raft_conf_state *co
 }
 
 /* What an image replaces was committed: the common log has it. */
-void sim_check_image(struct sim_member *m, struct raft_position at)
+void sim_check_snapshot(struct sim_member *m, struct raft_position at)
 {
     struct sim_shadow *shadow = &m->shadow;
     const struct sim_check *c = &m->sim->check;

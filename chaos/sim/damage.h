@@ -11,17 +11,17 @@
 
 #include "chaos/sim/sim.h"
 #include "chaos/sim/table.h"
-#include "core/heal.h"
+#include "core/repair.h"
 #include "core/start/start.h"
 
 struct sim;
 struct sim_member;
-struct sim_image;
+struct sim_snapshot;
 
-enum sim_store_health {
-    SIM_STORE_SOUND,
-    SIM_STORE_BAD_OPEN, /* it does not open */
-    SIM_STORE_BAD_READ, /* it opens, and a later read fails */
+enum sim_backend_health {
+    SIM_BACKEND_SOUND,
+    SIM_BACKEND_BAD_OPEN, /* it does not open */
+    SIM_BACKEND_BAD_READ, /* it opens, and a later read fails */
 };
 
 /* Why a member may run under an ID whose promises it has forgotten: see check_damage.c. */
@@ -29,7 +29,7 @@ enum sim_excuse { SIM_NO_EXCUSE, SIM_LEADER_REMEMBERS, SIM_BOOTSTRAPPED_ALONE };
 
 /* What was done to one member. */
 struct sim_damage {
-    enum sim_store_health store;
+    enum sim_backend_health backend;
     struct buffer row_key, row_value; /* the row that was altered */
     bool diverged;                    /* clients avoid it, since it would serve that row */
     bool snapshot_doomed;             /* the next snapshot that it receives is damaged */
@@ -49,7 +49,7 @@ struct sim_damage {
 
     /* An earlier state, for rollbacks. */
     struct memory_fs *old_disk;
-    struct backend *old_store;
+    struct backend *old_backend;
     uint64_t old_id;
 };
 
@@ -62,7 +62,7 @@ struct sim_repair {
     bool peer_answered;       /* a peer has told this process that the member has run before */
     unsigned marks;           /* for this run's core */
     struct kv *fetched;       /* built, and not placed yet */
-    struct sim_image *download;
+    struct sim_snapshot *download;
     struct raft_position downloaded; /* index 0: nothing has arrived */
     struct core_replacement replacement;
     struct sim_member *asked; /* the peer that works on it */

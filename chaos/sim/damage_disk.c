@@ -131,17 +131,17 @@ static void hit_wal(struct sim_member *m, const struct sim_wal_map *map)
     }
 }
 
-static void drop_store(struct sim_member *m)
+static void drop_backend(struct sim_member *m)
 {
     backend_close(m->backend);
     m->backend = NULL;
     m->commits_told = 0;
 }
 
-static void roll_store_back(struct sim_member *m)
+static void roll_backend_back(struct sim_member *m)
 {
-    drop_store(m);
-    m->backend = sim_store_copy(m->damage.old_store);
+    drop_backend(m);
+    m->backend = sim_backend_copy(m->damage.old_backend);
     m->commits_told = backend_memory_commits(m->backend);
 }
 
@@ -151,7 +151,7 @@ static void replace_disk(struct sim_member *m, struct memory_fs *disk)
     m->disk = disk;
     m->full = false;
     m->left_index.len = 0;
-    sim_image_remove_files(m);
+    sim_snapshot_remove_files(m);
 }
 
 void sim_damage_wal_end(struct sim_member *m)
@@ -162,7 +162,7 @@ void sim_damage_wal_end(struct sim_member *m)
     if (has_old_copy(m) && sim_chance(m->sim, 3)) {
         sim_damage_count(m, SIM_DISK_ROLLED_BACK);
         replace_disk(m, memory_fs_copy(m->damage.old_disk));
-        roll_store_back(m);
+        roll_backend_back(m);
         return;
     }
     struct sim_wal_map map;
@@ -181,7 +181,7 @@ void sim_damage_lose_wal(struct sim_member *m, bool whole_disk)
     sim_damage_count(m, whole_disk ? SIM_DISK_LOST : SIM_WAL_LOST);
     if (whole_disk) {
         replace_disk(m, memory_fs_new());
-        drop_store(m);
+        drop_backend(m);
         return;
     }
     struct sim_wal_map map;
@@ -243,7 +243,7 @@ bool sim_damage_snapshot(struct sim_member *m, struct buffer *file, bool has_che
 
 /* --- the store ---------------------------------------------------------------------------------------------------- */
 
-static void hit_store(struct sim_member *m)
+static void hit_backend(struct sim_member *m)
 {
     uint64_t kind = random_below(rnd(m), m->state == SIM_UP ? 2 : 4);
     if (m->backend == NULL) {
@@ -251,15 +251,15 @@ static void hit_store(struct sim_member *m)
     }
     m->damage.needs_peer = true;
     if (kind < 2) {
-        m->damage.store = kind == 0 ? SIM_STORE_BAD_OPEN : SIM_STORE_BAD_READ;
-        sim_damage_count(m, kind == 0 ? SIM_STORE_UNOPENABLE : SIM_STORE_UNREADABLE);
+        m->damage.backend = kind == 0 ? SIM_BACKEND_BAD_OPEN : SIM_BACKEND_BAD_READ;
+        sim_damage_count(m, kind == 0 ? SIM_BACKEND_UNOPENABLE : SIM_BACKEND_UNREADABLE);
     } else if (kind == 2 && has_old_copy(m)) {
-        sim_damage_count(m, SIM_STORE_ROLLED_BACK);
-        roll_store_back(m);
+        sim_damage_count(m, SIM_BACKEND_ROLLED_BACK);
+        roll_backend_back(m);
     } else {
-        sim_damage_count(m, SIM_STORE_LOST);
-        m->damage.store = SIM_STORE_SOUND;
-        drop_store(m);
+        sim_damage_count(m, SIM_BACKEND_LOST);
+        m->damage.backend = SIM_BACKEND_SOUND;
+        drop_backend(m);
     }
 }
 
@@ -336,7 +336,7 @@ void sim_damage_detectably(struct sim_member *m)
         if (target < 5) {
             hit_wal(m, &map);
         } else if (target < 8) {
-            hit_store(m);
+            hit_backend(m);
         } else if (target == 8) {
             hit_file_named(m, ".snap", SIM_HIT_SNAP_FILE);
         } else if (target == 9) {
@@ -353,7 +353,7 @@ static void free_copy(struct sim_damage *d)
 {
     if (d->old_disk != NULL) {
         memory_fs_free(d->old_disk);
-        backend_close(d->old_store);
+        backend_close(d->old_backend);
     }
 }
 
@@ -363,7 +363,7 @@ void sim_damage_keep_copy(struct sim_member *m)
     if (!has_old_copy(m) || sim_chance(m->sim, 2)) {
         free_copy(d);
         d->old_disk = memory_fs_copy(m->disk);
-        d->old_store = sim_store_copy(m->backend);
+        d->old_backend = sim_backend_copy(m->backend);
         d->old_id = m->id;
     }
 }

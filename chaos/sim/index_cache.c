@@ -83,8 +83,8 @@ struct kv_rows *sim_index_rows(struct sim_member *m)
         CHECK(backend_scan(read, BACKEND_KEY, (struct bytes){0}, visit, rows) == 0);
     }
     backend_read_end(read);
-    struct index_cache *image = index_cache_read(read_piece, &rest);
-    m->left_index.len = image == NULL ? 0 : image->bytes;
-    kv_rows_from_cache(rows, image);
+    struct index_cache *cache = index_cache_read(read_piece, &rest);
+    m->left_index.len = cache == NULL ? 0 : cache->bytes;
+    kv_rows_from_cache(rows, cache);
     return rows;
 }

@@ -4,13 +4,13 @@
 #include "base/error.h"
 #include "chaos/sim/sim_impl.h"
 #include "chaos/sim/snapshot.h"
+#include "core/member/backend_jobs.h"
 #include "core/member/checkpoint.h"
-#include "core/member/store_jobs.h"
 #include "tests/support/memory_fs.h"
 #include <stdlib.h>
 
 #define LOG_LATE_MS 4
-#define STORE_LATE_MS 30
+#define BACKEND_LATE_MS 30
 #define WORK_LATE_MS 20
 #define REPORT_LATE_MS 3
 #define FULL_DISK_RETRY_MS 100
@@ -46,7 +46,7 @@ static void log_done(struct log_jobs *log, struct core_job *job)
     } else if (job->kind == CORE_SAVE && job->save.must_sync) {
         sim_check_synced(m, job->save.entries, job->save.count, &job->save.hard_state);
     } else if (job->kind == CORE_CHECKPOINT && job->checkpoint.kv != NULL && job->error == 0) {
-        sim_check_image(m, job->checkpoint.at); /* the log goes on behind it */
+        sim_check_snapshot(m, job->checkpoint.at); /* the log goes on behind it */
     } else if (job->kind == CORE_CHECKPOINT && job->checkpoint.repair != NULL && job->error == 0) {
         sim_damage_count(m, SIM_REPAIR_IN_PLACE);
         sim_check_set_aside(m);
@@ -63,7 +63,7 @@ static void log_trouble(struct log_jobs *log, const char *what, const char *reas
     }
     if (of_repair && m->damage.hits_today > REPAIR_LIMIT && strstr(reason, "24 hours") != NULL) {
         sim_damage_count(m, SIM_REPAIR_LIMITED);
-        sim_check_heal_over(m->sim);
+        sim_check_repair_over(m->sim);
     } else if (of_repair && sim_disk_dead(m)) {
         sim_damage_count(m, SIM_REPAIR_INTERRUPTED);
     } else if (!sim_disk_dead(m)) {
@@ -87,7 +87,7 @@ static void run_log(struct sim_member *m)
 
 /* --- the store, the worker ---------------------------------------------------------------------------------------- */
 
-static int carry_out_store_job(struct sim_member *m, struct core_job *job)
+static int carry_out_backend_job(struct sim_member *m, struct core_job *job)
 {
     if (job->kind == CORE_COMMIT && m->full && !sim_chance(m->sim, 4)) {
         return ERR_DISK_FULL; /* the core tries it again */
@@ -96,26 +96,26 @@ static int carry_out_store_job(struct sim_member *m, struct core_job *job)
         return 0; /* nothing to gain in memory */
     }
     if (job->kind == CORE_PLACE) {
-        sim_image_place(m, job->install.at);
+        sim_snapshot_place(m, job->install.at);
     }
-    int error = store_job(&m->backend, job);
+    int error = volume_backend_job(&m->backend, job);
     if (error != 0) {
         sim_fail(m->sim, "store job %d failed: %s", (int)job->kind, error_name(error));
     }
     return error;
 }
 
-static void run_store_job(struct sim_member *m, struct core_job *job)
+static void run_backend_job(struct sim_member *m, struct core_job *job)
 {
     sim_trace(m->sim, "store job", job->kind, job->kind == CORE_COMMIT ? job->commit.index : 0);
-    job->error = carry_out_store_job(m, job);
+    job->error = carry_out_backend_job(m, job);
     finish(m, job);
 }
 
 static void run_work(struct sim_member *m, struct core_job *job)
 {
     if (job->kind == CORE_INSTALL) {
-        job->error = sim_image_build(m, job->install.at, &job->install.kv);
+        job->error = sim_snapshot_build(m, job->install.at, &job->install.kv);
     } else {
         job->error = job->work.run(job->work.arg);
     }
@@ -135,8 +135,8 @@ static void run_queue(struct sim_member *m, struct sim_queue *queue)
     struct list *node;
     while ((node = list_pop_front(&queue->jobs)) != NULL) {
         struct core_job *job = container_of(node, struct core_job, node);
-        if (queue == &m->store_queue) {
-            run_store_job(m, job);
+        if (queue == &m->backend_queue) {
+            run_backend_job(m, job);
         } else {
             run_work(m, job);
         }
@@ -164,7 +164,7 @@ static bool report(struct sim_member *m)
 bool sim_jobs_run(struct sim_member *m)
 {
     run_queue(m, &m->log_queue);
-    run_queue(m, &m->store_queue);
+    run_queue(m, &m->backend_queue);
     run_queue(m, &m->work_queue);
     return !m->crashed && report(m);
 }
@@ -173,7 +173,7 @@ uint64_t sim_jobs_due(const struct sim_member *m)
 {
     uint64_t due = m->finished_count > 0 ? m->finished[0].due_ms : SIM_NEVER;
     due = m->log_queue.due_ms < due ? m->log_queue.due_ms : due;
-    due = m->store_queue.due_ms < due ? m->store_queue.due_ms : due;
+    due = m->backend_queue.due_ms < due ? m->backend_queue.due_ms : due;
     return m->work_queue.due_ms < due ? m->work_queue.due_ms : due;
 }
 
@@ -182,7 +182,7 @@ uint64_t sim_jobs_due(const struct sim_member *m)
 static struct sim_queue *queue_of(struct sim_member *m, enum core_job_kind kind)
 {
     enum job_queue queue = job_queue(kind);
-    return queue == JOB_QUEUE_LOG ? &m->log_queue : queue == JOB_QUEUE_STORE ? &m->store_queue : &m->work_queue;
+    return queue == JOB_QUEUE_LOG ? &m->log_queue : queue == JOB_QUEUE_BACKEND ? &m->backend_queue : &m->work_queue;
 }
 
 static void start(struct core_env *env, struct core_job *job)
@@ -202,7 +202,7 @@ static void start(struct core_env *env, struct core_job *job)
     if (job->kind == CORE_SAVE) {
         sim_check_saving(m, job->save.entries, job->save.count);
     }
-    uint64_t late = queue == &m->log_queue ? LOG_LATE_MS : queue == &m->store_queue ? STORE_LATE_MS : WORK_LATE_MS;
+    uint64_t late = queue == &m->log_queue ? LOG_LATE_MS : queue == &m->backend_queue ? BACKEND_LATE_MS : WORK_LATE_MS;
     uint64_t due = m->sim->now_ms + random_below(&m->sim->random, late);
     due += queue == &m->log_queue ? m->slow_ms : 0;
     due = due < m->stalled_ms ? m->stalled_ms : due;
@@ -234,7 +234,7 @@ void sim_jobs_init(struct sim_member *m)
     m->env.damaged = m->sim->episodes.mode != SELF_HEAL_OFF ? sim_repair_damaged : NULL;
     sim_net_env(&m->env);
     queue_init(&m->log_queue);
-    queue_init(&m->store_queue);
+    queue_init(&m->backend_queue);
     queue_init(&m->work_queue);
     m->log_jobs = (struct log_jobs){.wal = m->wal,
                                     .fs = memory_fs_vtable(m->disk),
@@ -270,7 +270,7 @@ static void give_back(struct sim_member *m, struct core_job *job)
 
 void sim_jobs_abandon(struct sim_member *m)
 {
-    struct sim_queue *queues[] = {&m->log_queue, &m->store_queue, &m->work_queue};
+    struct sim_queue *queues[] = {&m->log_queue, &m->backend_queue, &m->work_queue};
     for (bool more = true; more;) {
         more = false;
         for (size_t i = 0; i < m->finished_count; i++) {

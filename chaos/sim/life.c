@@ -57,7 +57,7 @@ static bool show_log(struct sim_member *m)
     /* A repair may have written this checkpoint, or the crash came while a received snapshot was recorded. */
     if (snapshot.index > (damage ? 0 : m->shadow.count) ||
         (snapshot.index > 0 && m->shadow.entries[snapshot.index - 1].term != snapshot.term)) {
-        sim_check_image(m, snapshot);
+        sim_check_snapshot(m, snapshot);
         at = m->contents.first_index;
     }
     while (at <= m->contents.last_index) {
@@ -92,23 +92,24 @@ struct kv_config sim_kv_config(const struct sim_member *m)
     };
 }
 
-struct received_images {
-    struct history_snapshots images;
+struct received_snapshots {
+    struct history_snapshots snapshots;
     struct sim_member *member;
 };
 
-static int build_image(struct history_snapshots *images, struct core_install *install)
+static int build_snapshot(struct history_snapshots *snapshots, struct core_install *install)
 {
-    return sim_image_build(container_of(images, struct received_images, images)->member, install->at, &install->kv);
+    return sim_snapshot_build(container_of(snapshots, struct received_snapshots, snapshots)->member, install->at,
+                              &install->kv);
 }
 
-static int place_image(struct history_snapshots *images, const struct core_install *install)
+static int place_snapshot(struct history_snapshots *snapshots, const struct core_install *install)
 {
-    sim_image_place(container_of(images, struct received_images, images)->member, install->at);
+    sim_snapshot_place(container_of(snapshots, struct received_snapshots, snapshots)->member, install->at);
     return 0;
 }
 
-int sim_life_open_store(struct sim_member *m, uint64_t id)
+int sim_life_open_backend(struct sim_member *m, uint64_t id)
 {
     struct kv_config settings = sim_kv_config(m);
     char *reason = NULL;
@@ -123,8 +124,8 @@ int sim_life_open_store(struct sim_member *m, uint64_t id)
 
 int sim_life_take_snapshot(struct sim_member *m, const struct wal_contents *log)
 {
-    struct received_images received = {.images = {.build = build_image, .place = place_image}, .member = m};
-    const int error = history_take_snapshot(&m->kv, log, &received.images);
+    struct received_snapshots received = {.snapshots = {.build = build_snapshot, .place = place_snapshot}, .member = m};
+    const int error = history_take_snapshot(&m->kv, log, &received.snapshots);
     m->backend = kv_backend(m->kv);
     return error;
 }
@@ -179,7 +180,7 @@ static struct core_config core_settings(struct sim_member *m)
         .compact_hash_check_ms = 700,
         .self_heal = m->sim->episodes.mode,
         .promote_self = (m->repair.marks & REPAIR_MARK_PROMOTE) != 0,
-        .store_replayed = (m->repair.marks & REPAIR_MARK_REPLAYED) != 0,
+        .backend_replayed = (m->repair.marks & REPAIR_MARK_REPLAYED) != 0,
         .hash_rebuilt = (m->repair.marks & REPAIR_MARK_REBUILT) != 0,
         .name = m->self.name,
         .client_urls = urls,
@@ -236,7 +237,7 @@ void sim_life_start(struct sim_member *m)
     }
     m->sim->result->indexes += m->left_index.len > 0;
     m->sim->result->indexes_used += kv_index_cache_exists(m->kv);
-    sim_image_remove_files(m);
+    sim_snapshot_remove_files(m);
     m->shadow.applied = kv_applied_index(m->kv);
     if (!make_core(m)) {
         return;
@@ -271,11 +272,11 @@ static void take_apart(struct sim_member *m, bool orderly)
     sim_repair_end(m);
     if (m->core != NULL) {
         sim_life_cut_clients(m);
-        sim_images_cut(m);
+        sim_snapshots_cut(m);
         sim_calls_cut(m);
         sim_reshape_cut(m);
         sim_jobs_abandon(m);
-        sim_images_cut(m); /* of views that were opened just now */
+        sim_snapshots_cut(m); /* of views that were opened just now */
         sim_index_leave(m);
         core_free(m->core); /* and the state machine */
     } else if (m->kv != NULL) {
@@ -356,7 +357,7 @@ void sim_life_crash(struct sim_member *m)
 
 static void throw_away(struct sim_member *m)
 {
-    sim_image_remove_files(m);
+    sim_snapshot_remove_files(m);
     backend_close(m->backend);
     buffer_free(&m->left_index);
     buffer_free(&m->new_index);

@@ -290,7 +290,7 @@ static void change_over(struct sim *s)
     s->nemesis.storm = !s->nemesis.storm;
     sim_trace(s, "weather", s->nemesis.storm, 0);
     if (s->nemesis.storm) {
-        sim_check_heal_over(s);
+        sim_check_repair_over(s);
         s->nemesis.next_ms = s->now_ms;
         s->nemesis.turn_ms = s->now_ms + sim_between(s, 2000, 20000);
     } else {

@@ -278,5 +278,5 @@ void sim_net_env(struct core_env *env)
     env->members_changed = members_changed;
     env->active_since_ms = active_since_ms;
     sim_calls_env(env);
-    sim_image_env(env);
+    sim_snapshot_env(env);
 }

@@ -36,7 +36,7 @@ static int reach_disk(struct sim_member *m)
     return fs->make_dir(fs, SIM_SNAP_DIR) == -EIO ? ERR_IO : 0;
 }
 
-static void close_store(struct start *start)
+static void close_backend(struct start *start)
 {
     struct sim_member *m = member_of(start);
     if (m->kv != NULL) {
@@ -45,17 +45,18 @@ static void close_store(struct start *start)
     }
 }
 
-static int open_store(struct start *start, bool create, struct kv **kv, char **reason)
+static int open_backend(struct start *start, bool create, struct kv **kv, char **reason)
 {
     struct sim_member *m = member_of(start);
     if (m->backend == NULL && !create) {
         return ERR_ABSENT;
     }
     m->backend = m->backend != NULL ? m->backend : backend_open_memory();
-    const int error = m->damage.store == SIM_STORE_BAD_OPEN ? ERR_CORRUPT_DATA
-                                                            : sim_life_open_store(m, start->facts.files.self.node_id);
+    const int error = m->damage.backend == SIM_BACKEND_BAD_OPEN
+                          ? ERR_CORRUPT_DATA
+                          : sim_life_open_backend(m, start->facts.files.self.node_id);
     if (error != 0) {
-        close_store(start);
+        close_backend(start);
         *reason = mem_strdup("db: a page is corrupt");
     }
     *kv = m->kv;
@@ -71,7 +72,7 @@ static int take_snapshot(struct start *start, struct kv **kv, char **reason)
     return 0;
 }
 
-static int set_store_aside(struct start *start, const char *dir, bool keep_spare, char **reason)
+static int set_backend_aside(struct start *start, const char *dir, bool keep_spare, char **reason)
 {
     (void)keep_spare, (void)reason;
     struct sim_member *m = member_of(start);
@@ -83,7 +84,7 @@ static int set_store_aside(struct start *start, const char *dir, bool keep_spare
         backend_close(m->backend);
         m->backend = NULL;
         m->commits_told = 0;
-        m->damage.store = SIM_STORE_SOUND;
+        m->damage.backend = SIM_BACKEND_SOUND;
         m->damage.diverged = false;
     }
     return error;
@@ -96,15 +97,15 @@ static int place(struct start *start, struct raft_position at, char **reason)
     if (reach_disk(m) != 0) {
         return ERR_IO;
     }
-    if (m->damage.store != SIM_STORE_SOUND || sim_damage_has_row(m)) {
+    if (m->damage.backend != SIM_BACKEND_SOUND || sim_damage_has_row(m)) {
         sim_fail(m->sim, "member %u overwrites its damaged store", m->slot);
     }
-    close_store(start);
+    close_backend(start);
     backend_close(m->backend);
     m->backend = m->built;
     m->kv = m->repair.fetched;
     m->repair.fetched = NULL;
-    sim_image_place(m, at);
+    sim_snapshot_place(m, at);
     sim_damage_count(m, SIM_REPAIR_FETCHED);
     return 0;
 }
@@ -119,7 +120,7 @@ static int64_t wall_ms(struct start *start)
 static void report(struct start *start, const struct repair_record *record)
 {
     static const enum sim_damage_count counts[REPAIR_KINDS] = {[REPAIR_WAL] = SIM_REPAIR_WAL,
-                                                               [REPAIR_DATABASE] = SIM_REPAIR_STORE,
+                                                               [REPAIR_DATABASE] = SIM_REPAIR_BACKEND,
                                                                [REPAIR_HASH] = SIM_REPAIR_HASH,
                                                                [REPAIR_REPLACE] = SIM_REPAIR_REPLACE};
     if (record->state == REPAIR_FINISHED && !sim_disk_dead(member_of(start))) {
@@ -143,10 +144,10 @@ static void acted(struct start *start, enum start_action action)
     note_damage(member_of(start));
 }
 
-static const struct start_host host = {.open_store = open_store,
-                                       .close_store = close_store,
+static const struct start_host host = {.open_backend = open_backend,
+                                       .close_backend = close_backend,
                                        .take_snapshot = take_snapshot,
-                                       .set_store_aside = set_store_aside,
+                                       .set_backend_aside = set_backend_aside,
                                        .place = place,
                                        .ask = sim_repair_ask,
                                        .find_peers = sim_repair_find_peers,
@@ -181,7 +182,7 @@ bool sim_repair_plan_crash(struct sim_member *m, uint64_t calls)
     }
     m->damage.interruptions--;
     memory_fs_fail(m->disk, sim_between(m->sim, 1, calls), -EIO, true);
-    sim_check_heal_over(m->sim); /* this calm period has a fault after all */
+    sim_check_repair_over(m->sim); /* this calm period has a fault after all */
     return true;
 }
 
@@ -321,7 +322,7 @@ static void restart(struct sim_member *m, enum repair_kind kind, const char *rea
     sim_trace(m->sim, reason, m->slot, kind);
     bool marked = repair_log_need(&log, kind, m->id, sim_member_wall(m), reason) == 0 && kind != REPAIR_WAL;
     sim_damage_count(m, SIM_REPAIR_RESTART);
-    sim_check_heal_over(m->sim);
+    sim_check_repair_over(m->sim);
     m->sim->episodes.milestone |= marked;
     m->crashed = true;
 }
@@ -340,12 +341,12 @@ void sim_repair_removed(struct sim_member *m)
     m->crashed = true;
 }
 
-static void healed(void *arg, enum core_heal_outcome outcome)
+static void healed(void *arg, enum core_repair_outcome outcome)
 {
     struct sim_member *m = arg;
     const struct repair_log log = sim_repair_log(m);
     unsigned mark = repair_marks_settled_by(outcome);
-    if (outcome == CORE_HEAL_HASH_DIFFERS_AGAIN) {
+    if (outcome == CORE_REPAIR_HASH_DIFFERS_AGAIN) {
         sim_fail(m->sim, "the hash of member %u differs again after a rebuild", m->slot);
     } else if (!m->dying && repair_marks_clear(&log, mark) == 0) {
         m->repair.marks &= ~mark;
@@ -355,7 +356,7 @@ static void healed(void *arg, enum core_heal_outcome outcome)
 
 void sim_repair_attach(struct sim_member *m)
 {
-    core_on_heal(m->core, healed, m);
+    core_on_repair(m->core, healed, m);
     m->damage.scrubbed = false; /* a power loss may have brought back a released segment */
     m->repair.scrub_ms = m->sim->now_ms + random_below(&m->sim->random, SCRUB_MS);
 }
@@ -399,7 +400,7 @@ void sim_repair_scrub(struct sim_member *m)
     if (list_empty(&m->log_queue.jobs) && log_jobs_idle(&m->log_jobs) != 0) {
         return;
     }
-    if (m->damage.store != SIM_STORE_SOUND) {
+    if (m->damage.backend != SIM_BACKEND_SOUND) {
         core_database_corrupt(m->core, "db: a row is corrupt", resources, m);
     } else if (scrub_wal(m, &reason) == 0) {
         core_database_intact(m->core);

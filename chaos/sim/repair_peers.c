@@ -71,16 +71,16 @@ int sim_repair_download(struct start *start, const struct survey_peer *from, uin
     sim_repair_drop_download(m);
     *at = r->downloaded;
     r->downloaded.index = 0;
-    if (at->index != 0 && at->index >= min_index && sim_image_build(m, *at, &r->fetched) == 0) {
+    if (at->index != 0 && at->index >= min_index && sim_snapshot_build(m, *at, &r->fetched) == 0) {
         *kv = r->fetched;
         return 0;
     }
-    if (r->download != NULL || peer->damage.store != SIM_STORE_SOUND) {
+    if (r->download != NULL || peer->damage.backend != SIM_BACKEND_SOUND) {
         return later(reason, "it has not sent a snapshot yet");
     }
     const char *obstacle = core_repair_obstacle(peer->core, start->facts.files.self.node_id, min_index);
     peer->dirty = true;
-    r->download = obstacle == NULL ? sim_image_download(peer, m) : NULL;
+    r->download = obstacle == NULL ? sim_snapshot_download(peer, m) : NULL;
     return later(reason, obstacle != NULL ? obstacle : "it has not sent a snapshot yet");
 }
 

@@ -132,7 +132,7 @@ uint64_t sim_between(struct sim *s, uint64_t from, uint64_t to)
 static uint64_t next_due(struct sim *s)
 {
     uint64_t due = earlier(sim_net_due(s), earlier(sim_nemesis_due(s), sim_calls_due(s)));
-    due = earlier(due, sim_images_due(s));
+    due = earlier(due, sim_snapshots_due(s));
     for (unsigned i = 0; i < s->member_count; i++) {
         due = earlier(due, sim_member_due(&s->members[i]));
     }
@@ -164,7 +164,7 @@ static void moment(struct sim *s)
     }
     sim_net_run(s);
     sim_calls_run(s);
-    sim_images_run(s);
+    sim_snapshots_run(s);
     if (!clients_first) {
         run_clients(s);
     }
@@ -174,7 +174,7 @@ static void moment(struct sim *s)
     for (unsigned i = 0; i < s->member_count && !s->result->failed; i++) {
         sim_member_run(&s->members[i]);
     }
-    sim_check_heal(s);
+    sim_check_repairs(s);
     sim_archive_run(s);
 }
 
@@ -373,7 +373,7 @@ static void set_up(struct sim *s)
     }
     s->episodes.mode = self_heal_of(&s->config);
     list_init(&s->calls);
-    list_init(&s->images);
+    list_init(&s->snapshots);
     sim_check_init(s);
     s->archive = sim_archive_new(s);
     sim_nemesis_init(s);
@@ -413,7 +413,7 @@ static void tear_down(struct sim *s)
     sim_table_free(&s->episodes.forgotten);
     sim_net_free(s);
     sim_calls_free(s);
-    sim_images_free(s);
+    sim_snapshots_free(s);
     sim_archive_free(s->archive);
     sim_check_free(s);
     arena_free(&s->arena);

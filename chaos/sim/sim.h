@@ -19,7 +19,7 @@
  *   check_watch.c     each event once, in order, no progress before its events
  *   check_lease.c     no lease ends sooner than its holder was told
  *   archive.c         a backup and the archived log behind it give the model's hash at any revision
- *   check_heal.c      a majority that is well commits something soon
+ *   check_repair.c      a majority that is well commits something soon
  *   check_damage.c    a damaged member repairs itself where that is safe, and stops where it is not
  *
  * The same seed gives the same run: the trace is a hash over all that happened. A canary is a planted fault that the
@@ -45,31 +45,31 @@ const char *sim_canary_name(enum sim_canary canary);
 
 /* What was done to the cluster, for the figures. */
 enum sim_fault {
-    SIM_KILL,        /* a process was killed */
-    SIM_POWER_LOSS,  /* a machine lost power: unsynced writes lost or torn */
-    SIM_DISK_DEAD,   /* a process or a machine ended inside a call to the disk (counted above as well) */
-    SIM_ALL_DOWN,    /* all members at once */
-    SIM_PAUSE,       /* a member stood still */
-    SIM_STALL,       /* a disk took its time */
-    SIM_FULL,        /* a disk was full */
-    SIM_REFUSED,     /* changes that were answered with NOSPACE, for a full disk */
-    SIM_DRIFT,       /* a clock changed its speed */
-    SIM_STEP,        /* a wall clock jumped, up to an hour either way */
-    SIM_ISOLATE,     /* one member cut off */
-    SIM_SPLIT,       /* the members in two halves */
-    SIM_ONE_WAY,     /* a member heard and not hearing, or the other way round */
-    SIM_LINK,        /* two members that don't reach each other */
-    SIM_LOST,        /* messages */
-    SIM_LATE,        /* messages, by more than a heartbeat */
-    SIM_DOUBLED,     /* messages */
-    SIM_OVERTAKEN,   /* messages that came after a later one of the same link */
-    SIM_CUT_IMAGE,   /* images cut off midway */
-    SIM_IMAGE,       /* images that arrived */
-    SIM_TRANSFER,    /* leadership handed over */
-    SIM_ADD_VOTER,   /* voters added */
-    SIM_ADD_LEARNER, /* learners added */
-    SIM_PROMOTE,     /* learners promoted */
-    SIM_REMOVE,      /* members removed */
+    SIM_KILL,         /* a process was killed */
+    SIM_POWER_LOSS,   /* a machine lost power: unsynced writes lost or torn */
+    SIM_DISK_DEAD,    /* a process or a machine ended inside a call to the disk (counted above as well) */
+    SIM_ALL_DOWN,     /* all members at once */
+    SIM_PAUSE,        /* a member stood still */
+    SIM_STALL,        /* a disk took its time */
+    SIM_FULL,         /* a disk was full */
+    SIM_REFUSED,      /* changes that were answered with NOSPACE, for a full disk */
+    SIM_DRIFT,        /* a clock changed its speed */
+    SIM_STEP,         /* a wall clock jumped, up to an hour either way */
+    SIM_ISOLATE,      /* one member cut off */
+    SIM_SPLIT,        /* the members in two halves */
+    SIM_ONE_WAY,      /* a member heard and not hearing, or the other way round */
+    SIM_LINK,         /* two members that don't reach each other */
+    SIM_LOST,         /* messages */
+    SIM_LATE,         /* messages, by more than a heartbeat */
+    SIM_DOUBLED,      /* messages */
+    SIM_OVERTAKEN,    /* messages that came after a later one of the same link */
+    SIM_CUT_SNAPSHOT, /* images cut off midway */
+    SIM_SNAPSHOT,     /* images that arrived */
+    SIM_TRANSFER,     /* leadership handed over */
+    SIM_ADD_VOTER,    /* voters added */
+    SIM_ADD_LEARNER,  /* learners added */
+    SIM_PROMOTE,      /* learners promoted */
+    SIM_REMOVE,       /* members removed */
     SIM_FAULTS,
 };
 const char *sim_fault_name(enum sim_fault fault);
@@ -94,14 +94,14 @@ const char *sim_fault_name(enum sim_fault fault);
     X(SIM_WAL_LOST, NULL, "WALs lost")                                                                                 \
     X(SIM_DISK_LOST, NULL, "disks lost")                                                                               \
     X(SIM_DISK_ROLLED_BACK, NULL, "disks rolled back")                                                                 \
-    X(SIM_STORE_UNOPENABLE, "stores", "corrupt at open")                                                               \
-    X(SIM_STORE_UNREADABLE, NULL, "corrupt at a later read")                                                           \
-    X(SIM_STORE_LOST, NULL, "lost")                                                                                    \
-    X(SIM_STORE_ROLLED_BACK, NULL, "rolled back")                                                                      \
+    X(SIM_BACKEND_UNOPENABLE, "stores", "corrupt at open")                                                             \
+    X(SIM_BACKEND_UNREADABLE, NULL, "corrupt at a later read")                                                         \
+    X(SIM_BACKEND_LOST, NULL, "lost")                                                                                  \
+    X(SIM_BACKEND_ROLLED_BACK, NULL, "rolled back")                                                                    \
     X(SIM_ROW_ALTERED, NULL, "with an altered row")                                                                    \
     X(SIM_REPAIR_IN_PLACE, "repairs", "of a WAL in place")                                                             \
     X(SIM_REPAIR_WAL, NULL, "of a WAL at a start")                                                                     \
-    X(SIM_REPAIR_STORE, NULL, "of a corrupt store")                                                                    \
+    X(SIM_REPAIR_BACKEND, NULL, "of a corrupt store")                                                                  \
     X(SIM_REPAIR_HASH, NULL, "of a diverged store")                                                                    \
     X(SIM_REPAIR_REPLACE, NULL, "by replacement")                                                                      \
     X(SIM_REPAIR_FETCHED, NULL, "with a peer's snapshot")                                                              \

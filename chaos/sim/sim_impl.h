@@ -113,7 +113,7 @@ enum sim_member_state {
 };
 
 /* An image that was received: durable. */
-struct sim_image_file {
+struct sim_snapshot_file {
     struct raft_position at;
     struct buffer bytes;
     bool has_checksum, damaged;
@@ -132,8 +132,8 @@ struct sim_member {
     struct backend *backend;
     size_t commits_told; /* commits that the core knows to be durable */
     struct buffer left_index, new_index;
-    struct sim_image_file *images;
-    size_t image_count;
+    struct sim_snapshot_file *snapshots;
+    size_t snapshot_count;
     struct backend *built; /* from an image, not in its place yet */
     bool imaged;           /* entries before an image may be others than those that were committed */
     struct sim_shadow shadow;
@@ -160,7 +160,7 @@ struct sim_member {
     struct raft *raft; /* the core's */
     struct core_env env;
     struct log_jobs log_jobs;
-    struct sim_queue log_queue, store_queue, work_queue;
+    struct sim_queue log_queue, backend_queue, work_queue;
     struct sim_finished *finished;
     size_t finished_count, finished_capacity;
     uint64_t recovered;                         /* last entry of the log at this start */
@@ -215,8 +215,8 @@ struct sim {
     struct start_member founders[SIM_MEMBERS_MAX];
     struct arena arena;
     struct sim_net net;
-    struct list calls;  /* of struct sim_call */
-    struct list images; /* of struct sim_image */
+    struct list calls;     /* of struct sim_call */
+    struct list snapshots; /* of struct sim_snapshot */
     struct sim_nemesis nemesis;
     struct sim_reshape reshape;
     struct sim_episodes episodes;
@@ -270,7 +270,7 @@ void sim_member_quiet(struct sim_member *m);       /* nothing will happen to it 
 /* life.c */
 struct kv_config sim_kv_config(const struct sim_member *m);
 struct wal_config sim_wal_config(const struct sim_member *m);
-int sim_life_open_store(struct sim_member *m, uint64_t id); /* opens m->kv */
+int sim_life_open_backend(struct sim_member *m, uint64_t id); /* opens m->kv */
 /* Finishes the installation of a received snapshot. 0, or that snapshot's error. */
 int sim_life_take_snapshot(struct sim_member *m, const struct wal_contents *log);
 void sim_life_cut_clients(struct sim_member *m);

@@ -13,7 +13,7 @@
 #include "snapshot/install.h"
 #include <stdlib.h>
 
-struct sim_image {
+struct sim_snapshot {
     struct list node;
     struct sim *sim;
     uint64_t from, to; /* ids */
@@ -30,12 +30,12 @@ struct sim_image {
 
 /* --- sending ------------------------------------------------------------------------------------------------------ */
 
-static struct sim_image *of_feed(struct snapshot_stream *feed)
+static struct sim_snapshot *of_feed(struct snapshot_stream *feed)
 {
-    return container_of(feed, struct sim_image, feed);
+    return container_of(feed, struct sim_snapshot, feed);
 }
 
-static void stop_feed(struct sim_image *i)
+static void stop_feed(struct sim_snapshot *i)
 {
     if (i->feeding) {
         i->feeding = false;
@@ -45,7 +45,7 @@ static void stop_feed(struct sim_image *i)
 
 static void ready(struct snapshot_stream *feed)
 {
-    struct sim_image *i = of_feed(feed);
+    struct sim_snapshot *i = of_feed(feed);
     struct snapshot_chunk piece = {0};
     while (!piece.last && snapshot_stream_take(feed, &piece)) {
         for (size_t blob = 0; blob < piece.count; blob++) {
@@ -64,7 +64,7 @@ static void ready(struct snapshot_stream *feed)
 
 static void failed(struct snapshot_stream *feed, int error)
 {
-    struct sim_image *i = of_feed(feed);
+    struct sim_snapshot *i = of_feed(feed);
     (void)error;
     i->cut = true;
     stop_feed(i);
@@ -72,12 +72,12 @@ static void failed(struct snapshot_stream *feed, int error)
 
 static void closed(struct snapshot_stream *feed)
 {
-    struct sim_image *i = of_feed(feed);
+    struct sim_snapshot *i = of_feed(feed);
     struct sim *s = i->sim;
     i->due_ms = s->now_ms + sim_between(s, 2, sim_chance(s, 4) ? 3000 : 200);
 }
 
-static void drop(struct sim_image *i)
+static void drop(struct sim_snapshot *i)
 {
     list_remove(&i->node);
     raft_message_owner_free(&i->owner);
@@ -90,12 +90,12 @@ static void opened(struct snapshot_stream *feed)
     of_feed(feed)->message.snapshot = feed->view->at;
 }
 
-static struct sim_image *image_new(struct sim_member *m, uint64_t to)
+static struct sim_snapshot *snapshot_new(struct sim_member *m, uint64_t to)
 {
     static const struct snapshot_consumer target = {
         .opened = opened, .ready = ready, .failed = failed, .closed = closed};
     struct sim *s = m->sim;
-    struct sim_image *i = mem_zalloc(sizeof *i);
+    struct sim_snapshot *i = mem_zalloc(sizeof *i);
     i->sim = s;
     i->from = m->id;
     i->to = to;
@@ -104,13 +104,13 @@ static struct sim_image *image_new(struct sim_member *m, uint64_t to)
     i->feeding = true;
     i->due_ms = SIM_NEVER;
     i->cut = s->nemesis.storm && sim_chance(s, 4);
-    list_push_back(&s->images, &i->node);
+    list_push_back(&s->snapshots, &i->node);
     return i;
 }
 
-struct sim_image *sim_image_download(struct sim_member *from, struct sim_member *to)
+struct sim_snapshot *sim_snapshot_download(struct sim_member *from, struct sim_member *to)
 {
-    struct sim_image *i = image_new(from, to->id);
+    struct sim_snapshot *i = snapshot_new(from, to->id);
     i->repairing = to;
     i->feed.checksum = true;
     from->dirty = true;
@@ -125,17 +125,17 @@ static void send_snapshot(struct core_env *env, const struct raft_message *messa
 {
     struct sim_member *m = container_of(env, struct sim_member, env);
     struct sim *s = m->sim;
-    struct sim_image *i = image_new(m, message->to);
+    struct sim_snapshot *i = snapshot_new(m, message->to);
     raft_message_copy(&i->message, &i->owner, message);
     sim_trace(s, "image", message->to, message->snapshot.index);
-    sim_check_image_sent(m, message->snapshot_conf);
+    sim_check_snapshot_sent(m, message->snapshot_conf);
     snapshot_stream_begin(&i->feed, view);
 }
 
-static void report(struct sim_image *i, struct sim_member *from, bool taken)
+static void report(struct sim_snapshot *i, struct sim_member *from, bool taken)
 {
     if (!taken) {
-        sim_fault(i->sim, SIM_CUT_IMAGE, from == NULL ? 0 : from->slot, i->message.snapshot.index);
+        sim_fault(i->sim, SIM_CUT_SNAPSHOT, from == NULL ? 0 : from->slot, i->message.snapshot.index);
     }
     if (from != NULL && from->state == SIM_UP && from->life == i->life) {
         core_snapshot_reported(from->core, i->to, taken);
@@ -146,38 +146,38 @@ static void report(struct sim_image *i, struct sim_member *from, bool taken)
 
 /* --- receiving ---------------------------------------------------------------------------------------------------- */
 
-static struct sim_image_file *file_of(struct sim_member *m, uint64_t index)
+static struct sim_snapshot_file *file_of(struct sim_member *m, uint64_t index)
 {
-    for (size_t i = 0; i < m->image_count; i++) {
-        if (m->images[i].at.index == index) {
-            return &m->images[i];
+    for (size_t i = 0; i < m->snapshot_count; i++) {
+        if (m->snapshots[i].at.index == index) {
+            return &m->snapshots[i];
         }
     }
     return NULL;
 }
 
-static void remove_file(struct sim_member *m, struct sim_image_file *file)
+static void remove_file(struct sim_member *m, struct sim_snapshot_file *file)
 {
     buffer_free(&file->bytes);
-    *file = m->images[--m->image_count];
+    *file = m->snapshots[--m->snapshot_count];
 }
 
-void sim_image_remove_files(struct sim_member *m)
+void sim_snapshot_remove_files(struct sim_member *m)
 {
-    while (m->image_count > 0) {
-        remove_file(m, &m->images[0]);
+    while (m->snapshot_count > 0) {
+        remove_file(m, &m->snapshots[0]);
     }
-    free(m->images);
-    m->images = NULL;
+    free(m->snapshots);
+    m->snapshots = NULL;
 }
 
 static void write_file(struct sim_member *m, struct raft_position at, struct bytes bytes, bool has_checksum)
 {
-    struct sim_image_file *file = file_of(m, at.index);
+    struct sim_snapshot_file *file = file_of(m, at.index);
     if (file == NULL) {
-        m->images = mem_realloc(m->images, (m->image_count + 1) * sizeof *m->images);
-        file = &m->images[m->image_count++];
-        *file = (struct sim_image_file){0};
+        m->snapshots = mem_realloc(m->snapshots, (m->snapshot_count + 1) * sizeof *m->snapshots);
+        file = &m->snapshots[m->snapshot_count++];
+        *file = (struct sim_snapshot_file){0};
     }
     file->at = at;
     file->bytes.len = 0;
@@ -187,12 +187,12 @@ static void write_file(struct sim_member *m, struct raft_position at, struct byt
 }
 
 /* On the disk and in raft's hands. */
-static void arrive(struct sim_image *i, struct sim_member *to)
+static void arrive(struct sim_snapshot *i, struct sim_member *to)
 {
     struct buffer bytes = {0};
     struct raft_message message;
     struct raft_message_owner owner = {0};
-    sim_fault(i->sim, SIM_IMAGE, to->slot, i->message.snapshot.index);
+    sim_fault(i->sim, SIM_SNAPSHOT, to->slot, i->message.snapshot.index);
     write_file(to, i->message.snapshot, buffer_bytes(&i->bytes), false);
     raft_message_encode(&bytes, &i->message);
     CHECK(raft_message_decode(buffer_bytes(&bytes), &message, &owner) == 0);
@@ -210,7 +210,7 @@ static bool passes(struct sim *s, const struct sim_member *from, const struct si
            !kv_member_removed(to->kv, from->id);
 }
 
-static void end_download(struct sim_image *i, const struct sim_member *from)
+static void end_download(struct sim_snapshot *i, const struct sim_member *from)
 {
     struct sim *s = i->sim;
     struct sim_member *to = i->repairing;
@@ -225,7 +225,7 @@ static void end_download(struct sim_image *i, const struct sim_member *from)
     drop(i);
 }
 
-static void step(struct sim_image *i)
+static void step(struct sim_snapshot *i)
 {
     struct sim *s = i->sim;
     struct sim_member *from = sim_member_of(s, i->from), *to = sim_member_of(s, i->to);
@@ -247,54 +247,54 @@ static void step(struct sim_image *i)
     }
 }
 
-void sim_images_run(struct sim *s)
+void sim_snapshots_run(struct sim *s)
 {
-    for (struct list *node = s->images.next, *next; node != &s->images; node = next) {
+    for (struct list *node = s->snapshots.next, *next; node != &s->snapshots; node = next) {
         next = node->next;
-        step(container_of(node, struct sim_image, node));
+        step(container_of(node, struct sim_snapshot, node));
     }
 }
 
-uint64_t sim_images_due(struct sim *s)
+uint64_t sim_snapshots_due(struct sim *s)
 {
     uint64_t due = SIM_NEVER;
-    list_each(node, &s->images)
+    list_each(node, &s->snapshots)
     {
-        const struct sim_image *i = container_of(node, struct sim_image, node);
+        const struct sim_snapshot *i = container_of(node, struct sim_snapshot, node);
         due = i->due_ms < due ? i->due_ms : due;
     }
     return due;
 }
 
 /* Its core is about to be freed. */
-void sim_images_cut(struct sim_member *m)
+void sim_snapshots_cut(struct sim_member *m)
 {
-    list_each(node, &m->sim->images)
+    list_each(node, &m->sim->snapshots)
     {
-        struct sim_image *i = container_of(node, struct sim_image, node);
+        struct sim_snapshot *i = container_of(node, struct sim_snapshot, node);
         if (i->from == m->id) {
             stop_feed(i);
         }
     }
 }
 
-void sim_images_free(struct sim *s)
+void sim_snapshots_free(struct sim *s)
 {
-    while (!list_empty(&s->images)) {
-        drop(list_first(&s->images, struct sim_image, node));
+    while (!list_empty(&s->snapshots)) {
+        drop(list_first(&s->snapshots, struct sim_snapshot, node));
     }
 }
 
 /* --- generations -------------------------------------------------------------------------------------------------- */
 
-static int read_image(struct sim_member *m, const struct sim_image_file *file, struct backend *into)
+static int read_snapshot(struct sim_member *m, const struct sim_snapshot_file *file, struct backend *into)
 {
     const struct raft_position at = file->at;
     struct snapshot_memory memory;
     snapshot_memory_init(&memory, buffer_bytes(&file->bytes));
     const struct backend_op copied = kv_provenance_row(KV_COPIED);
-    const struct snapshot_install_config settings = {.image = "image",
-                                                     .store = "store",
+    const struct snapshot_install_config settings = {.snapshot = "image",
+                                                     .backend = "store",
                                                      .source = &memory.source,
                                                      .into = into,
                                                      .verify = true,
@@ -313,9 +313,9 @@ static int read_image(struct sim_member *m, const struct sim_image_file *file, s
     return progress;
 }
 
-int sim_image_build(struct sim_member *m, struct raft_position at, struct kv **kv)
+int sim_snapshot_build(struct sim_member *m, struct raft_position at, struct kv **kv)
 {
-    struct sim_image_file *file = file_of(m, at.index);
+    struct sim_snapshot_file *file = file_of(m, at.index);
     if (file == NULL || file->at.term != at.term) {
         if (!m->damage.needs_peer) {
             sim_fail(m->sim, "member %u has no image at entry %llu", m->slot, (unsigned long long)at.index);
@@ -326,7 +326,7 @@ int sim_image_build(struct sim_member *m, struct raft_position at, struct kv **k
     const struct kv_config settings = sim_kv_config(m);
     struct backend *backend = backend_open_memory();
     char *reason = NULL;
-    int error = read_image(m, file, backend);
+    int error = read_snapshot(m, file, backend);
     if (error == 0) {
         error = kv_open(&settings, backend, kv, &reason);
     }
@@ -342,12 +342,12 @@ int sim_image_build(struct sim_member *m, struct raft_position at, struct kv **k
     return error;
 }
 
-void sim_image_place(struct sim_member *m, struct raft_position at)
+void sim_snapshot_place(struct sim_member *m, struct raft_position at)
 {
     CHECK(m->built != NULL);
     m->commits_told = backend_memory_commits(m->built);
     m->built = NULL;
-    m->damage.store = SIM_STORE_SOUND;
+    m->damage.backend = SIM_BACKEND_SOUND;
     m->sim->episodes.left_model |= m->damage.diverged;
     remove_file(m, file_of(m, at.index));
     sim_trace(m->sim, "placed", m->slot, at.index);
@@ -365,7 +365,7 @@ static void retire(struct core_env *env, struct kv *kv)
     }
 }
 
-void sim_image_env(struct core_env *env)
+void sim_snapshot_env(struct core_env *env)
 {
     env->send_snapshot = send_snapshot;
     env->retire = retire;

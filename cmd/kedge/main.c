@@ -7,8 +7,8 @@
 #include "server/config/flags.h"
 #include "server/failpoint_http.h"
 #include "server/fd_limits.h"
-#include "server/heal/restart.h"
 #include "server/proxy/proxy.h"
+#include "server/repair/restart.h"
 #include "server/serve.h"
 #include <signal.h>
 #include <unistd.h>
@@ -44,7 +44,7 @@ static __attribute__((noreturn)) void end(int stop_signal)
 int main(int argc, char **argv)
 {
     struct config config;
-    heal_restart_remember(argc, argv);
+    repair_restart_remember(argc, argv);
     log_never_wait();
     end_by_signals();
     env_sanitize_arguments(argc, argv);

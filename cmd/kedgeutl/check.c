@@ -14,16 +14,16 @@
 #include <unistd.h>
 
 /* The store of a data folder; a file is taken for the store itself. */
-static const char *store_path(struct cli_call *call)
+static const char *backend_path(struct cli_call *call)
 {
     struct stat st;
     const char *given = call->args[0];
     bool folder = stat(given, &st) != 0 || S_ISDIR(st.st_mode);
-    return folder ? data_store_in_use(call, given) : given;
+    return folder ? data_backend_in_use(call, given) : given;
 }
 
 /* Waits until no member holds the store, for as long as --timeout. The lock is kept until the process ends. */
-static int lock_store(struct cli_call *call, const char *path)
+static int lock_backend(struct cli_call *call, const char *path)
 {
     int64_t wait_ns = cli_number(call, "timeout");
     int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -47,8 +47,8 @@ int commands_check(struct cli_call *call)
     if (call->arg_count != 1) {
         return cli_fail(CLI_BAD_ARGS, "check command requires the data directory as its argument");
     }
-    const char *path = store_path(call);
-    int status = lock_store(call, path);
+    const char *path = backend_path(call);
+    int status = lock_backend(call, path);
     if (status != CLI_OK) {
         return status;
     }

@@ -7,7 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
-const char *data_store_path(struct cli_call *call, const char *data_dir)
+const char *data_backend_path(struct cli_call *call, const char *data_dir)
 {
     return arena_printf(&call->arena, "%s%smember/snap/db", data_dir, *data_dir == '\0' ? "" : "/");
 }
@@ -26,15 +26,15 @@ bool data_is_bbolt(const char *path)
     return read && memcmp(magic, "\xed\xda\x0c\xed", sizeof magic) == 0;
 }
 
-const char *data_own_store(struct arena *arena, const char *db)
+const char *data_own_backend(struct arena *arena, const char *db)
 {
-    const char *own = arena_printf(arena, "%.*s" READABLE_STORE, (int)(strlen(db) - strlen("db")), db);
+    const char *own = arena_printf(arena, "%.*s" READABLE_BACKEND, (int)(strlen(db) - strlen("db")), db);
     return data_is_bbolt(db) && access(own, F_OK) == 0 ? own : db;
 }
 
-const char *data_store_in_use(struct cli_call *call, const char *data_dir)
+const char *data_backend_in_use(struct cli_call *call, const char *data_dir)
 {
-    return data_own_store(&call->arena, data_store_path(call, data_dir));
+    return data_own_backend(&call->arena, data_backend_path(call, data_dir));
 }
 
 int data_open(struct cli_call *call, const char *path, struct backend **out)

@@ -139,8 +139,8 @@ static void log_end(struct cli_call *call, const char *path, struct backend_stat
 
 int commands_defrag(struct cli_call *call)
 {
-    const char *dir = cli_string(call, "data-dir"), *path = data_store_in_use(call, dir);
-    struct backend *store;
+    const char *dir = cli_string(call, "data-dir"), *path = data_backend_in_use(call, dir);
+    struct backend *backend;
     struct stat st;
     int status = cli_require(call, (const char *const[]){"data-dir", NULL});
     if (status != CLI_OK) {
@@ -151,15 +151,15 @@ int commands_defrag(struct cli_call *call)
         return cli_fail(CLI_ERROR, "Failed to defragment etcd data[%s] (stat %s: %s)", dir, path,
                         formats_errno(call, errno));
     }
-    status = data_open(call, path, &store);
+    status = data_open(call, path, &backend);
     if (status != CLI_OK) {
         return status;
     }
     int64_t begun_ns = (int64_t)clock_monotonic_ns();
-    struct backend_stats before = backend_stats(store), after = before;
+    struct backend_stats before = backend_stats(backend), after = before;
     log_begin(call, path, before);
-    status = rewrite(call, store, path, &after);
-    backend_close(store);
+    status = rewrite(call, backend, path, &after);
+    backend_close(backend);
     if (status == CLI_OK) {
         log_end(call, path, before, after, (int64_t)clock_monotonic_ns() - begun_ns);
     }

@@ -24,7 +24,7 @@ struct export
     struct cli_call *call;
     const char *snap_dir, *wal_dir, *db; /* of kedge's folder */
     struct export_files files;
-    struct backend *store;
+    struct backend *backend;
     struct backend_read *read;
     struct wal_contents log;
     struct etcd_version version;
@@ -62,7 +62,7 @@ static int check_marks(struct export *e)
 }
 
 /* Opening walks all of it. A member that runs holds it: waited for as long as --timeout. */
-static int open_store(struct export *e)
+static int open_backend(struct export *e)
 {
     const struct backend_lmdb_config config = {.path = e->db, .read_only = true};
     int64_t wait_ns = cli_number(e->call, "timeout");
@@ -71,7 +71,7 @@ static int open_store(struct export *e)
     if (data_is_bbolt(e->db)) {
         return cli_fail(CLI_ERROR, "%s: the database is already in etcd's format", e->db);
     }
-    while ((error = backend_open_lmdb(&config, &e->store, &reason)) == ERR_LOCKED && wait_ns > 0) {
+    while ((error = backend_open_lmdb(&config, &e->backend, &reason)) == ERR_LOCKED && wait_ns > 0) {
         free(reason);
         nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
         wait_ns -= 100000000;
@@ -83,7 +83,7 @@ static int open_store(struct export *e)
     if (error != 0) {
         return fail(e, e->db, reason != NULL ? reason : mem_strdup(error_text(error)));
     }
-    error = backend_read_begin(e->store, &e->read);
+    error = backend_read_begin(e->backend, &e->read);
     return error == 0 ? CLI_OK : fail(e, e->db, mem_strdup(error_text(error)));
 }
 
@@ -111,9 +111,10 @@ static int check_fit(struct export *e)
         return cli_fail(CLI_ERROR, "%s is the database of member %" PRIx64 ", but %s is the WAL of member %" PRIx64,
                         e->db, id, e->wal_dir, e->log.metadata.node_id);
     }
-    const char *image = arena_printf(&e->call->arena, "%s/%016" PRIx64 ".snap.db", e->snap_dir, e->log.snapshot.index);
-    bool has_image = e->log.snapshot.index > e->index && access(image, F_OK) == 0;
-    if ((e->log.first_index > e->index + 1 && !has_image) || e->log.last_index < e->index) {
+    const char *snapshot =
+        arena_printf(&e->call->arena, "%s/%016" PRIx64 ".snap.db", e->snap_dir, e->log.snapshot.index);
+    bool has_snapshot = e->log.snapshot.index > e->index && access(snapshot, F_OK) == 0;
+    if ((e->log.first_index > e->index + 1 && !has_snapshot) || e->log.last_index < e->index) {
         return cli_fail(CLI_ERROR,
                         "%s has entries up to %" PRIu64 ", but %s has %" PRIu64 " to %" PRIu64
                         ": the database and the WAL do not match",
@@ -139,7 +140,7 @@ static int write_pages(struct export *e, struct snapshot_export *pages, int fd, 
         }
     } while (progress == SNAPSHOT_MORE);
     if (progress != SNAPSHOT_DONE) {
-        char *fault = backend_fault(e->store);
+        char *fault = backend_fault(e->backend);
         return fail(e, e->db, fault != NULL ? fault : mem_strdup(error_text(progress)));
     }
     return CLI_OK;
@@ -257,7 +258,7 @@ static void print_version(const struct etcd_version *version)
 
 static int run(struct export *e)
 {
-    int status = open_store(e);
+    int status = open_backend(e);
     status = status != CLI_OK ? status : check_marks(e);
     status = status != CLI_OK ? status : read_log(e);
     status = status != CLI_OK ? status : check_fit(e);
@@ -281,13 +282,13 @@ int commands_export(struct cli_call *call)
     }
     const char *wal_dir = cli_string(call, "wal-dir");
     e.snap_dir = arena_printf(&call->arena, "%s/member/snap", call->args[0]);
-    e.db = data_store_in_use(call, call->args[0]);
+    e.db = data_backend_in_use(call, call->args[0]);
     e.wal_dir = wal_dir[0] != '\0' ? wal_dir : arena_printf(&call->arena, "%s/member/wal", call->args[0]);
     int status = run(&e);
     if (e.read != NULL) {
         backend_read_end(e.read);
     }
-    backend_close(e.store);
+    backend_close(e.backend);
     wal_contents_free(&e.log);
     return status;
 }

@@ -7,7 +7,7 @@
 #include "cmd/kedgeutl/init_config.h"
 #include "core/member/history.h"
 #include "core/member/replay.h"
-#include "kv/recovery/store_meta.h"
+#include "kv/recovery/backend_meta.h"
 #include "raft/wal/wal_salvage.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -30,7 +30,7 @@ bool member_files_find(struct arena *arena, const char *where, const char *wal_d
 {
     const char *member = arena_printf(arena, "%s/member", where);
     member = access(member, F_OK) == 0 ? member : where;
-    out->db = data_own_store(arena, arena_printf(arena, "%s/snap/db", member));
+    out->db = data_own_backend(arena, arena_printf(arena, "%s/snap/db", member));
     out->wal_dir = *wal_dir != '\0' ? wal_dir : arena_printf(arena, "%s/wal", member);
     return access(out->db, F_OK) == 0;
 }

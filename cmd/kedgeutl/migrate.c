@@ -31,13 +31,13 @@ static bool parse_target(const char *text, unsigned *major, unsigned *minor)
 }
 
 /* What there is: "3.5" without a row of its own. False: the store is of no version that can be. */
-static bool find_current(struct backend *store, unsigned *major, unsigned *minor)
+static bool find_current(struct backend *backend, unsigned *major, unsigned *minor)
 {
     struct backend_read *read;
     struct bytes value;
     *major = MAJOR;
     *minor = OLDEST;
-    if (backend_read_begin(store, &read) != 0) {
+    if (backend_read_begin(backend, &read) != 0) {
         return false;
     }
     int error = backend_get(read, BACKEND_META, bytes_str(STORAGE_VERSION), &value);
@@ -47,7 +47,7 @@ static bool find_current(struct backend *store, unsigned *major, unsigned *minor
     return good;
 }
 
-static int set_version(struct backend *store, unsigned minor)
+static int set_version(struct backend *backend, unsigned minor)
 {
     char text[16];
     snprintf(text, sizeof text, "%d.%u.0", MAJOR, minor);
@@ -57,7 +57,7 @@ static int set_version(struct backend *store, unsigned minor)
                                   .value = minor == OLDEST ? (struct bytes){0} : bytes_str(text)};
     struct backend_op ops[] = {op};
     const struct backend_batch batch = {.ops = ops, .count = 1, .bytes = 64};
-    int error = backend_commit(store, &batch);
+    int error = backend_commit(backend, &batch);
     if (error != 0) {
         return cli_fail(CLI_ERROR, "cannot write the storage version: %s", error_text(error));
     }
@@ -65,20 +65,20 @@ static int set_version(struct backend *store, unsigned minor)
     return CLI_OK;
 }
 
-static int step_by_step(struct backend *store, unsigned from, unsigned to)
+static int step_by_step(struct backend *backend, unsigned from, unsigned to)
 {
     int status = CLI_OK;
     while (from != to && status == CLI_OK) {
         from = from < to ? from + 1 : from - 1;
-        status = set_version(store, from);
+        status = set_version(backend, from);
     }
     return status;
 }
 
-static int migrate(struct cli_call *call, struct backend *store, unsigned major, unsigned minor)
+static int migrate(struct cli_call *call, struct backend *backend, unsigned major, unsigned minor)
 {
     unsigned from_major, from;
-    if (!find_current(store, &from_major, &from)) {
+    if (!find_current(backend, &from_major, &from)) {
         return cli_fail(CLI_ERROR, "cannot detect storage schema version: missing confstate information");
     }
     if (from_major == major && from == minor) {
@@ -92,15 +92,15 @@ static int migrate(struct cli_call *call, struct backend *store, unsigned major,
     if (minor > NEWEST) {
         return cli_fail(CLI_ERROR, "cannot create migration plan: version \"%u.%u.0\" is not supported", major, minor);
     }
-    return step_by_step(store, from, minor);
+    return step_by_step(backend, from, minor);
 }
 
 int commands_migrate(struct cli_call *call)
 {
     const char *target = cli_string(call, "target-version");
-    const char *path = data_store_path(call, cli_string(call, "data-dir"));
+    const char *path = data_backend_path(call, cli_string(call, "data-dir"));
     unsigned major, minor;
-    struct backend *store;
+    struct backend *backend;
     struct stat st;
     int status = cli_require(call, (const char *const[]){"data-dir", "target-version", NULL});
     if (status != CLI_OK) {
@@ -117,10 +117,10 @@ int commands_migrate(struct cli_call *call)
     if (stat(path, &st) != 0) {
         return cli_fail(CLI_ERROR, "stat %s: %s", path, formats_errno(call, errno));
     }
-    status = data_open(call, path, &store);
+    status = data_open(call, path, &backend);
     if (status == CLI_OK) {
-        status = migrate(call, store, major, minor);
-        backend_close(store);
+        status = migrate(call, backend, major, minor);
+        backend_close(backend);
     }
     return status;
 }

@@ -226,10 +226,10 @@ static const char *missing_hash_hint(const struct snapshot_restore_config *confi
     if (file == NULL) {
         return "";
     }
-    bool store = fread(begin, 1, sizeof begin, file) == sizeof begin && memcmp(begin + 16, magic, sizeof magic) == 0;
+    bool backend = fread(begin, 1, sizeof begin, file) == sizeof begin && memcmp(begin + 16, magic, sizeof magic) == 0;
     fclose(file);
-    return store ? " (a copy of member/snap/db has no hash: pass --skip-hash-check)"
-                 : cli_advice(" (the file does not look like a snapshot: is it the right file?)");
+    return backend ? " (a copy of member/snap/db has no hash: pass --skip-hash-check)"
+                   : cli_advice(" (the file does not look like a snapshot: is it the right file?)");
 }
 
 static int run(struct cli_call *call, const struct snapshot_restore_config *config, const struct restore_point *past)
@@ -288,8 +288,8 @@ static int restore_past(struct cli_call *call, struct snapshot_restore_config *c
 {
     struct restore_point past = {0};
     int status = find_aim(call, &past.aim);
-    const char *store = config->dry_run ? NULL : beside(&call->arena, config->data_dir);
-    status = status != CLI_OK ? status : restore_point_reach(call, call->args[0], store, &past);
+    const char *backend = config->dry_run ? NULL : beside(&call->arena, config->data_dir);
+    status = status != CLI_OK ? status : restore_point_reach(call, call->args[0], backend, &past);
     if (status == CLI_OK) {
         config->file = past.file;
         config->keys = past.keys;

@@ -144,7 +144,7 @@ const char *restore_point_hint(struct cli_call *call, const struct restore_point
 
 /* --- a data directory --------------------------------------------------------------------------------------------- */
 
-static const char *find_in_data_dir(struct arena *arena, const struct member_files *files, const char *store,
+static const char *find_in_data_dir(struct arena *arena, const struct member_files *files, const char *backend,
                                     const struct backup_request *request, struct restore_point *past)
 {
     if (request->backup != NULL || request->lineage != 0 || past->aim.index != 0 || past->aim.time_s != 0) {
@@ -152,7 +152,7 @@ static const char *find_in_data_dir(struct arena *arena, const struct member_fil
     }
     past->is_data_dir = true;
     past->at_revision = past->aim.revision;
-    past->scratch = (struct scratch){.arena = arena, .parent = store};
+    past->scratch = (struct scratch){.arena = arena, .parent = backend};
     const char *error = scratch_make(&past->scratch);
     if (error != NULL) {
         return error;
@@ -200,7 +200,7 @@ static bool seems_empty(const struct destination *destination)
            (destination->error == 0 && catalog->count == 0 && catalog->unreadable_count == 0);
 }
 
-int restore_point_reach(struct cli_call *call, const char *where, const char *store, struct restore_point *past)
+int restore_point_reach(struct cli_call *call, const char *where, const char *backend, struct restore_point *past)
 {
     struct arena *arena = &call->arena;
     struct backup_request request;
@@ -214,7 +214,7 @@ int restore_point_reach(struct cli_call *call, const char *where, const char *st
     struct member_files files;
     const bool has_member = member_files_find(arena, where, cli_string(call, "source-wal-dir"), &files);
     if (has_member && past->destination.catalog.count == 0) {
-        error = find_in_data_dir(arena, &files, store, &request, past);
+        error = find_in_data_dir(arena, &files, backend, &request, past);
         return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s", error);
     }
     if (cli_given(call, "source-wal-dir")) {
@@ -230,16 +230,16 @@ int restore_point_reach(struct cli_call *call, const char *where, const char *st
         return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s%s", error, restore_point_hint(call, past));
     }
     error = error != NULL ? error : backup_choose(arena, &past->destination.catalog, &request, &past->plan);
-    error = error != NULL ? error : restore_point_build(arena, where, store, past);
+    error = error != NULL ? error : restore_point_build(arena, where, backend, past);
     return error == NULL ? CLI_OK : cli_fail(CLI_ERROR, "%s", error);
 }
 
-int restore_point_find(struct cli_call *call, const char *store, const volatile sig_atomic_t *stop,
+int restore_point_find(struct cli_call *call, const char *backend, const volatile sig_atomic_t *stop,
                        struct restore_point *out)
 {
     *out = (struct restore_point){.stop = stop};
     int status = restore_point_parse_goal(call, &out->aim);
-    return status != CLI_OK ? status : restore_point_reach(call, call->args[0], store, out);
+    return status != CLI_OK ? status : restore_point_reach(call, call->args[0], backend, out);
 }
 
 const char *restore_point_describe(struct arena *arena, const struct restore_point *past, int64_t revision)

@@ -46,9 +46,9 @@ int restore_point_parse_goal(struct cli_call *call, struct backup_restore_goal *
 /* For a past that has its aim and maybe `stop` (a value other than 0 interrupts the work), and is zeroed otherwise.
  * store: a directory below which a store may be made; NULL = the one for temporary files. CLI_OK, or the exit status after
  * a message. Call restore_point_end in both cases. */
-int restore_point_reach(struct cli_call *call, const char *where, const char *store, struct restore_point *past);
+int restore_point_reach(struct cli_call *call, const char *where, const char *backend, struct restore_point *past);
 /* Both in one, for the command's first argument. */
-int restore_point_find(struct cli_call *call, const char *store, const volatile sig_atomic_t *stop,
+int restore_point_find(struct cli_call *call, const char *backend, const volatile sig_atomic_t *stop,
                        struct restore_point *out);
 void restore_point_end(struct restore_point *past);
 
@@ -62,6 +62,7 @@ const char *restore_point_describe(struct arena *arena, const struct restore_poi
 #define RESTORE_POINT_OLDER_BACKUP_HINT "; if this backup is corrupt, start from the one before it with --backup %s"
 
 /* restore_point_build.c: carries out past->plan. NULL, or what is wrong. */
-const char *restore_point_build(struct arena *arena, const char *where, const char *store, struct restore_point *past);
+const char *restore_point_build(struct arena *arena, const char *where, const char *backend,
+                                struct restore_point *past);
 
 #endif

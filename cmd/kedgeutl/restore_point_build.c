@@ -27,7 +27,7 @@ static bool is_stopped(const struct building *b)
 static const char *install(struct building *b, struct snapshot_source *source)
 {
     const struct snapshot_install_config config = {
-        .image = b->past->backup->name, .store = b->past->file, .source = source, .verify = true};
+        .snapshot = b->past->backup->name, .backend = b->past->file, .source = source, .verify = true};
     struct snapshot_install *install = snapshot_install_new(&config);
     int result = SNAPSHOT_MORE;
     while (result == SNAPSHOT_MORE && !is_stopped(b)) {
@@ -44,7 +44,7 @@ static const char *install(struct building *b, struct snapshot_source *source)
     return error;
 }
 
-static const char *make_store(struct building *b)
+static const char *make_backend(struct building *b)
 {
     struct backup_target *target = b->rebuild.store->target;
     const char *name = b->past->backup->name;
@@ -87,17 +87,17 @@ static const char *apply_segments(struct building *b)
     return error;
 }
 
-static const char *build_store(struct building *b, const char *store, struct restore_point *past)
+static const char *build_backend(struct building *b, const char *backend, struct restore_point *past)
 {
     const struct backup_lineage *lineage = past->plan.lineage;
-    past->scratch = (struct scratch){.arena = b->arena, .parent = store};
+    past->scratch = (struct scratch){.arena = b->arena, .parent = backend};
     const char *error = scratch_make(&past->scratch);
     if (error != NULL) {
         return error;
     }
     past->file = arena_printf(b->arena, "%s/db", past->scratch.path);
     progress_begin(&b->progress, STDERR_FILENO);
-    error = make_store(b);
+    error = make_backend(b);
     if (error != NULL && !is_stopped(b) && past->backup + 1 < lineage->backups + lineage->backup_count) {
         return arena_printf(b->arena, "%s" RESTORE_POINT_OLDER_BACKUP_HINT, error, past->backup[1].name);
     }
@@ -106,7 +106,7 @@ static const char *build_store(struct building *b, const char *store, struct res
 
 /* A segment of an older release proves which history it continues only at its moments, and a replay to a revision stops
  * before the next of them. So a trial first replays to the end of that segment. */
-static const char *prove_legacy_segment(const struct building *b, const char *store, struct restore_point *past)
+static const char *prove_legacy_segment(const struct building *b, const char *backend, struct restore_point *past)
 {
     struct backup_plan plan = past->plan;
     size_t last = 0;
@@ -120,7 +120,7 @@ static const char *prove_legacy_segment(const struct building *b, const char *st
     plan.aim = (struct backup_restore_goal){.index = plan.segments[last]->last.index};
     plan.segment_count = last + 1;
     trial.rebuild.plan = &plan;
-    const char *error = build_store(&trial, store, past);
+    const char *error = build_backend(&trial, backend, past);
     return error != NULL ? error : scratch_remove(&past->scratch);
 }
 
@@ -131,7 +131,7 @@ static void warn(const char *warning)
     }
 }
 
-const char *restore_point_build(struct arena *arena, const char *where, const char *store, struct restore_point *past)
+const char *restore_point_build(struct arena *arena, const char *where, const char *backend, struct restore_point *past)
 {
     struct building b = {.rebuild = {.store = &past->destination.store,
                                      .plan = &past->plan,
@@ -142,9 +142,10 @@ const char *restore_point_build(struct arena *arena, const char *where, const ch
     past->backup = past->plan.backup;
     past->file = destination_path(arena, where, past->backup->name);
     past->at_revision = past->plan.cut_revision;
-    const char *error = prove_legacy_segment(&b, store, past);
+    const char *error = prove_legacy_segment(&b, backend, past);
     if (error == NULL) {
-        error = past->plan.segment_count > 0 ? build_store(&b, store, past) : backup_rebuild(&b.rebuild, NULL, arena);
+        error =
+            past->plan.segment_count > 0 ? build_backend(&b, backend, past) : backup_rebuild(&b.rebuild, NULL, arena);
     }
     past->reached = b.rebuild.reached;
     if (error == NULL) {

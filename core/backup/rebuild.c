@@ -18,7 +18,7 @@ struct replaying {
     uint64_t until;                       /* the last entry to apply, once that is known */
     const struct backup_content *content; /* of the current segment */
     size_t moment;                        /* its first moment that has not been passed */
-    int store_error;
+    int backend_error;
     bool other_history;
 };
 
@@ -56,18 +56,18 @@ static int take_entry(struct backup_chain *chain, const struct raft_entry *entry
     if (entry->index > r->until || (aim != 0 && replay_revision(r->replay) >= aim)) {
         return AIM_REACHED;
     }
-    r->store_error = replay_entry(r->replay, entry);
-    if (r->store_error == 0) {
+    r->backend_error = replay_entry(r->replay, entry);
+    if (r->backend_error == 0) {
         follow_moments(r, entry->index);
     }
-    return r->other_history ? ERR_CORRUPT_DATA : r->store_error;
+    return r->other_history ? ERR_CORRUPT_DATA : r->backend_error;
 }
 
 static const char *explain(struct replaying *r, const struct backup_segment *segment, struct arena *arena)
 {
     struct backup_rebuild *rebuild = r->rebuild;
-    if (r->store_error != 0) {
-        return arena_printf(arena, "cannot apply %s: %s", segment->name, error_text(r->store_error));
+    if (r->backend_error != 0) {
+        return arena_printf(arena, "cannot apply %s: %s", segment->name, error_text(r->backend_error));
     }
     if (r->other_history) {
         return arena_printf(

@@ -4,8 +4,8 @@
 #include "base/version.h"
 #include "core/cluster_version.h"
 #include "core/fence.h"
-#include "core/heal.h"
 #include "core/health/diagnosis.h"
+#include "core/repair.h"
 #include "core/restart.h"
 #include "raft/raft.h"
 #include <inttypes.h>
@@ -186,14 +186,14 @@ static void notice_work(struct vitals *v, const struct core_stats *stats)
     if (compacted > v->told.compact_revision && v->count > 0) {
         vitals_add_event(v, "the history was compacted up to revision %" PRId64, compacted);
     }
-    if (stats->snapshots_installed_total > v->told.images) {
+    if (stats->snapshots_installed_total > v->told.snapshots) {
         vitals_add_event(v, "installed a snapshot from the leader because this member was far behind");
     }
     if (stats->defragments_total > v->told.copies) {
         vitals_add_event(v, "the database was defragmented");
     }
     v->told.compact_revision = compacted;
-    v->told.images = stats->snapshots_installed_total;
+    v->told.snapshots = stats->snapshots_installed_total;
     v->told.copies = stats->defragments_total;
 }
 

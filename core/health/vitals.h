@@ -67,7 +67,7 @@ struct vitals {
         double writes_per_s;
     } busiest; /* group of keys, in the last ten seconds */
     struct {
-        uint64_t leader, members, alarms, images, copies;
+        uint64_t leader, members, alarms, snapshots, copies;
         int64_t compact_revision;
         bool slow, full;
     } told; /* what the last events were about */

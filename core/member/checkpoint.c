@@ -41,13 +41,13 @@ void checkpoint_fill(struct core_checkpoint *checkpoint, const struct kv *kv)
     buffer_free(&checkpoint->data_owner);
     checkpoint_v2_json(checkpoint->kv != NULL ? checkpoint->kv : kv, &checkpoint->data_owner);
     checkpoint->data = buffer_bytes(&checkpoint->data_owner);
-    checkpoint->store_bytes = kv_stats(checkpoint->kv != NULL ? checkpoint->kv : kv).size_bytes;
+    checkpoint->backend_bytes = kv_stats(checkpoint->kv != NULL ? checkpoint->kv : kv).size_bytes;
 }
 
 static void release(struct log_jobs *log, const struct core_checkpoint *checkpoint)
 {
     char *reason = NULL;
-    int error = log_retention_checkpoint(log, checkpoint->at.index, checkpoint->store_bytes);
+    int error = log_retention_checkpoint(log, checkpoint->at.index, checkpoint->backend_bytes);
     if (error == 0) {
         error = snap_file_purge(log->fs, log->snap_dir, log->max_snapshots, &reason);
     }

@@ -12,21 +12,21 @@
 #include <stdlib.h>
 
 /* A missing record is empty. */
-static int get(struct backend_read *store, enum backend_table table, const char *key, struct bytes *value)
+static int get(struct backend_read *backend, enum backend_table table, const char *key, struct bytes *value)
 {
-    int error = backend_get(store, table, bytes_str(key), value);
+    int error = backend_get(backend, table, bytes_str(key), value);
     if (error != 0) {
         *value = bytes_str("");
     }
     return error == ERR_ABSENT ? 0 : error;
 }
 
-static int get_position(struct backend_read *store, struct raft_position *at)
+static int get_position(struct backend_read *backend, struct raft_position *at)
 {
     struct bytes value;
-    int error = get(store, BACKEND_META, "consistent_index", &value);
+    int error = get(backend, BACKEND_META, "consistent_index", &value);
     at->index = value.len == 8 ? get_be64(value.data) : 0;
-    error = error != 0 ? error : get(store, BACKEND_META, "term", &value);
+    error = error != 0 ? error : get(backend, BACKEND_META, "term", &value);
     at->term = value.len == 8 ? get_be64(value.data) : 0;
     return error;
 }
@@ -65,30 +65,30 @@ static int search_entry(void *arg, const struct raft_entry *entry)
     return 0;
 }
 
-static int search_store(struct backend_read *store, struct etcd_version *found)
+static int search_backend(struct backend_read *backend, struct etcd_version *found)
 {
     struct arena arena = {0};
     struct bytes value;
-    int error = get(store, BACKEND_CLUSTER, "clusterVersion", &value);
+    int error = get(backend, BACKEND_CLUSTER, "clusterVersion", &value);
     require(found, value);
     if (found->minor < VERSION_OLDEST_MINOR) {
         found->minor = VERSION_MINOR; /* the cluster has not agreed on a version yet */
     }
-    error = error != 0 ? error : get(store, BACKEND_META, "storageVersion", &value);
+    error = error != 0 ? error : get(backend, BACKEND_META, "storageVersion", &value);
     require(found, value);
-    error = error != 0 ? error : get(store, BACKEND_CLUSTER, "downgrade", &value);
+    error = error != 0 ? error : get(backend, BACKEND_CLUSTER, "downgrade", &value);
     found->downgrading = value.len > 0 && json_is(json_field(value, "enabled", &arena), "true");
     arena_free(&arena);
     return error;
 }
 
-int etcd_version_find(struct backend_read *store, const struct wal_config *wal, struct wal_contents *log,
+int etcd_version_find(struct backend_read *backend, const struct wal_config *wal, struct wal_contents *log,
                       struct etcd_version *out, char **reason)
 {
     struct raft_position at;
     *out = (struct etcd_version){0};
-    int error = get_position(store, &at);
-    error = error != 0 ? error : search_store(store, out);
+    int error = get_position(backend, &at);
+    error = error != 0 ? error : search_backend(backend, out);
     struct search search = {.found = out, .applied = at.index};
     error = error != 0 ? error : wal_verify_entries(wal, log, search_entry, &search, reason);
     if (error == 0 && log->snapshot.index > at.index) {
@@ -132,12 +132,12 @@ static bool add_removed(void *arg, struct bytes key, struct bytes value)
     return true;
 }
 
-static int read_membership(struct backend_read *store, struct membership *m, struct buffer *json)
+static int read_membership(struct backend_read *backend, struct membership *m, struct buffer *json)
 {
     struct bytes version;
-    int error = backend_scan(store, BACKEND_MEMBERS, (struct bytes){0}, add_member, m);
-    error = error != 0 ? error : backend_scan(store, BACKEND_MEMBERS_REMOVED, (struct bytes){0}, add_removed, m);
-    error = error != 0 ? error : get(store, BACKEND_CLUSTER, "clusterVersion", &version);
+    int error = backend_scan(backend, BACKEND_MEMBERS, (struct bytes){0}, add_member, m);
+    error = error != 0 ? error : backend_scan(backend, BACKEND_MEMBERS_REMOVED, (struct bytes){0}, add_removed, m);
+    error = error != 0 ? error : get(backend, BACKEND_CLUSTER, "clusterVersion", &version);
     if (error != 0 || m->malformed) {
         return error != 0 ? error : ERR_CORRUPT_DATA;
     }
@@ -154,14 +154,14 @@ static void membership_free(struct membership *m)
     arena_free(&m->arena);
 }
 
-int etcd_version_checkpoint(struct backend_read *store, struct wal *wal, uint64_t newest, const struct wal_fs *fs,
+int etcd_version_checkpoint(struct backend_read *backend, struct wal *wal, uint64_t newest, const struct wal_fs *fs,
                             const char *snap_dir, char **reason)
 {
     struct membership m = {0};
     struct buffer json = {0};
     struct raft_position at;
-    int error = get_position(store, &at);
-    error = error != 0 ? error : read_membership(store, &m, &json);
+    int error = get_position(backend, &at);
+    error = error != 0 ? error : read_membership(backend, &m, &json);
     if (error != 0) {
         *reason = mem_printf("failed to read the membership from the database: %s", error_text(error));
     } else if (at.index > 0 && at.index >= newest) {

@@ -17,13 +17,13 @@ struct etcd_version {
 };
 
 /* Reads the WAL as wal_verify does, and fills *log. Returns 0, or an error of wal_verify or of the backend. */
-int etcd_version_find(struct backend_read *store, const struct wal_config *wal, struct wal_contents *log,
+int etcd_version_find(struct backend_read *backend, const struct wal_config *wal, struct wal_contents *log,
                       struct etcd_version *out, char **reason);
 
 /* Saves a checkpoint at the database's last entry, with the membership and the cluster version as of that entry. The
  * WAL's commit index must cover it. Does nothing if `newest`, the index of the WAL's newest checkpoint, is later.
  * Returns 0, or an error with a heap-allocated *reason. */
-int etcd_version_checkpoint(struct backend_read *store, struct wal *wal, uint64_t newest, const struct wal_fs *fs,
+int etcd_version_checkpoint(struct backend_read *backend, struct wal *wal, uint64_t newest, const struct wal_fs *fs,
                             const char *snap_dir, char **reason);
 
 #endif

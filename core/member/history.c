@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "base/error.h"
-#include "kv/recovery/store_meta.h"
+#include "kv/recovery/backend_meta.h"
 
 /* Up to which entry a restore made the store, while it was never started. 0 = another store. */
 static uint64_t restored_index(struct backend_read *read)
@@ -70,15 +70,15 @@ enum history history_check(const struct kv *kv, const struct wal_contents *log, 
     return history;
 }
 
-int history_take_snapshot(struct kv **kv, const struct wal_contents *log, struct history_snapshots *images)
+int history_take_snapshot(struct kv **kv, const struct wal_contents *log, struct history_snapshots *snapshots)
 {
     struct core_install install = {.at = log->snapshot};
     if (install.at.index <= kv_applied_index(*kv)) {
         return 0;
     }
-    int error = images->build(images, &install);
+    int error = snapshots->build(snapshots, &install);
     if (error == 0) {
-        error = images->place(images, &install);
+        error = snapshots->place(snapshots, &install);
     }
     if (error != 0) {
         return error == ERR_ABSENT ? 0 : error;

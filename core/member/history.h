@@ -21,14 +21,14 @@ enum history history_check(const struct kv *kv, const struct wal_contents *log, 
 
 /* Where a received image is installed at a start: the same as the jobs CORE_INSTALL and CORE_PLACE. */
 struct history_snapshots {
-    int (*build)(struct history_snapshots *images,
+    int (*build)(struct history_snapshots *snapshots,
                  struct core_install *install); /* ERR_ABSENT: there is no such image */
-    int (*place)(struct history_snapshots *images, const struct core_install *install);
+    int (*place)(struct history_snapshots *snapshots, const struct core_install *install);
 };
 
 /* The log may say that an image was taken over while the store is still the one before it: the process ended between
  * the two (core/install.c). What it would have done is done now, and *kv replaced; the old one is closed, with its
  * backend. 0 also if there is nothing to do, or no image: history_check then tells what is wrong. */
-int history_take_snapshot(struct kv **kv, const struct wal_contents *log, struct history_snapshots *images);
+int history_take_snapshot(struct kv **kv, const struct wal_contents *log, struct history_snapshots *snapshots);
 
 #endif

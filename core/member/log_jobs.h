@@ -33,7 +33,7 @@ struct log_retention {
 
     /* private */
     bool checkpointed; /* in this run */
-    uint64_t store_bytes, due_ms;
+    uint64_t backend_bytes, due_ms;
 };
 
 struct log_jobs {

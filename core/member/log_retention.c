@@ -9,7 +9,7 @@
 static bool short_of_space(const struct log_jobs *log)
 {
     return wal_space(log->wal).total_bytes != UINT64_MAX ||
-           log->retention.free_bytes(log) < log->retention.store_bytes + SPARE_BYTES;
+           log->retention.free_bytes(log) < log->retention.backend_bytes + SPARE_BYTES;
 }
 
 static size_t segments_to_keep(struct log_jobs *log)
@@ -22,7 +22,7 @@ static size_t segments_to_keep(struct log_jobs *log)
     if (!r->checkpointed) {
         return count; /* after a restart, the WAL archiver may not have renewed its hold yet */
     }
-    size_t keep = wal_recent_segments(log->wal, r->now_ms(), r->age_ms, r->store_bytes / 2);
+    size_t keep = wal_recent_segments(log->wal, r->now_ms(), r->age_ms, r->backend_bytes / 2);
     keep = keep + REMOVALS_AT_ONCE < count ? count - REMOVALS_AT_ONCE : keep;
     return keep > log->max_wals ? keep : log->max_wals;
 }
@@ -33,11 +33,11 @@ static int release(struct log_jobs *log, size_t keep)
     return wal_release(log->wal, index > log->catchup_entries ? index - log->catchup_entries : 0, keep, NULL);
 }
 
-int log_retention_checkpoint(struct log_jobs *log, uint64_t index, uint64_t store_bytes)
+int log_retention_checkpoint(struct log_jobs *log, uint64_t index, uint64_t backend_bytes)
 {
     log->retention.checkpointed = true;
     log->retention.checkpoint_index = index;
-    log->retention.store_bytes = store_bytes;
+    log->retention.backend_bytes = backend_bytes;
     return release(log, segments_to_keep(log));
 }
 

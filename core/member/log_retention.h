@@ -9,7 +9,7 @@
 #include "core/member/log_jobs.h"
 
 /* Removes segments after a checkpoint was saved. Returns wal_release's error. */
-int log_retention_checkpoint(struct log_jobs *log, uint64_t index, uint64_t store_bytes);
+int log_retention_checkpoint(struct log_jobs *log, uint64_t index, uint64_t backend_bytes);
 
 /* Removes extra segments between checkpoints, because a member that is idle or has a full disk takes none.
  * log_jobs_run calls it. While log_retention_pending is true, call log_jobs_run every second, even without jobs. */

@@ -439,7 +439,7 @@ enum repair_kind repair_log_classify(const struct repair_log *log, enum core_dam
     return kinds[damage];
 }
 
-unsigned repair_marks_settled_by(enum core_heal_outcome outcome)
+unsigned repair_marks_settled_by(enum core_repair_outcome outcome)
 {
-    return outcome == CORE_HEAL_PROMOTED ? REPAIR_MARK_PROMOTE : REPAIR_MARK_REBUILT | REPAIR_MARK_REPLAYED;
+    return outcome == CORE_REPAIR_PROMOTED ? REPAIR_MARK_PROMOTE : REPAIR_MARK_REBUILT | REPAIR_MARK_REPLAYED;
 }

@@ -12,8 +12,8 @@
 #ifndef CORE_MEMBER_REPAIR_LOG_H
 #define CORE_MEMBER_REPAIR_LOG_H
 
-#include "core/heal.h"
 #include "core/job.h"
+#include "core/repair.h"
 #include "raft/wal/wal_fs.h"
 
 #define REPAIR_LIMIT 3 /* repairs that may begin within the window */
@@ -112,7 +112,7 @@ int repair_log_need(const struct repair_log *log, enum repair_kind kind, uint64_
  * than that kind, this sets the mark for it. */
 enum repair_kind repair_log_classify(const struct repair_log *log, enum core_damage damage);
 
-/* The marks that the host clears after CORE_HEAL_PROMOTED or CORE_HEAL_HASH_AGREES. */
-unsigned repair_marks_settled_by(enum core_heal_outcome outcome);
+/* The marks that the host clears after CORE_REPAIR_PROMOTED or CORE_REPAIR_HASH_AGREES. */
+unsigned repair_marks_settled_by(enum core_repair_outcome outcome);
 
 #endif

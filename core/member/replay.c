@@ -8,21 +8,21 @@
 #define BATCH_BYTES ((size_t)16 << 20)
 
 struct replay {
-    struct backend *store;
+    struct backend *backend;
     struct kv *kv;
     struct arena arena;
 };
 
-int replay_open(struct backend *store, struct replay **out, char **reason)
+int replay_open(struct backend *backend, struct replay **out, char **reason)
 {
     static const struct kv_config config = {.quota_bytes = -1};
     struct kv *kv;
-    int error = kv_open(&config, store, &kv, reason);
+    int error = kv_open(&config, backend, &kv, reason);
     if (error != 0) {
         return error;
     }
     *out = mem_zalloc(sizeof **out);
-    **out = (struct replay){.store = store, .kv = kv};
+    **out = (struct replay){.backend = backend, .kv = kv};
     return 0;
 }
 
@@ -60,7 +60,7 @@ static int commit(struct replay *r)
     }
     compact(r->kv);
     while (error == 0 && kv_batch_close(r->kv, &batch)) {
-        error = backend_commit(r->store, &batch);
+        error = backend_commit(r->backend, &batch);
         kv_batch_done(r->kv, error == ERR_DISK_FULL ? error : 0);
     }
     while (kv_free_committed(r->kv)) {

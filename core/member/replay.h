@@ -12,7 +12,7 @@ struct kv;
 struct replay;
 
 /* The store is the caller's, and outlives it. 0, ERR_CORRUPT_DATA, ERR_IO: *reason gets a heap text. */
-int replay_open(struct backend *store, struct replay **out, char **reason);
+int replay_open(struct backend *backend, struct replay **out, char **reason);
 
 /* The next entry. What the store has already is passed over. 0; ERR_ABSENT: entries before it are missing;
  * ERR_DISK_FULL, ERR_IO. */

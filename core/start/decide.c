@@ -42,14 +42,14 @@ static bool has_diverged(const struct start_facts *f)
 
 static unsigned last_resort(const struct start_facts *f)
 {
-    return (f->files.store_intact && !f->files.unused) || f->files.etcd_store ? ADVICE_RESTORE_FILES
-                                                                              : ADVICE_RESTORE_BACKUP;
+    return (f->files.backend_intact && !f->files.unused) || f->files.etcd_backend ? ADVICE_RESTORE_FILES
+                                                                                  : ADVICE_RESTORE_BACKUP;
 }
 
 /* For a member that cannot use its data as it is. */
 static unsigned recovery_advice(const struct start_facts *f)
 {
-    const bool keeps_own = f->files.damage == START_ENTRIES_LOST && f->files.store_intact && f->files.wal_intact &&
+    const bool keeps_own = f->files.damage == START_ENTRIES_LOST && f->files.backend_intact && f->files.wal_intact &&
                            (f->survey.foreign || !f->files.has_peers || has_diverged(f));
     const unsigned own = keeps_own ? ADVICE_FORCE_HERE : last_resort(f);
     /* Only another member can have told a member of one that it has lost entries. */
@@ -58,7 +58,8 @@ static unsigned recovery_advice(const struct start_facts *f)
         return own;
     }
     const bool is_member = f->survey.members == NULL ? !f->survey.foreign : f->survey.self != NULL;
-    const bool rejoins_by_itself = repairs(f) && is_member && f->files.mixup == START_NO_MIXUP && !f->files.etcd_store;
+    const bool rejoins_by_itself =
+        repairs(f) && is_member && f->files.mixup == START_NO_MIXUP && !f->files.etcd_backend;
     return (rejoins_by_itself ? ADVICE_REPLACE : ADVICE_REJOIN) | (f->survey.quorum ? 0 : ADVICE_FORCE_SURVIVOR) | own;
 }
 
@@ -220,15 +221,15 @@ static struct start_decision without_peer(const struct start_facts *f, bool hope
     const struct start_files *files = &f->files;
     const bool helper = !hopeless && !f->survey.foreign && survey_has_helper(&f->survey);
     const bool gave_up = hopeless || f->out_of_patience;
-    if (files->wal_complete && (files->damage != START_STORE_DIFFERS || hopeless)) {
+    if (files->wal_complete && (files->damage != START_BACKEND_DIFFERS || hopeless)) {
         return gave_up || (!helper && !files->has_checkpoint) ? act(START_REPLAY)
                                                               : wait_for(START_PREFERS_PEER, waiting_advice(f));
     }
-    if (files->damage == START_STORE_CORRUPT && files->wal_intact && files->has_spare && gave_up && !helper) {
+    if (files->damage == START_BACKEND_CORRUPT && files->wal_intact && files->has_spare && gave_up && !helper) {
         return act(START_USE_SPARE);
     }
     /* A passing fault of shared storage marks the databases of all members, which must not wait for each other. */
-    if (files->damage == START_STORE_CORRUPT && (files->marks & REPAIR_MARK_DATABASE) != 0 && !f->reverifying &&
+    if (files->damage == START_BACKEND_CORRUPT && (files->marks & REPAIR_MARK_DATABASE) != 0 && !f->reverifying &&
         gave_up) {
         return act(START_REVERIFY);
     }
@@ -272,7 +273,7 @@ static struct start_decision decide_damaged(const struct start_facts *f)
 {
     const struct start_files *files = &f->files;
     if (!repairs(f)) {
-        const bool rebuilds = files->damage == START_STORE_CORRUPT && files->wal_intact &&
+        const bool rebuilds = files->damage == START_BACKEND_CORRUPT && files->wal_intact &&
                               (files->has_spare || (files->wal_complete && !files->has_checkpoint));
         if (rebuilds) {
             return refuse(START_REPAIRS_OFF, ADVICE_REMOVE_DATABASE);
@@ -320,7 +321,7 @@ struct start_decision start_decide(const struct start_facts *f)
         const unsigned rejoin = files->mixup == START_OTHER_DIRECTORY ? ADVICE_REJOIN : 0;
         return refuse(START_MIXED_UP, ADVICE_CORRECT | (has_own_data ? recovery_advice(f) : rejoin));
     }
-    if (files->etcd_store) {
+    if (files->etcd_backend) {
         return files->wal_intact ? act(START_CONVERT) : refuse(START_NOT_CONVERTIBLE, recovery_advice(f));
     }
     if (files->snapshot_pending) {

@@ -19,12 +19,12 @@
 enum start_damage {
     START_INTACT,
     START_WAL_GAP, /* the WAL is corrupt, but its end is intact */
-    START_STORE_CORRUPT,
-    START_STORE_MISSING,
-    START_STORE_OLD,     /* the WAL starts after the database's last applied entry */
-    START_STORE_DIFFERS, /* REPAIR_MARK_HASH */
-    START_WAL_END,       /* from here on, the member cannot keep its ID */
-    START_WAL_OLD,       /* the WAL ends before the database's last applied entry */
+    START_BACKEND_CORRUPT,
+    START_BACKEND_MISSING,
+    START_BACKEND_OLD,     /* the WAL starts after the database's last applied entry */
+    START_BACKEND_DIFFERS, /* REPAIR_MARK_HASH */
+    START_WAL_END,         /* from here on, the member cannot keep its ID */
+    START_WAL_OLD,         /* the WAL ends before the database's last applied entry */
     START_WAL_MISSING,
     START_ENTRIES_LOST, /* REPAIR_MARK_LOST */
     START_EMPTY,        /* there is no data */
@@ -57,8 +57,8 @@ struct start_files {
     bool has_checkpoint;
     bool unused;           /* it has only what a founder writes before any peer or client has reached it */
     bool failed_bootstrap; /* and the flags say to join */
-    bool etcd_store;       /* the database is still etcd's */
-    bool store_intact, has_keys;
+    bool etcd_backend;     /* the database is still etcd's */
+    bool backend_intact, has_keys;
     bool gap_covered;      /* the database has applied everything that the gap in the WAL took */
     bool snapshot_pending; /* the WAL records a received snapshot that the database is older than */
     bool has_spare;        /* start_host.has_spare */

@@ -100,7 +100,7 @@ static int set_old_data_aside(struct start *start)
     const struct repair_record *record;
     int error = start_begin_repair(start, &record);
     error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_LOST);
-    error = error != 0 ? error : start_set_store_aside(start, record, false);
+    error = error != 0 ? error : start_set_backend_aside(start, record, false);
     FAILPOINT(healAfterStoreSetAside);
     error = error != 0 ? error : start_set_wal_aside(start, record);
     return error != 0 ? error : start_set_marks(start, REPAIR_MARK_JOINING);
@@ -127,7 +127,7 @@ int start_discard_bootstrap(struct start *start)
     free(start->cause);
     start->cause = mem_strdup("the member was first started with --initial-cluster-state=new, but should have joined");
     int error = start_begin_repair(start, &record);
-    error = error != 0 ? error : start_set_store_aside(start, record, false);
+    error = error != 0 ? error : start_set_backend_aside(start, record, false);
     error = error != 0 ? error : start_set_wal_aside(start, record);
     return error != 0 ? error : start_clear_marks(start, ~(unsigned)LASTING_MARKS);
 }

@@ -19,10 +19,10 @@ void start_close_wal(struct start *start)
     }
 }
 
-void start_close_store(struct start *start)
+void start_close_backend(struct start *start)
 {
     if (start->kv != NULL) {
-        start->host->close_store(start);
+        start->host->close_backend(start);
         start->kv = NULL;
     }
 }
@@ -72,12 +72,12 @@ int start_set_wal_aside(struct start *start, const struct repair_record *record)
 }
 
 /* The marks that condemn the database go with it. */
-int start_set_store_aside(struct start *start, const struct repair_record *record, bool keep_spare)
+int start_set_backend_aside(struct start *start, const struct repair_record *record, bool keep_spare)
 {
     char *dir;
-    start_close_store(start);
+    start_close_backend(start);
     int error = repair_log_make_dir(&start->settings.log, record, false, &dir);
-    error = error != 0 ? error : start->host->set_store_aside(start, dir, keep_spare, &start->why);
+    error = error != 0 ? error : start->host->set_backend_aside(start, dir, keep_spare, &start->why);
     free(dir);
     return error != 0 ? error : start_clear_marks(start, REPAIR_MARK_DATABASE | REPAIR_MARK_HASH);
 }

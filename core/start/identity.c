@@ -4,7 +4,7 @@
 #include "base/pb/pb.h"
 #include "core/start/start_impl.h"
 #include "kv/raft_internal.pb-c.h"
-#include "kv/recovery/store_meta.h"
+#include "kv/recovery/backend_meta.h"
 
 /* --- the IDs in the database -------------------------------------------------------------------------------------- */
 
@@ -22,7 +22,7 @@ struct wal_metadata start_stored_ids(const struct kv *kv)
     return (struct wal_metadata){stored_number(kv, MARK_MEMBER_ID), stored_number(kv, MARK_CLUSTER_ID)};
 }
 
-int start_claim_store(struct kv *kv, struct wal_metadata self)
+int start_claim_backend(struct kv *kv, struct wal_metadata self)
 {
     if (stored_number(kv, MARK_MEMBER_ID) == self.node_id && stored_number(kv, MARK_RESTORED) == 0) {
         return 0;

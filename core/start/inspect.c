@@ -118,41 +118,41 @@ static bool wal_is_complete(const struct start *start)
 /* --- the database ------------------------------------------------------------------------------------------------- */
 
 /* A first start creates the database after the WAL. And a replay begins by setting the database aside. */
-static bool may_lack_store(const struct start *start)
+static bool may_lack_backend(const struct start *start)
 {
     const bool replays = start->settings.self_heal == SELF_HEAL_OFF || start->contents.last_term <= 1 ||
                          (start->facts.files.marks & REPAIR_MARK_REPLAYED) != 0;
     return !start->facts.files.has_wal || (start->wal != NULL && start->contents.first_index == 1 && replays);
 }
 
-static int open_store(struct start *start)
+static int open_backend(struct start *start)
 {
     struct start_files *files = &start->facts.files;
     const unsigned marks = files->has_wal ? binding_marks(start) : 0;
     if ((marks & REPAIR_MARK_HASH) != 0) {
-        found(start, START_STORE_DIFFERS,
+        found(start, START_BACKEND_DIFFERS,
               start_recorded_cause(start, REPAIR_HASH, "the hash differs from the majority's"));
         return 0;
     }
     if ((marks & REPAIR_MARK_DATABASE) != 0 && !start->facts.reverifying) {
-        found(start, START_STORE_CORRUPT,
+        found(start, START_BACKEND_CORRUPT,
               start_recorded_cause(start, REPAIR_DATABASE, "the last run found corruption"));
         return 0;
     }
     char *reason = NULL;
-    const int error = start->host->open_store(start, false, &start->kv, &reason);
+    const int error = start->host->open_backend(start, false, &start->kv, &reason);
     if (error == 0) {
         return 0;
     }
     start->kv = NULL;
     if (error == ERR_CORRUPT_DATA) {
-        found(start, START_STORE_CORRUPT, mem_strdup(reason != NULL ? reason : error_text(error)));
+        found(start, START_BACKEND_CORRUPT, mem_strdup(reason != NULL ? reason : error_text(error)));
     } else if (error == ERR_NOT_CAPABLE) {
-        files->etcd_store = true;
+        files->etcd_backend = true;
     } else if (error != ERR_ABSENT) {
-        return failed(start, START_OF_STORE, error, reason);
-    } else if (!may_lack_store(start)) {
-        found(start, START_STORE_MISSING, mem_strdup("the database is missing"));
+        return failed(start, START_OF_BACKEND, error, reason);
+    } else if (!may_lack_backend(start)) {
+        found(start, START_BACKEND_MISSING, mem_strdup("the database is missing"));
     }
     free(reason);
     return 0;
@@ -193,7 +193,7 @@ static void compare_positions(struct start *start)
               mem_printf("the WAL ends at index %" PRIu64 ", but the database has applied index %" PRIu64, last,
                          applied));
     } else if (files->agreement == HISTORY_LOG_BEGINS_ABOVE) {
-        found(start, START_STORE_OLD,
+        found(start, START_BACKEND_OLD,
               mem_printf("the WAL starts at index %" PRIu64 ", but the database has applied only index %" PRIu64,
                          start->contents.first_index, applied));
     } else if (files->agreement != HISTORY_ONE && files->mixup == START_NO_MIXUP) {
@@ -201,7 +201,7 @@ static void compare_positions(struct start *start)
     }
 }
 
-static void describe_store(struct start *start)
+static void describe_backend(struct start *start)
 {
     struct start_files *files = &start->facts.files;
     size_t members;
@@ -210,10 +210,10 @@ static void describe_store(struct start *start)
     files->self = files->self.node_id == 0 ? files->stored : files->self;
     files->has_keys = kv_revision(start->kv) > 1;
     if (!files->has_wal && files->stored.node_id == 0 && kv_applied_index(start->kv) == 0 && !files->has_keys) {
-        start_close_store(start); /* an older release's first start ended before it created the WAL */
+        start_close_backend(start); /* an older release's first start ended before it created the WAL */
         return;
     }
-    files->store_intact = true;
+    files->backend_intact = true;
     files->has_peers = members > 1;
     const struct kv_member *own = kv_member(start->kv, files->self.node_id);
     const bool just_restored = files->has_keys && own != NULL && own->client_url_count == 0;
@@ -251,12 +251,12 @@ static void apply_marks(struct start *start)
 static void describe_damage(struct start *start)
 {
     struct start_files *files = &start->facts.files;
-    const bool of_store = files->damage >= START_STORE_CORRUPT && files->damage <= START_STORE_DIFFERS;
-    files->wal_complete = of_store && wal_is_complete(start);
-    files->has_spare = of_store && start->host->has_spare != NULL && start->host->has_spare(start);
+    const bool of_backend = files->damage >= START_BACKEND_CORRUPT && files->damage <= START_BACKEND_DIFFERS;
+    files->wal_complete = of_backend && wal_is_complete(start);
+    files->has_spare = of_backend && start->host->has_spare != NULL && start->host->has_spare(start);
     files->may_repair = repair_log_allows(&start->settings.log, start_repair_kind(start), start->host->wall_ms(start));
     start_collect_urls(start);
-    files->has_peers = files->store_intact ? files->has_peers : start->urls.count > 0 || start->settings.discovers;
+    files->has_peers = files->backend_intact ? files->has_peers : start->urls.count > 0 || start->settings.discovers;
 }
 
 static int describe(struct start *start)
@@ -267,9 +267,9 @@ static int describe(struct start *start)
     files->wal_intact = start->wal != NULL;
     files->has_checkpoint = start->contents.first_index > 1;
     if (start->kv != NULL) {
-        describe_store(start);
+        describe_backend(start);
     }
-    if (!files->has_wal && (files->store_intact || files->etcd_store || files->damage != START_INTACT)) {
+    if (!files->has_wal && (files->backend_intact || files->etcd_backend || files->damage != START_INTACT)) {
         found(start, START_WAL_MISSING, mem_printf("no WAL found in %s", settings->wal.dir));
     }
     apply_marks(start);
@@ -303,8 +303,8 @@ int start_inspect(struct start *start)
     files->has_wal = start->wal != NULL || start->salvaged;
     /* If another process has the WAL, it normally has the database too, and that is the more useful error. */
     if (start->kv == NULL && (error == 0 || error == ERR_LOCKED)) {
-        const int store_error = open_store(start);
-        error = store_error != 0 ? store_error : error;
+        const int backend_error = open_backend(start);
+        error = backend_error != 0 ? backend_error : error;
     }
     return error != 0 ? error : describe(start);
 }

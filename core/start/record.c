@@ -28,11 +28,11 @@ bool start_is_unfinished(const struct start *start, enum repair_kind kind, uint6
 enum repair_kind start_repair_kind(const struct start *start)
 {
     const enum start_damage damage = start->facts.files.damage;
-    const bool missing = damage == START_STORE_MISSING;
+    const bool missing = damage == START_BACKEND_MISSING;
     if (damage >= START_WAL_END || damage == START_INTACT) {
         return REPAIR_REPLACE;
     }
-    if (damage == START_STORE_DIFFERS || (missing && start_is_unfinished(start, REPAIR_HASH, NULL))) {
+    if (damage == START_BACKEND_DIFFERS || (missing && start_is_unfinished(start, REPAIR_HASH, NULL))) {
         return REPAIR_HASH;
     }
     return damage == START_WAL_GAP || (missing && start_is_unfinished(start, REPAIR_WAL, NULL)) ? REPAIR_WAL

@@ -56,7 +56,7 @@ int start_replay(struct start *start, bool from_spare)
         error = error != 0 ? error : rebase(start, record, NULL, (struct raft_position){0}, false);
     }
     error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_REBUILT | REPAIR_MARK_REPLAYED);
-    return error != 0 ? error : start_set_store_aside(start, record, from_spare);
+    return error != 0 ? error : start_set_backend_aside(start, record, from_spare);
 }
 
 /* Entries after a snapshot are void if the WAL has another entry at its position. If that entry is lost, a lower term
@@ -77,7 +77,7 @@ int start_install(struct start *start, struct kv *downloaded, struct raft_positi
     const struct repair_record *record;
     int error = start_begin_repair(start, &record);
     error = error != 0 ? error : start_clear_marks(start, REPAIR_MARK_REPLAYED);
-    error = error != 0 ? error : start_set_store_aside(start, record, false);
+    error = error != 0 ? error : start_set_backend_aside(start, record, false);
     FAILPOINT(healAfterStoreSetAside);
     error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_REBUILT);
     error = error != 0 ? error : start_salvage(start);

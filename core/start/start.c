@@ -46,7 +46,7 @@ static void record_refusal(struct start *start)
     const bool has_damage =
         facts->files.damage == START_EMPTY ? facts->known_as_started : facts->files.damage != START_INTACT;
     if (start->settings.self_heal != SELF_HEAL_OFF && has_damage && facts->files.mixup == START_NO_MIXUP &&
-        !facts->files.etcd_store) {
+        !facts->files.etcd_backend) {
         start_record_declined(start, start_repair_kind(start), start->why);
     }
 }
@@ -105,9 +105,9 @@ static int convert(struct start *start)
     free(start->cause);
     start->cause = start->why;
     start->why = NULL;
-    start->facts.files.damage = START_STORE_CORRUPT;
+    start->facts.files.damage = START_BACKEND_CORRUPT;
     const int unrecorded = start_begin_repair(start, &record);
-    return unrecorded != 0 ? unrecorded : start_set_store_aside(start, record, false);
+    return unrecorded != 0 ? unrecorded : start_set_backend_aside(start, record, false);
 }
 
 static int take_snapshot(struct start *start)
@@ -180,8 +180,8 @@ static int open_for_writing(struct start *start)
 {
     int error = 0;
     if (start->kv == NULL) {
-        start->subject = START_OF_STORE;
-        error = start->host->open_store(start, true, &start->kv, &start->why);
+        start->subject = START_OF_BACKEND;
+        error = start->host->open_backend(start, true, &start->kv, &start->why);
         start->kv = error == 0 ? start->kv : NULL;
     }
     if (error == 0) {
@@ -190,8 +190,8 @@ static int open_for_writing(struct start *start)
         start->wal = error == 0 ? start->wal : NULL;
     }
     if (error == 0) {
-        start->subject = START_OF_STORE;
-        error = start_claim_store(start->kv, start->facts.files.self);
+        start->subject = START_OF_BACKEND;
+        error = start_claim_backend(start->kv, start->facts.files.self);
     }
     return error;
 }
@@ -206,7 +206,7 @@ static enum start_result resume(struct start *start)
     if (error == 0 && start->facts.reverifying && (start->facts.files.marks & REPAIR_MARK_DATABASE) != 0) {
         start_record_declined(start, REPAIR_DATABASE,
                               "no peer can replace the database, and it passed its verification");
-        start->kept_store = true;
+        start->kept_backend = true;
         done |= REPAIR_MARK_DATABASE;
     }
     if (error == 0) {

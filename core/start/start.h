@@ -23,8 +23,8 @@ enum start_entry { START_AS_FOUNDER, START_BY_FLAGS, START_AS_LEARNER };
 struct start_host {
     /* Opens and verifies the database, and keeps it open. ERR_ABSENT: there is none. ERR_CORRUPT_DATA: it is corrupt.
      * ERR_NOT_CAPABLE: it is still etcd's. Any other error ends the procedure. With `create`, an empty one is made. */
-    int (*open_store)(struct start *start, bool create, struct kv **kv, char **reason);
-    void (*close_store)(struct start *start);
+    int (*open_backend)(struct start *start, bool create, struct kv **kv, char **reason);
+    void (*close_backend)(struct start *start);
     /* Only for a host that can meet etcd's databases. start->contents describes the WAL. */
     int (*convert)(struct start *start, char **reason);
     /* Calls history_take_snapshot with start->contents. *kv is the open database, before and after. */
@@ -32,7 +32,7 @@ struct start_host {
     /* Optional. Whether there is an older copy of the database for etcd, from which the WAL continues. */
     bool (*has_spare)(struct start *start);
     /* Durably moves the closed database, if there is one, into dir. */
-    int (*set_store_aside)(struct start *start, const char *dir, bool keep_spare, char **reason);
+    int (*set_backend_aside)(struct start *start, const char *dir, bool keep_spare, char **reason);
     /* Durably renames the downloaded database into place. From then on it is the open database. */
     int (*place)(struct start *start, struct raft_position at, char **reason);
 
@@ -70,7 +70,7 @@ enum start_result {
 };
 
 /* What failed, with START_FAILED. */
-enum start_subject { START_OF_DIRECTORY, START_OF_WAL, START_OF_STORE, START_OF_ACTION };
+enum start_subject { START_OF_DIRECTORY, START_OF_WAL, START_OF_BACKEND, START_OF_ACTION };
 
 struct start {
     /* Set by the host, which zeroes the rest. */
@@ -89,9 +89,9 @@ struct start {
     struct wal *wal;
     struct wal_contents contents;
     struct kv *kv;
-    bool is_new;     /* this start created the WAL */
-    bool joined;     /* and facts.survey has the members, which its log does not name yet */
-    bool kept_store; /* the database was marked as corrupt, but no peer could replace it, and it was found intact */
+    bool is_new;       /* this start created the WAL */
+    bool joined;       /* and facts.survey has the members, which its log does not name yet */
+    bool kept_backend; /* the database was marked as corrupt, but no peer could replace it, and it was found intact */
     struct force_new_report {
         uint64_t commit_index, last_index, dropped_entries, member_changes;
     } forced; /* after START_FORCE */

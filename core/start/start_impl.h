@@ -14,7 +14,7 @@ struct raft_position start_applied(const struct start *start); /* of the databas
 /* identity.c */
 struct wal_metadata start_stored_ids(const struct kv *kv);
 void start_find_mixup(const struct start_settings *settings, const struct kv *kv, struct start_files *files);
-int start_claim_store(struct kv *kv, struct wal_metadata self); /* records that the database belongs to this WAL */
+int start_claim_backend(struct kv *kv, struct wal_metadata self); /* records that the database belongs to this WAL */
 bool start_is_unused(struct wal *wal, const struct wal_contents *contents);
 
 /* record.c */
@@ -29,8 +29,8 @@ int start_clear_marks(struct start *start, unsigned marks);
 
 /* files.c */
 void start_close_wal(struct start *start);
-void start_close_store(struct start *start);
-int start_set_store_aside(struct start *start, const struct repair_record *record, bool keep_spare);
+void start_close_backend(struct start *start);
+int start_set_backend_aside(struct start *start, const struct repair_record *record, bool keep_spare);
 int start_set_wal_aside(struct start *start, const struct repair_record *record); /* with its checkpoint files */
 
 /* enter.c */

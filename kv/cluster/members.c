@@ -179,7 +179,7 @@ static int parse_row_id(struct bytes key, uint64_t *id)
     return key.len == 0 || key.len > 16 ? ERR_CORRUPT_DATA : 0;
 }
 
-static void member_store(struct kv *kv, const struct kv_member *member)
+static void member_backend(struct kv *kv, const struct kv_member *member)
 {
     char id[17];
     struct buffer json = {0};
@@ -385,7 +385,7 @@ static void change_add(struct kv *kv, struct kv_member *there, const struct memb
         there = member_add(&kv->members, &json->member);
         replacement_added(kv, there);
     }
-    member_store(kv, there);
+    member_backend(kv, there);
 }
 
 static void change_remove(struct kv *kv, struct kv_member *there, struct bytes context)
@@ -408,7 +408,7 @@ static void change_remove(struct kv *kv, struct kv_member *there, struct bytes c
 static void change_update(struct kv *kv, struct kv_member *there, const struct members_json *json)
 {
     set_peer_urls(there, json->member.peer_urls, json->member.peer_url_count);
-    member_store(kv, there);
+    member_backend(kv, there);
 }
 
 static void ids_json(struct buffer *out, const char *name, const struct members *members, bool learners)
@@ -487,7 +487,7 @@ void members_set_attributes(struct kv *kv, const Membershippb__ClusterMemberAttr
     set_client_urls(member, attributes == NULL ? NULL : attributes->client_urls,
                     attributes == NULL ? 0 : attributes->n_client_urls);
     if (store) {
-        member_store(kv, member);
+        member_backend(kv, member);
     }
 }
 

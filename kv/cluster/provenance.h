@@ -1,5 +1,5 @@
 /* Where a member's database came from. A copy of a wrong database is wrong too, so only an independent database counts
- * as evidence against another member's (core/heal_evidence.c). The store keeps this in the table `kedge`, which no hash
+ * as evidence against another member's (core/repair_evidence.c). The store keeps this in the table `kedge`, which no hash
  * and no snapshot includes. It is a local fact, not one of the log. */
 #ifndef KV_CLUSTER_PROVENANCE_H
 #define KV_CLUSTER_PROVENANCE_H

@@ -1,4 +1,4 @@
-/* The replacements that members asked for (core/heal.h) and that have not finished. They tell such a removal from an
+/* The replacements that members asked for (core/repair.h) and that have not finished. They tell such a removal from an
  * operator's, which is final.
  *
  * The removal's ConfChange has KV_REPLACEMENT_CONTEXT, which etcd and older releases ignore. A member that applies it

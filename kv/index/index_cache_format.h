@@ -101,9 +101,9 @@ struct index_cache {
  * thread. */
 struct index_cache *index_cache_read(bool (*read)(void *arg, uint8_t *to, size_t len), void *arg);
 /* Its index, the caller's, when that was brought up to date: until then it takes memory as a start does (slabs_filling). */
-struct index *index_cache_take(struct index_cache *image);
-void index_cache_free(struct index_cache *image); /* NULL is allowed. The index too, if it is still there */
-void index_cache_add_lease(struct index_cache *image, struct index_key *key, int64_t lease); /* by its newest change */
+struct index *index_cache_take(struct index_cache *cache);
+void index_cache_free(struct index_cache *cache); /* NULL is allowed. The index too, if it is still there */
+void index_cache_add_lease(struct index_cache *cache, struct index_key *key, int64_t lease); /* by its newest change */
 /* Takes the first death off. False: there is none. */
 bool index_tombstone_next(struct bytes *tombstones, struct bytes *key, struct index_change *tombstone);
 

@@ -10,7 +10,7 @@ enum { PIECE_BYTES = 1 << 20 };
 struct reading {
     bool (*read)(void *arg, uint8_t *to, size_t len);
     void *arg;
-    struct index_cache *image;
+    struct index_cache *cache;
     struct buffer block;
     const uint8_t *at, *end; /* the rest of the block */
     bool wrong;
@@ -64,17 +64,17 @@ static struct index_change read_change(struct reading *r, const struct index_cha
         change.version = (int64_t)number(r, INT64_MAX);
     }
     bool later = change.main > before->main || (change.main == before->main && change.sub > before->sub);
-    r->wrong = r->wrong || !later || change.main > r->image->revision || (age > 0 && change.version == 0);
+    r->wrong = r->wrong || !later || change.main > r->cache->revision || (age > 0 && change.version == 0);
     return change;
 }
 
-void index_cache_add_lease(struct index_cache *image, struct index_key *key, int64_t lease)
+void index_cache_add_lease(struct index_cache *cache, struct index_key *key, int64_t lease)
 {
-    if (image->lent_count == image->lent_capacity) {
-        image->lent_capacity = image->lent_capacity * 2 + 64;
-        image->lent = mem_realloc(image->lent, image->lent_capacity * sizeof image->lent[0]);
+    if (cache->lent_count == cache->lent_capacity) {
+        cache->lent_capacity = cache->lent_capacity * 2 + 64;
+        cache->lent = mem_realloc(cache->lent, cache->lent_capacity * sizeof cache->lent[0]);
     }
-    image->lent[image->lent_count++] = (struct index_cache_lease){key, key->newest, lease};
+    cache->lent[cache->lent_count++] = (struct index_cache_lease){key, key->newest, lease};
 }
 
 static void read_lease(struct reading *r, struct index_key *key)
@@ -83,14 +83,14 @@ static void read_lease(struct reading *r, struct index_key *key)
     int64_t lease = how == INDEX_LEASE_KNOWN ? (int64_t)number(r, UINT64_MAX) : 0;
     r->wrong = r->wrong || (how == INDEX_LEASE_KNOWN && lease == 0);
     if (how != INDEX_LEASE_NONE) {
-        index_cache_add_lease(r->image, key, lease);
+        index_cache_add_lease(r->cache, key, lease);
     }
 }
 
 static void read_key(struct reading *r, bool first_of_block)
 {
     read_name(r, first_of_block);
-    struct index *index = r->image->index;
+    struct index *index = r->cache->index;
     uint64_t changes = number(r, left_of(r)), hash = index_hash(buffer_bytes(&r->name));
     struct index_change change = {0};
     struct index_key *key = NULL;
@@ -100,7 +100,7 @@ static void read_key(struct reading *r, bool first_of_block)
         if (r->wrong) {
             break;
         }
-        index_digest_add(&r->image->digest, hash, &change);
+        index_digest_add(&r->cache->digest, hash, &change);
         index->revisions++;
         index->ring_floor = change.main > index->ring_floor ? change.main : index->ring_floor;
         if (key == NULL) {
@@ -134,7 +134,7 @@ static bool next_block(struct reading *r)
     r->wrong = r->wrong || crc32c(0, r->block.data, r->block.len) != (uint32_t)get_be64(frame);
     r->at = r->block.data;
     r->end = r->block.len == 0 ? r->at : r->at + r->block.len;
-    r->image->bytes += r->wrong ? 0 : sizeof frame + r->block.len;
+    r->cache->bytes += r->wrong ? 0 : sizeof frame + r->block.len;
     return !r->wrong && r->block.len > 0;
 }
 
@@ -145,8 +145,8 @@ static void read_head(struct reading *r)
     uint64_t revision = r->wrong ? 0 : get_be64(head + INDEX_CACHE_NAME);
     index_cache_head(expected, (int64_t)revision);
     r->wrong = r->wrong || revision >= INT64_MAX || memcmp(head, expected, sizeof head) != 0;
-    r->image->revision = (int64_t)revision;
-    r->image->bytes = sizeof head;
+    r->cache->revision = (int64_t)revision;
+    r->cache->bytes = sizeof head;
 }
 
 /* --- deaths ------------------------------------------------------------------------------------------------------- */
@@ -175,7 +175,7 @@ bool index_tombstone_next(struct bytes *tombstones, struct bytes *key, struct in
 static void read_deaths(struct reading *r)
 {
     while (next_block(r)) {
-        buffer_append(&r->image->tombstones, r->block.data, r->block.len);
+        buffer_append(&r->cache->tombstones, r->block.data, r->block.len);
     }
 }
 
@@ -183,10 +183,10 @@ static void read_deaths(struct reading *r)
 
 struct index_cache *index_cache_read(bool (*read)(void *arg, uint8_t *to, size_t len), void *arg)
 {
-    struct reading r = {.read = read, .arg = arg, .image = mem_zalloc(sizeof(struct index_cache))};
-    r.image->index = index_new();
-    r.building.tree = &r.image->index->tree;
-    slabs_filling(&r.image->index->tree.slabs, true);
+    struct reading r = {.read = read, .arg = arg, .cache = mem_zalloc(sizeof(struct index_cache))};
+    r.cache->index = index_new();
+    r.building.tree = &r.cache->index->tree;
+    slabs_filling(&r.cache->index->tree.slabs, true);
     buffer_reserve(&r.name, 1); /* not NULL, so that there is something to look behind */
     read_head(&r);
     while (next_block(&r)) {
@@ -195,7 +195,7 @@ struct index_cache *index_cache_read(bool (*read)(void *arg, uint8_t *to, size_t
         }
     }
     tree_build_end(&r.building);
-    r.image->last_main = r.image->index->ring_floor;
+    r.cache->last_main = r.cache->index->ring_floor;
     bool whole = !r.wrong;
     if (whole) {
         read_deaths(&r);
@@ -203,26 +203,26 @@ struct index_cache *index_cache_read(bool (*read)(void *arg, uint8_t *to, size_t
     buffer_free(&r.block);
     buffer_free(&r.name);
     if (!whole) {
-        index_cache_free(r.image);
+        index_cache_free(r.cache);
         return NULL;
     }
-    return r.image;
+    return r.cache;
 }
 
-struct index *index_cache_take(struct index_cache *image)
+struct index *index_cache_take(struct index_cache *cache)
 {
-    struct index *index = image->index;
-    image->index = NULL;
+    struct index *index = cache->index;
+    cache->index = NULL;
     slabs_filling(&index->tree.slabs, false);
     return index;
 }
 
-void index_cache_free(struct index_cache *image)
+void index_cache_free(struct index_cache *cache)
 {
-    if (image != NULL) {
-        index_free(image->index);
-        buffer_free(&image->tombstones);
-        free(image->lent);
-        free(image);
+    if (cache != NULL) {
+        index_free(cache->index);
+        buffer_free(&cache->tombstones);
+        free(cache->lent);
+        free(cache);
     }
 }

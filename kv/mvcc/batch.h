@@ -8,8 +8,8 @@
 #include "kv/backend/backend.h"
 #include "kv/mvcc/compact_deletes.h"
 #include "kv/mvcc/row.h"
+#include "kv/recovery/backend_meta.h"
 #include "kv/recovery/index_cache_load.h"
-#include "kv/recovery/store_meta.h"
 
 /* A batch closes by itself at the end of the entry that made it reach one of these. */
 #define BATCH_BYTES (16u << 20)

@@ -46,7 +46,7 @@ static bool visit_stored(void *arg, struct bytes key, struct bytes value)
     return hand_on(scan, revision, tombstone, value);
 }
 
-static void scan_store(struct kv *kv, struct scan *scan)
+static void scan_backend(struct kv *kv, struct scan *scan)
 {
     struct backend_read *read;
     uint8_t key[ROW_REVISION_MAX];
@@ -89,7 +89,7 @@ static enum watch_rows source_rows(void *arg, struct watch_position *from, int64
         .result = WATCH_ROWS_END,
     };
     if (from->main <= scan.to_main) {
-        scan_store(kv, &scan);
+        scan_backend(kv, &scan);
     }
     if (scan.damaged) { /* the backend has reported the fault, which stops a server */
         return WATCH_ROWS_WAIT;

@@ -55,7 +55,7 @@ void interrupted_compaction_free(struct interrupted_compaction *begun)
 }
 
 struct bringing {
-    struct index_cache *image;
+    struct index_cache *cache;
     bool wrong;
 };
 
@@ -64,13 +64,13 @@ static bool later(const struct index_change *change, const struct index_change *
     return revision_compare((struct revision){change->main, change->sub}, (struct revision){than->main, than->sub}) > 0;
 }
 
-static struct index_key *add(struct index_cache *image, struct index_key *key, struct bytes name,
+static struct index_key *add(struct index_cache *cache, struct index_key *key, struct bytes name,
                              const struct index_change *change)
 {
-    index_digest_add(&image->digest, index_hash(name), change);
-    image->since++;
-    image->last_main = change->main > image->last_main ? change->main : image->last_main;
-    return index_put(image->index, key, name, change);
+    index_digest_add(&cache->digest, index_hash(name), change);
+    cache->since++;
+    cache->last_main = change->main > cache->last_main ? change->main : cache->last_main;
+    return index_put(cache->index, key, name, change);
 }
 
 /* What compactions have not taken is in the store still. */
@@ -80,14 +80,14 @@ static bool taken(const struct index_change *tombstone, int64_t finished, const 
     return at.main <= finished || (at.main <= drops->revision && revision_compare(at, drops->deleted) <= 0);
 }
 
-static void bury(struct index_cache *image, int64_t finished, const struct compaction_progress *drops)
+static void bury(struct index_cache *cache, int64_t finished, const struct compaction_progress *drops)
 {
-    struct bytes tombstones = buffer_bytes(&image->tombstones), name;
+    struct bytes tombstones = buffer_bytes(&cache->tombstones), name;
     struct index_change tombstone;
     while (index_tombstone_next(&tombstones, &name, &tombstone)) {
-        struct index_key *key = index_find(image->index, name);
+        struct index_key *key = index_find(cache->index, name);
         if (key != NULL && taken(&tombstone, finished, drops) && later(&tombstone, &key->newest)) {
-            add(image, key, name, &tombstone);
+            add(cache, key, name, &tombstone);
         }
     }
 }
@@ -101,22 +101,22 @@ static bool add_row(void *arg, struct bytes row_key, struct bytes value)
         b->wrong = true;
         return false;
     }
-    struct index_key *key = index_find(b->image->index, fields.key);
+    struct index_key *key = index_find(b->cache->index, fields.key);
     if (key == NULL || later(&change, &key->newest)) {
-        key = add(b->image, key, fields.key, &change);
+        key = add(b->cache, key, fields.key, &change);
         if (fields.lease != 0 && index_change_live(&change)) {
-            index_cache_add_lease(b->image, key, fields.lease);
+            index_cache_add_lease(b->cache, key, fields.lease);
         }
     }
     return true;
 }
 
 /* The rows behind the image's revision. */
-static bool add_rows(struct index_cache *image, struct backend_read *read)
+static bool add_rows(struct index_cache *cache, struct backend_read *read)
 {
     uint8_t from[ROW_REVISION_MAX];
-    size_t len = row_revision_put(from, (struct revision){image->revision + 1, 0}, false);
-    struct bringing b = {.image = image};
+    size_t len = row_revision_put(from, (struct revision){cache->revision + 1, 0}, false);
+    struct bringing b = {.cache = cache};
     return backend_scan(read, BACKEND_KEY, bytes_of(from, len), add_row, &b) == 0 && !b.wrong;
 }
 
@@ -133,35 +133,35 @@ static bool lease_in_row(struct backend_read *read, struct index_cache_lease *le
 }
 
 /* Leaves those that the keys have still. */
-static bool settle_leases(struct index_cache *image, struct backend_read *read)
+static bool settle_leases(struct index_cache *cache, struct backend_read *read)
 {
     size_t kept = 0;
-    for (size_t i = 0; i < image->lent_count; i++) {
-        struct index_cache_lease lent = image->lent[i];
+    for (size_t i = 0; i < cache->lent_count; i++) {
+        struct index_cache_lease lent = cache->lent[i];
         if (later(&lent.key->newest, &lent.at)) {
             continue;
         }
         if (lent.lease == 0 && !lease_in_row(read, &lent)) {
             return false;
         }
-        image->lent[kept] = lent;
+        cache->lent[kept] = lent;
         kept += lent.lease != 0;
     }
-    image->lent_count = kept;
+    cache->lent_count = kept;
     return true;
 }
 
 static void dropped(void *arg, const struct index_key *key, const struct index_change *change)
 {
-    struct index_cache *image = arg;
-    index_digest_remove(&image->digest, index_hash(index_key_bytes(key)), change);
+    struct index_cache *cache = arg;
+    index_digest_remove(&cache->digest, index_hash(index_key_bytes(key)), change);
 }
 
-static void compact(struct index_cache *image, int64_t revision,
+static void compact(struct index_cache *cache, int64_t revision,
                     void (*drop)(void *arg, const struct index_key *key, const struct index_change *change), void *arg)
 {
     size_t budget = SIZE_MAX;
-    while (!index_compact(image->index, revision, &budget, drop, arg)) {
+    while (!index_compact(cache->index, revision, &budget, drop, arg)) {
         budget = SIZE_MAX;
     }
 }
@@ -179,33 +179,33 @@ static void drop_again(void *arg, const struct index_key *key, const struct inde
 }
 
 /* What it has deleted and the image lacks is in neither; what the image has and the store lacks is deleted again. */
-static void go_on(struct index_cache *image, const struct compaction_progress *drops,
+static void go_on(struct index_cache *cache, const struct compaction_progress *drops,
                   struct interrupted_compaction *begun)
 {
     begun->from = *drops;
     begun->from.digest = (struct index_digest){0};
-    compact(image, drops->revision, drop_again, begun);
+    compact(cache, drops->revision, drop_again, begun);
 }
 
-bool index_cache_catch_up(struct index_cache *image, struct backend_read *read, int64_t finished,
+bool index_cache_catch_up(struct index_cache *cache, struct backend_read *read, int64_t finished,
                           const struct compaction_progress *drops, struct interrupted_compaction *begun)
 {
-    bury(image, finished, drops);
-    if (!add_rows(image, read) || !settle_leases(image, read)) {
+    bury(cache, finished, drops);
+    if (!add_rows(cache, read) || !settle_leases(cache, read)) {
         return false;
     }
     if (finished > 0) {
-        compact(image, finished, dropped, image);
+        compact(cache, finished, dropped, cache);
     }
     if (drops->revision > 0) {
-        go_on(image, drops, begun);
+        go_on(cache, drops, begun);
     }
     return true;
 }
 
-void index_cache_attach_leases(const struct index_cache *image, struct lease_table *leases)
+void index_cache_attach_leases(const struct index_cache *cache, struct lease_table *leases)
 {
-    for (size_t i = 0; i < image->lent_count; i++) {
-        lease_attach(leases, image->lent[i].lease, index_key_bytes(image->lent[i].key));
+    for (size_t i = 0; i < cache->lent_count; i++) {
+        lease_attach(leases, cache->lent[i].lease, index_key_bytes(cache->lent[i].key));
     }
 }

@@ -37,9 +37,9 @@ void interrupted_compaction_free(struct interrupted_compaction *begun);
 /* finished: the last compaction whose deletes the store has; INT64_MIN = none. drops: the one behind it that has begun.
  * Afterwards the image's index and leases are those of the store's rows, without what *begun drops, if it was one of this
  * store's; its tally counts that in. False: damage was met, or something was missing. */
-bool index_cache_catch_up(struct index_cache *image, struct backend_read *read, int64_t finished,
+bool index_cache_catch_up(struct index_cache *cache, struct backend_read *read, int64_t finished,
                           const struct compaction_progress *drops, struct interrupted_compaction *begun);
 /* The leases of its keys, which are loaded by now. */
-void index_cache_attach_leases(const struct index_cache *image, struct lease_table *leases);
+void index_cache_attach_leases(const struct index_cache *cache, struct lease_table *leases);
 
 #endif

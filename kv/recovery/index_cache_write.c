@@ -14,11 +14,11 @@
 /* Of deaths that wait to be written. */
 #define DEATHS_BYTES ((size_t)32 << 20)
 
-void index_cache_writer_init(struct kv *kv, const struct index_cache *image, struct interrupted_compaction *begun)
+void index_cache_writer_init(struct kv *kv, const struct index_cache *cache, struct interrupted_compaction *begun)
 {
     kv->index_cache = (struct index_cache_writer){
-        .revision = image == NULL ? INT64_MAX : image->revision,
-        .changes = image == NULL ? index_revisions(kv->index) : image->since,
+        .revision = cache == NULL ? INT64_MAX : cache->revision,
+        .changes = cache == NULL ? index_revisions(kv->index) : cache->since,
     };
     if (begun != NULL) {
         kv->index_cache.tombstones = begun->tombstones;

@@ -22,7 +22,7 @@ struct index_cache_writer {
 };
 
 /* image: what the state machine was opened with, and the compaction that goes on; NULL = none. */
-void index_cache_writer_init(struct kv *kv, const struct index_cache *image, struct interrupted_compaction *begun);
+void index_cache_writer_init(struct kv *kv, const struct index_cache *cache, struct interrupted_compaction *begun);
 void index_cache_writer_free(struct kv *kv);
 /* A compaction drops this change of the key. */
 void index_cache_writer_dropped(struct kv *kv, const struct index_key *key, const struct index_change *change);

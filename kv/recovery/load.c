@@ -34,7 +34,7 @@ struct kv_rows {
     struct index_loader *loader; /* NULL = the index was taken */
     bool counting;
     struct index_digest digest; /* of all rows */
-    struct index_cache *image;  /* NULL = none */
+    struct index_cache *cache;  /* NULL = none */
     struct interrupted_compaction begun;
     bool expects;
     struct index_digest expected; /* of a state machine that has not seen them */
@@ -62,10 +62,10 @@ struct kv_rows *kv_rows_count(void)
     return rows;
 }
 
-void kv_rows_from_cache(struct kv_rows *rows, struct index_cache *image)
+void kv_rows_from_cache(struct kv_rows *rows, struct index_cache *cache)
 {
-    CHECK(rows->counting && rows->image == NULL);
-    rows->image = image;
+    CHECK(rows->counting && rows->cache == NULL);
+    rows->cache = cache;
 }
 
 struct kv_rows *kv_rows_again(const struct kv *kv)
@@ -89,7 +89,7 @@ void kv_rows_free(struct kv_rows *rows)
         if (rows->loader != NULL) {
             index_free(index_load_end(rows->loader));
         }
-        index_cache_free(rows->image);
+        index_cache_free(rows->cache);
         interrupted_compaction_free(&rows->begun);
         free(rows->attachments);
         free(rows);
@@ -233,13 +233,14 @@ uint64_t load_count(const struct kv_rows *rows)
 
 int64_t load_last_main(const struct kv_rows *rows)
 {
-    return rows->image != NULL ? rows->image->last_main : rows->last_main;
+    return rows->cache != NULL ? rows->cache->last_main : rows->last_main;
 }
 
 /* Both count in what a compaction that has begun drops, each in its own way. */
-static bool is_stores(const struct kv_rows *rows, struct index_digest expected, const struct compaction_progress *drops)
+static bool matches_backend(const struct kv_rows *rows, struct index_digest expected,
+                            const struct compaction_progress *drops)
 {
-    struct index_digest left = rows->image->digest;
+    struct index_digest left = rows->cache->digest;
     index_digest_part(&left, &rows->begun.from.digest);
     index_digest_part(&expected, &drops->digest);
     return index_digest_same(&left, &expected);
@@ -247,18 +248,18 @@ static bool is_stores(const struct kv_rows *rows, struct index_digest expected, 
 
 bool load_from_cache(struct kv_rows *rows, struct backend_read *read, int64_t finished, uint64_t index)
 {
-    struct index_cache *image = rows->image;
+    struct index_cache *cache = rows->cache;
     struct index_digest expected = rows->digest;
     struct compaction_progress drops = {0};
     bool known =
-        image != NULL && rows->wrong == NULL && (rows->count > 0 || index_digest_read(read, index, &expected, &drops));
-    if (known && index_cache_catch_up(image, read, finished, &drops, &rows->begun) &&
-        is_stores(rows, expected, &drops)) {
+        cache != NULL && rows->wrong == NULL && (rows->count > 0 || index_digest_read(read, index, &expected, &drops));
+    if (known && index_cache_catch_up(cache, read, finished, &drops, &rows->begun) &&
+        matches_backend(rows, expected, &drops)) {
         return true;
     }
-    index_cache_free(image);
+    index_cache_free(cache);
     interrupted_compaction_free(&rows->begun);
-    rows->image = NULL;
+    rows->cache = NULL;
     return false;
 }
 
@@ -269,12 +270,12 @@ struct interrupted_compaction *load_begun(struct kv_rows *rows)
 
 const struct index_cache *load_cache(const struct kv_rows *rows)
 {
-    return rows->image;
+    return rows->cache;
 }
 
 bool load_again(struct kv_rows *rows)
 {
-    if (!rows->counting || rows->image != NULL || rows->wrong != NULL) {
+    if (!rows->counting || rows->cache != NULL || rows->wrong != NULL) {
         return false;
     }
     rows->counting = false;
@@ -285,8 +286,8 @@ bool load_again(struct kv_rows *rows)
 
 struct index *load_index(struct kv_rows *rows)
 {
-    if (rows->image != NULL) {
-        return index_cache_take(rows->image);
+    if (rows->cache != NULL) {
+        return index_cache_take(rows->cache);
     }
     CHECK(rows->loader != NULL);
     take_noted(rows);
@@ -297,14 +298,14 @@ struct index *load_index(struct kv_rows *rows)
 
 struct index_digest load_digest(const struct kv_rows *rows)
 {
-    return rows->image != NULL ? rows->image->digest : rows->digest;
+    return rows->cache != NULL ? rows->cache->digest : rows->digest;
 }
 
 /* A key that names a lease which is not there keeps its value; etcd only logs it. */
 void load_attach(const struct kv_rows *rows, struct lease_table *leases)
 {
-    if (rows->image != NULL) {
-        index_cache_attach_leases(rows->image, leases);
+    if (rows->cache != NULL) {
+        index_cache_attach_leases(rows->cache, leases);
     }
     for (size_t i = 0; i < rows->attachment_count; i++) {
         const struct attachment *a = &rows->attachments[i];

@@ -108,18 +108,18 @@ const struct peer_counts *peer_counts(const struct peer_transport *t, uint64_t i
     return peer == NULL ? NULL : &peer->counts;
 }
 
-void peer_snapshot_begins(struct peer_snapshots *images)
+void peer_snapshot_begins(struct peer_snapshots *snapshots)
 {
-    images->under_way++;
+    snapshots->under_way++;
 }
 
-void peer_snapshot_ends(struct peer_snapshots *images, bool good, uint64_t took_ms)
+void peer_snapshot_ends(struct peer_snapshots *snapshots, bool good, uint64_t took_ms)
 {
-    images->under_way -= images->under_way > 0; /* a member that came back meanwhile has new counts */
-    images->good += good;
-    images->failed += !good;
+    snapshots->under_way -= snapshots->under_way > 0; /* a member that came back meanwhile has new counts */
+    snapshots->good += good;
+    snapshots->failed += !good;
     if (good) {
-        histogram_observe(&images->took, took_ms * 1000000);
+        histogram_observe(&snapshots->took, took_ms * 1000000);
     }
 }
 

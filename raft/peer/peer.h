@@ -63,10 +63,10 @@ struct peer_events {
      * for now, nothing comes until peer_snapshot_more. When all is there, finish: save it (fsync, rename) and hand the
      * message to raft; call peer_snapshot_done once that is done, in the callback or later. abort: the connection was lost
      * or the transport closes before peer_snapshot_done: drop what was written; the image is gone when it returns. */
-    int (*snapshot_begin)(void *owner, struct peer_snapshot *image);
-    bool (*snapshot_data)(void *owner, struct peer_snapshot *image, struct bytes data);
-    void (*snapshot_finish)(void *owner, struct peer_snapshot *image);
-    void (*snapshot_abort)(void *owner, struct peer_snapshot *image);
+    int (*snapshot_begin)(void *owner, struct peer_snapshot *snapshot);
+    bool (*snapshot_data)(void *owner, struct peer_snapshot *snapshot, struct bytes data);
+    void (*snapshot_finish)(void *owner, struct peer_snapshot *snapshot);
+    void (*snapshot_abort)(void *owner, struct peer_snapshot *snapshot);
 };
 
 /* An image on its way in. The transport's; gone after peer_snapshot_done, or snapshot_abort. */
@@ -76,10 +76,10 @@ struct peer_snapshot {
     void *state;                        /* the owner's */
 };
 
-void peer_snapshot_more(struct peer_snapshot *image); /* after snapshot_data returned false: go on */
+void peer_snapshot_more(struct peer_snapshot *snapshot); /* after snapshot_data returned false: go on */
 /* The end: 0 = saved and handed to raft: 204. Otherwise 500, at any time since snapshot_begin returned 0. reason: what
  * could not be done ("no space left on device"), NULL = error_text(error). */
-void peer_snapshot_done(struct peer_snapshot *image, int error, const char *reason);
+void peer_snapshot_done(struct peer_snapshot *snapshot, int error, const char *reason);
 
 /* --- the object --------------------------------------------------------------------------------------------------- */
 

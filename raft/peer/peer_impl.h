@@ -206,8 +206,8 @@ void peer_unreachable(struct peer *peer);                            /* told at 
 bool peer_down(const struct peer *peer);
 /* Reports a message that a full queue dropped. Returns the number of drops to log now, or 0 if it is too soon. */
 uint64_t peer_dropped(struct peer *peer);
-void peer_snapshot_begins(struct peer_snapshots *images);
-void peer_snapshot_ends(struct peer_snapshots *images, bool good, uint64_t took_ms);
+void peer_snapshot_begins(struct peer_snapshots *snapshots);
+void peer_snapshot_ends(struct peer_snapshots *snapshots, bool good, uint64_t took_ms);
 void peer_active(struct peer *peer);
 void peer_inactive(struct peer *peer, const char *action, const char *why);
 /* A message has come, from whom `from` says, by the connection of somebody else maybe. 0, or ERR_MALFORMED: it makes no

@@ -4,11 +4,11 @@
 #include "raft/peer/peer_impl.h"
 #include <stdlib.h>
 
-enum snapshot_in_state { IMAGE_LENGTH, IMAGE_MESSAGE, IMAGE_DATA, IMAGE_FINISHING };
+enum snapshot_in_state { SNAPSHOT_LENGTH, SNAPSHOT_MESSAGE, SNAPSHOT_DATA, SNAPSHOT_FINISHING };
 
-struct image_in {
-    struct peer_snapshot image; /* first: what the owner knows of it */
-    struct list node;           /* of transport.snapshots_in */
+struct incoming_snapshot {
+    struct peer_snapshot snapshot; /* first: what the owner knows of it */
+    struct list node;              /* of transport.snapshots_in */
     struct peer_transport *transport;
     struct http1_request *request;
     enum snapshot_in_state state;
@@ -22,21 +22,21 @@ struct image_in {
     struct loop_later freeing;
 };
 
-static struct image_in *of(struct peer_snapshot *image)
+static struct incoming_snapshot *of(struct peer_snapshot *snapshot)
 {
-    return container_of(image, struct image_in, image);
+    return container_of(snapshot, struct incoming_snapshot, snapshot);
 }
 
-static void free_image(struct loop_later *later)
+static void free_snapshot(struct loop_later *later)
 {
-    struct image_in *in = container_of(later, struct image_in, freeing);
+    struct incoming_snapshot *in = container_of(later, struct incoming_snapshot, freeing);
     raft_message_owner_free(&in->owner);
     buffer_free(&in->start);
     free(in);
 }
 
 /* It is over; the request is answered or lost. */
-static void forget(struct image_in *in)
+static void forget(struct incoming_snapshot *in)
 {
     struct peer *from = in->counted ? peer_find(in->transport, in->message.from) : NULL;
     if (from != NULL) {
@@ -46,20 +46,20 @@ static void forget(struct image_in *in)
     list_remove(&in->node);
     in->request->on_abort = NULL;
     in->request = NULL;
-    loop_later(in->transport->config.loop, &in->freeing, free_image);
+    loop_later(in->transport->config.loop, &in->freeing, free_snapshot);
 }
 
 static void on_abort(struct http1_request *request)
 {
-    struct image_in *in = request->state;
+    struct incoming_snapshot *in = request->state;
     const struct peer_config *config = &in->transport->config;
     forget(in);
     if (in->begun) {
-        config->events->snapshot_abort(config->owner, &in->image);
+        config->events->snapshot_abort(config->owner, &in->snapshot);
     }
 }
 
-static void refuse(struct image_in *in, int status, const char *text)
+static void refuse(struct incoming_snapshot *in, int status, const char *text)
 {
     struct http1_request *request = in->request;
     const char *copy = arena_printf(&request->arena, "%s", text);
@@ -67,18 +67,18 @@ static void refuse(struct image_in *in, int status, const char *text)
     http1_error(request, status, copy);
 }
 
-static void undecodable(struct image_in *in, const char *why)
+static void undecodable(struct incoming_snapshot *in, const char *why)
 {
     refuse(in, 400, arena_printf(&in->request->arena, "failed to decode raft message (%s)", why));
 }
 
-static void not_saved(struct image_in *in, const char *why)
+static void not_saved(struct incoming_snapshot *in, const char *why)
 {
     refuse(in, 500, arena_printf(&in->request->arena, "failed to save KV snapshot (%s)", why));
 }
 
 /* The message is whole: is it for us? */
-static void begin(struct image_in *in, struct bytes encoded)
+static void begin(struct incoming_snapshot *in, struct bytes encoded)
 {
     struct peer_transport *t = in->transport;
     const struct peer_config *config = &t->config;
@@ -102,37 +102,37 @@ static void begin(struct image_in *in, struct bytes encoded)
     log_info("receiving database snapshot", log_hex("local-member-id", config->member_id),
              log_hex("remote-snapshot-sender-id", m->from), log_uint("incoming-snapshot-index", m->snapshot.index),
              log_uint("incoming-snapshot-message-size-bytes", encoded.len));
-    in->state = IMAGE_DATA;
-    in->image.message = m;
+    in->state = SNAPSHOT_DATA;
+    in->snapshot.message = m;
     in->begun = true;
     struct peer *from = peer_find(t, m->from);
     if (from != NULL) {
         in->counted = true;
         peer_snapshot_begins(&from->counts.snapshots_in);
     }
-    error = config->events->snapshot_begin(config->owner, &in->image);
+    error = config->events->snapshot_begin(config->owner, &in->snapshot);
     if (error != 0) {
         in->begun = false;
         not_saved(in, error_text(error));
     }
 }
 
-static void give(struct image_in *in, struct bytes data)
+static void give(struct incoming_snapshot *in, struct bytes data)
 {
     const struct peer_config *config = &in->transport->config;
     if (data.len == 0) {
         return;
     }
-    in->image.received_bytes += data.len;
-    if (!config->events->snapshot_data(config->owner, &in->image, data) && in->request != NULL) {
+    in->snapshot.received_bytes += data.len;
+    if (!config->events->snapshot_data(config->owner, &in->snapshot, data) && in->request != NULL) {
         http1_body_pause(in->request);
     }
 }
 
 /* Length and message may come in any pieces. Takes of *data what belongs to them. */
-static void take_start(struct image_in *in, struct bytes *data)
+static void take_start(struct incoming_snapshot *in, struct bytes *data)
 {
-    uint64_t wanted = in->state == IMAGE_LENGTH ? 8 : 8 + in->length;
+    uint64_t wanted = in->state == SNAPSHOT_LENGTH ? 8 : 8 + in->length;
     uint64_t missing = wanted - in->start.len;
     size_t n = missing < data->len ? (size_t)missing : data->len;
     buffer_append(&in->start, data->data, n);
@@ -140,12 +140,12 @@ static void take_start(struct image_in *in, struct bytes *data)
     if (in->start.len < wanted) {
         return;
     }
-    if (in->state == IMAGE_MESSAGE) {
+    if (in->state == SNAPSHOT_MESSAGE) {
         begin(in, bytes_of(in->start.data + 8, in->start.len - 8));
         return;
     }
     in->length = get_be64(in->start.data);
-    in->state = IMAGE_MESSAGE;
+    in->state = SNAPSHOT_MESSAGE;
     if (in->length > PEER_ENVELOPE_BYTES) {
         undecodable(in, "rafthttp: error limit exceeded");
     } else if (in->length == 0) {
@@ -155,43 +155,43 @@ static void take_start(struct image_in *in, struct bytes *data)
 
 static void on_body(struct http1_request *request, struct bytes data)
 {
-    struct image_in *in = request->state;
-    while (in->request != NULL && in->state < IMAGE_DATA && data.len > 0) {
+    struct incoming_snapshot *in = request->state;
+    while (in->request != NULL && in->state < SNAPSHOT_DATA && data.len > 0) {
         take_start(in, &data);
     }
-    if (in->request != NULL && in->state == IMAGE_DATA) {
+    if (in->request != NULL && in->state == SNAPSHOT_DATA) {
         give(in, data);
     }
 }
 
 static void on_body_end(struct http1_request *request)
 {
-    struct image_in *in = request->state;
+    struct incoming_snapshot *in = request->state;
     const struct peer_config *config = &in->transport->config;
-    if (in->state != IMAGE_DATA) {
+    if (in->state != SNAPSHOT_DATA) {
         undecodable(in, in->start.len == 0 ? "EOF" : "unexpected EOF");
         return;
     }
     if (fence_conflicts(in->transport, request)) { /* this member has learned its history meanwhile */
         not_saved(in, "the members have different histories");
-        config->events->snapshot_abort(config->owner, &in->image);
+        config->events->snapshot_abort(config->owner, &in->snapshot);
         return;
     }
-    in->state = IMAGE_FINISHING;
-    config->events->snapshot_finish(config->owner, &in->image);
+    in->state = SNAPSHOT_FINISHING;
+    config->events->snapshot_finish(config->owner, &in->snapshot);
 }
 
-void peer_snapshot_more(struct peer_snapshot *image)
+void peer_snapshot_more(struct peer_snapshot *snapshot)
 {
-    struct image_in *in = of(image);
+    struct incoming_snapshot *in = of(snapshot);
     if (in->request != NULL) {
         http1_body_resume(in->request);
     }
 }
 
-void peer_snapshot_done(struct peer_snapshot *image, int error, const char *reason)
+void peer_snapshot_done(struct peer_snapshot *snapshot, int error, const char *reason)
 {
-    struct image_in *in = of(image);
+    struct incoming_snapshot *in = of(snapshot);
     struct http1_request *request = in->request;
     const struct raft_message *m = &in->message;
     if (error != 0) {
@@ -204,7 +204,7 @@ void peer_snapshot_done(struct peer_snapshot *image, int error, const char *reas
     uint64_t took_ms = loop_now_ms(in->transport->config.loop) - in->started_ms;
     log_info("received and saved database snapshot", log_hex("local-member-id", in->transport->config.member_id),
              log_hex("remote-snapshot-sender-id", m->from), log_uint("incoming-snapshot-index", m->snapshot.index),
-             log_uint("incoming-snapshot-size-bytes", image->received_bytes),
+             log_uint("incoming-snapshot-size-bytes", snapshot->received_bytes),
              log_duration("download-took", took_ms * 1000000));
     in->saved = true;
     forget(in);
@@ -213,7 +213,7 @@ void peer_snapshot_done(struct peer_snapshot *image, int error, const char *reas
 
 void snapshot_in_take(struct peer_transport *t, struct http1_request *request)
 {
-    struct image_in *in = mem_zalloc(sizeof *in);
+    struct incoming_snapshot *in = mem_zalloc(sizeof *in);
     in->transport = t;
     in->request = request;
     in->started_ms = loop_now_ms(t->config.loop);
@@ -228,7 +228,7 @@ void snapshot_in_close_all(struct peer_transport *t)
 {
     list_each(node, &t->snapshots_in)
     {
-        struct image_in *in = container_of(node, struct image_in, node);
+        struct incoming_snapshot *in = container_of(node, struct incoming_snapshot, node);
         struct http1_request *request = in->request;
         on_abort(request);
         http1_stream_cut(request);

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-struct image_out {
+struct outgoing_snapshot {
     struct list node; /* of transport.snapshots_out */
     struct peer_transport *transport;
     uint64_t to;
@@ -19,27 +19,27 @@ struct image_out {
     struct loop_later freeing;
 };
 
-static void free_image(struct loop_later *later)
+static void free_snapshot(struct loop_later *later)
 {
-    free(container_of(later, struct image_out, freeing));
+    free(container_of(later, struct outgoing_snapshot, freeing));
 }
 
 /* The end: the source goes back, then raft hears of it. */
-static void end(struct image_out *image, bool ok)
+static void end(struct outgoing_snapshot *snapshot, bool ok)
 {
-    struct peer_transport *t = image->transport;
-    struct peer_source *source = image->source;
-    uint64_t to = image->to;
+    struct peer_transport *t = snapshot->transport;
+    struct peer_source *source = snapshot->source;
+    uint64_t to = snapshot->to;
     struct peer *peer = peer_find(t, to);
-    if (peer != NULL && image->started_ms != 0) {
-        peer_snapshot_ends(&peer->counts.snapshots_out, ok, loop_now_ms(t->config.loop) - image->started_ms);
+    if (peer != NULL && snapshot->started_ms != 0) {
+        peer_snapshot_ends(&peer->counts.snapshots_out, ok, loop_now_ms(t->config.loop) - snapshot->started_ms);
     }
-    list_remove(&image->node);
+    list_remove(&snapshot->node);
     t->snapshot_out_count--;
-    http1_client_close(&image->client);
-    buffer_free(&image->envelope);
-    loop_timer_stop(t->config.loop, &image->refusal);
-    loop_later(t->config.loop, &image->freeing, free_image);
+    http1_client_close(&snapshot->client);
+    buffer_free(&snapshot->envelope);
+    loop_timer_stop(t->config.loop, &snapshot->refusal);
+    loop_later(t->config.loop, &snapshot->freeing, free_snapshot);
     source->transfer = NULL;
     source->close(source);
     t->config.events->snapshot_reported(t->config.owner, to, ok);
@@ -47,22 +47,22 @@ static void end(struct image_out *image, bool ok)
 
 static void on_refusal(struct loop_timer *timer)
 {
-    end(container_of(timer, struct image_out, refusal), false);
+    end(container_of(timer, struct outgoing_snapshot, refusal), false);
 }
 
 static void on_done(struct http1_client *client, const char *failure)
 {
-    struct image_out *image = client->owner;
-    struct peer_transport *t = image->transport;
-    struct peer *peer = peer_find(t, image->to);
+    struct outgoing_snapshot *snapshot = client->owner;
+    struct peer_transport *t = snapshot->transport;
+    struct peer *peer = peer_find(t, snapshot->to);
     bool ok = failure == NULL && client->status == 204;
     bool removed = failure == NULL && client->status == 403;
     if (ok) {
-        log_info("sent database snapshot", log_uint("snapshot-index", image->at.index),
-                 log_hex("remote-peer-id", image->to), log_uint("bytes", image->sent_bytes));
+        log_info("sent database snapshot", log_uint("snapshot-index", snapshot->at.index),
+                 log_hex("remote-peer-id", snapshot->to), log_uint("bytes", snapshot->sent_bytes));
     } else {
-        log_warn("failed to send database snapshot", log_uint("snapshot-index", image->at.index),
-                 log_hex("remote-peer-id", image->to), log_uint("bytes", image->sent_bytes),
+        log_warn("failed to send database snapshot", log_uint("snapshot-index", snapshot->at.index),
+                 log_hex("remote-peer-id", snapshot->to), log_uint("bytes", snapshot->sent_bytes),
                  log_int("status", client->status), log_str("error", failure != NULL ? failure : "refused"));
     }
     if (peer != NULL && ok) {
@@ -72,7 +72,7 @@ static void on_done(struct http1_client *client, const char *failure)
         peer_unreachable(peer);
         peer_next_url(peer);
     }
-    end(image, ok);
+    end(snapshot, ok);
     if (removed) {
         t->config.events->removed(t->config.owner);
     }
@@ -80,22 +80,22 @@ static void on_done(struct http1_client *client, const char *failure)
 
 static ssize_t on_room(struct http1_client *client, uint8_t *out, size_t cap)
 {
-    struct image_out *image = client->owner;
-    size_t left = image->envelope.len - image->envelope_sent;
+    struct outgoing_snapshot *snapshot = client->owner;
+    size_t left = snapshot->envelope.len - snapshot->envelope_sent;
     if (left > 0) {
         size_t n = left < cap ? left : cap;
-        memcpy(out, image->envelope.data + image->envelope_sent, n);
-        image->envelope_sent += n;
+        memcpy(out, snapshot->envelope.data + snapshot->envelope_sent, n);
+        snapshot->envelope_sent += n;
         return (ssize_t)n;
     }
-    ssize_t n = image->source->read(image->source, out, cap);
+    ssize_t n = snapshot->source->read(snapshot->source, out, cap);
     if (n == ERR_AGAIN) {
         return 0;
     }
     if (n <= 0) {
         return n == 0 ? -1 : -2;
     }
-    image->sent_bytes += (uint64_t)n;
+    snapshot->sent_bytes += (uint64_t)n;
     return n;
 }
 
@@ -107,9 +107,9 @@ static void put_envelope(struct buffer *out, const struct raft_message *m)
     put_be64(out->data, out->len - 8);
 }
 
-static void ask(struct image_out *image, const struct peer *peer)
+static void ask(struct outgoing_snapshot *snapshot, const struct peer *peer)
 {
-    struct peer_transport *t = image->transport;
+    struct peer_transport *t = snapshot->transport;
     struct buffer headers = {0};
     buffer_append(&headers, t->headers.data, t->headers.len);
     buffer_printf(&headers, "Content-Type: application/octet-stream\r\n");
@@ -117,52 +117,53 @@ static void ask(struct image_out *image, const struct peer *peer)
                             .target = "/raft/snapshot",
                             .headers = buffer_bytes(&headers),
                             .streamed = true,
-                            .length_known = image->source->size_known,
-                            .length = image->envelope.len + image->source->size_bytes,
+                            .length_known = snapshot->source->size_known,
+                            .length = snapshot->envelope.len + snapshot->source->size_bytes,
                             .dial_ms = 1000 + t->config.election_ms,
                             .idle_ms = PEER_SNAPSHOT_IDLE_MS,
                             .answer_ms = PEER_SNAPSHOT_IDLE_MS};
     peer_address(peer->transport, peer_url(peer), &ask);
-    http1_client_start(&image->client, &ask);
+    http1_client_start(&snapshot->client, &ask);
     buffer_free(&headers);
 }
 
 void peer_send_snapshot(struct peer_transport *t, const struct raft_message *m, struct peer_source *source)
 {
-    struct image_out *image = mem_zalloc(sizeof *image);
+    struct outgoing_snapshot *snapshot = mem_zalloc(sizeof *snapshot);
     struct peer *peer = peer_find(t, m->to);
-    *image = (struct image_out){.transport = t, .to = m->to, .at = m->snapshot, .source = source};
-    image->refusal.fire = on_refusal;
-    image->client =
-        (struct http1_client){.loop = t->config.loop, .owner = image, .on_room = on_room, .on_done = on_done};
-    list_push_back(&t->snapshots_out, &image->node);
+    *snapshot = (struct outgoing_snapshot){.transport = t, .to = m->to, .at = m->snapshot, .source = source};
+    snapshot->refusal.fire = on_refusal;
+    snapshot->client =
+        (struct http1_client){.loop = t->config.loop, .owner = snapshot, .on_room = on_room, .on_done = on_done};
+    list_push_back(&t->snapshots_out, &snapshot->node);
     t->snapshot_out_count++;
-    source->transfer = image;
+    source->transfer = snapshot;
     if (peer == NULL || peer->remote || t->snapshot_out_count > PEER_SNAPSHOTS_MAX) {
-        loop_timer_set(t->config.loop, &image->refusal, loop_now_ms(t->config.loop));
+        loop_timer_set(t->config.loop, &snapshot->refusal, loop_now_ms(t->config.loop));
         return;
     }
-    image->started_ms = loop_now_ms(t->config.loop);
+    snapshot->started_ms = loop_now_ms(t->config.loop);
     peer_snapshot_begins(&peer->counts.snapshots_out);
-    put_envelope(&image->envelope, m);
+    put_envelope(&snapshot->envelope, m);
     log_info("sending database snapshot", log_uint("snapshot-index", m->snapshot.index),
              log_hex("remote-peer-id", m->to), log_uint("bytes", source->size_known ? source->size_bytes : 0));
-    ask(image, peer);
+    ask(snapshot, peer);
 }
 
 void peer_source_ready(struct peer_source *source)
 {
-    struct image_out *image = source->transfer;
-    if (image != NULL) {
-        http1_client_more(&image->client);
+    struct outgoing_snapshot *snapshot = source->transfer;
+    if (snapshot != NULL) {
+        http1_client_more(&snapshot->client);
     }
 }
 
 void peer_source_abort(struct peer_source *source)
 {
-    struct image_out *image = source->transfer;
-    if (image != NULL) {
-        loop_timer_set(image->transport->config.loop, &image->refusal, loop_now_ms(image->transport->config.loop));
+    struct outgoing_snapshot *snapshot = source->transfer;
+    if (snapshot != NULL) {
+        loop_timer_set(snapshot->transport->config.loop, &snapshot->refusal,
+                       loop_now_ms(snapshot->transport->config.loop));
     }
 }
 
@@ -170,9 +171,9 @@ void snapshot_out_close(struct peer_transport *t, const struct peer *peer)
 {
     list_each(node, &t->snapshots_out)
     {
-        struct image_out *image = container_of(node, struct image_out, node);
-        if (peer == NULL || image->to == peer->id) {
-            end(image, false);
+        struct outgoing_snapshot *snapshot = container_of(node, struct outgoing_snapshot, node);
+        if (peer == NULL || snapshot->to == peer->id) {
+            end(snapshot, false);
         }
     }
 }

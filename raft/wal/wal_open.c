@@ -199,7 +199,7 @@ static int take_metadata(struct opening *o, const struct wal_record *record, uin
 
 /* Entries behind a checkpoint are never of an earlier term than it. Those that are were replaced by an image, and so
  * were those that followed them. */
-static bool replaced_by_image(const struct opening *o, const struct raft_entry *e)
+static bool replaced_by_snapshot(const struct opening *o, const struct raft_entry *e)
 {
     const struct wal_contents *c = o->contents;
     return !o->snapshot_met && e->index > c->snapshot.index &&
@@ -215,7 +215,7 @@ static int take_entry(struct opening *o, const struct wal_record *record, uint64
     if (wal_decode_entry(record->data, &e, &content) != 0) {
         return refuse(o, offset, "an entry can't be parsed");
     }
-    if (replaced_by_image(o, &e)) {
+    if (replaced_by_snapshot(o, &e)) {
         wal_catalog_pass_over(catalog);
         return 0;
     }

@@ -83,12 +83,12 @@ static struct member *member_in(struct start *start)
 }
 
 /* The database logs corruption as an error, but here that need not stop the start. */
-static int open_store(struct start *start, bool create, struct kv **kv, char **reason)
+static int open_backend(struct start *start, bool create, struct kv **kv, char **reason)
 {
     (void)create;
     struct member *member = member_in(start);
     const struct backend_lmdb_config settings = {
-        .path = member->store_path, .map_bytes = member->config->backend_map_bytes, .read_only = true};
+        .path = member->backend_path, .map_bytes = member->config->backend_map_bytes, .read_only = true};
     if (member_needs_conversion(member)) {
         return ERR_NOT_CAPABLE;
     }
@@ -101,7 +101,7 @@ static int open_store(struct start *start, bool create, struct kv **kv, char **r
 }
 
 /* Each step of the check is a process of its own, and frees nothing. */
-static void close_store(struct start *start)
+static void close_backend(struct start *start)
 {
     (void)start;
 }
@@ -175,7 +175,7 @@ static void report_decision(struct member *member, const struct start *start)
 static void check_stopped(struct member *member)
 {
     static const struct start_host host = {
-        .open_store = open_store, .close_store = close_store, .has_spare = has_spare, .wall_ms = wall_ms};
+        .open_backend = open_backend, .close_backend = close_backend, .has_spare = has_spare, .wall_ms = wall_ms};
     struct checking checking = {
         .start = {.host = &host, .settings = host_settings(member)}, .member = member, .fs = *wal_fs_posix()};
     struct start *start = &checking.start;

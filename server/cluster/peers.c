@@ -359,8 +359,8 @@ void peers_start(struct peers *peers, struct member *member, void (*removed)(voi
 {
     *peers = (struct peers){.member = member, .removed = removed, .owner = owner};
     peers->tls = certificates_to_members(member->config);
-    list_init(&peers->images);
-    peers->image_syncs.scale = &HISTOGRAM_DISK;
+    list_init(&peers->snapshots);
+    peers->snapshot_syncs.scale = &HISTOGRAM_DISK;
     peers->snapshot_receives.scale = &HISTOGRAM_SNAPSHOT;
     struct arena arena = {0};
     const struct peer_config settings = {

@@ -25,8 +25,8 @@ struct peers {
     void (*removed)(void *owner);
     void *owner;
     bool removal_told;
-    struct list images;                              /* of image_out.node: snapshots being sent */
-    struct histogram image_syncs, snapshot_receives; /* received snapshots: sync time; total time */
+    struct list snapshots;                              /* of outgoing_snapshot.node: snapshots being sent */
+    struct histogram snapshot_syncs, snapshot_receives; /* received snapshots: sync time; total time */
 };
 
 /* Call after member_start. removed is called once if this member is removed from the cluster. */

@@ -21,7 +21,7 @@
 struct snapshot_receive {
     uv_work_t work;
     struct peers *peers;
-    struct peer_snapshot *image; /* NULL: aborted */
+    struct peer_snapshot *snapshot; /* NULL: aborted */
     /* Of one that was aborted while it was saved. */
     struct raft_message message;
     struct raft_message_owner owner;
@@ -40,7 +40,7 @@ static int save(struct snapshot_receive *in)
 {
     uint64_t begun_ns = clock_monotonic_ns();
     bool synced = fsync(in->file) == 0;
-    histogram_observe(&in->peers->image_syncs, clock_monotonic_ns() - begun_ns);
+    histogram_observe(&in->peers->snapshot_syncs, clock_monotonic_ns() - begun_ns);
     bool saved = synced && atomic_file_commit(-1, in->temporary, in->final, ATOMIC_FILE_REPLACE) == 0;
     if (saved && FAILPOINT_FAILS(snapDBDirSyncError, NULL)) {
         return EIO;
@@ -112,7 +112,7 @@ static void tell(struct peers *peers, const struct raft_message *message)
 
 static void done(struct snapshot_receive *in)
 {
-    struct peer_snapshot *image = in->image;
+    struct peer_snapshot *snapshot = in->snapshot;
     struct peers *peers = in->peers;
     char reason[128] = "";
     int error = 0;
@@ -121,14 +121,14 @@ static void done(struct snapshot_receive *in)
         snprintf(reason, sizeof reason, "%s", strerror(in->error));
     } else {
         histogram_observe(&peers->snapshot_receives, clock_monotonic_ns() - in->begun_ns);
-        tell(peers, image->message);
+        tell(peers, snapshot->message);
     }
     if (error == ERR_DISK_FULL) {
         core_snapshot_does_not_fit(peers->member->core);
     }
-    in->image = NULL;
+    in->snapshot = NULL;
     end(in);
-    peer_snapshot_done(image, error, error == 0 ? NULL : reason);
+    peer_snapshot_done(snapshot, error, error == 0 ? NULL : reason);
 }
 
 static void ran(uv_work_t *work, int status)
@@ -137,7 +137,7 @@ static void ran(uv_work_t *work, int status)
     struct snapshot_receive *in = container_of(work, struct snapshot_receive, work);
     in->busy = false;
     in->writing.len = 0;
-    if (in->image == NULL) {
+    if (in->snapshot == NULL) {
         if (in->saving && in->error == 0 && in->peers->transport != NULL) {
             tell(in->peers, &in->message);
         }
@@ -164,30 +164,30 @@ static void go_on(struct snapshot_receive *in)
     }
     if (in->paused && in->waiting.len < WAITING_BYTES) {
         in->paused = false;
-        peer_snapshot_more(in->image);
+        peer_snapshot_more(in->snapshot);
     }
 }
 
-int snapshot_receive_begin(void *owner, struct peer_snapshot *image)
+int snapshot_receive_begin(void *owner, struct peer_snapshot *snapshot)
 {
     static unsigned number;
     struct peers *peers = owner;
     struct snapshot_receive *in = mem_zalloc(sizeof *in);
     in->peers = peers;
-    in->image = image;
+    in->snapshot = snapshot;
     in->file = -1;
     in->begun_ns = clock_monotonic_ns();
     snprintf(in->temporary, sizeof in->temporary, "%s/tmp%u.snap.db", peers->member->snap_dir, number++);
     snprintf(in->final, sizeof in->final, "%s/%016" PRIx64 ".snap.db", peers->member->snap_dir,
-             image->message->snapshot.index);
-    image->state = in;
+             snapshot->message->snapshot.index);
+    snapshot->state = in;
     return 0;
 }
 
-bool snapshot_receive_data(void *owner, struct peer_snapshot *image, struct bytes data)
+bool snapshot_receive_data(void *owner, struct peer_snapshot *snapshot, struct bytes data)
 {
     (void)owner;
-    struct snapshot_receive *in = image->state;
+    struct snapshot_receive *in = snapshot->state;
     buffer_append(&in->waiting, data.data, data.len);
     in->paused = in->waiting.len >= WAITING_BYTES;
     bool more = !in->paused;
@@ -195,22 +195,22 @@ bool snapshot_receive_data(void *owner, struct peer_snapshot *image, struct byte
     return more;
 }
 
-void snapshot_receive_finish(void *owner, struct peer_snapshot *image)
+void snapshot_receive_finish(void *owner, struct peer_snapshot *snapshot)
 {
     (void)owner;
-    struct snapshot_receive *in = image->state;
+    struct snapshot_receive *in = snapshot->state;
     in->complete = true;
     go_on(in);
 }
 
-void snapshot_receive_abort(void *owner, struct peer_snapshot *image)
+void snapshot_receive_abort(void *owner, struct peer_snapshot *snapshot)
 {
     (void)owner;
-    struct snapshot_receive *in = image->state;
-    in->image = NULL;
+    struct snapshot_receive *in = snapshot->state;
+    in->snapshot = NULL;
     if (!in->busy) {
         end(in);
     } else if (in->saving) {
-        raft_message_copy(&in->message, &in->owner, image->message);
+        raft_message_copy(&in->message, &in->owner, snapshot->message);
     }
 }

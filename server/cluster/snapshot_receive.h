@@ -6,9 +6,9 @@
 
 #include "server/cluster/peers.h"
 
-int snapshot_receive_begin(void *owner, struct peer_snapshot *image);
-bool snapshot_receive_data(void *owner, struct peer_snapshot *image, struct bytes data);
-void snapshot_receive_finish(void *owner, struct peer_snapshot *image);
-void snapshot_receive_abort(void *owner, struct peer_snapshot *image);
+int snapshot_receive_begin(void *owner, struct peer_snapshot *snapshot);
+bool snapshot_receive_data(void *owner, struct peer_snapshot *snapshot, struct bytes data);
+void snapshot_receive_finish(void *owner, struct peer_snapshot *snapshot);
+void snapshot_receive_abort(void *owner, struct peer_snapshot *snapshot);
 
 #endif

@@ -9,7 +9,7 @@
 
 #define PIECE_BLOBS 8 /* nobody waits for it, so a job of the worker is short */
 
-struct image_make {
+struct outgoing_export {
     struct list node; /* of peers.images */
     struct peers *peers;
     struct snapshot_stream feed;
@@ -20,90 +20,90 @@ struct image_make {
     int error;
 };
 
-static struct image_make *of_feed(struct snapshot_stream *feed)
+static struct outgoing_export *of_feed(struct snapshot_stream *feed)
 {
-    return container_of(feed, struct image_make, feed);
+    return container_of(feed, struct outgoing_export, feed);
 }
 
 /* --- the transport's side ----------------------------------------------------------------------------------------- */
 
 static ssize_t take(struct peer_source *source, uint8_t *out, size_t cap)
 {
-    struct image_make *image = container_of(source, struct image_make, source);
-    return image->error != 0 ? image->error : snapshot_stream_read(&image->feed, out, cap);
+    struct outgoing_export *snapshot = container_of(source, struct outgoing_export, source);
+    return snapshot->error != 0 ? snapshot->error : snapshot_stream_read(&snapshot->feed, out, cap);
 }
 
 static void source_closed(struct peer_source *source)
 {
-    snapshot_stream_close(&container_of(source, struct image_make, source)->feed);
+    snapshot_stream_close(&container_of(source, struct outgoing_export, source)->feed);
 }
 
-static void send_off(struct image_make *image)
+static void send_off(struct outgoing_export *snapshot)
 {
-    const struct core_view *view = image->feed.view;
-    struct raft_message message = image->message;
+    const struct core_view *view = snapshot->feed.view;
+    struct raft_message message = snapshot->message;
     message.snapshot = view->at;
     message.snapshot_conf = &view->conf;
-    message.snapshot_data = buffer_bytes(&image->v2);
-    image->source.read = take;
-    image->source.close = source_closed;
-    image->source.size_known = true;
-    image->source.size_bytes = snapshot_stream_bytes(&image->feed);
-    image->sending = true;
-    peer_send_snapshot(image->peers->transport, &message, &image->source);
+    message.snapshot_data = buffer_bytes(&snapshot->v2);
+    snapshot->source.read = take;
+    snapshot->source.close = source_closed;
+    snapshot->source.size_known = true;
+    snapshot->source.size_bytes = snapshot_stream_bytes(&snapshot->feed);
+    snapshot->sending = true;
+    peer_send_snapshot(snapshot->peers->transport, &message, &snapshot->source);
 }
 
 /* --- the feed's side ---------------------------------------------------------------------------------------------- */
 
 static void ready(struct snapshot_stream *feed)
 {
-    struct image_make *image = of_feed(feed);
-    if (image->sending) {
-        peer_source_ready(&image->source);
+    struct outgoing_export *snapshot = of_feed(feed);
+    if (snapshot->sending) {
+        peer_source_ready(&snapshot->source);
     } else {
-        send_off(image);
+        send_off(snapshot);
     }
 }
 
 /* Before the transport has it: nobody else will report. */
-static void give_up(struct image_make *image)
+static void give_up(struct outgoing_export *snapshot)
 {
-    struct member *member = image->peers->member;
-    uint64_t to = image->message.to;
-    snapshot_stream_close(&image->feed);
+    struct member *member = snapshot->peers->member;
+    uint64_t to = snapshot->message.to;
+    snapshot_stream_close(&snapshot->feed);
     core_snapshot_reported(member->core, to, false);
     loop_again(member->loop);
 }
 
 static void failed(struct snapshot_stream *feed, int error)
 {
-    struct image_make *image = of_feed(feed);
-    image->error = error;
-    if (image->sending && error == ERR_STOPPED) {
-        peer_source_abort(&image->source); /* the member waits for the view, and the receiver may take nothing */
-    } else if (image->sending) {
-        peer_source_ready(&image->source); /* take says it */
+    struct outgoing_export *snapshot = of_feed(feed);
+    snapshot->error = error;
+    if (snapshot->sending && error == ERR_STOPPED) {
+        peer_source_abort(&snapshot->source); /* the member waits for the view, and the receiver may take nothing */
+    } else if (snapshot->sending) {
+        peer_source_ready(&snapshot->source); /* take says it */
     } else {
-        give_up(image);
+        give_up(snapshot);
     }
 }
 
 static void closed(struct snapshot_stream *feed)
 {
-    struct image_make *image = of_feed(feed);
-    buffer_free(&image->v2);
-    list_remove(&image->node);
-    free(image);
+    struct outgoing_export *snapshot = of_feed(feed);
+    buffer_free(&snapshot->v2);
+    list_remove(&snapshot->node);
+    free(snapshot);
 }
 
 void snapshot_send_start(struct peers *peers, const struct raft_message *message, struct core_view *view)
 {
     static const struct snapshot_consumer target = {.ready = ready, .failed = failed, .closed = closed};
-    struct image_make *image = mem_zalloc(sizeof *image);
-    image->peers = peers;
-    image->message = *message;
-    image->feed = (struct snapshot_stream){.target = &target, .piece_blobs = PIECE_BLOBS};
-    list_push_back(&peers->images, &image->node);
-    checkpoint_v2_json(core_kv(peers->member->core), &image->v2);
-    snapshot_stream_begin(&image->feed, view);
+    struct outgoing_export *snapshot = mem_zalloc(sizeof *snapshot);
+    snapshot->peers = peers;
+    snapshot->message = *message;
+    snapshot->feed = (struct snapshot_stream){.target = &target, .piece_blobs = PIECE_BLOBS};
+    list_push_back(&peers->snapshots, &snapshot->node);
+    checkpoint_v2_json(core_kv(peers->member->core), &snapshot->v2);
+    snapshot_stream_begin(&snapshot->feed, view);
 }

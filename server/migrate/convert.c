@@ -12,8 +12,8 @@
 #include "base/os/dir.h"
 #include "base/version.h"
 #include "kv/cluster/version.h"
+#include "server/migrate/convert_backend.h"
 #include "server/migrate/convert_source.h"
-#include "server/migrate/convert_store.h"
 #include "server/migrate/convert_v2.h"
 #include "server/storage/generation.h"
 #include "snapshot/install.h"
@@ -143,7 +143,7 @@ static int build(struct convert *c, const struct backend_op *ids, size_t id_coun
 {
     enum { STEP_ROWS = 10000 };
     const struct snapshot_install_config settings = {
-        .image = c->config->db_path, .store = c->built, .rows = ids, .row_count = id_count};
+        .snapshot = c->config->db_path, .backend = c->built, .rows = ids, .row_count = id_count};
     struct snapshot_install *install = snapshot_install_new(&settings);
     int progress;
     while ((progress = snapshot_install_step(install, STEP_ROWS)) == SNAPSHOT_MORE) {
@@ -156,13 +156,13 @@ static int build(struct convert *c, const struct backend_op *ids, size_t id_coun
     return progress;
 }
 
-static struct convert_store_config store_settings(const struct convert *c)
+static struct convert_backend_config backend_settings(const struct convert *c)
 {
-    return (struct convert_store_config){.path = c->built,
-                                         .snap_dir = c->config->snap_dir,
-                                         .wal_dir = c->config->wal_dir,
-                                         .log = c->log,
-                                         .disable_auth = c->source.auth_enabled && c->config->disable_auth};
+    return (struct convert_backend_config){.path = c->built,
+                                           .snap_dir = c->config->snap_dir,
+                                           .wal_dir = c->config->wal_dir,
+                                           .log = c->log,
+                                           .disable_auth = c->source.auth_enabled && c->config->disable_auth};
 }
 
 /* 4 and 5. */
@@ -175,13 +175,13 @@ static int make(struct convert *c)
         {BACKEND_PUT, BACKEND_KEDGE, bytes_str(MARK_MEMBER_ID), bytes_of(id, 8)},
         {BACKEND_PUT, BACKEND_KEDGE, bytes_str(MARK_CLUSTER_ID), bytes_of(cluster, 8)},
     };
-    const struct convert_store_config settings = store_settings(c);
+    const struct convert_backend_config settings = backend_settings(c);
     if (c->source.is_fresh) {
-        return convert_store_make_empty(&settings, ids, 2, c->reason);
+        return convert_backend_make_empty(&settings, ids, 2, c->reason);
     }
     int error = build(c, ids, 2);
     FAILPOINT(convertAfterBuild);
-    return error != 0 ? error : convert_store_finish(&settings, &c->at, c->reason);
+    return error != 0 ? error : convert_backend_finish(&settings, &c->at, c->reason);
 }
 
 /* A member of etcd 3.5 may still share its cluster with 3.4, whose members panic on kedge's entries. */
@@ -233,7 +233,7 @@ static int place(struct convert *c)
 {
     int error = keep_original(c);
     FAILPOINT(convertBeforeRename);
-    if (error == 0 && atomic_file_commit(-1, c->built, c->config->store_path, ATOMIC_FILE_REPLACE) != 0) {
+    if (error == 0 && atomic_file_commit(-1, c->built, c->config->backend_path, ATOMIC_FILE_REPLACE) != 0) {
         error = refuse_errno(c, "cannot rename the new database");
     }
     FAILPOINT(convertAfterRename);
@@ -264,7 +264,7 @@ static int run(struct convert *c)
     return error;
 }
 
-int convert_store(const struct convert_config *config, const struct wal_contents *log, char **reason)
+int convert_backend(const struct convert_config *config, const struct wal_contents *log, char **reason)
 {
     struct convert c = {
         .config = config, .log = log, .lock = -1, .reason = reason, .begun_ns = (int64_t)clock_monotonic_ns()};

@@ -29,7 +29,7 @@
 
 struct convert_config {
     const char *snap_dir, *db_path; /* DIR/member/snap, and db in it */
-    const char *store_path;         /* the target of step 7: db_path, except with --etcd-readable */
+    const char *backend_path;       /* the target of step 7: db_path, except with --etcd-readable */
     const char *wal_dir;
     /* --migrate-disable-auth: disables authentication in the new database, as `auth disable` does. Only for a
      * one-member cluster that was shut down cleanly. */
@@ -41,6 +41,6 @@ bool convert_is_needed(const char *db_path);
 
 /* Converts the database and logs progress. `log` is the contents of the WAL. Returns 0, or an error with the cause
  * and the fix in *reason (heap-allocated). On error, the directory is unchanged. */
-int convert_store(const struct convert_config *config, const struct wal_contents *log, char **reason);
+int convert_backend(const struct convert_config *config, const struct wal_contents *log, char **reason);
 
 #endif

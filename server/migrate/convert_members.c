@@ -14,7 +14,7 @@ struct standing {
     struct raft_ids voters, learners; /* for certain */
     struct raft_ids added;            /* perhaps, as whatever */
     uint64_t last;                    /* entry that counts */
-    struct backend_read *store;
+    struct backend_read *backend;
     struct arena arena;
     char **reason;
 };
@@ -50,12 +50,12 @@ static int take(void *arg, const struct raft_entry *entry)
 
 /* --- beside the store --------------------------------------------------------------------------------------------- */
 
-static int differ(struct standing *s, uint64_t id, const char *store, const char *log)
+static int differ(struct standing *s, uint64_t id, const char *backend, const char *log)
 {
     *s->reason = mem_printf("member %" PRIx64
                             " is %s in the database but %s according to the WAL; etcd 3.5 before 3.5.26 could cause "
                             "this: start the latest etcd 3.5 on this data directory once to repair the membership",
-                            id, store, log);
+                            id, backend, log);
     return ERR_INVALID;
 }
 
@@ -93,7 +93,7 @@ static int compare_missing(struct standing *s, const struct raft_ids *ids)
         char key[20];
         struct bytes value;
         int len = snprintf(key, sizeof key, "%" PRIx64, ids->ids[i]);
-        if (backend_get(s->store, BACKEND_MEMBERS, bytes_of(key, (size_t)len), &value) == ERR_ABSENT) {
+        if (backend_get(s->backend, BACKEND_MEMBERS, bytes_of(key, (size_t)len), &value) == ERR_ABSENT) {
             return differ(s, ids->ids[i], "missing", "a member");
         }
     }
@@ -103,7 +103,7 @@ static int compare_missing(struct standing *s, const struct raft_ids *ids)
 static int compare(struct standing *s)
 {
     struct comparison at = {.s = s};
-    int error = backend_scan(s->store, BACKEND_MEMBERS, (struct bytes){0}, visit, &at);
+    int error = backend_scan(s->backend, BACKEND_MEMBERS, (struct bytes){0}, visit, &at);
     if (error != 0) {
         *s->reason = mem_strdup(error_text(error));
         return error;
@@ -119,10 +119,10 @@ static void copy_ids(struct raft_ids *to, const struct raft_ids *from)
     }
 }
 
-int convert_members_check(struct backend_read *store, uint64_t index, const struct wal_contents *log,
+int convert_members_check(struct backend_read *backend, uint64_t index, const struct wal_contents *log,
                           const char *wal_dir, char **reason)
 {
-    struct standing s = {.store = store, .last = index, .reason = reason};
+    struct standing s = {.backend = backend, .last = index, .reason = reason};
     const struct wal_config config = {.fs = wal_fs_posix(), .dir = wal_dir};
     struct wal_contents again;
     if (log->snapshot.index > 0 && log->conf.voters.count == 0) {

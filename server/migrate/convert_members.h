@@ -9,7 +9,7 @@
 
 /* `index` is the database's last applied entry. `log` is the contents of wal_dir; it must include that entry, and
  * its checkpoint must not be later. Returns 0, or ERR_INVALID or a read error with a heap-allocated *reason. */
-int convert_members_check(struct backend_read *store, uint64_t index, const struct wal_contents *log,
+int convert_members_check(struct backend_read *backend, uint64_t index, const struct wal_contents *log,
                           const char *wal_dir, char **reason);
 
 #endif

@@ -22,8 +22,8 @@ void etcd_readable_adopt(const struct member *member)
     if (!member->config->etcd_readable || access(member->db_path, F_OK) != 0 || convert_is_needed(member->db_path)) {
         return;
     }
-    if (link(member->db_path, member->store_path) != 0 && errno != EEXIST) {
-        refuse_start("cannot create a hard link to the database", member->store_path, strerror(errno),
+    if (link(member->db_path, member->backend_path) != 0 && errno != EEXIST) {
+        refuse_start("cannot create a hard link to the database", member->backend_path, strerror(errno),
                      "an etcd-readable data directory needs a file system with hard links: move it to one, or start "
                      "with --etcd-readable=never");
     }
@@ -128,10 +128,10 @@ void etcd_readable_begin(struct readable *r)
 
 /* --- at shutdown -------------------------------------------------------------------------------------------------- */
 
-static int write_last(struct readable *r, struct backend *store, uint64_t index)
+static int write_last(struct readable *r, struct backend *backend, uint64_t index)
 {
     struct backend_read *read;
-    int progress = backend_view_open(store, &read);
+    int progress = backend_view_open(backend, &read);
     if (progress != 0) {
         return progress;
     }
@@ -145,9 +145,9 @@ static int write_last(struct readable *r, struct backend *store, uint64_t index)
 }
 
 /* Only kedgeutl uses the database under this name, so a file system without hard links can do without it. */
-static void keep_store(const struct member *member)
+static void keep_backend(const struct member *member)
 {
-    char *path = mem_printf("%s/" READABLE_STORE, member->snap_dir);
+    char *path = mem_printf("%s/" READABLE_BACKEND, member->snap_dir);
     if (link(member->db_path, path) != 0) {
         log_info("the database is replaced without keeping a copy in kedge's format",
                  log_str("error", strerror(errno)));
@@ -173,7 +173,7 @@ void etcd_readable_end(struct readable *r)
         return;
     }
     if (!always) {
-        keep_store(member);
+        keep_backend(member);
     }
     if (index > r->file.index) {
         tell(r, write_last(r, kv_backend(kv), index));

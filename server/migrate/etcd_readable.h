@@ -5,7 +5,7 @@
  * and is refreshed periodically. Checkpoints are taken only at that snapshot's index, so the snapshot and the WAL
  * together always contain everything that the member has acknowledged.
  *
- * The live database is then only a faster way to the same state. Its name (READABLE_STORE) has the prefix of
+ * The live database is then only a faster way to the same state. Its name (READABLE_BACKEND) has the prefix of
  * temporary files, so etcd removes it, as does kedge without the flag; a later kedge converts `db` again. A snapshot
  * received from the leader is kept until `db` has caught up with it, because etcd would recover from it.
  *

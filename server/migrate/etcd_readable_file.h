@@ -8,7 +8,7 @@
 #include "server/storage/generation.h"
 #include "snapshot/export.h"
 
-#define READABLE_STORE "tmp.store"
+#define READABLE_BACKEND "tmp.store"
 
 struct etcd_readable_file {
     uint64_t index, bytes; /* of the last snapshot that this process wrote; 0 = none */

@@ -3,7 +3,7 @@
 
 #include "base/error.h"
 #include "base/log.h"
-#include "server/report/log_heal.h"
+#include "server/report/log_repair.h"
 
 /* --- compaction --------------------------------------------------------------------------------------------------- */
 
@@ -158,7 +158,7 @@ static void tell(const struct member *member, const struct core_event *note)
         tell_compaction_differs(member, note);
         break;
     default:
-        log_heal_event(member, note);
+        log_repair_event(member, note);
         break;
     }
 }

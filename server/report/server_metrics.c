@@ -92,7 +92,7 @@ static void print_consensus(struct core *core, struct buffer *out)
 
 /* --- the store ---------------------------------------------------------------------------------------------------- */
 
-static void print_store(const struct member *member, struct buffer *out)
+static void print_backend(const struct member *member, struct buffer *out)
 {
     struct kv_stats stats = kv_stats(core_kv(member->core));
     metrics_gauge(out, "etcd_server_quota_backend_bytes", "Database size at which writes are rejected, in bytes.",
@@ -253,12 +253,12 @@ static double sending(const struct link *link)
     return (double)link->counts->snapshots_out.under_way;
 }
 
-static double sent_images(const struct link *link)
+static double sent_snapshots(const struct link *link)
 {
     return (double)link->counts->snapshots_out.good;
 }
 
-static double unsent_images(const struct link *link)
+static double unsent_snapshots(const struct link *link)
 {
     return (double)link->counts->snapshots_out.failed;
 }
@@ -268,12 +268,12 @@ static double receiving(const struct link *link)
     return (double)link->counts->snapshots_in.under_way;
 }
 
-static double received_images(const struct link *link)
+static double received_snapshots(const struct link *link)
 {
     return (double)link->counts->snapshots_in.good;
 }
 
-static double unsaved_images(const struct link *link)
+static double unsaved_snapshots(const struct link *link)
 {
     return (double)link->counts->snapshots_in.failed;
 }
@@ -314,13 +314,13 @@ static void print_links(const struct link *links, size_t count, struct buffer *o
         {"etcd_network_peer_received_failures_total", "counter", "Invalid messages received from a peer.", "From",
          unread},
         {"etcd_network_snapshot_send_inflights_total", "gauge", "Snapshots being sent.", "To", sending},
-        {"etcd_network_snapshot_send_success", "counter", "Snapshots sent successfully.", "To", sent_images},
-        {"etcd_network_snapshot_send_failures", "counter", "Snapshots that could not be sent.", "To", unsent_images},
+        {"etcd_network_snapshot_send_success", "counter", "Snapshots sent successfully.", "To", sent_snapshots},
+        {"etcd_network_snapshot_send_failures", "counter", "Snapshots that could not be sent.", "To", unsent_snapshots},
         {"etcd_network_snapshot_receive_inflights_total", "gauge", "Snapshots being received.", "From", receiving},
         {"etcd_network_snapshot_receive_success", "counter", "Snapshots received successfully.", "From",
-         received_images},
+         received_snapshots},
         {"etcd_network_snapshot_receive_failures", "counter", "Snapshots that could not be received.", "From",
-         unsaved_images},
+         unsaved_snapshots},
         {"etcd_network_active_peers", "gauge", "1 if the peer is connected.", NULL, active},
         {"etcd_network_disconnected_peers_total", "counter", "Disconnections from a peer.", NULL, disconnects},
     };
@@ -413,7 +413,7 @@ static void print(struct metrics_source *source, struct buffer *out)
     print_info(metrics, out);
     print_gates(metrics, out);
     print_consensus(core, out);
-    print_store(metrics->member, out);
+    print_backend(metrics->member, out);
     print_disk_writes(&metrics->member->engine, out);
     print_watchers(core, out);
     print_leases(core, out);

@@ -52,12 +52,12 @@ static void print_log(const struct engine *engine, struct buffer *out)
           "Time to write and sync a checkpoint file (same as etcd_snap_fsync_duration_seconds).");
 }
 
-static void print_store(const struct server_metrics *metrics, const struct core_times *times, struct buffer *out)
+static void print_backend(const struct server_metrics *metrics, const struct core_times *times, struct buffer *out)
 {
     print(out, "etcd_disk_backend_commit_duration_seconds", &metrics->member->engine.commits,
           "Latency of backend commits.");
     print(out, "etcd_disk_backend_defrag_duration_seconds", &times->defragments, "Time to defragment the database.");
-    print(out, "etcd_disk_backend_snapshot_duration_seconds", &times->images,
+    print(out, "etcd_disk_backend_snapshot_duration_seconds", &times->snapshots,
           "Time to send a snapshot to a client or a peer.");
     print(out, "etcd_mvcc_hash_duration_seconds", &times->hashes, "Time to hash the whole database.");
     print(out, "etcd_mvcc_hash_rev_duration_seconds", &times->revision_hashes,
@@ -69,9 +69,9 @@ static void print_store(const struct server_metrics *metrics, const struct core_
     print(out, "etcd_debugging_lease_ttl_total", &times->lease_ttls, "TTLs of granted leases, in seconds.");
 }
 
-static void print_images(const struct peers *peers, struct buffer *out)
+static void print_snapshots(const struct peers *peers, struct buffer *out)
 {
-    print(out, "etcd_snap_db_fsync_duration_seconds", &peers->image_syncs, "Time to sync a received snapshot.");
+    print(out, "etcd_snap_db_fsync_duration_seconds", &peers->snapshot_syncs, "Time to sync a received snapshot.");
     print(out, "etcd_snap_db_save_total_duration_seconds", &peers->snapshot_receives,
           "Time to save a received snapshot, from the first byte to the last sync.");
 }
@@ -91,7 +91,7 @@ void time_metrics_print(const struct server_metrics *metrics, struct buffer *out
     struct core_times *times = core_times(metrics->member->core);
     print_requests(times, out);
     print_log(&metrics->member->engine, out);
-    print_store(metrics, times, out);
-    print_images(metrics->peers, out);
+    print_backend(metrics, times, out);
+    print_snapshots(metrics->peers, out);
     print_watches(&metrics->services->counts, out);
 }

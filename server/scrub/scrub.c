@@ -2,9 +2,9 @@
 
 #include "base/log.h"
 #include "base/os/dir.h"
-#include "core/heal.h"
+#include "core/repair.h"
 #include "core/wal_repair.h"
-#include "server/heal/restart.h"
+#include "server/repair/restart.h"
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,7 +28,7 @@ static struct restart_resources resources(void *arg)
     if (dir >= 0) {
         close(dir);
     }
-    return (struct restart_resources){.allowed = heal_restart_allowed(REPAIR_DATABASE),
+    return (struct restart_resources){.allowed = repair_restart_allowed(REPAIR_DATABASE),
                                       .within_limit = self->repairs.summary.within_limit,
                                       .has_spare = self->member->config->etcd_readable,
                                       .free_bytes = free_bytes,
@@ -37,7 +37,7 @@ static struct restart_resources resources(void *arg)
 
 static void report_failed_read(struct scrub *self)
 {
-    char *reason = heal_restart_take_corruption();
+    char *reason = repair_restart_take_corruption();
     if (reason != NULL && core_restart_decision(self->member->core) == RESTART_NOT_NEEDED) {
         log_error("a read found a corrupt record", log_str("error", reason));
         vitals_add_event(self->vitals, "a read found corruption in the database");
@@ -57,7 +57,7 @@ static void follow_decision(struct scrub *self)
         /* The operator is advised to restart the member. That start must repair it, even if the page cache hides the
          * corruption. */
         if (decision == RESTART_WAIT_QUORUM && !self->marked) {
-            self->marked = heal_restart_record(REPAIR_DATABASE, report.corruption);
+            self->marked = repair_restart_record(REPAIR_DATABASE, report.corruption);
         }
         arena_free(&arena);
     }

@@ -118,11 +118,12 @@ static void check_level(const struct member *member)
     struct arena *arena = &((struct member *)(uintptr_t)member)->arena;
     const char *dir = member->config->data_dir;
     for (size_t i = 0; i < 2 && access(member->member_dir, F_OK) != 0; i++) {
-        const char *store = arena_printf(arena, "%s/%s", dir, stores[i][0]);
-        char *above = access(store, F_OK) == 0 ? realpath(arena_printf(arena, "%s/%s", dir, stores[i][1]), NULL) : NULL;
+        const char *backend = arena_printf(arena, "%s/%s", dir, stores[i][0]);
+        char *above =
+            access(backend, F_OK) == 0 ? realpath(arena_printf(arena, "%s/%s", dir, stores[i][1]), NULL) : NULL;
         if (above != NULL) {
             refuse_start("the data directory is inside another data directory", dir,
-                         arena_printf(arena, "it contains a member's database: %s", store),
+                         arena_printf(arena, "it contains a member's database: %s", backend),
                          arena_printf(arena, "start it with `--data-dir=%s`", advice_shell_quote(arena, above)));
         }
     }
@@ -152,8 +153,8 @@ void data_dir_set_paths(struct member *member)
     member->snap_dir = arena_printf(arena, "%s/snap", member->member_dir);
     member->wal_dir = config->wal_dir[0] != '\0' ? config->wal_dir : arena_printf(arena, "%s/wal", member->member_dir);
     member->db_path = arena_printf(arena, "%s/db", member->snap_dir);
-    member->store_path =
-        config->etcd_readable ? arena_printf(arena, "%s/" READABLE_STORE, member->snap_dir) : member->db_path;
+    member->backend_path =
+        config->etcd_readable ? arena_printf(arena, "%s/" READABLE_BACKEND, member->snap_dir) : member->db_path;
     struct repair_log *repairs = arena_alloc(arena, sizeof *repairs);
     member->repairs = repairs;
     *repairs = (struct repair_log){
@@ -195,7 +196,7 @@ void data_dir_remove_leftovers(const struct member *member)
     for (struct dirent *entry; (entry = readdir(stream)) != NULL;) {
         bool leftover = strncmp(entry->d_name, "tmp", 3) == 0 || strncmp(entry->d_name, "db.tmp", 6) == 0;
         bool in_use =
-            member->config->etcd_readable && bytes_has_prefix(bytes_str(entry->d_name), bytes_str(READABLE_STORE));
+            member->config->etcd_readable && bytes_has_prefix(bytes_str(entry->d_name), bytes_str(READABLE_BACKEND));
         if (leftover && !in_use &&
             strcmp(entry->d_name, INDEX_CACHE_FILE_NAME) != 0) { /* index_cache_file_trim judges it */
             unlinkat(dirfd(stream), entry->d_name, 0);

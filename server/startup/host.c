@@ -8,10 +8,10 @@
 #include "base/os/read_error.h"
 #include "base/random.h"
 #include "kv/cluster/members_json.h"
-#include "server/heal/peer_client.h"
-#include "server/heal/restart.h"
 #include "server/migrate/convert.h"
 #include "server/migrate/etcd_readable.h"
+#include "server/repair/peer_client.h"
+#include "server/repair/restart.h"
 #include "server/startup/advice.h"
 #include "server/startup/bootstrap.h"
 #include "server/startup/data_dir.h"
@@ -103,46 +103,46 @@ static void take_ids(struct start *start)
     member_set_generation(member);
 }
 
-static void close_store(struct start *start)
+static void close_backend(struct start *start)
 {
-    member_close_store(member_of(start));
+    member_close_backend(member_of(start));
 }
 
 /* Only a verification of everything, read from the disk, can refute what the last run found. */
 static void distrust_caches(const struct member *member)
 {
     index_cache_file_remove(member->snap_dir);
-    int fd = open(member->store_path, O_RDONLY | O_CLOEXEC);
+    int fd = open(member->backend_path, O_RDONLY | O_CLOEXEC);
     if (fd >= 0) {
         posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
         close(fd);
     }
 }
 
-static int open_store(struct start *start, bool create, struct kv **kv, char **reason)
+static int open_backend(struct start *start, bool create, struct kv **kv, char **reason)
 {
     struct member *member = member_of(start);
     const bool marked = (start->facts.files.marks & REPAIR_MARK_DATABASE) != 0;
     take_ids(start);
     /* A fault while the database is opened makes the member restart and mark it. Once is enough. */
-    heal_restart_allow(marked ? NULL : member);
+    repair_restart_allow(marked ? NULL : member);
     etcd_readable_adopt(member);
     if (member_needs_conversion(member)) {
         return ERR_NOT_CAPABLE;
     }
-    if (!create && access(member->store_path, F_OK) != 0) {
+    if (!create && access(member->backend_path, F_OK) != 0) {
         return ERR_ABSENT;
     }
     if (marked) {
         distrust_caches(member);
     }
-    int error = member_open_store(member, reason);
+    int error = member_open_backend(member, reason);
     if (error == 0) {
         data_dir_remove_leftovers(member);
         error = member_open_state(member, reason);
     }
     if (error != 0) {
-        member_close_store(member);
+        member_close_backend(member);
     }
     *kv = member->kv;
     return read_error_reports_corruption(error, *reason) ? ERR_CORRUPT_DATA : error;
@@ -153,10 +153,10 @@ static int convert(struct start *start, char **reason)
     const struct member *member = member_of(start);
     const struct convert_config settings = {.snap_dir = member->snap_dir,
                                             .db_path = member->db_path,
-                                            .store_path = member->store_path,
+                                            .backend_path = member->backend_path,
                                             .wal_dir = member->wal_dir,
                                             .disable_auth = member->config->migrate_disable_auth};
-    return convert_store(&settings, &start->contents, reason);
+    return convert_backend(&settings, &start->contents, reason);
 }
 
 static int take_snapshot(struct start *start, struct kv **kv, char **reason)
@@ -173,13 +173,13 @@ static bool has_spare(struct start *start)
 }
 
 /* `db` goes first. Without the live database beside it, the next start would convert it. */
-static int set_store_aside(struct start *start, const char *dir, bool keep_spare, char **reason)
+static int set_backend_aside(struct start *start, const char *dir, bool keep_spare, char **reason)
 {
     struct member *member = member_of(start);
     index_cache_file_remove(member->snap_dir);
     int error = keep_spare ? 0 : repair_log_set_aside(member->repairs, member->snap_dir, "db", dir);
     if (error == 0 && member->config->etcd_readable) {
-        error = repair_log_set_aside(member->repairs, member->snap_dir, READABLE_STORE, dir);
+        error = repair_log_set_aside(member->repairs, member->snap_dir, READABLE_BACKEND, dir);
     }
     if (error != 0) {
         *reason = mem_printf("cannot move the database from %s to %s: %s", member->snap_dir, dir, error_text(error));
@@ -193,7 +193,7 @@ static int place(struct start *start, struct raft_position at, char **reason)
     struct generation *downloaded = &of_start(start)->downloaded;
     int error = generation_install(&member->generation, downloaded, at.index);
     if (error != 0) {
-        *reason = mem_printf("cannot rename the new database to %s: %s", member->store_path, error_text(error));
+        *reason = mem_printf("cannot rename the new database to %s: %s", member->backend_path, error_text(error));
         return error;
     }
     member->backend = downloaded->backend;
@@ -234,7 +234,7 @@ static int download(struct start *start, const struct survey_peer *peer, uint64_
     struct member *member = member_of(start);
     struct generation *downloaded = &of_start(start)->downloaded;
     take_ids(start);
-    heal_restart_allow(NULL); /* a fault in the new database must not start the download over and over */
+    repair_restart_allow(NULL); /* a fault in the new database must not start the download over and over */
     data_dir_remove_leftovers(member);
     int error = peer_client_download(member->config, start, peer, min_index, at, reason);
     if (error != 0) {
@@ -306,12 +306,12 @@ static void acted(struct start *start, enum start_action action)
     }
 }
 
-static const struct start_host host = {.open_store = open_store,
-                                       .close_store = close_store,
+static const struct start_host host = {.open_backend = open_backend,
+                                       .close_backend = close_backend,
                                        .convert = convert,
                                        .take_snapshot = take_snapshot,
                                        .has_spare = has_spare,
-                                       .set_store_aside = set_store_aside,
+                                       .set_backend_aside = set_backend_aside,
                                        .place = place,
                                        .ask = ask,
                                        .find_peers = find_peers,
@@ -331,7 +331,7 @@ static int lock_directory(struct member *member, struct start *start)
     int fd = open(member->member_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
         start->error = ERR_LOCKED;
-        start->subject = START_OF_STORE;
+        start->subject = START_OF_BACKEND;
         start->why = mem_printf("%s: in use by another process", member->member_dir);
         verdict_refuse(member, start, START_FAILED);
     }
@@ -441,10 +441,10 @@ static void hand_over(struct member *member, struct start *start)
                  log_uint("offset", member->contents.repaired_offset),
                  log_uint("bytes", member->contents.repaired_bytes));
     }
-    if (start->kept_store) {
+    if (start->kept_backend) {
         log_warn("keeping the database: no peer can replace it, and it passed its verification",
-                 log_str("path", member->store_path));
-        heal_restart_exempt_database();
+                 log_str("path", member->backend_path));
+        repair_restart_exempt_database();
     }
     if (member->config->force_new_cluster) {
         warn_about_forcing(member, start);

@@ -27,13 +27,13 @@ static const struct {
 static const char *problem_of_damage(enum start_damage damage)
 {
     switch (damage) {
-    case START_STORE_CORRUPT:
+    case START_BACKEND_CORRUPT:
         return "failed to open the database";
-    case START_STORE_MISSING:
+    case START_BACKEND_MISSING:
         return "there is a write-ahead log but no database";
-    case START_STORE_OLD:
+    case START_BACKEND_OLD:
         return "the write-ahead log starts after the database's last applied entry";
-    case START_STORE_DIFFERS:
+    case START_BACKEND_DIFFERS:
         return "the database differs from those of the other members";
     case START_WAL_OLD:
         return "the write-ahead log ends before the database's last applied entry";
@@ -66,8 +66,8 @@ const char *verdict_problem(const struct start *start)
         if ((files->marks & REPAIR_MARK_DIVERGED) != 0) {
             return "this member has another history than the other members";
         }
-        return files->etcd_store && !files->has_wal ? "cannot convert the etcd database"
-                                                    : problem_of_damage(files->damage);
+        return files->etcd_backend && !files->has_wal ? "cannot convert the etcd database"
+                                                      : problem_of_damage(files->damage);
     }
 }
 
@@ -78,10 +78,10 @@ const char *verdict_path(const struct member *member, const struct start *start)
         return member->config->data_dir;
     }
     if (files->mixup != START_NO_MIXUP ||
-        (files->damage >= START_STORE_CORRUPT && files->damage <= START_STORE_DIFFERS)) {
-        return member->store_path;
+        (files->damage >= START_BACKEND_CORRUPT && files->damage <= START_BACKEND_DIFFERS)) {
+        return member->backend_path;
     }
-    if (files->etcd_store && !files->has_wal) {
+    if (files->etcd_backend && !files->has_wal) {
         return member->db_path;
     }
     return files->damage >= START_ENTRIES_LOST ? member->config->data_dir : member->wal_dir;
@@ -118,8 +118,9 @@ static const char *cause_of(struct member *member, const struct start *start)
                             member->wal_dir, start->contents.first_index, start->contents.last_index,
                             kv_applied_index(start->kv), kv_stats(start->kv).applied_term);
     default:
-        return files->etcd_store && !files->has_wal ? arena_printf(arena, "it has no write-ahead log: %s", start->cause)
-                                                    : start->cause;
+        return files->etcd_backend && !files->has_wal
+                   ? arena_printf(arena, "it has no write-ahead log: %s", start->cause)
+                   : start->cause;
     }
 }
 
@@ -150,13 +151,13 @@ static const char *first_check(struct member *member, const struct start_files *
     switch (files->damage) {
     case START_WAL_MISSING:
         return where_wal_may_be(member);
-    case START_STORE_MISSING:
+    case START_BACKEND_MISSING:
     case START_EMPTY:
         return "if the data is elsewhere, set --data-dir to it or mount its volume";
     case START_WAL_GAP:
     case START_WAL_END:
         return "if you have an intact copy of this WAL that is just as recent, restore it";
-    case START_STORE_OLD:
+    case START_BACKEND_OLD:
         return "if the database is an older copy, put the most recent one back";
     case START_WAL_OLD:
         return "if the WAL is an older copy, put the most recent one back";
@@ -172,7 +173,7 @@ static const char *remove_database(struct member *member, bool has_spare)
         arena,
         "the WAL has every entry since %s: run `mv %s %s`, and the next start rebuilds the database from the WAL",
         has_spare ? "the etcd-readable database was written" : "the first",
-        advice_shell_quote(arena, member->store_path),
+        advice_shell_quote(arena, member->backend_path),
         advice_shell_quote(arena, arena_printf(arena, "%s.damaged", member->db_path)));
 }
 
@@ -220,7 +221,7 @@ static const char *restore(struct member *member, const struct start *start, boo
     const char *source = NULL;
     if ((start->decision.advice & ADVICE_RESTORE_FILES) != 0) {
         const bool with_wal = files->has_wal && files->mixup == START_NO_MIXUP && files->damage != START_WAL_OLD;
-        source = files->etcd_store ? member->db_path : with_wal ? member->config->data_dir : member->store_path;
+        source = files->etcd_backend ? member->db_path : with_wal ? member->config->data_dir : member->backend_path;
     }
     const char *condition = has_other_history(start) ? "to keep this member's history instead, stop the others and "
                                                      : "if the others are lost too, ";
@@ -292,7 +293,7 @@ const char *verdict_for_corruption(struct member *member)
     kv_members(member->kv, &members);
     start.facts = (struct start_facts){.settings = &start.settings,
                                        .surveys = 1, /* a running member does not stop to ask */
-                                       .files = {.damage = START_STORE_CORRUPT,
+                                       .files = {.damage = START_BACKEND_CORRUPT,
                                                  .self = member->contents.metadata,
                                                  .has_wal = true,
                                                  .wal_intact = true,
@@ -315,7 +316,7 @@ static __attribute__((noreturn)) void refuse_for_failure(struct member *member, 
     }
     if (!is_action) {
         const bool of_wal = start->subject == START_OF_WAL;
-        const char *path = of_wal ? member->wal_dir : member->store_path;
+        const char *path = of_wal ? member->wal_dir : member->backend_path;
         const char *in_use = arena_printf(
             arena,
             "stop the process that uses it (`fuser -v %s` shows which), or give this member a --data-dir of its own",

@@ -3,8 +3,8 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/os/clock.h"
-#include "server/heal/restart.h"
 #include "server/member.h"
+#include "server/repair/restart.h"
 #include "server/startup/refuse.h"
 #include "server/storage/index_cache_file.h"
 
@@ -12,18 +12,18 @@
 static __attribute__((noreturn)) void refuse(const struct background_verify *check, const char *reason)
 {
     index_cache_file_remove(check->snap_dir);
-    heal_restart(REPAIR_DATABASE, reason);
+    repair_restart(REPAIR_DATABASE, reason);
     refuse_start("failed to open the database", check->path, reason, check->advice);
 }
 
-bool background_verify_run(struct background_verify *check, struct backend *store, const atomic_bool *give_up)
+bool background_verify_run(struct background_verify *check, struct backend *backend, const atomic_bool *give_up)
 {
     if (check->rows == NULL) {
         return true;
     }
     char *reason = NULL;
     uint64_t begun_ns = clock_monotonic_ns();
-    int error = backend_lmdb_check(store, kv_rows_reader(check->rows), give_up, &reason);
+    int error = backend_lmdb_check(backend, kv_rows_reader(check->rows), give_up, &reason);
     const char *wrong = error == 0 ? kv_rows_wrong(check->rows) : reason != NULL ? reason : error_text(error);
     if (wrong != NULL && error != ERR_STOPPED) {
         refuse(check, wrong);

@@ -13,6 +13,6 @@ struct background_verify {
 };
 
 /* Store thread. False: the member stops, and must not write to this store. */
-bool background_verify_run(struct background_verify *check, struct backend *store, const atomic_bool *give_up);
+bool background_verify_run(struct background_verify *check, struct backend *backend, const atomic_bool *give_up);
 
 #endif

@@ -10,15 +10,15 @@
 
 #define FIRST_PIECE_BYTES ((size_t)1 << 20)
 
-void defragment_begin(struct defragment *d, const struct generation_config *config, struct backend *store)
+void defragment_begin(struct defragment *d, const struct generation_config *config, struct backend *backend)
 {
     *d = (struct defragment){.config = config,
-                             .from = store,
+                             .from = backend,
                              .piece_bytes = FIRST_PIECE_BYTES,
-                             .before = backend_stats(store),
+                             .before = backend_stats(backend),
                              .begun_ns = clock_monotonic_ns()};
-    backend_lmdb_hold_size(store, true);
-    log_info("defragmenting", log_str("path", config->store.path),
+    backend_lmdb_hold_size(backend, true);
+    log_info("defragmenting", log_str("path", config->backend.path),
              log_uint("current-db-size-bytes", d->before.size_bytes),
              log_uint("current-db-size-in-use-bytes", d->before.size_in_use_bytes));
 }
@@ -44,11 +44,11 @@ void defragment_copy(struct defragment *d, const atomic_bool *give_up)
 static int take_over(struct defragment *d)
 {
     FAILPOINT(defragBeforeRename);
-    int error = backend_lmdb_rename(d->copy, d->config->store.path);
+    int error = backend_lmdb_rename(d->copy, d->config->backend.path);
     FAILPOINT(defragAfterRename);
     if (error == 0) {
         struct backend_stats after = backend_stats(d->copy);
-        log_info("finished defragmenting directory", log_str("path", d->config->store.path),
+        log_info("finished defragmenting directory", log_str("path", d->config->backend.path),
                  log_int("current-db-size-bytes-diff", (int64_t)after.size_bytes - (int64_t)d->before.size_bytes),
                  log_uint("current-db-size-bytes", after.size_bytes),
                  log_uint("current-db-size-in-use-bytes", after.size_in_use_bytes),
@@ -77,7 +77,7 @@ bool defragment_catch_up(struct defragment *d, struct core_defragment *out, int 
     *out = (struct core_defragment){.error = d->error};
     if (d->error == 0) {
         *error = take_over(d);
-        out->store = d->copy;
+        out->backend = d->copy;
     } else {
         generation_drop_copy(d->config, d->copy);
         backend_lmdb_hold_size(d->from, false);

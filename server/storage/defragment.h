@@ -25,7 +25,7 @@ struct defragment {
     int error;
 };
 
-void defragment_begin(struct defragment *d, const struct generation_config *config, struct backend *store);
+void defragment_begin(struct defragment *d, const struct generation_config *config, struct backend *backend);
 /* A batch was committed to the store. */
 void defragment_committed(struct defragment *d, const struct backend_batch *batch);
 

@@ -7,10 +7,10 @@
 #include "base/log.h"
 #include "base/os/clock.h"
 #include "base/os/thread.h"
+#include "core/member/backend_jobs.h"
 #include "core/member/checkpoint.h"
 #include "core/member/log_retention.h"
 #include "core/member/repair_log.h"
-#include "core/member/store_jobs.h"
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -157,7 +157,7 @@ static void *log_thread(void *arg)
 /* --- the store's thread ------------------------------------------------------------------------------------------- */
 
 /* The store that an image was made into gets the name of the one in use. */
-static int name_store(struct engine *engine, const struct core_install *install)
+static int name_backend(struct engine *engine, const struct core_install *install)
 {
     struct generation placed = {.backend = kv_backend(install->kv), .kv = install->kv};
     int error = generation_install(engine->generation, &placed, install->at.index);
@@ -180,17 +180,17 @@ static bool defragment(struct engine *engine, struct core_job *job)
         mailbox_post(&engine->store.box, &job->node);
         return false;
     }
-    if (job->defragment.store != NULL) {
-        engine->backend = job->defragment.store;
+    if (job->defragment.backend != NULL) {
+        engine->backend = job->defragment.backend;
     }
     return true;
 }
 
-static int carry_out_store_job(struct engine *engine, struct core_job *job)
+static int carry_out_backend_job(struct engine *engine, struct core_job *job)
 {
-    int error = job->kind == CORE_PLACE ? name_store(engine, &job->install) : 0;
+    int error = job->kind == CORE_PLACE ? name_backend(engine, &job->install) : 0;
     uint64_t begun_ns = clock_monotonic_ns();
-    error = error != 0 ? error : store_job(&engine->backend, job);
+    error = error != 0 ? error : volume_backend_job(&engine->backend, job);
     if (job->kind == CORE_COMMIT && error == 0) {
         histogram_observe(&engine->commits, clock_monotonic_ns() - begun_ns);
         defragment_committed(&engine->defragment, &job->commit);
@@ -219,8 +219,8 @@ static void *store_thread(void *arg)
     engine->store.id = gettid();
     bool may_write = background_verify_run(&engine->background_verify, engine->backend, &engine->giving_up);
     while (mailbox_wait_ms(&engine->store.box, &jobs, FILE_CHECK_MS)) {
-        if (file_check_due(&engine->store_check)) {
-            file_check_report(&engine->store_check, engine->loop, backend_lmdb_missing_path(engine->backend));
+        if (file_check_due(&engine->backend_check)) {
+            file_check_report(&engine->backend_check, engine->loop, backend_lmdb_missing_path(engine->backend));
         }
         struct list *node;
         while ((node = list_pop_front(&jobs)) != NULL) {
@@ -230,7 +230,7 @@ static void *store_thread(void *arg)
                 continue;
             }
             if (job->kind != CORE_DEFRAGMENT) {
-                job->error = carry_out_store_job(engine, job);
+                job->error = carry_out_backend_job(engine, job);
             } else if (!defragment(engine, job)) {
                 continue;
             }
@@ -335,16 +335,16 @@ static void retire(struct core_env *env, struct kv *kv)
 }
 
 /* The heaps keep what is freed (settle_memory in serve.c), and this may have been much. */
-static int close_backend(void *store)
+static int close_backend(void *backend)
 {
-    backend_close(store);
+    backend_close(backend);
     malloc_trim(0);
     return 0;
 }
 
-static void close_store(struct core_env *env, struct backend *store)
+static void close_backend_later(struct core_env *env, struct backend *backend)
 {
-    post_work(container_of(env, struct engine, env), close_backend, store);
+    post_work(container_of(env, struct engine, env), close_backend, backend);
 }
 
 static int trim_heap(void *arg)
@@ -364,7 +364,7 @@ struct dropped {
     uint64_t index;
 };
 
-static int remove_image(void *arg)
+static int remove_snapshot(void *arg)
 {
     struct dropped *dropped = arg;
     generation_drop_snapshot(dropped->config, dropped->index);
@@ -380,7 +380,7 @@ static void drop_snapshot(struct core_env *env, struct raft_position at)
     }
     struct dropped *dropped = mem_zalloc(sizeof *dropped);
     *dropped = (struct dropped){.config = engine->generation, .index = at.index};
-    post_work(engine, remove_image, dropped);
+    post_work(engine, remove_snapshot, dropped);
 }
 
 void engine_enable_snapshot_install(struct engine *engine, const struct generation_config *config)
@@ -418,7 +418,7 @@ static void start(struct core_env *env, struct core_job *job)
     case JOB_QUEUE_LOG:
         post_log(engine, job);
         break;
-    case JOB_QUEUE_STORE:
+    case JOB_QUEUE_BACKEND:
         mailbox_post(&engine->store.box, &job->node);
         break;
     case JOB_QUEUE_WORKER:
@@ -458,7 +458,7 @@ static bool deliver(struct loop_hook *hook)
         core_job_done(engine->core, container_of(node, struct core_job, node));
     }
     if (engine->core != NULL) {
-        core_set_files_missing(engine->core, engine->wal_check.missing || engine->store_check.missing);
+        core_set_files_missing(engine->core, engine->wal_check.missing || engine->backend_check.missing);
     }
     return false;
 }
@@ -490,7 +490,7 @@ void engine_start(struct engine *engine, struct loop *loop, const struct log_job
                 .clock_ns = clock_ns,
                 .late = late,
                 .retire = retire,
-                .close_store = close_store,
+                .close_backend = close_backend_later,
                 .heap_freed = heap_freed,
                 .drop_snapshot = drop_snapshot,
                 .write_index_cache = write_index_cache},

@@ -31,18 +31,18 @@ struct engine {
     struct core *core;   /* set by engine_attach */
     struct loop *loop;
     struct log_jobs log_jobs; /* the log's thread has it */
-    struct backend *backend;  /* owned by the backend thread */
+    struct backend *backend;  /* owned by the store thread */
     struct engine_thread log, store, worker, builder;
     struct list for_log; /* jobs for the WAL thread, queued until the iteration ends */
     struct loop_flush log_flush;
     struct slow_sync slow_sync;
-    struct file_check wal_check, store_check;
+    struct file_check wal_check, backend_check;
     struct histogram commits;                   /* how long each took */
     struct histogram log_works[LOG_WORKS];      /* the same; syncs have slow_sync.took */
     uint64_t log_began_ns;                      /* the log's thread has it */
     const struct generation_config *generation; /* NULL: snapshots cannot be installed */
     struct defragment defragment;
-    struct background_verify background_verify;  /* owned by the backend thread */
+    struct background_verify background_verify;  /* owned by the store thread */
     struct index_cache_file index_cache_reading; /* the worker's */
     atomic_bool giving_up;                       /* stop waiting for disk space, and abort long jobs */
     struct mailbox finished;

@@ -12,12 +12,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define IMAGE_ENDING ".snap.db"
+#define SNAPSHOT_ENDING ".snap.db"
 #define STEP_ROWS 10000
 
 char *generation_snapshot(const struct generation_config *config, uint64_t index)
 {
-    return mem_printf("%s/%016" PRIx64 IMAGE_ENDING, config->snap_dir, index);
+    return mem_printf("%s/%016" PRIx64 SNAPSHOT_ENDING, config->snap_dir, index);
 }
 
 /* --- building ----------------------------------------------------------------------------------------------------- */
@@ -43,7 +43,7 @@ static int install(const struct generation_config *config, struct raft_position 
                    const atomic_bool *give_up, char **reason)
 {
     uint8_t id[8], cluster[8];
-    char *image = generation_snapshot(config, at.index);
+    char *snapshot = generation_snapshot(config, at.index);
     put_be64(id, config->member_id);
     put_be64(cluster, config->cluster_id);
     const struct backend_op rows[] = {
@@ -51,8 +51,8 @@ static int install(const struct generation_config *config, struct raft_position 
         {BACKEND_PUT, BACKEND_KEDGE, bytes_str(MARK_CLUSTER_ID), bytes_of(cluster, 8)},
         kv_provenance_row(KV_COPIED),
     };
-    const struct snapshot_install_config settings = {.image = image,
-                                                     .store = path,
+    const struct snapshot_install_config settings = {.snapshot = snapshot,
+                                                     .backend = path,
                                                      .verify = true,
                                                      .index = at.index,
                                                      .term = at.term,
@@ -61,7 +61,7 @@ static int install(const struct generation_config *config, struct raft_position 
     struct snapshot_install *work = snapshot_install_new(&settings);
     int error = run_install(work, give_up, reason);
     snapshot_install_free(work);
-    free(image);
+    free(snapshot);
     return error;
 }
 
@@ -69,13 +69,13 @@ static int install(const struct generation_config *config, struct raft_position 
 static int open_generation(const struct generation_config *config, const char *path, struct generation *out,
                            char **reason)
 {
-    struct backend_lmdb_config store = config->store;
+    struct backend_lmdb_config backend = config->backend;
     struct kv_config state = config->kv;
     state.rows = kv_rows_new();
-    store.path = path;
-    store.beside_others = true;
-    store.rows = kv_rows_reader(state.rows);
-    int error = backend_open_lmdb(&store, &out->backend, reason);
+    backend.path = path;
+    backend.beside_others = true;
+    backend.rows = kv_rows_reader(state.rows);
+    int error = backend_open_lmdb(&backend, &out->backend, reason);
     if (error == 0) {
         error = kv_open(&state, out->backend, &out->kv, reason);
     } else {
@@ -87,7 +87,7 @@ static int open_generation(const struct generation_config *config, const char *p
     return error;
 }
 
-static void remove_store(const char *path)
+static void remove_backend(const char *path)
 {
     char *lock = mem_printf("%s-lock", path);
     deferred_unlink(path);
@@ -106,7 +106,7 @@ int generation_build(const struct generation_config *config, struct raft_positio
     if (error == 0) {
         error = open_generation(config, path, out, reason);
         if (error != 0) {
-            remove_store(path);
+            remove_backend(path);
         }
     }
     free(path);
@@ -122,17 +122,17 @@ static char *copy_path(const struct generation_config *config)
 int generation_copy(const struct generation_config *config, struct backend *from, const atomic_bool *give_up,
                     struct backend **out, char **reason)
 {
-    struct backend_lmdb_config store = config->store;
+    struct backend_lmdb_config backend = config->backend;
     char *path = copy_path(config);
     *reason = NULL;
     FAILPOINT(defragBeforeCopy);
     int error = FAILPOINT_FAILS(defragOpenFileError, reason) ? ERR_IO : backend_lmdb_copy(from, path, give_up);
     if (error == 0) {
-        store.path = path;
-        store.beside_others = true;
-        error = FAILPOINT_FAILS(defragdbFail, reason) ? ERR_IO : backend_open_lmdb(&store, out, reason);
+        backend.path = path;
+        backend.beside_others = true;
+        error = FAILPOINT_FAILS(defragdbFail, reason) ? ERR_IO : backend_open_lmdb(&backend, out, reason);
         if (error != 0) {
-            remove_store(path);
+            remove_backend(path);
         }
     }
     free(path);
@@ -144,7 +144,7 @@ void generation_drop_copy(const struct generation_config *config, struct backend
     if (copy != NULL) {
         char *path = copy_path(config);
         backend_close(copy);
-        remove_store(path);
+        remove_backend(path);
         free(path);
     }
 }
@@ -154,7 +154,7 @@ void generation_drop_copy(const struct generation_config *config, struct backend
 int generation_install(const struct generation_config *config, struct generation *generation, uint64_t index)
 {
     FAILPOINT(raftBeforeApplySnap);
-    int error = backend_lmdb_rename(generation->backend, config->store.path);
+    int error = backend_lmdb_rename(generation->backend, config->backend.path);
     FAILPOINT(raftAfterApplySnap);
     if (error == 0 && !config->keeps_snapshots) {
         generation_drop_snapshot(config, index);
@@ -164,9 +164,9 @@ int generation_install(const struct generation_config *config, struct generation
 
 void generation_drop_snapshot(const struct generation_config *config, uint64_t index)
 {
-    char *image = generation_snapshot(config, index);
-    deferred_unlink(image);
-    free(image);
+    char *snapshot = generation_snapshot(config, index);
+    deferred_unlink(snapshot);
+    free(snapshot);
 }
 
 void generation_close(struct generation *generation)
@@ -183,12 +183,12 @@ void generation_remove_snapshots(const struct generation_config *config, uint64_
         return;
     }
     for (struct dirent *entry; (entry = readdir(stream)) != NULL;) {
-        size_t len = strlen(entry->d_name), ending = strlen(IMAGE_ENDING);
-        if (len > ending && strcmp(entry->d_name + len - ending, IMAGE_ENDING) == 0 &&
+        size_t len = strlen(entry->d_name), ending = strlen(SNAPSHOT_ENDING);
+        if (len > ending && strcmp(entry->d_name + len - ending, SNAPSHOT_ENDING) == 0 &&
             strtoull(entry->d_name, NULL, 16) <= index) {
-            char *image = mem_printf("%s/%s", config->snap_dir, entry->d_name);
-            deferred_unlink(image);
-            free(image);
+            char *snapshot = mem_printf("%s/%s", config->snap_dir, entry->d_name);
+            deferred_unlink(snapshot);
+            free(snapshot);
         }
     }
     closedir(stream);

@@ -6,13 +6,13 @@
 #define SERVER_STORAGE_GENERATION_H
 
 #include "kv/kv.h"
-#include "kv/recovery/store_meta.h"
+#include "kv/recovery/backend_meta.h"
 #include "raft/types.h"
 #include <stdatomic.h>
 
 struct generation_config {
-    const char *snap_dir;             /* DIR/member/snap, which holds snapshots as %016x.snap.db */
-    struct backend_lmdb_config store; /* path: where the store in use is */
+    const char *snap_dir;               /* DIR/member/snap, which holds snapshots as %016x.snap.db */
+    struct backend_lmdb_config backend; /* path: where the store in use is */
     struct kv_config kv;
     uint64_t member_id, cluster_id;
     bool keeps_snapshots; /* keep installed snapshots: server/migrate/etcd_readable.h */

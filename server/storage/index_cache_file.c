@@ -23,7 +23,7 @@
 struct index_cache_reading {
     pthread_t thread;
     int fd;
-    struct index_cache *image;
+    struct index_cache *cache;
 };
 
 static char *path_of(const char *snap_dir, const char *ending)
@@ -50,7 +50,7 @@ static bool read_piece(void *arg, uint8_t *to, size_t len)
 static void *run(void *arg)
 {
     struct index_cache_reading *saved = arg;
-    saved->image = index_cache_read(read_piece, saved);
+    saved->cache = index_cache_read(read_piece, saved);
     return NULL;
 }
 
@@ -76,9 +76,9 @@ struct kv_rows *index_cache_file_rows(const struct index_cache_reading *saved)
 /* What a crash left of the last piece would hide those that come behind it. */
 static void cut_end(struct index_cache_reading *saved)
 {
-    if (saved->image != NULL && ftruncate(saved->fd, (off_t)saved->image->bytes) != 0) {
-        index_cache_free(saved->image);
-        saved->image = NULL;
+    if (saved->cache != NULL && ftruncate(saved->fd, (off_t)saved->cache->bytes) != 0) {
+        index_cache_free(saved->cache);
+        saved->cache = NULL;
     }
 }
 
@@ -88,7 +88,7 @@ void index_cache_file_end(struct index_cache_reading *saved, struct kv_rows *row
         pthread_join(saved->thread, NULL);
         cut_end(saved);
         close(saved->fd);
-        kv_rows_from_cache(rows, saved->image);
+        kv_rows_from_cache(rows, saved->cache);
         free(saved);
     }
 }
@@ -118,10 +118,10 @@ static int open_new(struct index_cache_file *file)
 /* The cache only saves time, so it must leave space for the WAL and the database. A small database needs little. */
 static bool has_space(const struct index_cache_file *file, size_t bytes)
 {
-    char *store = mem_printf("%s/db", file->snap_dir);
+    char *backend = mem_printf("%s/db", file->snap_dir);
     struct stat info;
-    bool exists = stat(store, &info) == 0;
-    free(store);
+    bool exists = stat(backend, &info) == 0;
+    free(backend);
     return exists &&
            dir_free_bytes(file->fd) > bytes + (uint64_t)(info.st_size < SPARE_BYTES ? info.st_size : SPARE_BYTES);
 }

@@ -53,7 +53,7 @@ static size_t next_window(const struct snapshot_reader *r, uint64_t offset)
 
 int reader_fetch(struct snapshot_reader *r, uint64_t offset, size_t len, struct bytes *out)
 {
-    CHECK(offset <= r->image_bytes && len <= r->image_bytes - offset);
+    CHECK(offset <= r->snapshot_bytes && len <= r->snapshot_bytes - offset);
     if (r->source->map != NULL) {
         *out = bytes_of(r->source->map + offset, len);
         r->progress = offset + len > r->progress ? offset + len : r->progress;
@@ -62,7 +62,7 @@ int reader_fetch(struct snapshot_reader *r, uint64_t offset, size_t len, struct 
     bool inside = offset >= r->window_offset && offset - r->window_offset <= r->window.len &&
                   len <= r->window.len - (offset - r->window_offset);
     if (!inside) {
-        uint64_t left = r->image_bytes - offset, want = next_window(r, offset);
+        uint64_t left = r->snapshot_bytes - offset, want = next_window(r, offset);
         int error_number = 0;
         want = want < len ? len : want < left ? want : left;
         r->window.len = 0;

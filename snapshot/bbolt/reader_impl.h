@@ -53,7 +53,7 @@ struct snapshot_reader {
     struct snapshot_source *source;
     bool verify, has_checksum, no_database;
     enum reader_phase phase;
-    uint64_t image_bytes; /* the file without the checksum */
+    uint64_t snapshot_bytes; /* the file without the checksum */
     struct page_meta meta;
     uint8_t *reached, *freed; /* a bit for each page */
     EVP_MD_CTX *digest;
@@ -87,7 +87,8 @@ int reader_tree_open(struct snapshot_reader *r, struct reader_tree *tree, uint64
 /* A tree of one leaf page, which is at this offset in the file. */
 int reader_tree_open_leaf(struct snapshot_reader *r, struct reader_tree *tree, struct bytes page, uint64_t offset);
 /* image: the leaf's bytes, which are at this offset in the file */
-int reader_tree_open_inline(struct snapshot_reader *r, struct reader_tree *tree, struct bytes image, uint64_t offset);
+int reader_tree_open_inline(struct snapshot_reader *r, struct reader_tree *tree, struct bytes contents,
+                            uint64_t offset);
 /* The next row: 1; 0 at the end; or an error. *offset: of the value. */
 int reader_tree_next(struct snapshot_reader *r, struct reader_tree *tree, struct bytes *key, struct bytes *value,
                      bool *is_bucket, uint64_t *offset);

@@ -14,7 +14,7 @@ static int meta_at(struct snapshot_reader *r, uint64_t offset, struct page_meta 
 {
     struct bytes page;
     *wrong = "the file ends before its meta pages";
-    if (offset > r->image_bytes || r->image_bytes - offset < PAGE_META_END) {
+    if (offset > r->snapshot_bytes || r->snapshot_bytes - offset < PAGE_META_END) {
         return 0;
     }
     int error = reader_fetch(r, offset, PAGE_META_END, &page);
@@ -83,7 +83,7 @@ static int choose_meta(struct snapshot_reader *r, uint32_t page_bytes, uint64_t 
 static int check_meta(struct snapshot_reader *r, uint64_t offset)
 {
     const struct page_meta *m = &r->meta;
-    uint64_t pages = r->image_bytes / m->page_bytes;
+    uint64_t pages = r->snapshot_bytes / m->page_bytes;
     if (m->high_water < 3 || m->high_water > pages) {
         return reader_refuse(r, offset, "%" PRIu64 " pages are in use, but the file has %" PRIu64 ": it is truncated",
                              m->high_water, pages);
@@ -105,7 +105,7 @@ int reader_open(struct snapshot_reader *r)
     uint32_t page_bytes;
     uint64_t offset = 0;
     r->has_checksum = r->source->size % SECTOR == 32;
-    r->image_bytes = r->source->size - (r->has_checksum ? 32 : 0);
+    r->snapshot_bytes = r->source->size - (r->has_checksum ? 32 : 0);
     int error = find_page_size(r, &page_bytes);
     error = error != 0 ? error : choose_meta(r, page_bytes, &offset);
     error = error != 0 ? error : check_meta(r, offset);
@@ -124,12 +124,12 @@ static int checksum_end(struct snapshot_reader *r)
     CHECK(EVP_DigestFinal_ex(r->digest, is, NULL) == 1);
     struct buffer trailer = {0};
     said = buffer_reserve(&trailer, 32);
-    int error = r->source->read(r->source, r->image_bytes, said, 32, &error_number);
+    int error = r->source->read(r->source, r->snapshot_bytes, said, 32, &error_number);
     if (error != 0) {
-        snprintf(r->reason, sizeof r->reason, "offset %" PRIu64 ": %s", r->image_bytes, strerror(error_number));
+        snprintf(r->reason, sizeof r->reason, "offset %" PRIu64 ": %s", r->snapshot_bytes, strerror(error_number));
     } else if (memcmp(is, said, 32) != 0) {
         snapshot_checksum_text(said, is, r->checksum_mismatch);
-        error = reader_refuse(r, r->image_bytes, "%s", r->checksum_mismatch);
+        error = reader_refuse(r, r->snapshot_bytes, "%s", r->checksum_mismatch);
     }
     buffer_free(&trailer);
     return error;
@@ -145,8 +145,8 @@ int reader_checksum_step(struct snapshot_reader *r)
         r->digest = EVP_MD_CTX_new();
         CHECK(r->digest != NULL && EVP_DigestInit_ex(r->digest, EVP_sha256(), NULL) == 1);
     }
-    for (int i = 0; i < SLICES && r->digested < r->image_bytes; i++) {
-        uint64_t left = r->image_bytes - r->digested;
+    for (int i = 0; i < SLICES && r->digested < r->snapshot_bytes; i++) {
+        uint64_t left = r->snapshot_bytes - r->digested;
         size_t len = left < READER_WINDOW ? (size_t)left : READER_WINDOW;
         struct bytes piece;
         int error = reader_fetch(r, r->digested, len, &piece);
@@ -156,7 +156,7 @@ int reader_checksum_step(struct snapshot_reader *r)
         CHECK(EVP_DigestUpdate(r->digest, piece.data, piece.len) == 1);
         r->digested += len;
     }
-    return r->digested < r->image_bytes ? SNAPSHOT_MORE : checksum_end(r);
+    return r->digested < r->snapshot_bytes ? SNAPSHOT_MORE : checksum_end(r);
 }
 
 /* --- pages -------------------------------------------------------------------------------------------------------- */

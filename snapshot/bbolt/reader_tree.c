@@ -159,16 +159,16 @@ int reader_tree_open_leaf(struct snapshot_reader *r, struct reader_tree *tree, s
     return check_count(r, offset, count, page.len);
 }
 
-int reader_tree_open_inline(struct snapshot_reader *r, struct reader_tree *tree, struct bytes image, uint64_t offset)
+int reader_tree_open_inline(struct snapshot_reader *r, struct reader_tree *tree, struct bytes contents, uint64_t offset)
 {
-    if (image.len < PAGE_HEAD) {
-        return reader_refuse(r, offset, "an inline bucket has only %zu bytes", image.len);
+    if (contents.len < PAGE_HEAD) {
+        return reader_refuse(r, offset, "an inline bucket has only %zu bytes", contents.len);
     }
-    struct page_head head = page_head_get(image.data);
+    struct page_head head = page_head_get(contents.data);
     if (head.id != 0 || head.flags != PAGE_LEAF || head.overflow != 0) {
         return reader_refuse(r, offset, "an inline bucket is not a leaf page");
     }
-    return reader_tree_open_leaf(r, tree, image, offset);
+    return reader_tree_open_leaf(r, tree, contents, offset);
 }
 
 /* To the next leaf. 1, 0 at the end, or an error. */

@@ -13,7 +13,7 @@
 enum { KEY_BYTES = 64, RUN = 1000, BATCH_BYTES = 64 << 20, BATCH_ROWS = 1 << 17 };
 
 struct filling {
-    struct backend *store;
+    struct backend *backend;
     struct raft_position at;
     int64_t revision; /* the last one */
     struct index_digest digest;
@@ -21,21 +21,21 @@ struct filling {
     struct backend_op ops[BATCH_ROWS + 1];
 };
 
-static struct backend *open_store(const char *path)
+static struct backend *open_backend(const char *path)
 {
     const struct backend_lmdb_config config = {.path = path, .unsafe_no_sync = true};
-    struct backend *store;
+    struct backend *backend;
     char *reason = NULL;
-    int error = backend_open_lmdb(&config, &store, &reason);
+    int error = backend_open_lmdb(&config, &backend, &reason);
     CHECK(error == 0, "%s", reason == NULL ? error_text(error) : reason);
-    return store;
+    return backend;
 }
 
 /* Where the member is; it must be a new one. */
 static void find_place(struct filling *f)
 {
     struct replay *replay;
-    CHECK(replay_open(f->store, &replay, NULL) == 0);
+    CHECK(replay_open(f->backend, &replay, NULL) == 0);
     f->at = replay_at(replay);
     f->revision = replay_revision(replay);
     CHECK(f->revision == 1, "the store has keys already");
@@ -87,7 +87,7 @@ static uint64_t commit_some(struct filling *f, size_t value_bytes)
         bytes += row->len;
     }
     f->ops[batch.count++] = index_digest_row(f->at.index, &f->digest, &(struct compaction_progress){0}, tally_row);
-    CHECK(backend_commit(f->store, &batch) == 0);
+    CHECK(backend_commit(f->backend, &batch) == 0);
     arena_free(&arena);
     return bytes;
 }
@@ -100,13 +100,13 @@ int main(int argc, char **argv)
     uint64_t wanted = (uint64_t)(strtod(argv[2], NULL) * (double)(1 << 30)), done = 0;
     size_t value_bytes = argc > 3 ? strtoull(argv[3], NULL, 10) : 8000;
     random_seed(&f->random, 1);
-    f->store = open_store(path);
+    f->backend = open_backend(path);
     find_place(f);
     while (done < wanted) {
         done += commit_some(f, value_bytes);
     }
     printf("%" PRId64 " keys, %.1f GB\n", f->revision - 1, (double)done / 1e9);
-    backend_close(f->store);
+    backend_close(f->backend);
     free(path);
     free(f);
     return 0;

@@ -21,7 +21,7 @@ static double seconds(clockid_t clock)
     return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
-static struct backend *open_store(const char *path, struct kv_rows *rows, bool left)
+static struct backend *open_backend(const char *path, struct kv_rows *rows, bool left)
 {
     const struct backend_lmdb_config config = {
         .path = path, .rows = rows == NULL ? NULL : kv_rows_reader(rows), .check_later_above = left ? LARGE : 0};
@@ -58,7 +58,7 @@ static void digest(struct index_digest *to, const struct row *row, uint64_t keys
 
 static void fill(const char *path, uint64_t keys, size_t value_bytes, uint64_t versions)
 {
-    struct backend *backend = open_store(path, NULL, false);
+    struct backend *backend = open_backend(path, NULL, false);
     struct backend_op *ops = mem_alloc((BATCH + 1) * sizeof *ops);
     struct index_digest all = {0};
     uint8_t tally_row[INDEX_DIGEST_ROW_SIZE];
@@ -84,7 +84,7 @@ static void fill(const char *path, uint64_t keys, size_t value_bytes, uint64_t v
     backend_close(backend);
 }
 
-static void store_batches(struct kv *kv, struct backend *backend)
+static void backend_batches(struct kv *kv, struct backend *backend)
 {
     struct backend_batch batch;
     while (kv_batch_close(kv, &batch)) {
@@ -99,7 +99,7 @@ static void start(const char *folder, const char *path, const char *what)
     double begun = seconds(CLOCK_MONOTONIC), cpu = seconds(CLOCK_PROCESS_CPUTIME_ID);
     struct index_cache_reading *saved = index_cache_file_begin(folder);
     const struct kv_config config = {.member_id = 1, .rows = index_cache_file_rows(saved)};
-    struct backend *backend = open_store(path, config.rows, saved != NULL);
+    struct backend *backend = open_backend(path, config.rows, saved != NULL);
     index_cache_file_end(saved, config.rows);
     double read = seconds(CLOCK_MONOTONIC), read_cpu = seconds(CLOCK_PROCESS_CPUTIME_ID);
     struct kv *kv;
@@ -108,7 +108,7 @@ static void start(const char *folder, const char *path, const char *what)
     double built = seconds(CLOCK_MONOTONIC), built_cpu = seconds(CLOCK_PROCESS_CPUTIME_ID);
     CHECK(backend_lmdb_check(backend, NULL, NULL, NULL) == 0);
     double checked = seconds(CLOCK_MONOTONIC), checked_cpu = seconds(CLOCK_PROCESS_CPUTIME_ID);
-    store_batches(kv, backend);
+    backend_batches(kv, backend);
     index_cache_file_write(folder, kv);
     double left = seconds(CLOCK_MONOTONIC), left_cpu = seconds(CLOCK_PROCESS_CPUTIME_ID);
     printf("%s, %llu keys, %llu changes: read %.2f s (%.2f s of CPU), built %.2f s (%.2f), "

@@ -50,7 +50,7 @@ static struct bytes revision(uint8_t out[17], uint64_t number)
     return bytes_of(out, 17);
 }
 
-static void open_store(struct bench *x)
+static void open_backend(struct bench *x)
 {
     struct backend_lmdb_config config = {.path = x->path};
     char *reason = NULL;
@@ -184,7 +184,7 @@ int main(int argc, char **argv)
     x->value_bytes = argc > 3 ? strtoull(argv[3], NULL, 10) : 283;
     x->value = mem_zalloc(x->value_bytes + 1);
     CHECK(x->rows > 0);
-    open_store(x);
+    open_backend(x);
     put_all(x);
     sizes(x, "sizes");
     commit_small(x);
@@ -194,7 +194,7 @@ int main(int argc, char **argv)
     backend_close(x->b);
     walk(x);
     begin(x);
-    open_store(x);
+    open_backend(x);
     end(x, "open", 1);
     delete_most(x);
     sizes(x, "sizes");

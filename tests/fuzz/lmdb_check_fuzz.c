@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
-#include "tests/support/store_image.h"
+#include "tests/support/lmdb_sample.h"
 #include "tests/support/test_file.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +15,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static struct buffer image;
+static struct buffer contents;
 static uint64_t sum, sum_before;
 
 static void prepare(void)
@@ -24,13 +24,13 @@ static void prepare(void)
     struct lmdb_check check;
     CHECK(mkdtemp(folder) != NULL);
     char *path = mem_printf("%s/db", folder), *lock = mem_printf("%s/db-lock", folder);
-    store_image_create(path);
-    image = test_file_read(path);
-    CHECK(store_image_walk(buffer_bytes(&image), &sum, &check) == 0);
-    uint8_t *failed = mem_alloc(image.len);
-    memcpy(failed, image.data, image.len);
-    store_image_fail_commit(failed);
-    CHECK(store_image_walk(bytes_of(failed, image.len), &sum_before, &check) == 0);
+    lmdb_sample_create(path);
+    contents = test_file_read(path);
+    CHECK(lmdb_sample_walk(buffer_bytes(&contents), &sum, &check) == 0);
+    uint8_t *failed = mem_alloc(contents.len);
+    memcpy(failed, contents.data, contents.len);
+    lmdb_sample_fail_commit(failed);
+    CHECK(lmdb_sample_walk(bytes_of(failed, contents.len), &sum_before, &check) == 0);
     free(failed);
     unlink(path);
     unlink(lock);
@@ -46,7 +46,7 @@ static size_t place(const uint8_t *p)
     if (at & 1 << 23) {
         at = (at >> 8 & 0x7fff) * 4096 + (at & 0x7f);
     }
-    return at % (image.len - 4);
+    return at % (contents.len - 4);
 }
 
 static void patch(uint8_t *copy, const uint8_t *p)
@@ -62,7 +62,7 @@ static void patch(uint8_t *copy, const uint8_t *p)
             copy[at + i] ^= byte;
             break;
         default:
-            copy[at + i] = image.data[(from + i) % image.len];
+            copy[at + i] = contents.data[(from + i) % contents.len];
             break;
         }
     }
@@ -90,21 +90,21 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct lmdb_check check;
     uint64_t seen;
-    if (image.len == 0) {
+    if (contents.len == 0) {
         prepare();
     }
-    size_t len = image.len;
+    size_t len = contents.len;
     if (size > 0 && data[0] % 8 == 0) { /* a cut file */
-        len = (size_t)(data[0] / 8) * image.len / 32;
+        len = (size_t)(data[0] / 8) * contents.len / 32;
     }
     uint8_t *copy = mem_alloc(len + 1);
-    uint8_t *whole = mem_alloc(image.len);
-    memcpy(whole, image.data, image.len);
+    uint8_t *whole = mem_alloc(contents.len);
+    memcpy(whole, contents.data, contents.len);
     for (size_t i = 1; i + 6 <= size; i += 6) {
         patch(whole, data + i);
     }
     memcpy(copy, whole, len);
-    if (store_image_walk(bytes_of(copy, len), &seen, &check) == 0) {
+    if (lmdb_sample_walk(bytes_of(copy, len), &seen, &check) == 0) {
         CHECK(seen == sum || (check.failed_write && seen == sum_before));
     } else {
         CHECK(check.class != LMDB_CHECK_FINE && check.reason[0] != 0);

@@ -1,7 +1,7 @@
 /* Any bytes as the response to a snapshot request; also after a valid head, so that the later parts are reached. The result
  * must not depend on how the bytes are split. */
 #include "base/check.h"
-#include "server/heal/peer_frame.h"
+#include "server/repair/peer_frame.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

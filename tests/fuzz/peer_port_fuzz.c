@@ -48,39 +48,39 @@ static bool was_removed(void *owner, uint64_t id)
     return id == 8;
 }
 
-static int on_image(void *owner, struct peer_snapshot *image)
+static int on_snapshot(void *owner, struct peer_snapshot *snapshot)
 {
     (void)owner;
-    CHECK(image->message->snapshot_conf != NULL && image->message->snapshot.index != 0);
-    if (image->message->snapshot.term == 9) {
+    CHECK(snapshot->message->snapshot_conf != NULL && snapshot->message->snapshot.index != 0);
+    if (snapshot->message->snapshot.term == 9) {
         return ERR_DISK_FULL;
     }
     begun++;
     return 0;
 }
 
-static bool on_image_data(void *owner, struct peer_snapshot *image, struct bytes data)
+static bool on_snapshot_data(void *owner, struct peer_snapshot *snapshot, struct bytes data)
 {
     (void)owner;
     CHECK(data.len > 0);
     pause_next = !pause_next;
-    paused = pause_next ? image : paused;
+    paused = pause_next ? snapshot : paused;
     return !pause_next;
 }
 
-static void on_image_finish(void *owner, struct peer_snapshot *image)
+static void on_snapshot_finish(void *owner, struct peer_snapshot *snapshot)
 {
     (void)owner;
     ended++;
-    paused = paused == image ? NULL : paused;
-    peer_snapshot_done(image, image->received_bytes % 2 == 0 ? 0 : ERR_IO, NULL);
+    paused = paused == snapshot ? NULL : paused;
+    peer_snapshot_done(snapshot, snapshot->received_bytes % 2 == 0 ? 0 : ERR_IO, NULL);
 }
 
-static void on_image_abort(void *owner, struct peer_snapshot *image)
+static void on_snapshot_abort(void *owner, struct peer_snapshot *snapshot)
 {
     (void)owner;
     ended++;
-    paused = paused == image ? NULL : paused;
+    paused = paused == snapshot ? NULL : paused;
 }
 
 static void on_conflict(void *owner, struct bytes description)
@@ -104,10 +104,10 @@ static const struct peer_events events = {
     .removed = on_removed,
     .was_removed = was_removed,
     .conflict = on_conflict,
-    .snapshot_begin = on_image,
-    .snapshot_data = on_image_data,
-    .snapshot_finish = on_image_finish,
-    .snapshot_abort = on_image_abort,
+    .snapshot_begin = on_snapshot,
+    .snapshot_data = on_snapshot_data,
+    .snapshot_finish = on_snapshot_finish,
+    .snapshot_abort = on_snapshot_abort,
 };
 
 static void handle(void *owner, struct http1_request *request)
@@ -148,9 +148,9 @@ static void converse(struct bytes in, size_t step)
         }
         loop_step(&loop, 0);
         if (paused != NULL) {
-            struct peer_snapshot *image = paused;
+            struct peer_snapshot *snapshot = paused;
             paused = NULL;
-            peer_snapshot_more(image);
+            peer_snapshot_more(snapshot);
         }
         while (read(ends[1], answer, sizeof answer) > 0) {
         }
@@ -159,9 +159,9 @@ static void converse(struct bytes in, size_t step)
     close(ends[1]);
     for (int i = 0; i < 8; i++) {
         if (paused != NULL) {
-            struct peer_snapshot *image = paused;
+            struct peer_snapshot *snapshot = paused;
             paused = NULL;
-            peer_snapshot_more(image);
+            peer_snapshot_more(snapshot);
         }
         loop_step(&loop, 0);
     }

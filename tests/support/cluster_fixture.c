@@ -60,16 +60,16 @@ static void send_snapshot(struct core_env *env, const struct raft_message *messa
     (void)kv_members(bed->kv, &members);
     CHECK(message->snapshot.index == view->at.index && message->snapshot_conf->voters.count > 0);
     CHECK(message->snapshot_conf->voters.count + message->snapshot_conf->learners.count == members);
-    c->images++;
+    c->snapshots++;
     size_t to = (size_t)message->to - 1;
-    bool arrives = c->images_arrive && !c->cut[number(c, bed)][to];
+    bool arrives = c->snapshots_arrive && !c->cut[number(c, bed)][to];
     if (arrives) {
         struct flying *flying = calloc(1, sizeof *flying);
         flying->due_ms = c->now_ms + delay(c);
         raft_message_copy(&flying->message, &flying->owner, message);
-        core_fixture_export(view->read, &c->beds[to].image);
+        core_fixture_export(view->read, &c->beds[to].snapshot);
         if (c->damage != NULL) {
-            c->damage(&c->beds[to].image);
+            c->damage(&c->beds[to].snapshot);
         }
         list_push_back(&c->messages, &flying->node);
     }

@@ -25,9 +25,9 @@ struct cluster_fixture {
     bool silent[CLUSTER_FIXTURE_MAX];                   /* not taken for active by the others, though messages pass */
     struct list messages, calls;                        /* on their way */
     bool paused[CLUSTER_FIXTURE_MAX];                   /* takes no turn; what is sent to it waits */
-    size_t images;                                      /* that leaders wanted to send */
-    bool images_arrive;                                 /* all at once, with their message; else they are lost */
-    void (*damage)(struct buffer *image);               /* on the way; NULL: nothing happens to them */
+    size_t snapshots;                                   /* that leaders wanted to send */
+    bool snapshots_arrive;                              /* all at once, with their message; else they are lost */
+    void (*damage)(struct buffer *snapshot);            /* on the way; NULL: nothing happens to them */
     size_t delivered, lost, lease_calls, calls_open;
     /* A page of a member's peer port other than those that the bed has: fills in status and response. NULL: none. */
     bool (*page)(struct core_fixture *bed, struct core_peer_call *call);

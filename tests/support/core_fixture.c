@@ -2,9 +2,9 @@
 
 #include "base/check.h"
 #include "core/member/assemble.h"
+#include "core/member/backend_jobs.h"
 #include "core/member/checkpoint.h"
 #include "core/member/history.h"
-#include "core/member/store_jobs.h"
 #include "kv/watch/watch.h"
 #include "tests/support/memory_fs.h"
 #include <stdlib.h>
@@ -19,7 +19,7 @@
 static struct list *queue_of(struct core_fixture *bed, enum core_job_kind kind)
 {
     enum job_queue queue = job_queue(kind);
-    return queue == JOB_QUEUE_LOG ? &bed->log_jobs : queue == JOB_QUEUE_STORE ? &bed->store_jobs : &bed->work_jobs;
+    return queue == JOB_QUEUE_LOG ? &bed->log_jobs : queue == JOB_QUEUE_BACKEND ? &bed->backend_jobs : &bed->work_jobs;
 }
 
 static void start(struct core_env *env, struct core_job *job)
@@ -67,7 +67,7 @@ static void run_log(struct core_fixture *bed, struct list *jobs)
     CHECK(wal_prepare(bed->log.wal) == 0);
 }
 
-static int carry_out_store_job(struct core_fixture *bed, struct core_job *job)
+static int carry_out_backend_job(struct core_fixture *bed, struct core_job *job)
 {
     switch (job->kind) {
     case CORE_DEFRAGMENT: /* there is nothing to gain in memory */
@@ -89,7 +89,7 @@ static int carry_out_store_job(struct core_fixture *bed, struct core_job *job)
         bed->repacks += job->kind == CORE_REPACK;
         break;
     }
-    return store_job(&bed->backend, job);
+    return volume_backend_job(&bed->backend, job);
 }
 
 static bool waits(const struct core_fixture *bed, const struct core_job *job)
@@ -110,8 +110,8 @@ void core_fixture_one(struct core_fixture *bed, struct list *queue)
         run_log(bed, &alone);
         return;
     }
-    if (queue == &bed->store_jobs) {
-        job->error = carry_out_store_job(bed, job);
+    if (queue == &bed->backend_jobs) {
+        job->error = carry_out_backend_job(bed, job);
     } else if (job->kind == CORE_INSTALL) {
         job->error = core_fixture_install(bed, &job->install);
     } else {
@@ -241,7 +241,7 @@ void core_fixture_open(struct core_fixture *bed)
     bed->now_ms = 1000000;
     bed->space = (struct core_space){UINT64_MAX, UINT64_MAX};
     list_init(&bed->log_jobs);
-    list_init(&bed->store_jobs);
+    list_init(&bed->backend_jobs);
     list_init(&bed->work_jobs);
     bed->backend = backend_open_memory();
     bed->disk = memory_fs_new();
@@ -272,13 +272,13 @@ void core_fixture_stop(struct core_fixture *bed)
 
 void core_fixture_close(struct core_fixture *bed)
 {
-    bed->log_held = bed->store_held = bed->work_held = false;
+    bed->log_held = bed->backend_held = bed->work_held = false;
     core_fixture_stop(bed);
     CHECK(core_stopped(bed->core), "it does not stop");
     take_apart(bed);
     backend_close(bed->backend);
     memory_fs_free(bed->disk);
-    buffer_free(&bed->image);
+    buffer_free(&bed->snapshot);
     arena_free(&bed->arena);
 }
 
@@ -287,7 +287,7 @@ void core_fixture_close(struct core_fixture *bed)
 void core_fixture_crash(struct core_fixture *bed)
 {
     bed->log_full = bed->commits_full = true;
-    bed->log_held = bed->store_held = bed->work_held = false;
+    bed->log_held = bed->backend_held = bed->work_held = false;
     core_fixture_stop(bed);
     CHECK(core_stopped(bed->core), "it does not stop");
     take_apart(bed);
@@ -303,7 +303,7 @@ bool core_fixture_turn(struct core_fixture *bed)
 {
     bool more = core_turn(bed->core, bed->now_ms, WALL_MS + (int64_t)bed->now_ms);
     more |= carry_out(bed, &bed->log_jobs, bed->log_held);
-    more |= carry_out(bed, &bed->store_jobs, bed->store_held);
+    more |= carry_out(bed, &bed->backend_jobs, bed->backend_held);
     more |= carry_out(bed, &bed->work_jobs, bed->work_held);
     return more;
 }

@@ -30,8 +30,8 @@ struct core_fixture {
     uint64_t now_ms;
 
     /* Jobs that were started and are not done: they are carried out by core_fixture_turn unless their queue is held. */
-    struct list log_jobs, store_jobs, work_jobs;
-    bool log_held, store_held, work_held;
+    struct list log_jobs, backend_jobs, work_jobs;
+    bool log_held, backend_held, work_held;
     bool log_full; /* saves find no space: they wait, or come back with ERR_STOPPED once giving_up */
     bool giving_up;
     bool commits_full; /* commits end with ERR_DISK_FULL */
@@ -48,7 +48,7 @@ struct core_fixture {
     struct raft_hard_state hard_state;
 
     /* Images (core_fixture_snapshot.c) */
-    struct buffer image;                /* the last one that arrived: what CORE_INSTALL installs */
+    struct buffer snapshot;             /* the last one that arrived: what CORE_INSTALL installs */
     size_t installed, refused, retired; /* how many */
     struct arena arena;
 };

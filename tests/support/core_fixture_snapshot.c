@@ -9,10 +9,10 @@
 static int install_into(struct core_fixture *bed, struct raft_position at, struct backend *backend)
 {
     struct snapshot_memory memory;
-    snapshot_memory_init(&memory, buffer_bytes(&bed->image));
+    snapshot_memory_init(&memory, buffer_bytes(&bed->snapshot));
     const struct backend_op copied = kv_provenance_row(KV_COPIED);
-    const struct snapshot_install_config config = {.image = "image",
-                                                   .store = "store",
+    const struct snapshot_install_config config = {.snapshot = "image",
+                                                   .backend = "store",
                                                    .source = &memory.source,
                                                    .into = backend,
                                                    .index = at.index,

@@ -10,22 +10,22 @@ static struct memory_start *of_start(struct start *start)
     return container_of(start, struct memory_start, start);
 }
 
-static int open_store(struct start *start, bool create, struct kv **kv, char **reason)
+static int open_backend(struct start *start, bool create, struct kv **kv, char **reason)
 {
     struct memory_start *m = of_start(start);
-    if (*m->store == NULL && !create) {
+    if (*m->backend == NULL && !create) {
         return ERR_ABSENT;
     }
     if (m->corrupt) {
         *reason = mem_strdup("db: a page is corrupt");
         return ERR_CORRUPT_DATA;
     }
-    *m->store = *m->store != NULL ? *m->store : backend_open_memory();
+    *m->backend = *m->backend != NULL ? *m->backend : backend_open_memory();
     m->kv.member_id = start->facts.files.self.node_id;
-    return kv_open(&m->kv, *m->store, kv, reason);
+    return kv_open(&m->kv, *m->backend, kv, reason);
 }
 
-static void close_store(struct start *start)
+static void close_backend(struct start *start)
 {
     kv_close(start->kv);
 }
@@ -37,17 +37,17 @@ static int take_snapshot(struct start *start, struct kv **kv, char **reason)
     return 0;
 }
 
-static int set_store_aside(struct start *start, const char *dir, bool keep_spare, char **reason)
+static int set_backend_aside(struct start *start, const char *dir, bool keep_spare, char **reason)
 {
     (void)dir, (void)keep_spare, (void)reason;
     struct memory_start *m = of_start(start);
-    if (*m->store != NULL) {
+    if (*m->backend != NULL) {
         if (m->set_aside != NULL) {
             backend_close(m->set_aside);
         }
-        m->set_aside = *m->store;
+        m->set_aside = *m->backend;
     }
-    *m->store = NULL;
+    *m->backend = NULL;
     m->corrupt = false;
     return 0;
 }
@@ -56,8 +56,8 @@ static int place(struct start *start, struct raft_position at, char **reason)
 {
     (void)at, (void)reason;
     struct memory_start *m = of_start(start);
-    CHECK(*m->store == NULL);
-    *m->store = kv_backend(m->downloaded);
+    CHECK(*m->backend == NULL);
+    *m->backend = kv_backend(m->downloaded);
     m->downloaded = NULL;
     return 0;
 }
@@ -67,16 +67,16 @@ static int64_t wall_ms(struct start *start)
     return of_start(start)->wall_ms;
 }
 
-void memory_start_init(struct memory_start *m, const struct start_settings *settings, struct backend **store)
+void memory_start_init(struct memory_start *m, const struct start_settings *settings, struct backend **backend)
 {
     *m = (struct memory_start){.start = {.host = &m->host, .settings = *settings},
-                               .host = {.open_store = open_store,
-                                        .close_store = close_store,
+                               .host = {.open_backend = open_backend,
+                                        .close_backend = close_backend,
                                         .take_snapshot = take_snapshot,
-                                        .set_store_aside = set_store_aside,
+                                        .set_backend_aside = set_backend_aside,
                                         .place = place,
                                         .wall_ms = wall_ms},
-                               .store = store};
+                               .backend = backend};
 }
 
 void memory_start_free(struct memory_start *m)
@@ -86,9 +86,9 @@ void memory_start_free(struct memory_start *m)
         kv_close(m->start.kv);
     }
     if (m->downloaded != NULL) {
-        struct backend *store = kv_backend(m->downloaded);
+        struct backend *backend = kv_backend(m->downloaded);
         kv_close(m->downloaded);
-        backend_close(store);
+        backend_close(backend);
     }
     if (m->set_aside != NULL) {
         backend_close(m->set_aside);

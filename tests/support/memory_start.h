@@ -11,14 +11,14 @@ struct memory_start {
     struct kv_config kv; /* member_id is filled in */
     int64_t wall_ms;
 
-    struct backend **store;    /* the caller's; *store is NULL while there is no database */
+    struct backend **backend;  /* the caller's; *store is NULL while there is no database */
     bool corrupt;              /* *store does not open */
     struct kv *downloaded;     /* the caller's host.download builds it, on a new backend */
     struct backend *set_aside; /* the database that was replaced last; the caller may take it */
 };
 
 /* `m` must not move afterwards. */
-void memory_start_init(struct memory_start *m, const struct start_settings *settings, struct backend **store);
+void memory_start_init(struct memory_start *m, const struct start_settings *settings, struct backend **backend);
 /* Closes what the caller has not taken. To take the state machine, set start.kv to NULL. */
 void memory_start_free(struct memory_start *m);
 

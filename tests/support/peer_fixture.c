@@ -61,41 +61,41 @@ static void on_conflict(void *owner, struct bytes description)
     m->conflicts++;
 }
 
-static int on_image(void *owner, struct peer_snapshot *image)
+static int on_snapshot(void *owner, struct peer_snapshot *snapshot)
 {
     struct peer_fixture_member *m = owner;
     if (m->begin_error != 0) {
         return m->begin_error;
     }
     m->begun++;
-    m->image = image;
-    m->image_bytes.len = 0;
+    m->snapshot = snapshot;
+    m->snapshot_bytes.len = 0;
     return 0;
 }
 
-static bool on_image_data(void *owner, struct peer_snapshot *image, struct bytes data)
+static bool on_snapshot_data(void *owner, struct peer_snapshot *snapshot, struct bytes data)
 {
     struct peer_fixture_member *m = owner;
-    CHECK(image == m->image);
-    buffer_append(&m->image_bytes, data.data, data.len);
+    CHECK(snapshot == m->snapshot);
+    buffer_append(&m->snapshot_bytes, data.data, data.len);
     return !m->slow;
 }
 
-static void on_image_finish(void *owner, struct peer_snapshot *image)
+static void on_snapshot_finish(void *owner, struct peer_snapshot *snapshot)
 {
     struct peer_fixture_member *m = owner;
     m->finished++;
     if (!m->hold) {
-        m->image = NULL;
-        peer_snapshot_done(image, m->done_error, NULL);
+        m->snapshot = NULL;
+        peer_snapshot_done(snapshot, m->done_error, NULL);
     }
 }
 
-static void on_image_abort(void *owner, struct peer_snapshot *image)
+static void on_snapshot_abort(void *owner, struct peer_snapshot *snapshot)
 {
     struct peer_fixture_member *m = owner;
     m->aborted++;
-    m->image = image == m->image ? NULL : m->image;
+    m->snapshot = snapshot == m->snapshot ? NULL : m->snapshot;
 }
 
 static const struct peer_events events = {
@@ -106,10 +106,10 @@ static const struct peer_events events = {
     .was_removed = was_removed,
     .describe = describe,
     .conflict = on_conflict,
-    .snapshot_begin = on_image,
-    .snapshot_data = on_image_data,
-    .snapshot_finish = on_image_finish,
-    .snapshot_abort = on_image_abort,
+    .snapshot_begin = on_snapshot,
+    .snapshot_data = on_snapshot_data,
+    .snapshot_finish = on_snapshot_finish,
+    .snapshot_abort = on_snapshot_abort,
 };
 
 /* --- its port ----------------------------------------------------------------------------------------------------- */
@@ -205,7 +205,7 @@ void peer_fixture_close(struct peer_fixture *bed)
     }
     for (size_t i = 0; i < bed->count; i++) {
         peer_transport_free(bed->members[i].transport);
-        buffer_free(&bed->members[i].image_bytes);
+        buffer_free(&bed->members[i].snapshot_bytes);
     }
     loop_close(&bed->loop);
 }

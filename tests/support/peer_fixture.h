@@ -31,8 +31,8 @@ struct peer_fixture_member {
     /* images */
     int begin_error, done_error;
     bool hold, slow; /* hold: peer_snapshot_done is the test's; slow: takes one piece at a time */
-    struct peer_snapshot *image;
-    struct buffer image_bytes;
+    struct peer_snapshot *snapshot;
+    struct buffer snapshot_bytes;
     unsigned begun, finished, aborted;
 };
 

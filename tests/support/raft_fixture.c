@@ -175,8 +175,8 @@ static void carry_out(struct raft_fixture_member *m, const struct raft_update *u
         CHECK(u->messages[i].type != RAFT_MSG_SNAPSHOT && u->messages[i].to != m->id);
         bed_packet_add(m->bed, &u->messages[i]);
     }
-    for (size_t i = 0; i < u->image_count; i++) {
-        bed_send_image(m, &u->images[i]);
+    for (size_t i = 0; i < u->snapshot_count; i++) {
+        bed_send_snapshot(m, &u->snapshots[i]);
     }
     for (size_t i = 0; i < u->read_count && m->answer_count < 64; i++) {
         m->answers[m->answer_count++] = u->reads[i];

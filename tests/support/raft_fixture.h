@@ -62,7 +62,7 @@ struct raft_fixture_member {
 struct raft_fixture_packet {
     struct raft_message message;
     struct raft_message_owner owner;
-    struct raft_fixture_store image;
+    struct raft_fixture_store snapshot;
 };
 
 struct raft_fixture {

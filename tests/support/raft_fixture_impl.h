@@ -14,7 +14,7 @@ void bed_job_end(struct raft_fixture_member *m, bool written); /* the oldest */
 
 /* raft_fixture_packets.c */
 struct raft_fixture_packet *bed_packet_add(struct raft_fixture *bed, const struct raft_message *message);
-void bed_send_image(struct raft_fixture_member *m, const struct raft_message *wish);
+void bed_send_snapshot(struct raft_fixture_member *m, const struct raft_message *wish);
 
 /* raft_fixture_text.c */
 void bed_write_down(struct raft_fixture_member *m, const struct raft_update *u);

@@ -26,11 +26,11 @@ static struct raft_fixture_packet *packet_take(struct raft_fixture *bed, size_t 
 static void packet_free(struct raft_fixture_packet *p)
 {
     raft_message_owner_free(&p->owner);
-    raft_conf_state_free(&p->image.conf);
+    raft_conf_state_free(&p->snapshot.conf);
     free(p);
 }
 
-static void report_image(struct raft_fixture *bed, const struct raft_message *m, bool taken)
+static void report_snapshot(struct raft_fixture *bed, const struct raft_message *m, bool taken)
 {
     struct raft_fixture_member *from = raft_fixture_find(bed, m->from);
     if (m->type == RAFT_MSG_SNAPSHOT && from != NULL && from->raft != NULL) {
@@ -46,19 +46,19 @@ void raft_fixture_deliver(struct raft_fixture *bed, size_t at)
     if (up) {
         bool busy = to->installing;
         if (p->message.type == RAFT_MSG_SNAPSHOT && !busy) {
-            bed_store_copy(&to->install, &p->image);
+            bed_store_copy(&to->install, &p->snapshot);
             to->install_term = p->message.snapshot.term;
         }
         raft_step(to->raft, &p->message);
     }
-    report_image(bed, &p->message, up);
+    report_snapshot(bed, &p->message, up);
     packet_free(p);
 }
 
 void raft_fixture_drop(struct raft_fixture *bed, size_t at)
 {
     struct raft_fixture_packet *p = packet_take(bed, at);
-    report_image(bed, &p->message, false);
+    report_snapshot(bed, &p->message, false);
     packet_free(p);
 }
 
@@ -70,12 +70,12 @@ void raft_fixture_copy(struct raft_fixture *bed, size_t at)
 }
 
 /* An image is of the sender's state machine as it is now, which is at least what raft asked for. */
-void bed_send_image(struct raft_fixture_member *m, const struct raft_message *wish)
+void bed_send_snapshot(struct raft_fixture_member *m, const struct raft_message *wish)
 {
     CHECK(m->applied >= wish->snapshot.index);
     struct raft_message message = *wish;
     struct raft_fixture_store now = {.applied = m->applied, .hash = m->hash, .conf = m->conf};
     message.snapshot = (struct raft_position){.index = m->applied, .term = raft_term_at(m->raft, m->applied)};
     message.snapshot_conf = &m->conf;
-    bed_store_copy(&bed_packet_add(m->bed, &message)->image, &now);
+    bed_store_copy(&bed_packet_add(m->bed, &message)->snapshot, &now);
 }

@@ -131,8 +131,8 @@ void bed_write_down(struct raft_fixture_member *m, const struct raft_update *u)
     for (size_t i = 0; i < u->message_count; i++) {
         raft_fixture_describe(t, &u->messages[i]);
     }
-    for (size_t i = 0; i < u->image_count; i++) {
-        raft_fixture_describe(t, &u->images[i]);
+    for (size_t i = 0; i < u->snapshot_count; i++) {
+        raft_fixture_describe(t, &u->snapshots[i]);
     }
     for (size_t i = 0; i < u->read_count; i++) {
         if (u->reads[i].error == 0) {

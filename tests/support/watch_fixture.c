@@ -16,7 +16,7 @@ static int64_t store_revision(void *arg)
     return ((struct watch_fixture *)arg)->current;
 }
 
-static int64_t store_compacted(void *arg)
+static int64_t batches_compacted(void *arg)
 {
     return ((struct watch_fixture *)arg)->compacted;
 }
@@ -168,7 +168,7 @@ struct watch_hub *watch_fixture_hub(struct watch_fixture *s, struct watch_config
     s->none = bytes_str("");
     config.cluster_id = 7;
     config.member_id = 9;
-    config.source = (struct watch_source){store_revision, store_compacted, row_reader, store_key_at, s};
+    config.source = (struct watch_source){store_revision, batches_compacted, row_reader, store_key_at, s};
     config.ready = watch_fixture_ready;
     s->hub = watch_hub_new(&config, 0);
     watch_set_term(s->hub, 3);

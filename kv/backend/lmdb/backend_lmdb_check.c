@@ -24,7 +24,7 @@ static const char *table_name(unsigned table)
 
 /* For the check of a row. */
 struct check {
-    struct bytes image;
+    struct bytes contents;
     struct lmdb_check *out;
     const atomic_bool *give_up;
     struct lmdb_rows *rows; /* who gets those of table `key`; NULL = nobody */
@@ -78,33 +78,34 @@ static bool fits_memory(size_t len)
     return len < memory_limit() / 2;
 }
 
-static int check_image(void *arg, struct lmdb_rows *rows)
+static int check_snapshot(void *arg, struct lmdb_rows *rows)
 {
     struct check *check = arg;
     struct lmdb_check_tables tables = *lmdb_tables();
     check->rows = rows;
     tables.arg = check;
-    return lmdb_check_image(check->image, &tables, check->out);
+    return lmdb_check_contents(check->contents, &tables, check->out);
 }
 
-static int check_whole(struct bytes image, const struct backend_lmdb_config *config, struct lmdb_check *out)
+static int check_whole(struct bytes contents, const struct backend_lmdb_config *config, struct lmdb_check *out)
 {
-    struct check check = {.image = image, .out = out, .give_up = config->give_up};
-    int error = config->rows == NULL ? check_image(&check, NULL) : lmdb_rows_run(check_image, &check, config->rows);
+    struct check check = {.contents = contents, .out = out, .give_up = config->give_up};
+    int error =
+        config->rows == NULL ? check_snapshot(&check, NULL) : lmdb_rows_run(check_snapshot, &check, config->rows);
     return given_up(config->give_up) ? ERR_STOPPED : error;
 }
 
 static int check_mapped(uint8_t *map, size_t len, const struct backend_lmdb_config *config, struct lmdb_check *out)
 {
-    struct bytes image = bytes_of(map, len);
+    struct bytes contents = bytes_of(map, len);
     if (config->unchecked) {
-        return lmdb_check_metas(image, out);
+        return lmdb_check_metas(contents, out);
     }
     if (config->check_later_above != 0 && len > config->check_later_above) {
-        return lmdb_check_without(image, lmdb_tables(), BACKEND_KEY, out);
+        return lmdb_check_without(contents, lmdb_tables(), BACKEND_KEY, out);
     }
     int error = fits_memory(len) ? populate(map, len, config, out) : 0;
-    return error != 0 ? error : check_whole(image, config, out);
+    return error != 0 ? error : check_whole(contents, config, out);
 }
 
 int lmdb_check_file(int fd, const struct backend_lmdb_config *config, struct lmdb_check *out)

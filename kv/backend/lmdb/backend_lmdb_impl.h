@@ -150,7 +150,7 @@ int lmdb_erase_failed_commit(int fd, const struct lmdb_check *check);
 
 /* --- backend_lmdb_check.c ----------------------------------------------------------------------------------------- */
 
-/* The tables and rows of a store, for lmdb_check_image. */
+/* The tables and rows of a store, for lmdb_check_contents. */
 const struct lmdb_check_tables *lmdb_tables(void);
 /* Walks an open file, or only its meta pages if config has it unchecked, and gives its rows to config->row. 0,
  * ERR_CORRUPT_DATA, ERR_IO; *out says what and where. */

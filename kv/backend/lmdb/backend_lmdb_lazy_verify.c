@@ -10,7 +10,7 @@
 static struct lmdb_checked_cursor look_of(const struct lmdb *l, struct lmdb_check *out)
 {
     return (struct lmdb_checked_cursor){
-        .image = bytes_of(l->map, l->left_bytes), .page_bytes = l->page_bytes, .table = l->left, .out = out};
+        .contents = bytes_of(l->map, l->left_bytes), .page_bytes = l->page_bytes, .table = l->left, .out = out};
 }
 
 /* ERR_CORRUPT_DATA is reported, the others go through. */

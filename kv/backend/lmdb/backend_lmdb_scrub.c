@@ -30,7 +30,7 @@ struct copy {
     MDB_txn *txn;
     char *path;
     struct direct_file file;
-    uint8_t *image;
+    uint8_t *contents;
     uint64_t file_bytes;
     uint64_t unit; /* reads are aligned to it, for O_DIRECT and for mprotect */
     struct extent *loaded;
@@ -60,10 +60,10 @@ static uint64_t round_up(const struct copy *c, uint64_t bytes)
 static int read_extent(struct copy *c, uint64_t from, uint64_t to)
 {
     to = round_up(c, to < c->file_bytes ? to : c->file_bytes);
-    if (mprotect(c->image + from, to - from, PROT_READ | PROT_WRITE) != 0) {
+    if (mprotect(c->contents + from, to - from, PROT_READ | PROT_WRITE) != 0) {
         return fail(c, ERR_IO, strerror(errno));
     }
-    ssize_t got = direct_file_read(&c->file, c->image + from, to - from, from);
+    ssize_t got = direct_file_read(&c->file, c->contents + from, to - from, from);
     if (got < 0) {
         return read_error_is_corruption(errno) ? corrupt(c, from, strerror(errno)) : fail(c, ERR_IO, strerror(errno));
     }
@@ -154,10 +154,10 @@ static int load_metas(struct copy *c, const uint8_t meta[LMDB_FILE_META_END])
     if (error != 0) {
         return error;
     }
-    if (is_newest(c) && memcmp(c->image + offset, meta, LMDB_FILE_META_END) != 0) {
+    if (is_newest(c) && memcmp(c->contents + offset, meta, LMDB_FILE_META_END) != 0) {
         return corrupt(c, offset, "the meta page on the disk differs from the one in memory");
     }
-    memcpy(c->image + offset, meta, LMDB_FILE_META_END);
+    memcpy(c->contents + offset, meta, LMDB_FILE_META_END);
     return 0;
 }
 
@@ -173,12 +173,13 @@ static void advance(struct backend_scrub *scrub, struct lmdb_check_cursor cursor
     scrub->done = cursor.tree > BACKEND_TABLES;
 }
 
-static int check_image(struct copy *c, const uint8_t meta[LMDB_FILE_META_END])
+static int check_snapshot(struct copy *c, const uint8_t meta[LMDB_FILE_META_END])
 {
     struct lmdb_check check = {.class = LMDB_CHECK_FINE};
     int error = load_metas(c, meta);
     if (error == 0) {
-        error = lmdb_check_slice(bytes_of(c->image, c->file_bytes), c->l->page_bytes, lmdb_tables(), &c->slice, &check);
+        error =
+            lmdb_check_slice(bytes_of(c->contents, c->file_bytes), c->l->page_bytes, lmdb_tables(), &c->slice, &check);
     }
     if (error != 0) {
         return check.class != LMDB_CHECK_FINE ? corrupt(c, check.offset, check.reason) : error;
@@ -207,12 +208,12 @@ static int check_file(struct copy *c)
         return corrupt(c, c->file_bytes, "the file ends in its meta pages");
     }
     size_t map_bytes = round_up(c, c->file_bytes);
-    c->image = mmap(NULL, map_bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    if (c->image == MAP_FAILED) {
+    c->contents = mmap(NULL, map_bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (c->contents == MAP_FAILED) {
         return fail(c, ERR_IO, strerror(errno));
     }
-    error = check_image(c, meta);
-    munmap(c->image, map_bytes);
+    error = check_snapshot(c, meta);
+    munmap(c->contents, map_bytes);
     return error;
 }
 

@@ -16,7 +16,7 @@ const char *lmdb_check_class_name(enum lmdb_check_class class)
 /* What LMDB never writes again, and asks of both meta pages at each open. */
 static int meta_head(struct walk *w, unsigned number)
 {
-    const uint8_t *p = w->image.data + (size_t)number * w->page_bytes;
+    const uint8_t *p = w->contents.data + (size_t)number * w->page_bytes;
     if (u64(p) != number || u16(p + 10) != P_META) {
         return walk_refuse(w, LMDB_CHECK_META, p, "meta page has page number %llu, flags %#x",
                            (unsigned long long)u64(p), u16(p + 10));
@@ -33,8 +33,8 @@ static int meta_head(struct walk *w, unsigned number)
 
 static struct meta meta_of(const struct walk *w, unsigned number)
 {
-    const uint8_t *p = w->image.data + (size_t)number * w->page_bytes;
-    return (struct meta){.offset = (uint64_t)(p - w->image.data),
+    const uint8_t *p = w->contents.data + (size_t)number * w->page_bytes;
+    return (struct meta){.offset = (uint64_t)(p - w->contents.data),
                          .free = walk_record(w, p + 40),
                          .main = walk_record(w, p + 88),
                          .last_page = u64(p + 136),
@@ -47,7 +47,7 @@ static int last_freed(struct walk *w, const struct meta *m, uint64_t *txn)
 {
     uint64_t number = m->free.root;
     unsigned depth = m->free.depth;
-    const uint8_t *at = w->image.data + m->free.offset + 40;
+    const uint8_t *at = w->contents.data + m->free.offset + 40;
     struct node n = {.at = NULL};
     *txn = 0;
     if (depth > DEPTH_MOST || (depth == 0) != (number == NO_PAGE)) {
@@ -81,15 +81,15 @@ static int last_freed(struct walk *w, const struct meta *m, uint64_t *txn)
 
 static int foreign_records(struct walk *w, const struct meta *m)
 {
-    return walk_refuse(w, LMDB_CHECK_META, w->image.data + m->offset + 144,
+    return walk_refuse(w, LMDB_CHECK_META, w->contents.data + m->offset + 144,
                        "meta page of transaction %llu has the free list of another transaction",
                        (unsigned long long)m->txn);
 }
 
 static int last_page_plausible(struct walk *w, const struct meta *m)
 {
-    if (m->last_page < 1 || m->last_page - 1 > w->file_pages + w->image.len / 8) {
-        return walk_refuse(w, LMDB_CHECK_META, w->image.data + m->offset + 136, "last page %llu",
+    if (m->last_page < 1 || m->last_page - 1 > w->file_pages + w->contents.len / 8) {
+        return walk_refuse(w, LMDB_CHECK_META, w->contents.data + m->offset + 136, "last page %llu",
                            (unsigned long long)m->last_page);
     }
     return 0;
@@ -125,23 +125,23 @@ static int older_meta(struct walk *w, const struct meta *m)
 /* LMDB begins with the page of the higher transaction; each one's number says which page it is written to. */
 static int metas(struct walk *w)
 {
-    if (w->image.len < 2 * LMDB_FILE_PAGE_LEAST) {
-        return walk_refuse(w, LMDB_CHECK_CUT, NULL, "file of %zu bytes", w->image.len);
+    if (w->contents.len < 2 * LMDB_FILE_PAGE_LEAST) {
+        return walk_refuse(w, LMDB_CHECK_CUT, NULL, "file of %zu bytes", w->contents.len);
     }
-    uint32_t size = u32(w->image.data + 40);
-    if (!lmdb_file_is_meta(w->image.data)) {
-        return walk_refuse(w, LMDB_CHECK_META, w->image.data + 16, "not an LMDB file: magic %#x",
-                           u32(w->image.data + 16));
+    uint32_t size = u32(w->contents.data + 40);
+    if (!lmdb_file_is_meta(w->contents.data)) {
+        return walk_refuse(w, LMDB_CHECK_META, w->contents.data + 16, "not an LMDB file: magic %#x",
+                           u32(w->contents.data + 16));
     }
     if (size < LMDB_FILE_PAGE_LEAST || size > LMDB_FILE_PAGE_MOST || (size & (size - 1)) != 0) {
-        return walk_refuse(w, LMDB_CHECK_META, w->image.data + 40, "page size %u", size);
+        return walk_refuse(w, LMDB_CHECK_META, w->contents.data + 40, "page size %u", size);
     }
-    if (w->image.len < 2 * (size_t)size) {
-        return walk_refuse(w, LMDB_CHECK_CUT, NULL, "file of %zu bytes", w->image.len);
+    if (w->contents.len < 2 * (size_t)size) {
+        return walk_refuse(w, LMDB_CHECK_CUT, NULL, "file of %zu bytes", w->contents.len);
     }
     w->page_bytes = w->out->page_bytes = size;
-    w->out->file_bytes = w->image.len;
-    w->file_pages = w->image.len / size;
+    w->out->file_bytes = w->contents.len;
+    w->file_pages = w->contents.len / size;
     int error = meta_head(w, 0);
     error = error != 0 ? error : meta_head(w, 1);
     if (error != 0) {
@@ -150,7 +150,7 @@ static int metas(struct walk *w)
     const struct meta both[2] = {meta_of(w, 0), meta_of(w, 1)};
     unsigned newest = both[1].txn > both[0].txn;
     if ((both[0].txn & 1) != 0 || (both[1].txn & 1) != 1) {
-        return walk_refuse(w, LMDB_CHECK_META, w->image.data + both[newest].offset + 144,
+        return walk_refuse(w, LMDB_CHECK_META, w->contents.data + both[newest].offset + 144,
                            "meta pages of transactions %llu and %llu", (unsigned long long)both[0].txn,
                            (unsigned long long)both[1].txn);
     }
@@ -169,7 +169,7 @@ static int main_tree(struct walk *w)
     struct tree t = {.kind = TREE_MAIN, .record = w->meta.main};
     int error = walk_tree(w, &t);
     if (error == 0 && w->tables->count != 0 && w->table_count != w->tables->count) {
-        return walk_refuse(w, LMDB_CHECK_TABLE, w->image.data + w->meta.main.offset, "found %u of %u tables",
+        return walk_refuse(w, LMDB_CHECK_TABLE, w->contents.data + w->meta.main.offset, "found %u of %u tables",
                            w->table_count, w->tables->count);
     }
     return error;
@@ -200,7 +200,7 @@ static int all_pages_seen(struct walk *w)
     while (w->seen_bits[n >> 6] >> (n & 63) & 1) {
         n++;
     }
-    const uint8_t *at = n < w->file_pages ? walk_page(w, n) : w->image.data + w->meta.offset + 136;
+    const uint8_t *at = n < w->file_pages ? walk_page(w, n) : w->contents.data + w->meta.offset + 136;
     return walk_refuse(w, LMDB_CHECK_PAGE, at, "page %llu is neither in use nor free", (unsigned long long)n);
 }
 
@@ -219,25 +219,25 @@ static int everything(struct walk *w)
     return error;
 }
 
-int lmdb_check_image(struct bytes image, const struct lmdb_check_tables *tables, struct lmdb_check *out)
+int lmdb_check_contents(struct bytes contents, const struct lmdb_check_tables *tables, struct lmdb_check *out)
 {
     static const struct lmdb_check_tables any = {0};
-    struct walk w = {.image = image, .tables = tables == NULL ? &any : tables, .out = out};
+    struct walk w = {.contents = contents, .tables = tables == NULL ? &any : tables, .out = out};
     *out = (struct lmdb_check){.class = LMDB_CHECK_FINE};
     return everything(&w);
 }
 
-int lmdb_check_without(struct bytes image, const struct lmdb_check_tables *tables, unsigned table,
+int lmdb_check_without(struct bytes contents, const struct lmdb_check_tables *tables, unsigned table,
                        struct lmdb_check *out)
 {
-    struct walk w = {.image = image, .tables = tables, .out = out, .without = table + 1};
+    struct walk w = {.contents = contents, .tables = tables, .out = out, .without = table + 1};
     *out = (struct lmdb_check){.class = LMDB_CHECK_FINE};
     return everything(&w);
 }
 
-int lmdb_check_metas(struct bytes image, struct lmdb_check *out)
+int lmdb_check_metas(struct bytes contents, struct lmdb_check *out)
 {
-    struct walk w = {.image = image, .out = out};
+    struct walk w = {.contents = contents, .out = out};
     *out = (struct lmdb_check){.class = LMDB_CHECK_FINE};
     return metas(&w);
 }
@@ -268,18 +268,18 @@ static int slice_of_tree(struct walk *w, struct lmdb_check_cursor *cursor)
     return 0;
 }
 
-int lmdb_check_slice(struct bytes image, uint32_t page_bytes, const struct lmdb_check_tables *tables,
+int lmdb_check_slice(struct bytes contents, uint32_t page_bytes, const struct lmdb_check_tables *tables,
                      struct lmdb_check_slice *slice, struct lmdb_check *out)
 {
-    struct walk w = {.image = image,
+    struct walk w = {.contents = contents,
                      .tables = tables,
                      .out = out,
                      .slice = slice,
                      .page_bytes = page_bytes,
-                     .file_pages = image.len / page_bytes};
+                     .file_pages = contents.len / page_bytes};
     *out = (struct lmdb_check){.class = LMDB_CHECK_FINE};
     if (w.file_pages < 2) {
-        return walk_refuse(&w, LMDB_CHECK_CUT, NULL, "file of %zu bytes", image.len);
+        return walk_refuse(&w, LMDB_CHECK_CUT, NULL, "file of %zu bytes", contents.len);
     }
     w.meta = meta_of(&w, slice->meta);
     w.last_page = w.meta.last_page;

@@ -61,11 +61,11 @@ struct lmdb_check_tables {
 };
 
 /* The whole file. 0 or ERR_CORRUPT_DATA; *out is filled either way. */
-int lmdb_check_image(struct bytes image, const struct lmdb_check_tables *tables, struct lmdb_check *out);
+int lmdb_check_contents(struct bytes contents, const struct lmdb_check_tables *tables, struct lmdb_check *out);
 
 /* All but the leaves of this table, and the data that these refer to: what leads to its rows, and all other tables. *out
  * has in `left` what lmdb_checked_cursor (kv/backend/lmdb/lmdb_checked_cursor.h) needs to read it. */
-int lmdb_check_without(struct bytes image, const struct lmdb_check_tables *tables, unsigned table,
+int lmdb_check_without(struct bytes contents, const struct lmdb_check_tables *tables, unsigned table,
                        struct lmdb_check *out);
 
 /* --- a file in use, in slices -------------------------------------------------------------------------------------- */
@@ -90,10 +90,10 @@ struct lmdb_check_slice {
 /* Checks the table records and one tree from the cursor on, at least one record. The check is complete when cursor.tree is
  * above tables->count. No slice sees the whole file, so pages that are lost or used twice may go unnoticed, and counts are
  * compared only for a tree that fits in one slice. 0, ERR_CORRUPT_DATA or an error of load. */
-int lmdb_check_slice(struct bytes image, uint32_t page_bytes, const struct lmdb_check_tables *tables,
+int lmdb_check_slice(struct bytes contents, uint32_t page_bytes, const struct lmdb_check_tables *tables,
                      struct lmdb_check_slice *slice, struct lmdb_check *out);
 
 /* The two meta pages only: enough that LMDB will take them for what they are. */
-int lmdb_check_metas(struct bytes image, struct lmdb_check *out);
+int lmdb_check_metas(struct bytes contents, struct lmdb_check *out);
 
 #endif

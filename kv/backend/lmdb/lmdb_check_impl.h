@@ -71,7 +71,7 @@ struct step {
 };
 
 struct walk {
-    struct bytes image;
+    struct bytes contents;
     const struct lmdb_check_tables *tables;
     struct lmdb_check *out;
     struct lmdb_check_slice *slice; /* NULL = the whole image can be read */
@@ -118,7 +118,7 @@ static inline uint64_t u64(const uint8_t *p)
 
 static inline struct record walk_record(const struct walk *w, const uint8_t *p)
 {
-    return (struct record){.offset = (uint64_t)(p - w->image.data),
+    return (struct record){.offset = (uint64_t)(p - w->contents.data),
                            .flags = u16(p + 4),
                            .depth = u16(p + 6),
                            .branches = u64(p + 8),
@@ -130,7 +130,7 @@ static inline struct record walk_record(const struct walk *w, const uint8_t *p)
 
 static inline const uint8_t *walk_page(const struct walk *w, uint64_t number)
 {
-    return w->image.data + number * w->page_bytes;
+    return w->contents.data + number * w->page_bytes;
 }
 
 /* Fills w->out: damage of this class was noticed at `at` (a place in the image, or NULL). Returns ERR_CORRUPT_DATA. */

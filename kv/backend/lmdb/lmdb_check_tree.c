@@ -11,7 +11,7 @@ int walk_refuse(struct walk *w, enum lmdb_check_class class, const void *at, con
     vsnprintf(w->out->reason, sizeof w->out->reason, format, args);
     va_end(args);
     w->out->class = class;
-    w->out->offset = at == NULL ? 0 : (uint64_t)((const uint8_t *)at - w->image.data);
+    w->out->offset = at == NULL ? 0 : (uint64_t)((const uint8_t *)at - w->contents.data);
     return ERR_CORRUPT_DATA;
 }
 
@@ -351,7 +351,7 @@ static int descend(struct walk *w, struct tree *t, struct step *stack, unsigned 
 
 static int counts(struct walk *w, const struct tree *t)
 {
-    const uint8_t *at = w->image.data + t->record.offset;
+    const uint8_t *at = w->contents.data + t->record.offset;
     const struct record *r = &t->record;
     if (t->rows != r->rows && !t->without_leaves) {
         return walk_refuse(w, LMDB_CHECK_COUNT, at + 32, "found %llu records, expected %llu",
@@ -370,7 +370,7 @@ int walk_tree(struct walk *w, struct tree *t)
 {
     struct step stack[DEPTH_MOST];
     unsigned depth = 0;
-    const uint8_t *at = w->image.data + t->record.offset;
+    const uint8_t *at = w->contents.data + t->record.offset;
     unsigned flags = t->kind == TREE_FREE ? RECORD_INTEGERKEY : 0;
     int error = 0;
     if ((t->record.flags & ~(t->kind == TREE_FREE ? ENV_NOSUBDIR : 0)) != flags) {

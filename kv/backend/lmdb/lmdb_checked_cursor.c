@@ -138,10 +138,10 @@ int lmdb_checked_cursor_seek(struct lmdb_checked_cursor *look, struct bytes key)
     if (look->table.depth == 0) {
         return ERR_ABSENT;
     }
-    look->walk = (struct walk){.image = look->image,
+    look->walk = (struct walk){.contents = look->contents,
                                .out = look->out,
                                .page_bytes = look->page_bytes,
-                               .file_pages = look->image.len / look->page_bytes};
+                               .file_pages = look->contents.len / look->page_bytes};
     int error = enter(look, look->table.root, 0);
     error = error != 0 ? error : find_slot(look, 0, key);
     error = error != 0 ? error : descend(look, 0, &key);

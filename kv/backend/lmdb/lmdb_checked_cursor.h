@@ -9,7 +9,7 @@ enum { LMDB_CHECKED_CURSOR_DEPTH = 32 };
 
 /* Where a reader is. */
 struct lmdb_checked_cursor {
-    struct bytes image;
+    struct bytes contents;
     uint32_t page_bytes;
     struct lmdb_left table;
     struct lmdb_check *out; /* of a caller that wants to know what was wrong */

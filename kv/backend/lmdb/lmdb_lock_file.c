@@ -27,9 +27,9 @@ static bool reserve(const char *open_as, size_t bytes)
     return error != ENOSPC && error != EDQUOT;
 }
 
-static bool in_memory(struct lmdb_lock_file *lock, const char *store, size_t bytes)
+static bool in_memory(struct lmdb_lock_file *lock, const char *backend, size_t bytes)
 {
-    char *folder = mem_strdup(MEMORY "/kedge.XXXXXX"), *real = realpath(store, NULL);
+    char *folder = mem_strdup(MEMORY "/kedge.XXXXXX"), *real = realpath(backend, NULL);
     if (real == NULL || mkdtemp(folder) == NULL) {
         free(real);
         free(folder);
@@ -45,12 +45,12 @@ static bool in_memory(struct lmdb_lock_file *lock, const char *store, size_t byt
     return made;
 }
 
-void lmdb_lock_file_begin(struct lmdb_lock_file *lock, const char *store, size_t bytes)
+void lmdb_lock_file_begin(struct lmdb_lock_file *lock, const char *backend, size_t bytes)
 {
     *lock = (struct lmdb_lock_file){.open_as = NULL};
-    if (!in_memory(lock, store, bytes)) {
-        (void)reserve(store, bytes); /* on a full disk, the blocks may be there from before */
-        lock->open_as = mem_strdup(store);
+    if (!in_memory(lock, backend, bytes)) {
+        (void)reserve(backend, bytes); /* on a full disk, the blocks may be there from before */
+        lock->open_as = mem_strdup(backend);
     }
 }
 

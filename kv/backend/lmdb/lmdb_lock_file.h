@@ -13,7 +13,7 @@ struct lmdb_lock_file {
 };
 
 /* `bytes` are reserved for it, if they can be. lmdb_lock_file_opened follows. */
-void lmdb_lock_file_begin(struct lmdb_lock_file *lock, const char *store, size_t bytes);
+void lmdb_lock_file_begin(struct lmdb_lock_file *lock, const char *backend, size_t bytes);
 /* LMDB has opened both files, or failed to: names in memory are not needed any more. */
 void lmdb_lock_file_opened(struct lmdb_lock_file *lock);
 

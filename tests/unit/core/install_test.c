@@ -40,7 +40,7 @@ static void put_some(struct away *a, unsigned count)
 /* Three members, of which one is away while the others write and forget their log. */
 static void away_open(struct away *a)
 {
-    *a = (struct away){.c = {.images_arrive = true}};
+    *a = (struct away){.c = {.snapshots_arrive = true}};
     for (size_t i = 0; i < 3; i++) {
         a->c.beds[i].config.snapshot_count = 10;
         a->c.beds[i].forgets_log = true;
@@ -81,14 +81,14 @@ static void assert_same(struct away *a)
 }
 
 /* PR13933: what is applied is what the image has, and is not overwritten by what was here before. */
-static void test_a_member_that_was_away_gets_an_image_and_goes_on(void **state)
+static void test_a_member_that_was_away_gets_a_snapshot_and_goes_on(void **state)
 {
     (void)state;
     struct away a;
     away_open(&a);
     leave(&a);
     come_back(&a);
-    assert_true(a.c.images >= 1);
+    assert_true(a.c.snapshots >= 1);
     assert_int_equal(late(&a)->installed, 1);
     assert_int_equal(late(&a)->retired, 1);
     assert_int_equal(core_stats(late(&a)->core).snapshots_installed_total, 1);
@@ -163,7 +163,7 @@ static void pull_events(struct watch_stream *stream, int64_t *last)
     watch_out_free(&out);
 }
 
-static void test_a_watcher_sees_each_revision_once_across_an_image(void **state)
+static void test_a_watcher_sees_each_revision_once_across_a_snapshot(void **state)
 {
     (void)state;
     struct away a;
@@ -186,12 +186,12 @@ static void test_a_watcher_sees_each_revision_once_across_an_image(void **state)
     cluster_fixture_close(&a.c);
 }
 
-static void flip(struct buffer *image)
+static void flip(struct buffer *snapshot)
 {
-    image->data[image->len - 4096 + 8] ^= 0xff; /* the root's kind of page */
+    snapshot->data[snapshot->len - 4096 + 8] ^= 0xff; /* the root's kind of page */
 }
 
-static void test_a_damaged_image_is_refused_and_the_member_serves_what_it_had(void **state)
+static void test_a_damaged_snapshot_is_refused_and_the_member_serves_what_it_had(void **state)
 {
     (void)state;
     struct away a;
@@ -210,7 +210,7 @@ static void test_a_damaged_image_is_refused_and_the_member_serves_what_it_had(vo
     cluster_fixture_close(&a.c);
 }
 
-static void test_a_stop_while_an_image_is_built_ends_in_order(void **state)
+static void test_a_stop_while_a_snapshot_is_built_ends_in_order(void **state)
 {
     (void)state;
     struct away a;
@@ -222,13 +222,13 @@ static void test_a_stop_while_an_image_is_built_ends_in_order(void **state)
     cluster_fixture_close(&a.c); /* stops, and lets go */
 }
 
-static void test_nothing_is_applied_or_stored_while_the_store_is_replaced(void **state)
+static void test_nothing_is_applied_or_stored_while_the_backend_is_replaced(void **state)
 {
     (void)state;
     struct away a;
     away_open(&a);
     leave(&a);
-    late(&a)->store_held = true;
+    late(&a)->backend_held = true;
     come_back(&a);
     assert_int_equal(late(&a)->installed, 1);
     size_t commits = late(&a)->commits;
@@ -236,7 +236,7 @@ static void test_nothing_is_applied_or_stored_while_the_store_is_replaced(void *
     cluster_fixture_advance(&a.c, 1000);
     assert_int_equal(core_stats(late(&a)->core).snapshots_installed_total, 0);
     assert_int_equal(late(&a)->commits, commits);
-    late(&a)->store_held = false;
+    late(&a)->backend_held = false;
     cluster_fixture_advance(&a.c, 1000);
     assert_int_equal(core_stats(late(&a)->core).snapshots_installed_total, 1);
     assert_same(&a);
@@ -252,7 +252,7 @@ static void ignore(struct core_request *request, int error, ProtobufCMessage *re
 
 /* The v2 JSON that travels with an image is of the members as they are when it is sent. An etcd 3.6 goes by it: it
  * ends, at each start again, when the log then adds a member that is in it. (cluster_fixture compares them.) */
-static void test_an_image_is_of_the_members_as_they_are(void **state)
+static void test_a_snapshot_is_of_the_members_as_they_are(void **state)
 {
     (void)state;
     struct away a;
@@ -262,16 +262,16 @@ static void test_an_image_is_of_the_members_as_they_are(void **state)
     away_open(&a);
     leave(&a);
     struct core_fixture *leader = &a.c.beds[a.leader];
-    leader->store_held = true;
+    leader->backend_held = true;
     cluster_fixture_isolate(&a.c, a.late, false);
     cluster_fixture_advance(&a.c, 1500); /* a view is wanted, and opens late */
-    assert_int_equal(a.c.images, 0);
+    assert_int_equal(a.c.snapshots, 0);
     assert_int_equal(core_member_add(leader->core, &add, urls, 1, true, &id), 0);
     cluster_fixture_advance(&a.c, 500);
     assert_non_null(kv_member(leader->kv, id));
-    leader->store_held = false;
+    leader->backend_held = false;
     cluster_fixture_advance(&a.c, 5000);
-    assert_true(a.c.images >= 1);
+    assert_true(a.c.snapshots >= 1);
     assert_non_null(kv_member(late(&a)->kv, id));
     assert_same(&a);
     cluster_fixture_close(&a.c);
@@ -287,7 +287,7 @@ static void test_the_leader_clears_the_alarm_of_a_member_that_cannot_install_a_s
     Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     away_open(&a);
     leave(&a);
-    a.c.images_arrive = false;
+    a.c.snapshots_arrive = false;
     come_back(&a);
     alarm.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;
     alarm.alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
@@ -330,13 +330,13 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_leader_clears_the_alarm_of_a_member_that_cannot_install_a_snapshot),
         cmocka_unit_test(test_a_member_without_room_for_a_snapshot_reports_a_full_disk),
-        cmocka_unit_test(test_a_member_that_was_away_gets_an_image_and_goes_on),
+        cmocka_unit_test(test_a_member_that_was_away_gets_a_snapshot_and_goes_on),
         cmocka_unit_test(test_an_open_range_goes_on_in_the_old_generation),
-        cmocka_unit_test(test_a_watcher_sees_each_revision_once_across_an_image),
-        cmocka_unit_test(test_a_damaged_image_is_refused_and_the_member_serves_what_it_had),
-        cmocka_unit_test(test_a_stop_while_an_image_is_built_ends_in_order),
-        cmocka_unit_test(test_nothing_is_applied_or_stored_while_the_store_is_replaced),
-        cmocka_unit_test(test_an_image_is_of_the_members_as_they_are),
+        cmocka_unit_test(test_a_watcher_sees_each_revision_once_across_a_snapshot),
+        cmocka_unit_test(test_a_damaged_snapshot_is_refused_and_the_member_serves_what_it_had),
+        cmocka_unit_test(test_a_stop_while_a_snapshot_is_built_ends_in_order),
+        cmocka_unit_test(test_nothing_is_applied_or_stored_while_the_backend_is_replaced),
+        cmocka_unit_test(test_a_snapshot_is_of_the_members_as_they_are),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -159,7 +159,7 @@ static void test_a_stop_ends_everything_that_is_open_and_stores_what_is_applied(
     core_fixture_barrier(&bed, &wait);
     core_cancel(bed.core, &wait.request);
     core_wait_compacted(bed.core, &wait.request, 10);
-    bed.log_held = bed.store_held = true;
+    bed.log_held = bed.backend_held = true;
     core_fixture_put(&bed, &pending, "p", "v", 0);
     core_fixture_range(&bed, &range, "k", "", false);
     core_fixture_barrier(&bed, &barrier);
@@ -173,7 +173,7 @@ static void test_a_stop_ends_everything_that_is_open_and_stores_what_is_applied(
     assert_int_equal(core_fixture_put(&bed, &pending, "p", "v", 0), ERR_STOPPED);
     core_fixture_run(&bed);
     assert_false(core_stopped(bed.core));
-    bed.log_held = bed.store_held = bed.work_held = false;
+    bed.log_held = bed.backend_held = bed.work_held = false;
     core_fixture_run(&bed);
     assert_true(core_stopped(bed.core));
     assert_int_equal(running.ended, 1);

@@ -76,7 +76,7 @@ static void test_what_was_acknowledged_is_there_after_a_crash(void **state)
     struct bed_request acknowledged, lost;
     core_fixture_open(&bed);
     core_fixture_ready(&bed);
-    bed.store_held = true;
+    bed.backend_held = true;
     core_fixture_put(&bed, &acknowledged, "a", "1", 0);
     core_fixture_run(&bed);
     assert_int_equal(acknowledged.ended, 1);
@@ -277,7 +277,7 @@ static void test_too_many_unapplied_entries_refuse_proposals_but_not_revokes(voi
     struct bed_request *puts = calloc(COUNT, sizeof *puts), big[80], one;
     core_fixture_open(&bed);
     core_fixture_ready(&bed);
-    bed.store_held = true;
+    bed.backend_held = true;
     for (size_t i = 0; i < 80; i++) {
         assert_int_equal(core_fixture_put_bytes(&bed, &big[i], "big", 1000000), 0);
     }
@@ -291,7 +291,7 @@ static void test_too_many_unapplied_entries_refuse_proposals_but_not_revokes(voi
     assert_int_equal(core_fixture_put(&bed, &one, "k", "v", 0), ERR_TOO_MANY_REQUESTS);
     assert_int_equal(core_fixture_delete(&bed, &one, "k"), ERR_TOO_MANY_REQUESTS);
     assert_in_range(core_fixture_advance(&bed, 1000), 0, 200); /* and it doesn't spin meanwhile */
-    bed.store_held = false;
+    bed.backend_held = false;
     core_fixture_advance(&bed, 1000);
     for (size_t i = 0; i < COUNT; i++) {
         assert_int_equal(puts[i].ended, 1);
@@ -322,7 +322,7 @@ static void test_entries_that_memory_dropped_come_back_from_the_log(void **state
     struct bed_request big[80], puts[200];
     core_fixture_open(&bed);
     core_fixture_ready(&bed);
-    bed.store_held = true;
+    bed.backend_held = true;
     for (size_t i = 0; i < 80; i++) {
         core_fixture_put_bytes(&bed, &big[i], "big", 1000000);
     }
@@ -331,7 +331,7 @@ static void test_entries_that_memory_dropped_come_back_from_the_log(void **state
         core_fixture_put_bytes(&bed, &puts[i], "k", 1000);
     }
     core_fixture_run(&bed);
-    bed.store_held = false;
+    bed.backend_held = false;
     core_fixture_advance(&bed, 1000);
     assert_in_range(bed.log_reads, 1, 1000);
     for (size_t i = 0; i < 200; i++) {

@@ -89,7 +89,7 @@ static void test_a_read_waits_until_its_index_is_applied(void **state)
     struct bed_range range;
     core_fixture_open(&bed);
     core_fixture_ready(&bed);
-    bed.store_held = true;
+    bed.backend_held = true;
     for (unsigned i = 0; i < 80; i++) {
         core_fixture_put_bytes(&bed, &puts[i], "big", 1000000);
     }
@@ -101,7 +101,7 @@ static void test_a_read_waits_until_its_index_is_applied(void **state)
     assert_in_range(core_fixture_advance(&bed, 2000), 0, 300);
     assert_int_equal(barrier.ended, 0);
     assert_int_equal(range.ended, 0);
-    bed.store_held = false;
+    bed.backend_held = false;
     core_fixture_run(&bed);
     assert_int_equal(last.ended, 1);
     assert_int_equal(barrier.ended, 1);
@@ -288,10 +288,10 @@ static void test_a_hash_can_be_taken_back_at_each_stage(void **state)
     core_fixture_ready(&bed);
     fill(&bed, 10);
 
-    bed.store_held = true;
+    bed.backend_held = true;
     core_fixture_hash(&bed, &opening, KV_HASH_ALL, 0);
     core_fixture_run(&bed);
-    bed.store_held = false;
+    bed.backend_held = false;
     core_fixture_hash(&bed, &waiting, KV_HASH_ALL, 0);
     core_hash_cancel(waiting.hash);
     core_hash_cancel(opening.hash);

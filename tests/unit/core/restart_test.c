@@ -1,5 +1,5 @@
 /* When a member with a corrupt database restarts (core/restart.h). */
-#include "core/heal.h"
+#include "core/repair.h"
 #include "core/restart.h"
 #include "tests/support/cluster_fixture.h"
 
@@ -98,7 +98,7 @@ static void test_a_member_waits_for_the_rate_limit_then_space_then_the_quorum(vo
                         "free up disk space (the repair needs 64 MB, and 1.0 kB is free)");
     resources[0].free_bytes = 65000000;
     expect(0, RESTART_WAIT_QUORUM);
-    assert_true(core_store_suspect(c.beds[0].core));
+    assert_true(core_backend_suspect(c.beds[0].core));
     cluster_fixture_isolate(&c, 2, false);
     expect(0, RESTART_NOW);
 }

@@ -153,12 +153,12 @@ static void test_a_view_closed_while_a_job_has_it_ends_with_the_job(void **state
     struct core_fixture bed = {0};
     struct bed_view opening = {0}, working = {0}, waiting = {0};
     setup_bed(&bed);
-    bed.store_held = true;
+    bed.backend_held = true;
     assert_int_equal(open_view(&bed, &opening), 0);
     core_fixture_run(&bed);
     core_view_close(&opening.view);
     assert_int_equal(opening.closed, 0);
-    bed.store_held = false;
+    bed.backend_held = false;
     core_fixture_run(&bed);
     assert_int_equal(opening.closed, 1);
     assert_int_equal(opening.opened, 0);
@@ -268,7 +268,7 @@ static void test_a_view_on_a_full_disk_equals_the_view_after_the_commit(void **s
     core_fixture_close(&bed);
 }
 
-static void test_a_view_that_the_store_never_reaches_fails(void **state)
+static void test_a_view_that_the_backend_never_reaches_fails(void **state)
 {
     (void)state;
     struct core_fixture bed = {0};
@@ -296,7 +296,7 @@ int main(void)
         cmocka_unit_test(test_a_view_closed_while_a_job_has_it_ends_with_the_job),
         cmocka_unit_test(test_a_stop_ends_views_that_wait_and_cuts_open_ones),
         cmocka_unit_test(test_a_view_on_a_full_disk_equals_the_view_after_the_commit),
-        cmocka_unit_test(test_a_view_that_the_store_never_reaches_fails),
+        cmocka_unit_test(test_a_view_that_the_backend_never_reaches_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

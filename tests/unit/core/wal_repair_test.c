@@ -61,7 +61,7 @@ static void test_a_leader_survives_an_old_entry_that_only_a_follower_needs(void 
 {
     (void)state;
     for (int unreadable = 0; unreadable < 2; unreadable++) {
-        struct cluster_fixture c = {.images_arrive = true};
+        struct cluster_fixture c = {.snapshots_arrive = true};
         struct bed_request puts[PUTS];
         struct repair_log repairs;
         for (size_t i = 0; i < 3; i++) {
@@ -105,7 +105,7 @@ static void test_the_repair_waits_for_the_database_and_keeps_later_entries(void 
     struct bed_request early, late;
     struct repair_log repairs;
     open_alone(&bed, &repairs);
-    bed.store_held = true;
+    bed.backend_held = true;
     core_fixture_put(&bed, &early, "early", "1", 0);
     core_fixture_advance(&bed, 200);
     memory_fs_overwrite(bed.disk, FIRST_SEGMENT, 0, bytes_str("the head of the log"));
@@ -113,12 +113,12 @@ static void test_the_repair_waits_for_the_database_and_keeps_later_entries(void 
     core_fixture_put(&bed, &late, "late", "2", 0);
     core_fixture_advance(&bed, 1000);
     assert_true(core_wal_repairing(bed.core));
-    core_fixture_one(&bed, &bed.store_jobs); /* commits only the early put */
+    core_fixture_one(&bed, &bed.backend_jobs); /* commits only the early put */
     core_fixture_run(&bed);
     assert_false(core_wal_repairing(bed.core));
     assert_int_equal(bed.checkpoint.index + 1, core_raft_status(bed.core).last_index);
     core_fixture_crash(&bed);
-    bed.store_held = false;
+    bed.backend_held = false;
     core_fixture_ready(&bed);
     assert_string_equal(core_fixture_value(&bed, "early"), "1");
     assert_string_equal(core_fixture_value(&bed, "late"), "2");
@@ -154,7 +154,7 @@ static void damage_entries_that_apply_needs(bool lose_segment)
     cluster_fixture_open(&c, 3);
     size_t leader = cluster_fixture_ready(&c);
     struct core_fixture *bed = &c.beds[(leader + 1) % 3];
-    bed->store_held = true;
+    bed->backend_held = true;
     for (size_t i = 0; i < PUTS; i++) {
         core_fixture_put_bytes(&c.beds[leader], &puts[i], "k", 1000);
         cluster_fixture_advance(&c, 2);
@@ -169,7 +169,7 @@ static void damage_entries_that_apply_needs(bool lose_segment)
     cluster_fixture_advance(&c, 1000);
     assert_int_equal(damage_reports, 1);
     assert_false(core_wal_repairing(bed->core));
-    bed->store_held = false;
+    bed->backend_held = false;
     cluster_fixture_close(&c);
 }
 

@@ -158,7 +158,7 @@ static void test_admission_knows_alarms_and_quota(void **state)
     kv_fixture_close(&bed);
 }
 
-static void test_entries_that_the_store_has_are_not_applied_twice(void **state)
+static void test_entries_that_the_backend_has_are_not_applied_twice(void **state)
 {
     (void)state;
     struct kv_fixture bed;
@@ -601,7 +601,7 @@ int main(void)
         cmocka_unit_test(test_corrupt_stops_all_changes_of_keys_and_leases),
         cmocka_unit_test(test_over_quota_at_apply_is_done_and_told_as_an_error),
         cmocka_unit_test(test_admission_knows_alarms_and_quota),
-        cmocka_unit_test(test_entries_that_the_store_has_are_not_applied_twice),
+        cmocka_unit_test(test_entries_that_the_backend_has_are_not_applied_twice),
         cmocka_unit_test(test_an_empty_entry_only_moves_the_applied_index),
         cmocka_unit_test(test_readers_see_the_state_before_while_an_entry_is_applied_in_slices),
         cmocka_unit_test(test_a_commit_that_found_no_room_is_lent_again),

@@ -146,7 +146,7 @@ static void expect_row(struct kv_fixture *bed, enum backend_table table, const c
     backend_read_end(read);
 }
 
-static void test_members_and_versions_stand_in_the_store_as_etcd_writes_them(void **state)
+static void test_members_and_versions_stand_in_the_backend_as_etcd_writes_them(void **state)
 {
     (void)state;
     struct kv_fixture bed;
@@ -175,7 +175,7 @@ int main(void)
         cmocka_unit_test(test_hashes_after_the_sample_log_are_those_of_etcd),
         cmocka_unit_test(test_hashes_do_not_depend_on_how_far_the_deletes_are),
         cmocka_unit_test(test_a_restart_in_the_middle_of_the_log_changes_nothing),
-        cmocka_unit_test(test_members_and_versions_stand_in_the_store_as_etcd_writes_them),
+        cmocka_unit_test(test_members_and_versions_stand_in_the_backend_as_etcd_writes_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

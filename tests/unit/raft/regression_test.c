@@ -184,12 +184,12 @@ static void test_an_append_that_only_commits_gets_no_response_until_it_is_repeat
 
 /* --- images ------------------------------------------------------------------------------------------------------- */
 
-static void send_image_at(struct raft_fixture_member *m, uint64_t index, const struct raft_conf_state *conf)
+static void send_snapshot_at(struct raft_fixture_member *m, uint64_t index, const struct raft_conf_state *conf)
 {
-    const struct raft_message image = {
+    const struct raft_message snapshot = {
         RAFT_MSG_SNAPSHOT,    .to = m->id, .from = 1, .term = 3, .snapshot = {.index = index, .term = 2},
         .snapshot_conf = conf};
-    raft_step(m->raft, &image);
+    raft_step(m->raft, &snapshot);
 }
 
 /* What the update says is to be installed; 0 = nothing. */
@@ -210,17 +210,17 @@ static void installed(struct raft_fixture_member *m, uint64_t index, const struc
 }
 
 /* etcd#21610 */
-static void test_an_image_from_before_a_learner_was_added_leaves_it_waiting_for_the_next(void **state)
+static void test_a_snapshot_from_before_a_learner_was_added_leaves_it_waiting_for_the_next(void **state)
 {
     (void)state;
     struct raft_fixture *bed = raft_fixture_new(1);
     struct raft_fixture_member *m = newcomer(bed, 4);
     struct raft_conf_state conf = voters_of(3);
-    send_image_at(m, 10, &conf);
+    send_snapshot_at(m, 10, &conf);
     assert_int_equal(asked_to_install(m), 0);
     assert_false(raft_status(m->raft).installing);
     raft_ids_add(&conf.learners, 4);
-    send_image_at(m, 11, &conf);
+    send_snapshot_at(m, 11, &conf);
     assert_int_equal(asked_to_install(m), 11);
     installed(m, 11, &conf);
     assert_true(raft_status(m->raft).learner);
@@ -229,27 +229,27 @@ static void test_an_image_from_before_a_learner_was_added_leaves_it_waiting_for_
 }
 
 /* etcd#18055, etcd#20271 / PR20553: the first is still being opened when the second comes. */
-static void test_of_several_images_one_is_put_in_place_at_a_time_and_the_latest_counts(void **state)
+static void test_of_several_snapshots_one_is_put_in_place_at_a_time_and_the_latest_counts(void **state)
 {
     (void)state;
     struct raft_fixture *bed = raft_fixture_new(1);
     struct raft_fixture_member *m = newcomer(bed, 4);
     struct raft_conf_state conf = voters_of(4);
-    send_image_at(m, 10, &conf);
+    send_snapshot_at(m, 10, &conf);
     assert_int_equal(asked_to_install(m), 10);
-    send_image_at(m, 20, &conf);
-    send_image_at(m, 5, &conf);
+    send_snapshot_at(m, 20, &conf);
+    send_snapshot_at(m, 5, &conf);
     assert_int_equal(asked_to_install(m), 0);
     installed(m, 10, &conf);
     assert_int_equal(asked_to_install(m), 0); /* what came meanwhile is gone: the leader sends it again */
-    send_image_at(m, 20, &conf);
+    send_snapshot_at(m, 20, &conf);
     assert_int_equal(asked_to_install(m), 20);
     raft_snapshot_failed(m->raft);
     assert_int_equal(raft_status(m->raft).commit, 10);
-    send_image_at(m, 20, &conf);
+    send_snapshot_at(m, 20, &conf);
     assert_int_equal(asked_to_install(m), 20);
     installed(m, 20, &conf);
-    send_image_at(m, 15, &conf);
+    send_snapshot_at(m, 15, &conf);
     assert_int_equal(asked_to_install(m), 0);
     assert_int_equal(raft_status(m->raft).commit, 20);
     raft_conf_state_free(&conf);
@@ -257,7 +257,7 @@ static void test_of_several_images_one_is_put_in_place_at_a_time_and_the_latest_
 }
 
 /* PR11003 */
-static void test_an_image_of_a_joint_configuration_restores_both_halves(void **state)
+static void test_a_snapshot_of_a_joint_configuration_restores_both_halves(void **state)
 {
     (void)state;
     struct raft_fixture *bed = raft_fixture_new(1);
@@ -272,7 +272,7 @@ static void test_an_image_of_a_joint_configuration_restores_both_halves(void **s
     raft_ids_add(&conf.learners, 6);
     raft_ids_add(&conf.learners_next, 3);
     conf.auto_leave = true;
-    send_image_at(m, 10, &conf);
+    send_snapshot_at(m, 10, &conf);
     assert_int_equal(asked_to_install(m), 10);
     installed(m, 10, &conf);
     assert_true(raft_status(m->raft).voter);
@@ -370,9 +370,9 @@ int main(void)
         cmocka_unit_test(test_indexes_above_int64_hurt_nobody),
         cmocka_unit_test(test_a_heartbeats_commit_beyond_the_own_log_is_capped),
         cmocka_unit_test(test_an_append_that_only_commits_gets_no_response_until_it_is_repeated),
-        cmocka_unit_test(test_an_image_from_before_a_learner_was_added_leaves_it_waiting_for_the_next),
-        cmocka_unit_test(test_of_several_images_one_is_put_in_place_at_a_time_and_the_latest_counts),
-        cmocka_unit_test(test_an_image_of_a_joint_configuration_restores_both_halves),
+        cmocka_unit_test(test_a_snapshot_from_before_a_learner_was_added_leaves_it_waiting_for_the_next),
+        cmocka_unit_test(test_of_several_snapshots_one_is_put_in_place_at_a_time_and_the_latest_counts),
+        cmocka_unit_test(test_a_snapshot_of_a_joint_configuration_restores_both_halves),
         cmocka_unit_test(test_committed_entries_near_the_bound_of_memory_are_applied_once_each),
         cmocka_unit_test(test_a_read_through_a_new_leader_waits_for_its_first_commit),
     };

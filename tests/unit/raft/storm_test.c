@@ -26,7 +26,7 @@ struct storm {
     bool disk_hangs[MEMBERS];
     uint64_t read_floor[READS_MAX]; /* what was committed when a read was asked for */
     bool restless;                  /* leaders hardly ever get something done */
-    uint64_t reads, answered, changes, images, elections;
+    uint64_t reads, answered, changes, snapshots, elections;
 };
 
 static struct raft_fixture_member *any_member(struct storm *s)
@@ -163,7 +163,7 @@ static void deliver(struct storm *s)
     size_t near = bed->packet_count < 8 ? bed->packet_count : 8;
     size_t at = random_below(&s->random, chance(s, 20) ? bed->packet_count : near);
     const struct raft_message *m = &bed->packets[at]->message;
-    s->images += m->type == RAFT_MSG_SNAPSHOT;
+    s->snapshots += m->type == RAFT_MSG_SNAPSHOT;
     if (s->cut[m->from - 1][m->to - 1] || chance(s, 30)) {
         raft_fixture_drop(bed, at);
     } else {
@@ -332,7 +332,7 @@ static void test_safe_in_storms_and_well_afterwards(void **state)
 {
     (void)state;
     uint64_t first = knob("KEDGE_TEST_SEED", 1), count = knob("KEDGE_TEST_SEEDS", 150);
-    uint64_t elections = 0, reads = 0, changes = 0, images = 0;
+    uint64_t elections = 0, reads = 0, changes = 0, snapshots = 0;
     static struct storm s;
     for (uint64_t seed = first; seed < first + count; seed++) {
         if (getenv("KEDGE_TEST_VERBOSE") != NULL) {
@@ -343,12 +343,12 @@ static void test_safe_in_storms_and_well_afterwards(void **state)
         elections += s.elections;
         reads += s.answered;
         changes += s.changes;
-        images += s.images;
+        snapshots += s.snapshots;
     }
     printf("%" PRIu64 " storms: %" PRIu64 " leaders, %" PRIu64 " reads, %" PRIu64 " changes of members, %" PRIu64
            " images\n",
-           count, elections, reads, changes, images);
-    assert_true(count < 100 || (elections > 0 && reads > 0 && changes > 0 && images > 0));
+           count, elections, reads, changes, snapshots);
+    assert_true(count < 100 || (elections > 0 && reads > 0 && changes > 0 && snapshots > 0));
 }
 
 int main(void)

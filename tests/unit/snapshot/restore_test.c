@@ -14,7 +14,7 @@
 #include "kv/kv.h"
 #include "raft/wal/wal.h"
 #include "snapshot/restore.h"
-#include "tests/support/image_support.h"
+#include "tests/support/snapshot_sample.h"
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -50,7 +50,7 @@ static int open_bed(void **state)
     bed->file = mem_printf("%s/file.db", bed->folder);
     bed->dir = mem_printf("%s/data", bed->folder);
     bed->wal = mem_printf("%s/log", bed->folder);
-    image_unpack(SAMPLE, &bed->sample);
+    sample_unpack(SAMPLE, &bed->sample);
     write_file(bed->file, buffer_bytes(&bed->sample));
     *state = bed;
     return 0;
@@ -257,14 +257,14 @@ static void test_the_log_may_be_told_to_stand_where_it_does_anyway(void **state)
     }
 }
 
-static void test_a_store_of_kedge_is_a_source_too(void **state)
+static void test_a_backend_of_kedge_is_a_source_too(void **state)
 {
     struct bed *bed = *state;
     struct snapshot_restore_config config = settings(bed);
     struct snapshot_restore_result first, result;
     assert_int_equal(run(&config, &first), SNAPSHOT_DONE);
-    char *store = mem_printf("%s/member/snap/db", bed->dir), *copy = mem_printf("%s/copy", bed->folder);
-    assert_int_equal(rename(store, copy), 0);
+    char *backend = mem_printf("%s/member/snap/db", bed->dir), *copy = mem_printf("%s/copy", bed->folder);
+    assert_int_equal(rename(backend, copy), 0);
     remove_tree(bed->dir);
     config.file = copy;
     config.bump_revision = 5;
@@ -275,7 +275,7 @@ static void test_a_store_of_kedge_is_a_source_too(void **state)
     assert_int_equal(result.old_members, 2);
     assert_int_equal(others(bed->folder), 2);
     check_directory(bed, &result);
-    free(store);
+    free(backend);
     free(copy);
 }
 
@@ -450,7 +450,7 @@ static void test_damaged_databases_are_refused_or_become_whole_directories(void 
     unsigned taken = 0, refused = 0, unaffected = 0, made = 0;
     struct snapshot_status before;
     const char *why;
-    assert_int_equal(image_status(whole, &before, &why), 0);
+    assert_int_equal(sample_status(whole, &before, &why), 0);
     for (unsigned i = 0; i < 2400; i++) {
         struct snapshot_restore_config config = settings(bed);
         struct snapshot_restore_result result;
@@ -489,7 +489,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_into_an_empty_directory_with_a_log_elsewhere_and_bumped, open_bed,
                                         close_bed),
         cmocka_unit_test_setup_teardown(test_the_log_may_be_told_to_stand_where_it_does_anyway, open_bed, close_bed),
-        cmocka_unit_test_setup_teardown(test_a_store_of_kedge_is_a_source_too, open_bed, close_bed),
+        cmocka_unit_test_setup_teardown(test_a_backend_of_kedge_is_a_source_too, open_bed, close_bed),
         cmocka_unit_test_setup_teardown(test_refusals_leave_nothing, open_bed, close_bed),
         cmocka_unit_test_setup_teardown(test_what_an_interrupted_restore_left_is_taken_away, open_bed, close_bed),
         cmocka_unit_test_setup_teardown(test_damaged_snapshot_files_are_refused_with_a_reason, open_bed, close_bed),

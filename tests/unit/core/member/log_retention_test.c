@@ -10,12 +10,12 @@
 
 #include <cmocka.h>
 
-enum { MAX_WALS = 5, PER_SEGMENT = 4, MINUTE_MS = 60000, LARGE_STORE = 1 << 30 };
+enum { MAX_WALS = 5, PER_SEGMENT = 4, MINUTE_MS = 60000, LARGE_BACKEND = 1 << 30 };
 
 static struct {
     struct wal_fixture *f;
     struct log_jobs log;
-    uint64_t now_ms, free_bytes, store_bytes, last;
+    uint64_t now_ms, free_bytes, backend_bytes, last;
 } bed;
 
 static uint64_t now_ms(void)
@@ -55,7 +55,7 @@ static int set_up(void **state)
     bed.f = *state;
     bed.now_ms = 1;
     bed.free_bytes = UINT64_MAX;
-    bed.store_bytes = LARGE_STORE;
+    bed.backend_bytes = LARGE_BACKEND;
     bed.last = 0;
     wal_fixture_create(bed.f);
     start();
@@ -80,7 +80,7 @@ static void write_segments(size_t count, uint64_t interval_ms)
         wal_fixture_fill(bed.f, bed.last + 1, bed.last + PER_SEGMENT);
         bed.last += PER_SEGMENT;
         run(&(struct core_job){.kind = CORE_CHECKPOINT,
-                               .checkpoint = {.at = {bed.last, 1}, .store_bytes = bed.store_bytes}});
+                               .checkpoint = {.at = {bed.last, 1}, .backend_bytes = bed.backend_bytes}});
     }
 }
 
@@ -128,25 +128,25 @@ static void test_segments_expire_after_ten_minutes_even_without_writes(void **st
     assert_false(log_retention_pending(&bed.log));
 }
 
-static void test_the_log_is_at_most_half_the_store_and_shrinks_gradually(void **state)
+static void test_the_log_is_at_most_half_the_backend_and_shrinks_gradually(void **state)
 {
     (void)state;
-    bed.store_bytes = UINT64_C(60) * WAL_FIXTURE_SEGMENT;
+    bed.backend_bytes = UINT64_C(60) * WAL_FIXTURE_SEGMENT;
     write_segments(50, 1000);
     assert_int_equal(segments(), 30);
-    bed.store_bytes = 0;
+    bed.backend_bytes = 0;
     write_segments(1, 1000);
     assert_in_range(segments(), 20, 29);
     idle(10);
     assert_int_equal(segments(), MAX_WALS);
 }
 
-static void test_extra_segments_go_when_a_copy_of_the_store_would_not_fit(void **state)
+static void test_extra_segments_go_when_a_copy_of_the_backend_would_not_fit(void **state)
 {
     (void)state;
     write_segments(30, 1000);
     assert_int_equal(segments(), 31);
-    bed.free_bytes = LARGE_STORE;
+    bed.free_bytes = LARGE_BACKEND;
     idle(1);
     assert_int_equal(segments(), MAX_WALS);
 }
@@ -211,8 +211,8 @@ int main(void)
         T(test_a_minute_of_heavy_writes_can_be_read_back),
         T(test_without_retention_max_wals_rules),
         T(test_segments_expire_after_ten_minutes_even_without_writes),
-        T(test_the_log_is_at_most_half_the_store_and_shrinks_gradually),
-        T(test_extra_segments_go_when_a_copy_of_the_store_would_not_fit),
+        T(test_the_log_is_at_most_half_the_backend_and_shrinks_gradually),
+        T(test_extra_segments_go_when_a_copy_of_the_backend_would_not_fit),
         T(test_a_full_disk_releases_extra_segments),
         T(test_the_archiver_s_hold_outlasts_the_retention),
         T(test_after_a_restart_only_readable_segments_are_kept),

@@ -68,10 +68,10 @@ static int feed(const struct kv_fixture *bed, struct replay *replay, uint64_t fr
     return error;
 }
 
-static struct kv_hash_result hash_of(struct backend *store)
+static struct kv_hash_result hash_of(struct backend *backend)
 {
     struct backend_read *view;
-    assert_int_equal(backend_view_open(store, &view), 0);
+    assert_int_equal(backend_view_open(backend, &view), 0);
     struct kv_hash *hash = kv_hash_new(KV_HASH_KV, 0, view);
     while (kv_hash_step(hash, 100) == KV_MORE) {
     }
@@ -84,14 +84,14 @@ static struct kv_hash_result hash_of(struct backend *store)
 /* From a backup at one entry to the moment, in one go or in two, with pieces of the log that overlap. */
 static void restore(struct kv_run *r, const struct moment_was *moment)
 {
-    struct backend *store = backend_open_memory();
+    struct backend *backend = backend_open_memory();
     struct replay *replay;
     uint64_t full = 1 + kv_run_below(r, moment->index);
-    assert_int_equal(replay_open(store, &replay, NULL), 0);
+    assert_int_equal(replay_open(backend, &replay, NULL), 0);
     assert_int_equal(feed(&r->bed, replay, 1, full), 0);
     assert_int_equal(replay_end(replay), 0);
     replay_free(replay);
-    assert_int_equal(replay_open(store, &replay, NULL), 0);
+    assert_int_equal(replay_open(backend, &replay, NULL), 0);
     assert_int_equal(replay_at(replay).index, full);
     if (full + 1 < moment->index) {
         assert_int_equal(feed(&r->bed, replay, full + 2, full + 2), ERR_ABSENT);
@@ -99,17 +99,17 @@ static void restore(struct kv_run *r, const struct moment_was *moment)
     assert_int_equal(feed(&r->bed, replay, 1 + kv_run_below(r, full), moment->index), 0);
     assert_int_equal(replay_end(replay), 0);
     assert_int_equal(replay_revision(replay), moment->hash.current_revision);
-    struct kv_hash_result hash = hash_of(store);
+    struct kv_hash_result hash = hash_of(backend);
     if (hash.hash != moment->hash.hash || hash.compact_revision != moment->hash.compact_revision) {
         fail_msg("seed %llu, entry %llu: expected %u at compact revision %lld, got %u at %lld",
                  (unsigned long long)r->seed, (unsigned long long)moment->index, moment->hash.hash,
                  (long long)moment->hash.compact_revision, hash.hash, (long long)hash.compact_revision);
     }
     replay_free(replay);
-    backend_close(store);
+    backend_close(backend);
 }
 
-static void test_any_moment_has_the_hash_that_the_live_store_had(void **state)
+static void test_any_moment_has_the_hash_that_the_live_backend_had(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 12; seed++) {
@@ -140,7 +140,7 @@ static void test_any_moment_has_the_hash_that_the_live_store_had(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_any_moment_has_the_hash_that_the_live_store_had),
+        cmocka_unit_test(test_any_moment_has_the_hash_that_the_live_backend_had),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

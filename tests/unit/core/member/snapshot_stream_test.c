@@ -3,7 +3,7 @@
 #include "core/member/snapshot_stream.h"
 
 #include "tests/support/core_fixture.h"
-#include "tests/support/image_support.h"
+#include "tests/support/snapshot_sample.h"
 #include <openssl/sha.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -87,7 +87,7 @@ static bool take(struct taker *t)
     return true;
 }
 
-static void test_the_image_is_whole_and_its_checksum_comes_with_the_last_piece(void **state)
+static void test_the_snapshot_is_whole_and_its_checksum_comes_with_the_last_piece(void **state)
 {
     (void)state;
     struct taker t = {0};
@@ -105,7 +105,7 @@ static void test_the_image_is_whole_and_its_checksum_comes_with_the_last_piece(v
     assert_in_range(t.bytes.len, PUTS * VALUE_BYTES, 2 * PUTS * VALUE_BYTES);
     SHA256(t.bytes.data, t.bytes.len, checksum);
     assert_memory_equal(t.piece.checksum, checksum, sizeof checksum);
-    assert_int_equal(image_read(buffer_bytes(&t.bytes), false, NULL, &reason), 0);
+    assert_int_equal(sample_read(buffer_bytes(&t.bytes), false, NULL, &reason), 0);
     snapshot_stream_close(&t.feed);
     taker_close(&t);
 }
@@ -169,7 +169,7 @@ static void test_a_member_that_stops_ends_it_at_any_time(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_image_is_whole_and_its_checksum_comes_with_the_last_piece),
+        cmocka_unit_test(test_the_snapshot_is_whole_and_its_checksum_comes_with_the_last_piece),
         cmocka_unit_test(test_a_piece_is_made_ahead_and_the_next_one_only_when_it_was_taken),
         cmocka_unit_test(test_who_takes_nothing_for_thirty_seconds_loses_it),
         cmocka_unit_test(test_a_member_that_stops_ends_it_at_any_time),

@@ -27,7 +27,7 @@ static bool one_in(struct sample *s, uint64_t n)
 static struct start_files draw_files(struct sample *s)
 {
     const enum start_damage damage = (enum start_damage)random_below(&s->random, START_OUTCAST + 1);
-    const bool of_store = damage >= START_STORE_CORRUPT && damage <= START_STORE_DIFFERS;
+    const bool of_backend = damage >= START_BACKEND_CORRUPT && damage <= START_BACKEND_DIFFERS;
     const bool has_wal = damage != START_EMPTY && damage != START_WAL_MISSING;
     return (struct start_files){.marks = (unsigned)random_next(&s->random),
                                 .damage = damage,
@@ -35,12 +35,12 @@ static struct start_files draw_files(struct sample *s)
                                 .history = damage == START_EMPTY ? 0 : random_below(&s->random, 2),
                                 .has_wal = has_wal,
                                 .wal_intact = has_wal && one_in(s, 2),
-                                .wal_complete = of_store && one_in(s, 2),
+                                .wal_complete = of_backend && one_in(s, 2),
                                 .has_checkpoint = one_in(s, 2),
-                                .store_intact = !of_store && damage != START_EMPTY,
-                                .has_keys = !of_store && damage != START_EMPTY && one_in(s, 2),
+                                .backend_intact = !of_backend && damage != START_EMPTY,
+                                .has_keys = !of_backend && damage != START_EMPTY && one_in(s, 2),
                                 .gap_covered = one_in(s, 2),
-                                .has_spare = of_store && one_in(s, 2),
+                                .has_spare = of_backend && one_in(s, 2),
                                 .has_peers = !one_in(s, 4),
                                 .may_repair = !one_in(s, 4)};
 }

@@ -48,14 +48,14 @@ static void start_with(struct wal_fixture *f, bool flag)
                                             .log = {.fs = f->config.fs, .data_dir = "data"},
                                             .wal = f->config,
                                             .snap_dir = "snap"};
-    struct backend *store = NULL;
+    struct backend *backend = NULL;
     struct memory_start m;
     wal_close(f->w);
     f->w = NULL;
-    memory_start_init(&m, &settings, &store);
+    memory_start_init(&m, &settings, &backend);
     assert_int_equal(start_run(&m.start), START_READY);
     memory_start_free(&m);
-    backend_close(store);
+    backend_close(backend);
     assert_int_equal(wal_fixture_reopen(f), 0);
 }
 

@@ -26,7 +26,7 @@ static char *const urls[] = {"http://m1:2380", "http://m2:2380", "http://m3:2380
 static struct world {
     struct arena arena;
     struct memory_fs *disk;
-    struct backend *store;
+    struct backend *backend;
     struct start_member initial[PEERS + 1];
     struct start_settings settings;
     struct memory_start m;
@@ -116,8 +116,8 @@ static int tear_down(void **state)
 {
     (void)state;
     memory_start_free(&w.m);
-    if (w.store != NULL) {
-        backend_close(w.store);
+    if (w.backend != NULL) {
+        backend_close(w.backend);
     }
     memory_fs_free(w.disk);
     arena_free(&w.arena);
@@ -128,7 +128,7 @@ static int tear_down(void **state)
 static enum start_result run(void)
 {
     memory_start_free(&w.m);
-    memory_start_init(&w.m, &w.settings, &w.store);
+    memory_start_init(&w.m, &w.settings, &w.backend);
     w.m.host.ask = ask;
     w.m.host.download = download;
     w.m.host.replace = replace;
@@ -389,7 +389,7 @@ static struct wal_metadata found(void)
     const struct wal_metadata ids = w.m.start.contents.metadata;
     kv_close(w.m.start.kv);
     w.m.start.kv = NULL;
-    assert_int_equal(replay_open(w.store, &replay, NULL), 0);
+    assert_int_equal(replay_open(w.backend, &replay, NULL), 0);
     assert_int_equal(wal_replay(w.m.start.wal, 1, apply, replay, NULL), 0);
     assert_int_equal(replay_end(replay), 0);
     replay_free(replay);

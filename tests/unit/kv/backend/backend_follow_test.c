@@ -3,7 +3,7 @@
 
 #include "base/error.h"
 #include "base/random.h"
-#include "tests/support/store_image.h"
+#include "tests/support/lmdb_sample.h"
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -16,7 +16,7 @@
 enum { OPS = 60, ROWS = 200, VALUE = 3000, KEY = BACKEND_KEY_MAX + 100 };
 
 struct life {
-    struct backend *store, *copy;
+    struct backend *backend, *copy;
     struct backend_follow follow;
     struct random random;
     uint64_t index;
@@ -41,7 +41,7 @@ static void change(struct life *l, bool noted)
                                      .key = bytes_of(keys[i], len),
                                      .value = bytes_of(value, put ? random_below(&l->random, VALUE) : 0)};
     }
-    assert_int_equal(backend_commit(l->store, &batch), 0);
+    assert_int_equal(backend_commit(l->backend, &batch), 0);
     if (noted) {
         backend_follow_note(&l->follow, &batch);
     }
@@ -50,7 +50,7 @@ static void change(struct life *l, bool noted)
 static uint64_t sum_of(struct backend *b)
 {
     uint64_t sum;
-    assert_int_equal(store_image_sum(b, &sum), 0);
+    assert_int_equal(lmdb_sample_sum(b, &sum), 0);
     return sum;
 }
 
@@ -69,7 +69,7 @@ static bool copy_row(void *arg, struct bytes key, struct bytes value)
 static void copy_now(struct life *l)
 {
     struct backend_read *read;
-    assert_int_equal(backend_read_begin(l->store, &read), 0);
+    assert_int_equal(backend_read_begin(l->backend, &read), 0);
     for (int table = 0; table < BACKEND_TABLES; table++) {
         struct row_copy c = {.to = l->copy, .table = (enum backend_table)table};
         assert_int_equal(backend_scan(read, c.table, (struct bytes){0}, copy_row, &c), 0);
@@ -77,11 +77,11 @@ static void copy_now(struct life *l)
     backend_read_end(read);
 }
 
-static void test_a_copy_catches_up_with_a_store_that_goes_on(void **state)
+static void test_a_copy_catches_up_with_a_backend_that_goes_on(void **state)
 {
     (void)state;
     for (uint64_t seed = 0; seed < 60; seed++) {
-        struct life l = {.store = backend_open_memory(), .copy = backend_open_memory()};
+        struct life l = {.backend = backend_open_memory(), .copy = backend_open_memory()};
         bool same = false;
         random_seed(&l.random, seed);
         for (int i = 0; i < 10; i++) {
@@ -95,14 +95,14 @@ static void test_a_copy_catches_up_with_a_store_that_goes_on(void **state)
             change(&l, true);
         }
         for (size_t budget = 1000; !same; budget *= 2) {
-            assert_int_equal(backend_follow_step(&l.follow, l.store, l.copy, budget, &same), 0);
+            assert_int_equal(backend_follow_step(&l.follow, l.backend, l.copy, budget, &same), 0);
             if (!same && random_below(&l.random, 2) == 0) {
                 change(&l, true);
             }
         }
-        assert_true(sum_of(l.store) == sum_of(l.copy)); /* the position is a row too */
+        assert_true(sum_of(l.backend) == sum_of(l.copy)); /* the position is a row too */
         backend_follow_free(&l.follow);
-        backend_close(l.store);
+        backend_close(l.backend);
         backend_close(l.copy);
     }
 }
@@ -110,14 +110,14 @@ static void test_a_copy_catches_up_with_a_store_that_goes_on(void **state)
 static void test_an_error_of_the_copy_is_told(void **state)
 {
     (void)state;
-    struct life l = {.store = backend_open_memory(), .copy = backend_open_memory()};
+    struct life l = {.backend = backend_open_memory(), .copy = backend_open_memory()};
     bool same;
     random_seed(&l.random, 1);
     change(&l, true);
     backend_memory_fail(l.copy, ERR_DISK_FULL);
-    assert_int_equal(backend_follow_step(&l.follow, l.store, l.copy, 1 << 20, &same), ERR_DISK_FULL);
+    assert_int_equal(backend_follow_step(&l.follow, l.backend, l.copy, 1 << 20, &same), ERR_DISK_FULL);
     backend_follow_free(&l.follow);
-    backend_close(l.store);
+    backend_close(l.backend);
     backend_close(l.copy);
 }
 
@@ -147,7 +147,7 @@ static struct backend *must_open(const char *path)
     return b;
 }
 
-static void test_a_store_on_disk_is_written_to_while_it_is_copied(void **state)
+static void test_a_backend_on_disk_is_written_to_while_it_is_copied(void **state)
 {
     (void)state;
     char folder[] = "/tmp/kedge-follow-XXXXXX", path[64], copy[64], lock[72];
@@ -155,35 +155,35 @@ static void test_a_store_on_disk_is_written_to_while_it_is_copied(void **state)
     assert_non_null(mkdtemp(folder));
     snprintf(path, sizeof path, "%s/db", folder);
     snprintf(copy, sizeof copy, "%s/copy", folder);
-    struct life l = {.store = must_open(path)};
+    struct life l = {.backend = must_open(path)};
     random_seed(&l.random, 7);
     for (int i = 0; i < 200; i++) {
         change(&l, false);
     }
-    uint64_t size = backend_stats(l.store).size_bytes;
-    struct copying c = {.from = l.store, .path = copy, .give_up = &give_up};
+    uint64_t size = backend_stats(l.backend).size_bytes;
+    struct copying c = {.from = l.backend, .path = copy, .give_up = &give_up};
     pthread_t thread;
     size_t commits = 0;
     bool same = false;
-    backend_lmdb_hold_size(l.store, true);
+    backend_lmdb_hold_size(l.backend, true);
     assert_int_equal(pthread_create(&thread, NULL, copy_file, &c), 0);
     for (; !atomic_load(&c.over) || commits < 10; commits++) {
         change(&l, true);
     }
     pthread_join(thread, NULL);
     assert_int_equal(c.error, 0);
-    assert_int_equal(backend_stats(l.store).size_bytes, size); /* not what the copy keeps from being used again */
+    assert_int_equal(backend_stats(l.backend).size_bytes, size); /* not what the copy keeps from being used again */
     l.copy = must_open(copy);
     while (!same) {
-        assert_int_equal(backend_follow_step(&l.follow, l.store, l.copy, 100000, &same), 0);
+        assert_int_equal(backend_follow_step(&l.follow, l.backend, l.copy, 100000, &same), 0);
     }
-    assert_true(sum_of(l.store) == sum_of(l.copy));
+    assert_true(sum_of(l.backend) == sum_of(l.copy));
     backend_close(l.copy);
     give_up = true;
-    assert_int_equal(backend_lmdb_copy(l.store, copy, &give_up), ERR_STOPPED);
+    assert_int_equal(backend_lmdb_copy(l.backend, copy, &give_up), ERR_STOPPED);
     assert_int_equal(access(copy, F_OK), -1);
     backend_follow_free(&l.follow);
-    backend_close(l.store);
+    backend_close(l.backend);
     for (int i = 0; i < 2; i++) {
         const char *name = i == 0 ? path : copy;
         snprintf(lock, sizeof lock, "%s-lock", name);
@@ -196,9 +196,9 @@ static void test_a_store_on_disk_is_written_to_while_it_is_copied(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_copy_catches_up_with_a_store_that_goes_on),
+        cmocka_unit_test(test_a_copy_catches_up_with_a_backend_that_goes_on),
         cmocka_unit_test(test_an_error_of_the_copy_is_told),
-        cmocka_unit_test(test_a_store_on_disk_is_written_to_while_it_is_copied),
+        cmocka_unit_test(test_a_backend_on_disk_is_written_to_while_it_is_copied),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

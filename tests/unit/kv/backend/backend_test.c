@@ -12,10 +12,10 @@
 
 #include <cmocka.h>
 
-enum store { MEMORY, LMDB };
+enum kind { MEMORY, LMDB };
 
 struct fixture {
-    enum store store;
+    enum kind kind;
     char folder[64];
     char path[80];
     struct backend *b;
@@ -24,7 +24,7 @@ struct fixture {
 static void open_store(struct fixture *f)
 {
     char *reason = NULL;
-    if (f->store == MEMORY) {
+    if (f->kind == MEMORY) {
         if (f->b == NULL) {
             f->b = backend_open_memory();
         }
@@ -40,7 +40,7 @@ static void open_store(struct fixture *f)
 /* What a stop and a start leave. */
 static void reopen(struct fixture *f)
 {
-    if (f->store == MEMORY) {
+    if (f->kind == MEMORY) {
         f->b = backend_memory_crash(f->b, backend_memory_commits(f->b));
     } else {
         backend_close(f->b);
@@ -48,10 +48,10 @@ static void reopen(struct fixture *f)
     }
 }
 
-static int setup(void **state, enum store store)
+static int setup(void **state, enum kind kind)
 {
     struct fixture *f = mem_zalloc(sizeof *f);
-    f->store = store;
+    f->kind = kind;
     snprintf(f->folder, sizeof f->folder, "/tmp/kedge-backend-XXXXXX");
     assert_non_null(mkdtemp(f->folder));
     snprintf(f->path, sizeof f->path, "%s/db", f->folder);

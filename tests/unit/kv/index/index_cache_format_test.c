@@ -9,53 +9,53 @@
 
 #include <cmocka.h>
 
-struct image {
+struct cache {
     struct buffer bytes;
     size_t at; /* read so far */
 };
 
 /* In slices of so many keys. */
-static void write_some(struct image *image, struct index_writing *w, size_t slice)
+static void write_some(struct cache *cache, struct index_writing *w, size_t slice)
 {
     struct buffer piece = {0};
     size_t budget = slice;
     if (index_writing_step(w, &budget, &piece)) {
-        buffer_append(&image->bytes, piece.data, piece.len);
+        buffer_append(&cache->bytes, piece.data, piece.len);
         buffer_free(&piece);
     } else { /* what is in it stays there */
         assert_int_equal(budget, 0);
         budget = SIZE_MAX;
         assert_true(index_writing_step(w, &budget, &piece));
-        buffer_append(&image->bytes, piece.data, piece.len);
+        buffer_append(&cache->bytes, piece.data, piece.len);
         buffer_free(&piece);
     }
 }
 
-static void write_image(struct image *image, const struct index *index, int64_t revision)
+static void write_snapshot(struct cache *cache, const struct index *index, int64_t revision)
 {
     struct index_writing w;
     index_writing_begin(&w, index, revision);
     while (!index_writing_done(&w)) {
-        write_some(image, &w, 1000);
+        write_some(cache, &w, 1000);
     }
     index_writing_end(&w);
 }
 
 static bool read_piece(void *arg, uint8_t *to, size_t len)
 {
-    struct image *image = arg;
-    if (len > image->bytes.len - image->at) {
+    struct cache *cache = arg;
+    if (len > cache->bytes.len - cache->at) {
         return false;
     }
-    memcpy(to, image->bytes.data + image->at, len);
-    image->at += len;
+    memcpy(to, cache->bytes.data + cache->at, len);
+    cache->at += len;
     return true;
 }
 
-static struct index_cache *read_image(struct image *image)
+static struct index_cache *read_snapshot(struct cache *cache)
 {
-    image->at = 0;
-    return index_cache_read(read_piece, image);
+    cache->at = 0;
+    return index_cache_read(read_piece, cache);
 }
 
 static void change_key(struct index *index, struct index_digest *digest, struct bytes name, int64_t main, bool dies)
@@ -114,80 +114,80 @@ static void test_an_index_comes_back_as_it_was(void **state)
     (void)state;
     static const int64_t sizes[] = {2, 60, 20000};
     for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
-        struct image image = {0};
+        struct cache cache = {0};
         struct index_digest put;
         struct index *index = some_index(i, sizes[i], &put);
-        write_image(&image, index, INT64_MAX - 1);
-        struct index_cache *again = read_image(&image);
+        write_snapshot(&cache, index, INT64_MAX - 1);
+        struct index_cache *again = read_snapshot(&cache);
         assert_non_null(again);
         index_check(again->index, true);
         expect_same(index, again->index, sizes[i]);
-        assert_int_equal(image.at, image.bytes.len);
-        assert_int_equal(again->bytes, image.bytes.len);
+        assert_int_equal(cache.at, cache.bytes.len);
+        assert_int_equal(again->bytes, cache.bytes.len);
         assert_true(index_digest_same(&put, &again->digest));
         assert_int_equal(again->lent_count, 0);
         index_free(index);
         index_cache_free(again);
-        buffer_free(&image.bytes);
+        buffer_free(&cache.bytes);
     }
 }
 
 static void test_an_index_without_keys_comes_back(void **state)
 {
     (void)state;
-    struct image image = {0};
+    struct cache cache = {0};
     struct index *index = index_new();
-    write_image(&image, index, INT64_MAX - 1);
-    struct index_cache *again = read_image(&image);
+    write_snapshot(&cache, index, INT64_MAX - 1);
+    struct index_cache *again = read_snapshot(&cache);
     assert_non_null(again);
     assert_int_equal(index_keys(again->index), 0);
     assert_int_equal(again->digest.changes, 0);
     index_free(index);
     index_cache_free(again);
-    buffer_free(&image.bytes);
+    buffer_free(&cache.bytes);
 }
 
 /* Each place of the file, the version among them. */
 static void test_no_changed_byte_goes_unnoticed(void **state)
 {
     (void)state;
-    struct image image = {0};
+    struct cache cache = {0};
     struct index_digest digest;
     struct index *index = some_index(1, 60, &digest);
-    write_image(&image, index, INT64_MAX - 1);
-    for (size_t at = 0; at < image.bytes.len; at++) {
-        image.bytes.data[at] ^= (uint8_t)(1 << at % 8);
-        assert_null(read_image(&image));
-        image.bytes.data[at] ^= (uint8_t)(1 << at % 8);
+    write_snapshot(&cache, index, INT64_MAX - 1);
+    for (size_t at = 0; at < cache.bytes.len; at++) {
+        cache.bytes.data[at] ^= (uint8_t)(1 << at % 8);
+        assert_null(read_snapshot(&cache));
+        cache.bytes.data[at] ^= (uint8_t)(1 << at % 8);
     }
     index_free(index);
-    buffer_free(&image.bytes);
+    buffer_free(&cache.bytes);
 }
 
-static void test_a_part_of_an_image_is_none(void **state)
+static void test_a_part_of_a_snapshot_is_none(void **state)
 {
     (void)state;
-    struct image image = {0};
+    struct cache cache = {0};
     struct index_digest digest;
     struct index *index = some_index(2, 20000, &digest);
-    write_image(&image, index, INT64_MAX - 1);
-    size_t len = image.bytes.len;
+    write_snapshot(&cache, index, INT64_MAX - 1);
+    size_t len = cache.bytes.len;
     for (size_t part = 0; part < len; part += 1 + part / 3) {
-        image.bytes.len = part;
-        assert_null(read_image(&image));
+        cache.bytes.len = part;
+        assert_null(read_snapshot(&cache));
     }
-    memset(image.bytes.data + len / 2, 0, len - len / 2); /* as a power loss may leave it */
-    image.bytes.len = len;
-    assert_null(read_image(&image));
+    memset(cache.bytes.data + len / 2, 0, len - len / 2); /* as a power loss may leave it */
+    cache.bytes.len = len;
+    assert_null(read_snapshot(&cache));
     index_free(index);
-    buffer_free(&image.bytes);
+    buffer_free(&cache.bytes);
 }
 
 /* It is of one moment, whatever comes while it is written, in front of the walk and behind it. */
-static void test_an_image_is_of_its_revision(void **state)
+static void test_a_snapshot_is_of_its_revision(void **state)
 {
     (void)state;
-    struct image image = {0};
+    struct cache cache = {0};
     struct index_digest then, now;
     struct index *index = some_index(4, 20000, &now), *before = some_index(4, 20000, &then);
     struct index_writing w;
@@ -196,14 +196,14 @@ static void test_an_image_is_of_its_revision(void **state)
     random_seed(&r, 4);
     index_writing_begin(&w, index, 20000);
     for (int64_t main = 20001; !index_writing_done(&w); main++) {
-        write_some(&image, &w, 100);
+        write_some(&cache, &w, 100);
         for (unsigned i = 0; i < 300; i++, main++) {
             int len = snprintf(name, sizeof name, "/registry/pods/%llu", (unsigned long long)random_below(&r, 40000));
             change_key(index, &now, bytes_of(name, (size_t)len), main, random_below(&r, 5) == 0);
         }
     }
     index_writing_end(&w);
-    struct index_cache *again = read_image(&image);
+    struct index_cache *again = read_snapshot(&cache);
     assert_non_null(again);
     assert_int_equal(again->revision, 20000);
     expect_same(before, again->index, 20000);
@@ -211,7 +211,7 @@ static void test_an_image_is_of_its_revision(void **state)
     index_cache_free(again);
     index_free(before);
     index_free(index);
-    buffer_free(&image.bytes);
+    buffer_free(&cache.bytes);
 }
 
 static int64_t lease_by_length(void *arg, struct bytes key)
@@ -222,7 +222,7 @@ static int64_t lease_by_length(void *arg, struct bytes key)
 static void test_leases_come_with_their_keys(void **state)
 {
     (void)state;
-    struct image image = {0};
+    struct cache cache = {0};
     struct index_digest digest;
     struct index *index = some_index(5, 2000, &digest);
     int64_t first = INT64_MIN + 4000;
@@ -232,10 +232,10 @@ static void test_leases_come_with_their_keys(void **state)
     w.lease = lease_by_length;
     w.arg = &first;
     change_key(index, &digest, bytes_str("changed"), 2002, false);
-    write_some(&image, &w, SIZE_MAX);
+    write_some(&cache, &w, SIZE_MAX);
     assert_true(index_writing_done(&w));
     index_writing_end(&w);
-    struct index_cache *again = read_image(&image);
+    struct index_cache *again = read_snapshot(&cache);
     assert_non_null(again);
     assert_true(again->lent_count > 100);
     size_t unknown = 0;
@@ -249,45 +249,45 @@ static void test_leases_come_with_their_keys(void **state)
     assert_int_equal(unknown, 1);
     index_cache_free(again);
     index_free(index);
-    buffer_free(&image.bytes);
+    buffer_free(&cache.bytes);
 }
 
 /* A crash may cut the last note short: then it is told how much is good. */
-static void test_deaths_are_noted_behind_an_image(void **state)
+static void test_deaths_are_noted_behind_a_snapshot(void **state)
 {
     (void)state;
-    struct image image = {0};
+    struct cache cache = {0};
     struct index_digest digest;
     struct index *index = some_index(6, 60, &digest);
-    write_image(&image, index, 60);
-    size_t bare = image.bytes.len, first;
+    write_snapshot(&cache, index, 60);
+    size_t bare = cache.bytes.len, first;
     struct buffer block = {0};
     const struct index_change one = {.main = 70, .sub = 3, .len = 9}, other = {.main = 1LL << 40, .len = 300};
     index_tombstone_add(&block, bytes_str("a"), &one);
     index_tombstones_end(&block);
-    buffer_append(&image.bytes, block.data, block.len);
-    first = image.bytes.len;
+    buffer_append(&cache.bytes, block.data, block.len);
+    first = cache.bytes.len;
     block.len = 0;
     index_tombstone_add(&block, bytes_str(""), &other);
     index_tombstones_end(&block);
-    buffer_append(&image.bytes, block.data, block.len);
-    for (size_t len = bare; len <= image.bytes.len; len++) {
-        struct image part = {.bytes = {.data = image.bytes.data, .len = len}};
-        struct index_cache *again = read_image(&part);
+    buffer_append(&cache.bytes, block.data, block.len);
+    for (size_t len = bare; len <= cache.bytes.len; len++) {
+        struct cache part = {.bytes = {.data = cache.bytes.data, .len = len}};
+        struct index_cache *again = read_snapshot(&part);
         assert_non_null(again);
         struct bytes tombstones = buffer_bytes(&again->tombstones), key;
         struct index_change change;
-        assert_int_equal(again->bytes, len < first ? bare : len < image.bytes.len ? first : len);
+        assert_int_equal(again->bytes, len < first ? bare : len < cache.bytes.len ? first : len);
         assert_int_equal(index_tombstone_next(&tombstones, &key, &change), len >= first);
         assert_true(len < first || (bytes_equal(key, bytes_str("a")) && memcmp(&change, &one, sizeof one) == 0));
-        assert_int_equal(index_tombstone_next(&tombstones, &key, &change), len == image.bytes.len);
-        assert_true(len < image.bytes.len || (key.len == 0 && memcmp(&change, &other, sizeof other) == 0));
+        assert_int_equal(index_tombstone_next(&tombstones, &key, &change), len == cache.bytes.len);
+        assert_true(len < cache.bytes.len || (key.len == 0 && memcmp(&change, &other, sizeof other) == 0));
         assert_false(index_tombstone_next(&tombstones, &key, &change));
         index_cache_free(again);
     }
     buffer_free(&block);
     index_free(index);
-    buffer_free(&image.bytes);
+    buffer_free(&cache.bytes);
 }
 
 /* Whatever differs in a change, or whose it is, shows in the tally; the order doesn't. */
@@ -328,10 +328,10 @@ int main(void)
         cmocka_unit_test(test_an_index_comes_back_as_it_was),
         cmocka_unit_test(test_an_index_without_keys_comes_back),
         cmocka_unit_test(test_no_changed_byte_goes_unnoticed),
-        cmocka_unit_test(test_a_part_of_an_image_is_none),
-        cmocka_unit_test(test_an_image_is_of_its_revision),
+        cmocka_unit_test(test_a_part_of_a_snapshot_is_none),
+        cmocka_unit_test(test_a_snapshot_is_of_its_revision),
         cmocka_unit_test(test_leases_come_with_their_keys),
-        cmocka_unit_test(test_deaths_are_noted_behind_an_image),
+        cmocka_unit_test(test_deaths_are_noted_behind_a_snapshot),
         cmocka_unit_test(test_a_tally_tells_changes_apart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -77,7 +77,7 @@ static void change_all(struct kv_fixture *bed)
     kv_fixture_commit(bed);
 }
 
-static void test_the_store_is_the_same(void **state)
+static void test_the_backend_is_the_same(void **state)
 {
     (void)state;
     struct kv_fixture one, other;
@@ -231,7 +231,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_it_is_over_for_everybody_before_it_is_carried_out),
-        cmocka_unit_test(test_the_store_is_the_same),
+        cmocka_unit_test(test_the_backend_is_the_same),
         cmocka_unit_test(test_a_crash_in_the_middle_is_made_good_by_the_log),
         cmocka_unit_test(test_a_compaction_cancels_no_watcher_that_was_synced),
         cmocka_unit_test(test_a_stalled_stream_does_not_hold_up_the_compaction),

@@ -20,7 +20,7 @@ static bool repacked_after(struct kv_fixture *bed, unsigned keys)
     return kv_repack_wanted(bed->kv);
 }
 
-static void test_a_small_store_is_repacked_whenever_a_row_went(void **state)
+static void test_a_small_backend_is_repacked_whenever_a_row_went(void **state)
 {
     (void)state;
     struct kv_fixture bed;
@@ -31,7 +31,7 @@ static void test_a_small_store_is_repacked_whenever_a_row_went(void **state)
     kv_fixture_close(&bed);
 }
 
-static void test_a_large_store_is_not_read_for_a_few_rows_but_when_they_add_up(void **state)
+static void test_a_large_backend_is_not_read_for_a_few_rows_but_when_they_add_up(void **state)
 {
     (void)state;
     struct kv_fixture bed;
@@ -48,8 +48,8 @@ static void test_a_large_store_is_not_read_for_a_few_rows_but_when_they_add_up(v
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_small_store_is_repacked_whenever_a_row_went),
-        cmocka_unit_test(test_a_large_store_is_not_read_for_a_few_rows_but_when_they_add_up),
+        cmocka_unit_test(test_a_small_backend_is_repacked_whenever_a_row_went),
+        cmocka_unit_test(test_a_large_backend_is_not_read_for_a_few_rows_but_when_they_add_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -89,7 +89,7 @@ static void test_rows_that_were_read_before_make_the_same_state(void **state)
     kv_fixture_close(&bed);
 }
 
-static void test_rows_that_are_not_all_of_the_store_are_refused(void **state)
+static void test_rows_that_are_not_all_of_the_backend_are_refused(void **state)
 {
     (void)state;
     struct kv_fixture bed;
@@ -108,26 +108,26 @@ static void test_rows_that_are_not_all_of_the_store_are_refused(void **state)
 
 static bool read_piece(void *arg, uint8_t *to, size_t len)
 {
-    struct bytes *image = arg;
-    if (len > image->len) {
+    struct bytes *cache = arg;
+    if (len > cache->len) {
         return false;
     }
-    memcpy(to, image->data, len);
-    *image = bytes_skip(*image, len);
+    memcpy(to, cache->data, len);
+    *cache = bytes_skip(*cache, len);
     return true;
 }
 
 /* What there is to keep now: slices of so many keys, at most so many pieces. */
-static void keep_pieces(struct kv *kv, struct buffer *image, struct buffer *next, size_t budget, size_t pieces)
+static void keep_pieces(struct kv *kv, struct buffer *cache, struct buffer *next, size_t budget, size_t pieces)
 {
     static struct kv_cache_chunk piece; /* what is begun goes on the next time */
     for (; pieces > 0 && kv_index_cache_step(kv, budget, &piece); pieces--) {
-        struct buffer *to = piece.kind == KV_CACHE_CHUNK_APPENDED ? image : next;
+        struct buffer *to = piece.kind == KV_CACHE_CHUNK_APPENDED ? cache : next;
         next->len = piece.kind == KV_CACHE_CHUNK_FIRST ? 0 : next->len;
         buffer_append(to, piece.bytes.data, piece.bytes.len);
         if (piece.last) {
-            image->len = 0;
-            buffer_append(image, next->data, next->len);
+            cache->len = 0;
+            buffer_append(cache, next->data, next->len);
         }
         kv_index_cache_state(kv, &piece, true);
         buffer_free(&piece.bytes);
@@ -137,13 +137,13 @@ static void keep_pieces(struct kv *kv, struct buffer *image, struct buffer *next
 
 static struct buffer leave_index(const struct kv_fixture *bed)
 {
-    struct buffer image = {0}, next = {0};
+    struct buffer cache = {0}, next = {0};
     assert_true(kv_all_stored(bed->kv));
     assert_true(kv_index_cache_begin(bed->kv));
-    keep_pieces(bed->kv, &image, &next, SIZE_MAX, SIZE_MAX);
+    keep_pieces(bed->kv, &cache, &next, SIZE_MAX, SIZE_MAX);
     assert_true(kv_index_cache_exists(bed->kv));
     buffer_free(&next);
-    return image;
+    return cache;
 }
 
 static void expect_same_keys(struct kv *a, struct kv *b)
@@ -168,9 +168,9 @@ static void expect_same_keys(struct kv *a, struct kv *b)
 
 /* Opens the bed's store beside this image, and expects what its rows make. Was the image of use? large: the rows were not
  * read before. */
-static bool opens_the_same_as(struct kv_fixture *bed, const struct buffer *image, bool large)
+static bool opens_the_same_as(struct kv_fixture *bed, const struct buffer *cache, bool large)
 {
-    struct bytes rest = buffer_bytes(image);
+    struct bytes rest = buffer_bytes(cache);
     struct kv *kv, *plain;
     struct kv_config config = bed->config;
     assert_int_equal(kv_open(&config, bed->backend, &plain, NULL), 0);
@@ -185,16 +185,16 @@ static bool opens_the_same_as(struct kv_fixture *bed, const struct buffer *image
     return used;
 }
 
-static bool opens_the_same(struct kv_fixture *bed, const struct buffer *image)
+static bool opens_the_same(struct kv_fixture *bed, const struct buffer *cache)
 {
-    bool used = opens_the_same_as(bed, image, true);
-    assert_true(opens_the_same_as(bed, image, false) == used || kv_compact_state(bed->kv) != KV_COMPACT_IDLE);
+    bool used = opens_the_same_as(bed, cache, true);
+    assert_true(opens_the_same_as(bed, cache, false) == used || kv_compact_state(bed->kv) != KV_COMPACT_IDLE);
     return used;
 }
 
-static void expect_state(struct kv_fixture *bed, const struct buffer *image, bool used)
+static void expect_state(struct kv_fixture *bed, const struct buffer *cache, bool used)
 {
-    assert_int_equal(opens_the_same(bed, image), used);
+    assert_int_equal(opens_the_same(bed, cache), used);
 }
 
 /* Keys with a lease, keys that had one, dead keys. */
@@ -215,14 +215,14 @@ static void test_an_index_that_was_left_is_used(void **state)
     (void)state;
     struct kv_fixture bed;
     fill_with_leases(&bed);
-    struct buffer image = leave_index(&bed);
-    expect_state(&bed, &image, true);
-    buffer_free(&image);
+    struct buffer cache = leave_index(&bed);
+    expect_state(&bed, &cache, true);
+    buffer_free(&cache);
     kv_fixture_close(&bed);
 }
 
 /* An older kedge told the tally alone. */
-static void test_a_store_of_an_older_kedge_needs_no_new_index(void **state)
+static void test_a_backend_of_an_older_kedge_needs_no_new_index(void **state)
 {
     (void)state;
     struct kv_fixture bed;
@@ -230,7 +230,7 @@ static void test_a_store_of_an_older_kedge_needs_no_new_index(void **state)
     struct bytes digest;
     uint8_t old[24];
     fill_with_leases(&bed);
-    struct buffer image = leave_index(&bed);
+    struct buffer cache = leave_index(&bed);
     assert_int_equal(backend_read_begin(bed.backend, &read), 0);
     assert_int_equal(backend_get(read, BACKEND_KEDGE, bytes_str("index-tally"), &digest), 0);
     assert_in_range(digest.len, sizeof old + 1, 100);
@@ -238,8 +238,8 @@ static void test_a_store_of_an_older_kedge_needs_no_new_index(void **state)
     backend_read_end(read);
     struct backend_op op = {BACKEND_PUT, BACKEND_KEDGE, bytes_str("index-tally"), bytes_of(old, sizeof old)};
     assert_int_equal(backend_commit(bed.backend, &(struct backend_batch){.ops = &op, .count = 1}), 0);
-    assert_true(opens_the_same_as(&bed, &image, true));
-    buffer_free(&image);
+    assert_true(opens_the_same_as(&bed, &cache, true));
+    buffer_free(&cache);
     kv_fixture_close(&bed);
 }
 
@@ -249,17 +249,17 @@ static void test_an_older_index_is_brought_up_to_date(void **state)
     (void)state;
     struct kv_fixture bed;
     fill_with_leases(&bed);
-    struct buffer image = leave_index(&bed), next = {0};
+    struct buffer cache = leave_index(&bed), next = {0};
     kv_fixture_put(&bed, "key/3", "again", 0);
     kv_fixture_put(&bed, "key/96", "without its lease", 0);
     kv_fixture_put(&bed, "key/95", "with one", 7);
     kv_fixture_put(&bed, "new", "v", 7);
     kv_fixture_commit(&bed);
-    expect_state(&bed, &image, true);
+    expect_state(&bed, &cache, true);
     assert_int_equal(kv_fixture_compact(&bed, 250), 0);
     kv_fixture_compact_run(&bed);
     kv_fixture_commit(&bed);
-    expect_state(&bed, &image, true);
+    expect_state(&bed, &cache, true);
     kv_fixture_delete(&bed, "key/5", (ProtobufCBinaryData){0});
     kv_fixture_delete(&bed, "new", (ProtobufCBinaryData){0});
     kv_fixture_put(&bed, "key/6", "v", 0);
@@ -267,10 +267,10 @@ static void test_an_older_index_is_brought_up_to_date(void **state)
     assert_int_equal(kv_fixture_compact(&bed, kv_revision(bed.kv)), 0);
     kv_fixture_compact_run(&bed);
     kv_fixture_commit(&bed);
-    expect_state(&bed, &image, false); /* nobody knows of the death any more */
-    keep_pieces(bed.kv, &image, &next, 1, SIZE_MAX);
-    expect_state(&bed, &image, true);
-    buffer_free(&image);
+    expect_state(&bed, &cache, false); /* nobody knows of the death any more */
+    keep_pieces(bed.kv, &cache, &next, 1, SIZE_MAX);
+    expect_state(&bed, &cache, true);
+    buffer_free(&cache);
     buffer_free(&next);
     kv_fixture_close(&bed);
 }
@@ -285,15 +285,15 @@ static void test_another_index_than_the_stores_is_not_used(void **state)
     expect_state(&bed, &none, false);
     kv_fixture_put(&bed, "key/3", "again", 0);
     kv_fixture_commit(&bed);
-    struct buffer image = leave_index(&bed);
+    struct buffer cache = leave_index(&bed);
     kv_fixture_crash(&bed, 1);
-    expect_state(&bed, &image, false);
+    expect_state(&bed, &cache, false);
     fill_with_leases(&other);
     kv_fixture_put(&other, "key/4", "again", 0);
     kv_fixture_commit(&other);
     assert_int_equal(kv_revision(other.kv), kv_revision(bed.kv) + 1);
-    expect_state(&other, &image, false);
-    buffer_free(&image);
+    expect_state(&other, &cache, false);
+    buffer_free(&cache);
     kv_fixture_close(&other);
     kv_fixture_close(&bed);
 }
@@ -325,7 +325,7 @@ static void test_an_index_that_is_left_meanwhile(void **state)
     unsigned used = 0, tries = 0;
     for (uint64_t seed = 0; seed < 40; seed++) {
         struct kv_fixture bed;
-        struct buffer image = {0}, next = {0};
+        struct buffer cache = {0}, next = {0};
         struct random r;
         random_seed(&r, seed);
         kv_fixture_open(&bed, &(struct kv_config){.bulk_delete_keys = seed % 2 == 0 ? 3 : 0});
@@ -336,15 +336,15 @@ static void test_an_index_that_is_left_meanwhile(void **state)
             if (random_below(&r, 150) == 0) {
                 kv_index_cache_begin(bed.kv);
             }
-            keep_pieces(bed.kv, &image, &next, 1 + random_below(&r, 20), 1);
+            keep_pieces(bed.kv, &cache, &next, 1 + random_below(&r, 20), 1);
             if (i > 500 && random_below(&r, 100) == 0) {
                 kv_fixture_commit(&bed);
                 tries++;
-                used += opens_the_same(&bed, &image);
+                used += opens_the_same(&bed, &cache);
             }
             kv_fixture_forget(&bed);
         }
-        buffer_free(&image);
+        buffer_free(&cache);
         buffer_free(&next);
         kv_fixture_close(&bed);
     }
@@ -366,7 +366,7 @@ static void run_compaction_hash(struct kv_fixture *bed)
 }
 
 /* The compaction that is due, until the store has this many of its deletes, or all. */
-static void compact_some(struct kv_fixture *bed, struct buffer *image, struct buffer *next, unsigned deletes)
+static void compact_some(struct kv_fixture *bed, struct buffer *cache, struct buffer *next, unsigned deletes)
 {
     enum kv_compact_state state;
     bool deleting = false;
@@ -378,15 +378,15 @@ static void compact_some(struct kv_fixture *bed, struct buffer *image, struct bu
         } else {
             kv_compact_step(bed->kv, deleting ? 1 : 7);
         }
-        keep_pieces(bed->kv, image, next, SIZE_MAX, SIZE_MAX);
+        keep_pieces(bed->kv, cache, next, SIZE_MAX, SIZE_MAX);
     }
     kv_fixture_commit(bed);
 }
 
 /* Ends this life; the next one has the image, and no rows were read. */
-static void live_on(struct kv_fixture *bed, const struct buffer *image)
+static void live_on(struct kv_fixture *bed, const struct buffer *cache)
 {
-    struct bytes rest = buffer_bytes(image);
+    struct bytes rest = buffer_bytes(cache);
     bed->config.rows = kv_rows_count();
     kv_rows_from_cache(bed->config.rows, index_cache_read(read_piece, &rest));
     kv_fixture_crash(bed, 0);
@@ -394,7 +394,7 @@ static void live_on(struct kv_fixture *bed, const struct buffer *image)
     assert_true(kv_index_cache_exists(bed->kv));
 }
 
-static uint64_t rows_in_store(struct kv_fixture *bed)
+static uint64_t rows_in_backend(struct kv_fixture *bed)
 {
     struct backend_read *read;
     assert_int_equal(backend_read_begin(bed->backend, &read), 0);
@@ -410,7 +410,7 @@ static void test_a_compaction_that_was_deleting_goes_on_with_the_index(void **st
     for (unsigned deletes = 0; deletes < 250; deletes += 9) {
         struct kv_fixture bed;
         fill_with_leases(&bed);
-        struct buffer image = leave_index(&bed), next = {0};
+        struct buffer cache = leave_index(&bed), next = {0};
         for (int i = 0; i < 40; i++) {
             kv_fixture_put(&bed, arena_printf(&bed.arena, "key/%d", i), "newer", i % 5 == 0 ? 7 : 0);
             kv_fixture_put(&bed, arena_printf(&bed.arena, "new/%d", i), "v", 0);
@@ -421,18 +421,18 @@ static void test_a_compaction_that_was_deleting_goes_on_with_the_index(void **st
         kv_fixture_commit(&bed);
         assert_int_equal(kv_fixture_compact(&bed, kv_revision(bed.kv)), 0);
         kv_fixture_put(&bed, "key/8", "v", 0);
-        compact_some(&bed, &image, &next, deletes);
-        live_on(&bed, &image);
+        compact_some(&bed, &cache, &next, deletes);
+        live_on(&bed, &cache);
         kv_fixture_put(&bed, "key/9", "v", 0);
         kv_fixture_commit(&bed);
-        live_on(&bed, &image);
-        compact_some(&bed, &image, &next, deletes / 2);
-        live_on(&bed, &image);
-        compact_some(&bed, &image, &next, UINT_MAX);
+        live_on(&bed, &cache);
+        compact_some(&bed, &cache, &next, deletes / 2);
+        live_on(&bed, &cache);
+        compact_some(&bed, &cache, &next, UINT_MAX);
         assert_int_equal(kv_compact_state(bed.kv), KV_COMPACT_IDLE);
-        assert_int_equal(rows_in_store(&bed), kv_stats(bed.kv).revisions);
-        expect_state(&bed, &image, true);
-        buffer_free(&image);
+        assert_int_equal(rows_in_backend(&bed), kv_stats(bed.kv).revisions);
+        expect_state(&bed, &cache, true);
+        buffer_free(&cache);
         buffer_free(&next);
         kv_fixture_close(&bed);
     }
@@ -468,7 +468,7 @@ static void copy_to_file(struct backend *from, const char *path)
 }
 
 /* A large store is to be served before it was checked, and then its index is of no use: it is read whole, once. */
-static void test_without_a_use_for_the_index_a_store_is_checked_at_once(void **state)
+static void test_without_a_use_for_the_index_a_backend_is_checked_at_once(void **state)
 {
     (void)state;
     struct kv_fixture bed;
@@ -506,8 +506,8 @@ static void test_damage_is_found_beside_an_index_too(void **state)
     struct kv *kv;
     char *reason = NULL;
     fill_with_leases(&bed);
-    struct buffer image = leave_index(&bed);
-    struct bytes rest = buffer_bytes(&image);
+    struct buffer cache = leave_index(&bed);
+    struct bytes rest = buffer_bytes(&cache);
     struct kv_config config = bed.config;
     config.rows = read_into(kv_rows_count(), bed.backend, SIZE_MAX);
     kv_rows_add(config.rows, bytes_str("no revision"), bytes_str("v"));
@@ -515,7 +515,7 @@ static void test_damage_is_found_beside_an_index_too(void **state)
     assert_int_equal(kv_open(&config, bed.backend, &kv, &reason), ERR_CORRUPT_DATA);
     assert_string_equal(reason, "store, table key: a key in table key is not a valid revision");
     free(reason);
-    buffer_free(&image);
+    buffer_free(&cache);
     kv_fixture_close(&bed);
 }
 
@@ -523,14 +523,14 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_rows_that_were_read_before_make_the_same_state),
-        cmocka_unit_test(test_rows_that_are_not_all_of_the_store_are_refused),
+        cmocka_unit_test(test_rows_that_are_not_all_of_the_backend_are_refused),
         cmocka_unit_test(test_an_index_that_was_left_is_used),
-        cmocka_unit_test(test_a_store_of_an_older_kedge_needs_no_new_index),
+        cmocka_unit_test(test_a_backend_of_an_older_kedge_needs_no_new_index),
         cmocka_unit_test(test_an_older_index_is_brought_up_to_date),
         cmocka_unit_test(test_another_index_than_the_stores_is_not_used),
         cmocka_unit_test(test_an_index_that_is_left_meanwhile),
         cmocka_unit_test(test_a_compaction_that_was_deleting_goes_on_with_the_index),
-        cmocka_unit_test(test_without_a_use_for_the_index_a_store_is_checked_at_once),
+        cmocka_unit_test(test_without_a_use_for_the_index_a_backend_is_checked_at_once),
         cmocka_unit_test(test_damage_is_found_beside_an_index_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

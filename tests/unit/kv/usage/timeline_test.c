@@ -11,7 +11,7 @@
 /* A timeline and its rows in a store. */
 struct bed {
     struct timeline timeline;
-    struct backend *store;
+    struct backend *backend;
     bool whole_rows; /* only these are stored */
 };
 
@@ -26,7 +26,7 @@ static bool note(struct bed *bed, int64_t time_s, uint64_t index, int64_t revisi
     }
     struct backend_op ops[2] = {change.put, change.gone};
     const struct backend_batch batch = {.ops = ops, .count = change.gone.key.len > 0 ? 2 : 1};
-    assert_int_equal(backend_commit(bed->store, &batch), 0);
+    assert_int_equal(backend_commit(bed->backend, &batch), 0);
     return true;
 }
 
@@ -34,7 +34,7 @@ static void start_again(struct bed *bed)
 {
     struct backend_read *read;
     timeline_free(&bed->timeline);
-    assert_int_equal(backend_read_begin(bed->store, &read), 0);
+    assert_int_equal(backend_read_begin(bed->backend, &read), 0);
     assert_int_equal(timeline_load(&bed->timeline, read), 0);
     backend_read_end(read);
 }
@@ -42,7 +42,7 @@ static void start_again(struct bed *bed)
 static int64_t time_of(struct bed *bed, int64_t revision)
 {
     struct backend_read *read;
-    assert_int_equal(backend_read_begin(bed->store, &read), 0);
+    assert_int_equal(backend_read_begin(bed->backend, &read), 0);
     int64_t time_s = timeline_time(&bed->timeline, read, revision);
     backend_read_end(read);
     return time_s;
@@ -53,7 +53,7 @@ static int64_t revision_at(struct bed *bed, int64_t time_s)
 {
     struct backend_read *read;
     struct moment moment;
-    assert_int_equal(backend_read_begin(bed->store, &read), 0);
+    assert_int_equal(backend_read_begin(bed->backend, &read), 0);
     int error = timeline_at(&bed->timeline, read, time_s, &moment);
     backend_read_end(read);
     assert_true(error == 0 || error == ERR_ABSENT);
@@ -77,7 +77,7 @@ static void check_a_short_one(struct bed *bed)
 static void test_revisions_have_times_and_times_revisions(void **state)
 {
     (void)state;
-    struct bed bed = {.store = backend_open_memory()};
+    struct bed bed = {.backend = backend_open_memory()};
     assert_int_equal(time_of(&bed, 1), 0);
     assert_int_equal(revision_at(&bed, 1), -1);
     assert_true(note(&bed, 1000, 10, 5));
@@ -88,13 +88,13 @@ static void test_revisions_have_times_and_times_revisions(void **state)
     start_again(&bed);
     check_a_short_one(&bed);
     timeline_free(&bed.timeline);
-    backend_close(bed.store);
+    backend_close(bed.backend);
 }
 
 static void test_a_week_of_seconds_stays(void **state)
 {
     (void)state;
-    struct bed bed = {.store = backend_open_memory(), .whole_rows = true};
+    struct bed bed = {.backend = backend_open_memory(), .whole_rows = true};
     const int64_t seconds = (int64_t)TIMELINE_ROW * (TIMELINE_ROWS + 5);
     for (int64_t i = 0; i < seconds; i++) {
         assert_true(note(&bed, 5000 + i, 100 + (uint64_t)i * 3, 1 + i * 2));
@@ -111,17 +111,17 @@ static void test_a_week_of_seconds_stays(void **state)
         assert_int_equal(revision_at(&bed, 5000 + i), 1 + i * 2);
     }
     struct backend_read *read;
-    assert_int_equal(backend_read_begin(bed.store, &read), 0);
+    assert_int_equal(backend_read_begin(bed.backend, &read), 0);
     assert_int_equal(backend_count(read, BACKEND_KEDGE), TIMELINE_ROWS);
     backend_read_end(read);
     timeline_free(&bed.timeline);
-    backend_close(bed.store);
+    backend_close(bed.backend);
 }
 
 static void test_a_clock_that_is_set_back(void **state)
 {
     (void)state;
-    struct bed bed = {.store = backend_open_memory()};
+    struct bed bed = {.backend = backend_open_memory()};
     assert_true(note(&bed, 1000, 10, 10));
     assert_true(note(&bed, 1010, 20, 20));
     assert_false(note(&bed, 1005, 30, 30)); /* it stands still */
@@ -137,24 +137,24 @@ static void test_a_clock_that_is_set_back(void **state)
     assert_int_equal(revision_at(&bed, 1013), 70);
     assert_int_equal(revision_at(&bed, 1014), INT64_MAX);
     timeline_free(&bed.timeline);
-    backend_close(bed.store);
+    backend_close(bed.backend);
 }
 
 static void test_what_is_not_understood_is_passed_over(void **state)
 {
     (void)state;
-    struct bed bed = {.store = backend_open_memory()};
+    struct bed bed = {.backend = backend_open_memory()};
     struct backend_op ops[] = {{BACKEND_PUT, BACKEND_KEDGE, bytes_str("time-of-a-later-release"), bytes_str("?")},
                                {BACKEND_PUT, BACKEND_KEDGE, bytes_str("time12345678"), bytes_str("\xff")},
                                {BACKEND_PUT, BACKEND_KEDGE, bytes_str("zzz"), bytes_str("")}};
-    assert_int_equal(backend_commit(bed.store, &(struct backend_batch){.ops = ops, .count = 3}), 0);
+    assert_int_equal(backend_commit(bed.backend, &(struct backend_batch){.ops = ops, .count = 3}), 0);
     start_again(&bed);
     assert_int_equal(bed.timeline.count, 0);
     assert_true(note(&bed, 1000, 10, 10));
     start_again(&bed);
     assert_int_equal(time_of(&bed, 11), 1000);
     timeline_free(&bed.timeline);
-    backend_close(bed.store);
+    backend_close(bed.backend);
 }
 
 static void test_the_state_machine_keeps_one(void **state)

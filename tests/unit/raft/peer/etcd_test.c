@@ -101,21 +101,21 @@ static bool was_removed(void *owner, uint64_t id)
     return false;
 }
 
-static int on_image(void *owner, struct peer_snapshot *image)
+static int on_snapshot(void *owner, struct peer_snapshot *snapshot)
 {
-    (void)owner, (void)image;
+    (void)owner, (void)snapshot;
     return 0;
 }
 
-static bool on_image_data(void *owner, struct peer_snapshot *image, struct bytes data)
+static bool on_snapshot_data(void *owner, struct peer_snapshot *snapshot, struct bytes data)
 {
-    (void)owner, (void)image, (void)data;
+    (void)owner, (void)snapshot, (void)data;
     return true;
 }
 
-static void on_image_end(void *owner, struct peer_snapshot *image)
+static void on_snapshot_end(void *owner, struct peer_snapshot *snapshot)
 {
-    (void)owner, (void)image;
+    (void)owner, (void)snapshot;
 }
 
 static const struct peer_events events = {
@@ -124,10 +124,10 @@ static const struct peer_events events = {
     .snapshot_reported = on_reported,
     .removed = on_removed,
     .was_removed = was_removed,
-    .snapshot_begin = on_image,
-    .snapshot_data = on_image_data,
-    .snapshot_finish = on_image_end,
-    .snapshot_abort = on_image_end,
+    .snapshot_begin = on_snapshot,
+    .snapshot_data = on_snapshot_data,
+    .snapshot_finish = on_snapshot_end,
+    .snapshot_abort = on_snapshot_end,
 };
 
 /* --- its port, and the etcd beside it ----------------------------------------------------------------------------- */

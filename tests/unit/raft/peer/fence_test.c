@@ -139,10 +139,10 @@ static void test_a_snapshot_is_dropped_if_the_receiver_learns_another_history_me
     peer_fixture_source(&source, 500000);
     B->slow = true;
     peer_send_snapshot(A->transport, &message, &source.source);
-    assert_true(peer_fixture_until(&bed, PATIENCE_MS, B->image_bytes.len > 0));
+    assert_true(peer_fixture_until(&bed, PATIENCE_MS, B->snapshot_bytes.len > 0));
     identify(B, 2, 0);
     B->slow = false;
-    peer_snapshot_more(B->image);
+    peer_snapshot_more(B->snapshot);
     assert_true(peer_fixture_until(&bed, PATIENCE_MS, A->reported_failed == 1));
     assert_int_equal(B->finished, 0);
     assert_int_equal(B->aborted, 1);

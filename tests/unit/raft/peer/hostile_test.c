@@ -301,7 +301,7 @@ static void test_strangers_that_claim_many_ids_cost_a_bound(void **state)
 
 /* --- images ------------------------------------------------------------------------------------------------------- */
 
-static void post_image(struct peer_fixture *bed, const void *body, size_t len, size_t claimed, const char *expected)
+static void post_snapshot(struct peer_fixture *bed, const void *body, size_t len, size_t claimed, const char *expected)
 {
     char head[512];
     int fd = dial(bed);
@@ -325,39 +325,39 @@ static void post_image(struct peer_fixture *bed, const void *body, size_t len, s
 }
 
 /* PR22145 */
-static void test_images_without_a_sensible_message_are_refused(void **state)
+static void test_snapshots_without_a_sensible_message_are_refused(void **state)
 {
     struct peer_fixture *bed = *state;
-    post_image(bed, "", 0, 0, "failed to decode raft message (EOF)\n");
-    post_image(bed, "\0\0\0", 3, 3, "failed to decode raft message (unexpected EOF)\n");
-    post_image(bed, "\0\0\0\0\0\0\0\x09\x08\x07", 10, 10, "failed to decode raft message (unexpected EOF)\n");
-    post_image(bed, "\xff\xff\xff\xff\xff\xff\xff\xff", 8, 8,
-               "failed to decode raft message (rafthttp: error limit exceeded)\n");
-    post_image(bed, "\0\0\0\0\0\0\0\2\xff\xff", 10, 10,
-               "failed to decode raft message (proto: cannot parse invalid wire-format data)\n");
-    post_image(bed, "\0\0\0\0\0\0\0\x02\x08\0", 10, 10, "wrong raft message type\n"); /* a type that never travels */
-    post_image(bed, "\0\0\0\0\0\0\0\x08\x08\x08\x10\x01\x18\x09\x20\x03", 16, 16, "wrong raft message type\n");
-    post_image(bed, "\0\0\0\0\0\0\0\x08\x08\x07\x10\x02\x18\x09\x20\x03", 16, 16, "error processing raft message\n");
+    post_snapshot(bed, "", 0, 0, "failed to decode raft message (EOF)\n");
+    post_snapshot(bed, "\0\0\0", 3, 3, "failed to decode raft message (unexpected EOF)\n");
+    post_snapshot(bed, "\0\0\0\0\0\0\0\x09\x08\x07", 10, 10, "failed to decode raft message (unexpected EOF)\n");
+    post_snapshot(bed, "\xff\xff\xff\xff\xff\xff\xff\xff", 8, 8,
+                  "failed to decode raft message (rafthttp: error limit exceeded)\n");
+    post_snapshot(bed, "\0\0\0\0\0\0\0\2\xff\xff", 10, 10,
+                  "failed to decode raft message (proto: cannot parse invalid wire-format data)\n");
+    post_snapshot(bed, "\0\0\0\0\0\0\0\x02\x08\0", 10, 10, "wrong raft message type\n"); /* a type that never travels */
+    post_snapshot(bed, "\0\0\0\0\0\0\0\x08\x08\x08\x10\x01\x18\x09\x20\x03", 16, 16, "wrong raft message type\n");
+    post_snapshot(bed, "\0\0\0\0\0\0\0\x08\x08\x07\x10\x02\x18\x09\x20\x03", 16, 16, "error processing raft message\n");
     assert_int_equal(A->begun, 0);
 }
 
 #define ENVELOPE "\0\0\0\0\0\0\0\x12\x08\x07\x10\x01\x18\x09\x20\x03\x4a\x08\x12\x06\x0a\x00\x10\x05\x18\x02"
 #define ENVELOPE_LEN 26
 
-static void test_an_image_that_trickles_in_is_taken_and_one_that_ends_early_dropped(void **state)
+static void test_a_snapshot_that_trickles_in_is_taken_and_one_that_ends_early_dropped(void **state)
 {
     struct peer_fixture *bed = *state;
-    post_image(bed, ENVELOPE "database", ENVELOPE_LEN + 8, ENVELOPE_LEN + 8, "204 No Content");
+    post_snapshot(bed, ENVELOPE "database", ENVELOPE_LEN + 8, ENVELOPE_LEN + 8, "204 No Content");
     assert_int_equal(A->finished, 1);
-    assert_int_equal(A->image_bytes.len, 8);
-    assert_memory_equal(A->image_bytes.data, "database", 8);
-    post_image(bed, ENVELOPE "data", ENVELOPE_LEN + 4, ENVELOPE_LEN + 8, "EOF");
+    assert_int_equal(A->snapshot_bytes.len, 8);
+    assert_memory_equal(A->snapshot_bytes.data, "database", 8);
+    post_snapshot(bed, ENVELOPE "data", ENVELOPE_LEN + 4, ENVELOPE_LEN + 8, "EOF");
     assert_int_equal(A->begun, 2);
     assert_int_equal(A->finished, 1);
     assert_int_equal(A->aborted, 1);
 }
 
-static void test_a_chunked_image_with_a_broken_frame_is_dropped(void **state)
+static void test_a_chunked_snapshot_with_a_broken_frame_is_dropped(void **state)
 {
     struct peer_fixture *bed = *state;
     static const char start[] = "POST /raft/snapshot HTTP/1.1\r\n" GOOD
@@ -530,9 +530,9 @@ int main(void)
         test(test_posts_are_taken_refused_or_cut_as_etcd_does_it),
         test(test_messages_that_make_no_sense_are_not_handed_on),
         test(test_strangers_that_claim_many_ids_cost_a_bound),
-        test(test_images_without_a_sensible_message_are_refused),
-        test(test_an_image_that_trickles_in_is_taken_and_one_that_ends_early_dropped),
-        test(test_a_chunked_image_with_a_broken_frame_is_dropped),
+        test(test_snapshots_without_a_sensible_message_are_refused),
+        test(test_a_snapshot_that_trickles_in_is_taken_and_one_that_ends_early_dropped),
+        test(test_a_chunked_snapshot_with_a_broken_frame_is_dropped),
         test(test_streams_are_asked_for_with_etcds_headers),
         test(test_whatever_the_answer_a_reader_dials_at_most_each_100_ms),
         test(test_gone_means_removed),

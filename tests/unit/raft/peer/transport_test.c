@@ -340,7 +340,7 @@ static void send_snapshot(struct peer_fixture *bed, struct peer_fixture_source *
     peer_send_snapshot(A->transport, &m, &s->source);
 }
 
-static void test_an_image_arrives_whole(void **state)
+static void test_a_snapshot_arrives_whole(void **state)
 {
     struct peer_fixture *bed = *state;
     static const size_t sizes[] = {0, 1, 69632, 5000000};
@@ -352,14 +352,14 @@ static void test_an_image_arrives_whole(void **state)
             s.source.size_known = !chunked;
             B->hold = true;
             send_snapshot(bed, &s);
-            assert_true(peer_fixture_until(bed, 5000, B->image != NULL && B->finished > 2 * i + (unsigned)chunked));
-            assert_int_equal(B->image->message->snapshot.index, 343);
-            assert_int_equal(B->image->message->snapshot_conf->voters.count, 2);
-            assert_int_equal(B->image->received_bytes, sizes[i]);
-            assert_pattern(&B->image_bytes, sizes[i]);
+            assert_true(peer_fixture_until(bed, 5000, B->snapshot != NULL && B->finished > 2 * i + (unsigned)chunked));
+            assert_int_equal(B->snapshot->message->snapshot.index, 343);
+            assert_int_equal(B->snapshot->message->snapshot_conf->voters.count, 2);
+            assert_int_equal(B->snapshot->received_bytes, sizes[i]);
+            assert_pattern(&B->snapshot_bytes, sizes[i]);
             assert_int_equal(A->reported_ok, before); /* not before it is saved */
-            peer_snapshot_done(B->image, 0, NULL);
-            B->image = NULL;
+            peer_snapshot_done(B->snapshot, 0, NULL);
+            B->snapshot = NULL;
             assert_true(peer_fixture_until(bed, 1000, A->reported_ok == before + 1));
             assert_int_equal(s.closed, 1);
         }
@@ -376,16 +376,16 @@ static void test_a_source_that_is_not_ready_is_waited_for(void **state)
     send_snapshot(bed, &s);
     peer_fixture_run(bed, 100);
     assert_int_equal(B->begun, 1); /* the message is there */
-    assert_int_equal(B->image_bytes.len, 0);
+    assert_int_equal(B->snapshot_bytes.len, 0);
     s.starving = false;
     s.piece = 1000;
     peer_source_ready(&s.source);
-    while (A->reported_ok == 0 && B->image_bytes.len < 200000) {
+    while (A->reported_ok == 0 && B->snapshot_bytes.len < 200000) {
         peer_source_ready(&s.source);
         loop_step(&bed->loop, 5);
     }
     assert_true(peer_fixture_until(bed, 2000, A->reported_ok == 1));
-    assert_pattern(&B->image_bytes, 200000);
+    assert_pattern(&B->snapshot_bytes, 200000);
 }
 
 /* 20 MiB, of which the receiver has taken what it wants for now. */
@@ -394,23 +394,23 @@ static void send_to_slow(struct peer_fixture *bed, struct peer_fixture_source *s
     peer_fixture_source(s, (uint64_t)20 << 20);
     B->slow = true;
     send_snapshot(bed, s);
-    assert_true(peer_fixture_until(bed, 2000, B->image_bytes.len > 0));
+    assert_true(peer_fixture_until(bed, 2000, B->snapshot_bytes.len > 0));
     peer_fixture_run(bed, 200);
 }
 
-static void test_a_receiver_takes_an_image_at_its_own_pace(void **state)
+static void test_a_receiver_takes_a_snapshot_at_its_own_pace(void **state)
 {
     struct peer_fixture *bed = *state;
     struct peer_fixture_source s;
     send_to_slow(bed, &s);
-    assert_true(B->image_bytes.len <= 65536); /* what was read when it said enough */
-    assert_true(s.at < (uint64_t)16 << 20);   /* the rest waits in the sender and the kernel */
-    while (B->image != NULL && B->finished == 0) {
-        peer_snapshot_more(B->image);
+    assert_true(B->snapshot_bytes.len <= 65536); /* what was read when it said enough */
+    assert_true(s.at < (uint64_t)16 << 20);      /* the rest waits in the sender and the kernel */
+    while (B->snapshot != NULL && B->finished == 0) {
+        peer_snapshot_more(B->snapshot);
         loop_step(&bed->loop, 1);
     }
     assert_true(peer_fixture_until(bed, 2000, A->reported_ok == 1));
-    assert_pattern(&B->image_bytes, (size_t)20 << 20);
+    assert_pattern(&B->snapshot_bytes, (size_t)20 << 20);
 }
 
 static void test_a_source_gives_up_while_the_receiver_takes_nothing(void **state)
@@ -424,7 +424,7 @@ static void test_a_source_gives_up_while_the_receiver_takes_nothing(void **state
     assert_int_equal(s.closed, 1);
 }
 
-static void test_a_source_that_breaks_is_no_image(void **state)
+static void test_a_source_that_breaks_is_no_snapshot(void **state)
 {
     struct peer_fixture *bed = *state;
     for (int chunked = 0; chunked < 2; chunked++) {
@@ -441,7 +441,7 @@ static void test_a_source_that_breaks_is_no_image(void **state)
     assert_true(A->unreachable > 0);
 }
 
-static void test_a_source_shorter_than_it_said_is_no_image(void **state)
+static void test_a_source_shorter_than_it_said_is_no_snapshot(void **state)
 {
     struct peer_fixture *bed = *state;
     struct peer_fixture_source s;
@@ -464,8 +464,8 @@ static void test_a_receiver_may_refuse_at_any_time(void **state)
     B->slow = true;
     peer_fixture_source(&s, (uint64_t)20 << 20);
     send_snapshot(bed, &s);
-    assert_true(peer_fixture_until(bed, 2000, B->image_bytes.len > 0));
-    peer_snapshot_done(B->image, ERR_IO, "input/output error");
+    assert_true(peer_fixture_until(bed, 2000, B->snapshot_bytes.len > 0));
+    peer_snapshot_done(B->snapshot, ERR_IO, "input/output error");
     assert_true(peer_fixture_until(bed, 2000, A->reported_failed == 2));
     B->slow = false;
     B->done_error = ERR_IO;
@@ -476,44 +476,44 @@ static void test_a_receiver_may_refuse_at_any_time(void **state)
     assert_int_equal(B->aborted, 0);
 }
 
-static void test_an_image_that_is_cut_leaves_nothing(void **state)
+static void test_a_snapshot_that_is_cut_leaves_nothing(void **state)
 {
     struct peer_fixture *bed = *state;
     struct peer_fixture_source s;
     B->slow = true;
     peer_fixture_source(&s, (uint64_t)20 << 20);
     send_snapshot(bed, &s);
-    assert_true(peer_fixture_until(bed, 2000, B->image_bytes.len > 0));
+    assert_true(peer_fixture_until(bed, 2000, B->snapshot_bytes.len > 0));
     peer_remove(A->transport, 2);
     assert_int_equal(s.closed, 1);
     assert_int_equal(A->reported_failed, 1);
-    peer_snapshot_more(B->image);
-    while (B->aborted == 0 && B->image != NULL) {
-        peer_snapshot_more(B->image);
+    peer_snapshot_more(B->snapshot);
+    while (B->aborted == 0 && B->snapshot != NULL) {
+        peer_snapshot_more(B->snapshot);
         loop_step(&bed->loop, 5);
     }
     assert_int_equal(B->aborted, 1);
 }
 
 /* Its counts begin anew with it. */
-static void test_a_sender_that_comes_back_during_its_image_has_none_under_way(void **state)
+static void test_a_sender_that_comes_back_during_its_snapshot_has_none_under_way(void **state)
 {
     struct peer_fixture *bed = *state;
     struct peer_fixture_source s;
     peer_fixture_source(&s, 1000);
     B->hold = true;
     send_snapshot(bed, &s);
-    assert_true(peer_fixture_until(bed, 2000, B->image != NULL && B->finished == 1));
+    assert_true(peer_fixture_until(bed, 2000, B->snapshot != NULL && B->finished == 1));
     assert_int_equal(peer_counts(B->transport, 1)->snapshots_in.under_way, 1);
     peer_remove(B->transport, 1);
     peer_add(B->transport, 1, A->url);
-    peer_snapshot_done(B->image, 0, NULL);
-    B->image = NULL;
+    peer_snapshot_done(B->snapshot, 0, NULL);
+    B->snapshot = NULL;
     assert_int_equal(peer_counts(B->transport, 1)->snapshots_in.under_way, 0);
     assert_true(peer_fixture_until(bed, 1000, A->reported_ok == 1));
 }
 
-static void test_images_to_nobody_and_too_many_are_reported(void **state)
+static void test_snapshots_to_nobody_and_too_many_are_reported(void **state)
 {
     struct peer_fixture *bed = *state;
     static struct peer_fixture_source s[18]; /* they outlive the test */
@@ -659,7 +659,7 @@ static void test_a_transport_that_is_freed_ends_what_is_under_way(void **state)
     B->slow = true;
     send_snapshot(bed, &s);
     start(bed, &a, 2, "/silence", 5000);
-    assert_true(peer_fixture_until(bed, 2000, B->image_bytes.len > 0));
+    assert_true(peer_fixture_until(bed, 2000, B->snapshot_bytes.len > 0));
     peer_transport_free(A->transport);
     peer_transport_free(B->transport);
     A->transport = B->transport = NULL;
@@ -696,16 +696,16 @@ int main(void)
         connected(test_messages_of_a_removed_member_are_not_heard),
         connected(test_a_member_that_was_taken_out_hears_and_says_nothing_more),
         connected(test_probes_measure_round_trips),
-        connected(test_an_image_arrives_whole),
+        connected(test_a_snapshot_arrives_whole),
         connected(test_a_source_that_is_not_ready_is_waited_for),
-        connected(test_a_receiver_takes_an_image_at_its_own_pace),
+        connected(test_a_receiver_takes_a_snapshot_at_its_own_pace),
         connected(test_a_source_gives_up_while_the_receiver_takes_nothing),
-        connected(test_a_source_that_breaks_is_no_image),
-        connected(test_a_source_shorter_than_it_said_is_no_image),
+        connected(test_a_source_that_breaks_is_no_snapshot),
+        connected(test_a_source_shorter_than_it_said_is_no_snapshot),
         connected(test_a_receiver_may_refuse_at_any_time),
-        connected(test_an_image_that_is_cut_leaves_nothing),
-        connected(test_a_sender_that_comes_back_during_its_image_has_none_under_way),
-        connected(test_images_to_nobody_and_too_many_are_reported),
+        connected(test_a_snapshot_that_is_cut_leaves_nothing),
+        connected(test_a_sender_that_comes_back_during_its_snapshot_has_none_under_way),
+        connected(test_snapshots_to_nobody_and_too_many_are_reported),
         connected(test_other_members_can_be_asked),
         connected(test_calls_one_after_the_other_use_one_connection),
         connected(test_a_member_that_does_not_answer_costs_the_time_that_was_given),

@@ -94,7 +94,7 @@ static void test_a_power_loss_at_any_call_leaves_all_that_was_synced(void **stat
 
 /* The checkpoint of an image stands far behind the entries that the log has: its commit index without its snapshot
  * record would be a log that ends below what it says is committed. */
-static void checkpoint_of_an_image_is_torn(size_t pad, uint64_t seed)
+static void checkpoint_of_a_snapshot_is_torn(size_t pad, uint64_t seed)
 {
     void *own = NULL;
     wal_fixture_open(&own);
@@ -120,19 +120,19 @@ static void checkpoint_of_an_image_is_torn(size_t pad, uint64_t seed)
     wal_fixture_close(&own);
 }
 
-static void test_the_checkpoint_of_an_image_that_is_torn_leaves_a_log_that_opens(void **state)
+static void test_the_checkpoint_of_a_snapshot_that_is_torn_leaves_a_log_that_opens(void **state)
 {
     (void)state;
     for (size_t pad = 400; pad < 1000; pad += 8) {
         for (uint64_t seed = 1; seed <= 8; seed++) {
-            checkpoint_of_an_image_is_torn(pad, seed);
+            checkpoint_of_a_snapshot_is_torn(pad, seed);
         }
     }
 }
 
 /* What stood behind the image's position, of an earlier term, is no part of the log any more; in a segment of its own
  * or not. What was saved afterwards is. */
-static void test_entries_that_an_image_replaced_are_not_read_again(void **state)
+static void test_entries_that_a_snapshot_replaced_are_not_read_again(void **state)
 {
     (void)state;
     static const uint64_t positions[] = {3, 8, 20, 500}; /* inside of the log, at its end, behind it */
@@ -253,8 +253,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(test_a_killed_process_loses_nothing_that_was_written),
         cmocka_unit_test(test_a_power_loss_at_any_call_leaves_all_that_was_synced),
-        cmocka_unit_test(test_the_checkpoint_of_an_image_that_is_torn_leaves_a_log_that_opens),
-        cmocka_unit_test(test_entries_that_an_image_replaced_are_not_read_again),
+        cmocka_unit_test(test_the_checkpoint_of_a_snapshot_that_is_torn_leaves_a_log_that_opens),
+        cmocka_unit_test(test_entries_that_a_snapshot_replaced_are_not_read_again),
         cmocka_unit_test(test_a_power_loss_while_a_log_is_created_leaves_all_or_nothing),
         T(test_a_failed_sync_ends_the_log),
         cmocka_unit_test(test_a_fault_while_opening_does_no_harm),

@@ -16,8 +16,8 @@
 #include <unistd.h>
 
 #define MEMBERS "\"0\":{\"Path\":\"/0\",\"Children\":{\"version\":{\"Path\":\"/0/version\",\"Children\":null}}}"
-#define EMPTY_STORE "{\"Root\":{\"Path\":\"/\",\"Children\":{" MEMBERS ",\"1\":{\"Path\":\"/1\",\"Children\":{}}}}}"
-#define STORE                                                                                                          \
+#define EMPTY_BACKEND "{\"Root\":{\"Path\":\"/\",\"Children\":{" MEMBERS ",\"1\":{\"Path\":\"/1\",\"Children\":{}}}}}"
+#define BACKEND                                                                                                        \
     "{\"Root\":{\"Path\":\"/\",\"Children\":{" MEMBERS ",\"1\":{\"Path\":\"/1\",\"Children\":{\"d\":{\"Path\":"        \
     "\"/1/d\",\"Children\":{\"k\":{\"Path\":\"/1/d/k\",\"Value\":\"v\",\"Children\":null}}}}}}}}"
 
@@ -48,7 +48,7 @@ static int tear_down(void **state)
 static void entries_change_the_keys_of_a_snapshot(void **state)
 {
     (void)state;
-    v2_keys_add_store(&keys, bytes_str(STORE));
+    v2_keys_add_store(&keys, bytes_str(BACKEND));
     APPLY("PUT", "/0/version", .dir = false);
     APPLY("PUT", "/1/empty", .has_dir = true, .dir = true);
     APPLY("PUT", "/1/absent", .has_prev_exist = true, .prev_exist = true);
@@ -71,12 +71,12 @@ static void keys_from_a_leader_cause_a_warning(void **state)
     const Etcdserverpb__InternalRaftRequest *ignored;
     struct captured captured;
     captured_begin(&captured);
-    v2_keys_warn_of_snapshot(bytes_str(EMPTY_STORE));
+    v2_keys_warn_of_snapshot(bytes_str(EMPTY_BACKEND));
     apply_v2_read(REQUEST("PUT", "/0/version", .dir = false), &arena, &ignored);
     captured_end(&captured, output, sizeof output);
     assert_string_equal(output, "");
     captured_begin(&captured);
-    v2_keys_warn_of_snapshot(bytes_str(STORE));
+    v2_keys_warn_of_snapshot(bytes_str(BACKEND));
     apply_v2_read(REQUEST("PUT", "/1/written", .dir = false), &arena, &ignored);
     captured_end(&captured, output, sizeof output);
     assert_non_null(strstr(output, "1 key (/d/k)"));

@@ -20,7 +20,7 @@ enum { KEYS = 800, KEY_BYTES = 1000 }; /* an image of four pieces */
 
 struct bed {
     struct kv_fixture kv;
-    char folder[64], file[96], new_file[112], store[96];
+    char folder[64], file[96], new_file[112], backend[96];
 };
 
 static void put(struct bed *bed, int number)
@@ -37,8 +37,8 @@ static int set_up(void **state)
     assert_non_null(mkdtemp(bed->folder));
     snprintf(bed->file, sizeof bed->file, "%s/" INDEX_CACHE_FILE_NAME, bed->folder);
     snprintf(bed->new_file, sizeof bed->new_file, "%s.new", bed->file);
-    snprintf(bed->store, sizeof bed->store, "%s/db", bed->folder);
-    close(open(bed->store, O_CREAT | O_WRONLY, 0600)); /* its size says how much room there must be */
+    snprintf(bed->backend, sizeof bed->backend, "%s/db", bed->folder);
+    close(open(bed->backend, O_CREAT | O_WRONLY, 0600)); /* its size says how much room there must be */
     kv_fixture_open(&bed->kv, NULL);
     for (int i = 0; i < KEYS; i++) {
         put(bed, i);
@@ -54,7 +54,7 @@ static int tear_down(void **state)
     kv_fixture_close(&bed->kv);
     unlink(bed->file);
     unlink(bed->new_file);
-    unlink(bed->store);
+    unlink(bed->backend);
     rmdir(bed->folder);
     free(bed);
     return 0;
@@ -72,7 +72,7 @@ static struct buffer content(const char *path)
     return out;
 }
 
-static void test_a_stop_while_an_image_is_made_leaves_the_one_before(void **state)
+static void test_a_stop_while_a_snapshot_is_made_leaves_the_one_before(void **state)
 {
     struct bed *bed = *state;
     struct index_cache_file running = {.snap_dir = bed->folder};
@@ -109,7 +109,7 @@ static void test_one_that_cannot_have_its_name_goes(void **state)
 static void test_a_database_larger_than_the_free_space_gets_a_cache(void **state)
 {
     struct bed *bed = *state;
-    assert_int_equal(truncate(bed->store, (off_t)1 << 42), 0); /* a sparse file */
+    assert_int_equal(truncate(bed->backend, (off_t)1 << 42), 0); /* a sparse file */
     index_cache_file_write(bed->folder, bed->kv.kv);
     assert_int_equal(access(bed->file, F_OK), 0);
 }
@@ -118,7 +118,7 @@ int main(void)
 {
     log_configure(LOG_ERROR, LOG_CONSOLE);
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_a_stop_while_an_image_is_made_leaves_the_one_before, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_stop_while_a_snapshot_is_made_leaves_the_one_before, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_one_that_cannot_have_its_name_goes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_database_larger_than_the_free_space_gets_a_cache, set_up, tear_down),
     };

@@ -11,7 +11,7 @@
 #include "snapshot/backup/backup_chain.h"
 #include "snapshot/backup/backup_retain.h"
 #include "snapshot/stream/zstd.h"
-#include "tests/support/image_support.h"
+#include "tests/support/snapshot_sample.h"
 #include <dirent.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -32,7 +32,7 @@ struct bed {
     struct backup_policy keep;
     uint64_t lineage, index; /* of the next backup */
     struct backup_catalog catalog;
-    struct buffer image; /* a snapshot of etcd's, with its checksum */
+    struct buffer snapshot; /* a snapshot of etcd's, with its checksum */
     struct snapshot_status status;
 };
 
@@ -45,8 +45,8 @@ static void bed_open(struct bed *bed, const char *keep)
     assert_null(backup_policy_parse(&arena, keep, &bed->keep));
     arena_free(&arena);
     bed->store.target = backup_directory_new(bed->folder);
-    image_unpack(SAMPLE, &bed->image);
-    assert_int_equal(image_status(buffer_bytes(&bed->image), &bed->status, &reason), 0);
+    sample_unpack(SAMPLE, &bed->snapshot);
+    assert_int_equal(sample_status(buffer_bytes(&bed->snapshot), &bed->status, &reason), 0);
 }
 
 static void bed_close(struct bed *bed)
@@ -55,7 +55,7 @@ static void bed_close(struct bed *bed)
     bed->store.target->ops->free(bed->store.target);
     assert_int_equal(system(command), 0);
     free(command);
-    buffer_free(&bed->image);
+    buffer_free(&bed->snapshot);
     backup_catalog_free(&bed->catalog);
 }
 
@@ -85,13 +85,13 @@ static struct backup_writer writer_of(struct bed *bed, int64_t time_s, bool zstd
                                                .member = "m\"1\n"}};
 }
 
-static int write_all(struct backup_writer *writer, struct bytes image)
+static int write_all(struct backup_writer *writer, struct bytes snapshot)
 {
     int error = backup_writer_begin(writer);
-    while (error == 0 && image.len > 0) {
-        size_t n = image.len < 5000 ? image.len : 5000;
-        error = backup_writer_write(writer, bytes_of(image.data, n));
-        image = bytes_skip(image, n);
+    while (error == 0 && snapshot.len > 0) {
+        size_t n = snapshot.len < 5000 ? snapshot.len : 5000;
+        error = backup_writer_write(writer, bytes_of(snapshot.data, n));
+        snapshot = bytes_skip(snapshot, n);
     }
     return error;
 }
@@ -99,7 +99,7 @@ static int write_all(struct backup_writer *writer, struct bytes image)
 static struct backup_manifest take(struct bed *bed, int64_t time_s, bool zstd)
 {
     struct backup_writer writer = writer_of(bed, time_s, zstd);
-    assert_int_equal(write_all(&writer, buffer_bytes(&bed->image)), 0);
+    assert_int_equal(write_all(&writer, buffer_bytes(&bed->snapshot)), 0);
     assert_int_equal(backup_writer_finish(&writer, NULL), 0);
     assert_int_equal(backup_writer_commit(&writer), 0);
     backup_writer_abort(&writer);
@@ -293,7 +293,7 @@ static void test_a_backup_is_there_with_its_note_and_verifies(void **state)
         struct backup_manifest note = take(&bed, NOON, zstd != 0);
         assert_int_equal(files(&bed), 2);
         assert_int_equal(note.hash, bed.status.hash);
-        assert_int_equal(note.size, bed.image.len);
+        assert_int_equal(note.size, bed.snapshot.len);
         assert_string_equal(note.version, bed.status.version);
         assert_int_equal(read_lineage(&bed)->backup_count, 1);
         assert_memory_equal(read_lineage(&bed)->backups, &note, sizeof note);
@@ -317,7 +317,7 @@ static void test_an_encrypted_one_is_verified_and_has_no_plain_byte(void **state
         assert_string_equal(note.name + strlen(note.name) - 4, ".age");
         assert_string_equal(note.recipients, "age13y7kwg67xrzp");
         assert_int_equal(note.hash, bed.status.hash); /* it was read back */
-        assert_int_equal(note.size, bed.image.len);
+        assert_int_equal(note.size, bed.snapshot.len);
         assert_int_equal(bed.store.target->ops->get(bed.store.target, note.name, SIZE_MAX / 2, &stored), 0);
         assert_null(memmem(stored.data, stored.len, "storageVersion", 14));
         assert_int_equal(verify_newest(&bed, &found), 0);
@@ -336,7 +336,7 @@ static void test_nothing_stands_under_a_final_name_before_commit(void **state)
     struct bed bed;
     bed_open(&bed, "all");
     struct backup_writer writer = writer_of(&bed, NOON, false);
-    assert_int_equal(write_all(&writer, buffer_bytes(&bed.image)), 0);
+    assert_int_equal(write_all(&writer, buffer_bytes(&bed.snapshot)), 0);
     assert_int_equal(backup_writer_finish(&writer, NULL), 0);
     assert_int_equal(files(&bed), 1); /* .NAME.part */
     assert_null(read_lineage(&bed));
@@ -353,9 +353,9 @@ static void test_what_cannot_be_restored_is_not_taken_for_a_backup(void **state)
     for (int i = 0; i < 40; i++) {
         struct bed bed;
         bed_open(&bed, "all");
-        bed.image.data[random_below(&random, bed.image.len)] ^= (uint8_t)(1u << random_below(&random, 8));
+        bed.snapshot.data[random_below(&random, bed.snapshot.len)] ^= (uint8_t)(1u << random_below(&random, 8));
         struct backup_writer writer = writer_of(&bed, NOON, i % 2 == 0);
-        assert_int_equal(write_all(&writer, buffer_bytes(&bed.image)), 0);
+        assert_int_equal(write_all(&writer, buffer_bytes(&bed.snapshot)), 0);
         assert_int_equal(backup_writer_finish(&writer, NULL), ERR_CORRUPT_DATA);
         assert_non_null(strstr(bed.store.reason, "cannot be restored"));
         backup_writer_abort(&writer);
@@ -384,7 +384,7 @@ static void test_it_can_be_given_up_while_it_is_verified(void **state)
     atomic_bool cancel = true;
     bed_open(&bed, "all");
     struct backup_writer writer = writer_of(&bed, NOON, false);
-    assert_int_equal(write_all(&writer, buffer_bytes(&bed.image)), 0);
+    assert_int_equal(write_all(&writer, buffer_bytes(&bed.snapshot)), 0);
     assert_int_equal(backup_writer_finish(&writer, &cancel), ERR_STOPPED);
     backup_writer_abort(&writer);
     assert_int_equal(files(&bed), 0);
@@ -484,7 +484,7 @@ static void test_log_stays_while_a_note_cannot_be_read(void **state)
     struct backup_target *target = bed.store.target;
     struct backup_writer writer = writer_of(&bed, NOON, false);
     writer.manifest.index = 100;
-    assert_int_equal(write_all(&writer, buffer_bytes(&bed.image)), 0);
+    assert_int_equal(write_all(&writer, buffer_bytes(&bed.snapshot)), 0);
     assert_int_equal(backup_writer_finish(&writer, NULL), 0);
     assert_int_equal(backup_writer_commit(&writer), 0);
     backup_writer_abort(&writer);
@@ -646,7 +646,7 @@ static void test_a_full_target_is_an_error_and_leaves_nothing(void **state)
     small = before;
     small.rlim_cur = 10000;
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &small), 0);
-    int error = write_all(&writer, buffer_bytes(&bed.image));
+    int error = write_all(&writer, buffer_bytes(&bed.snapshot));
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &before), 0);
     assert_int_equal(error, ERR_DISK_FULL);
     backup_writer_abort(&writer);

@@ -11,7 +11,7 @@
 #include "snapshot/backup/backup_segment.h"
 #include "snapshot/backup/backup_verify.h"
 #include "snapshot/stream/zstd.h"
-#include "tests/support/image_support.h"
+#include "tests/support/snapshot_sample.h"
 #include <errno.h>
 
 #define SAMPLE "tests/data/etcd/snapshot.db.gz"
@@ -107,11 +107,11 @@ static void test_what_cannot_be_read_is_not_damaged(void **state)
 {
     (void)state;
     struct target t = {.target = {.ops = &ops}};
-    struct buffer image = {0}, packed = {0};
+    struct buffer snapshot = {0}, packed = {0};
     struct age_keys keys;
-    image_unpack(SAMPLE, &image);
-    pack(buffer_bytes(&image), &packed);
-    const struct buffer *plain[] = {&image, &packed};
+    sample_unpack(SAMPLE, &snapshot);
+    pack(buffer_bytes(&snapshot), &packed);
+    const struct buffer *plain[] = {&snapshot, &packed};
     for (size_t i = 0; i < 2; i++) {
         t.content = *plain[i];
         expect_no_damage(&t, NULL);
@@ -120,7 +120,7 @@ static void test_what_cannot_be_read_is_not_damaged(void **state)
         expect_no_damage(&t, &keys);
         buffer_free(&t.content);
     }
-    buffer_free(&image);
+    buffer_free(&snapshot);
     buffer_free(&packed);
 }
 
@@ -129,11 +129,11 @@ static void test_what_was_read_and_is_wrong_is_damaged(void **state)
 {
     (void)state;
     struct target t = {.target = {.ops = &ops}};
-    struct buffer image = {0}, packed = {0};
+    struct buffer snapshot = {0}, packed = {0};
     struct age_keys keys;
     char reason[256];
-    image_unpack(SAMPLE, &image);
-    pack(buffer_bytes(&image), &packed);
+    sample_unpack(SAMPLE, &snapshot);
+    pack(buffer_bytes(&snapshot), &packed);
     t.content = packed;
     packed.data[packed.len - 12] ^= 1;
     assert_int_equal(verify(&t, NULL, reason), ERR_CORRUPT_DATA);
@@ -144,7 +144,7 @@ static void test_what_was_read_and_is_wrong_is_damaged(void **state)
     assert_int_equal(verify(&t, &keys, reason), ERR_CORRUPT_DATA);
     assert_non_null(strstr(reason, "an encrypted chunk was modified"));
     buffer_free(&t.content);
-    buffer_free(&image);
+    buffer_free(&snapshot);
     buffer_free(&packed);
 }
 

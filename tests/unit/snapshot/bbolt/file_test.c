@@ -11,7 +11,7 @@
 #include "base/error.h"
 #include "base/random.h"
 #include "snapshot/export.h"
-#include "tests/support/image_support.h"
+#include "tests/support/snapshot_sample.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -21,12 +21,12 @@
 static void test_a_snapshot_of_etcd_has_the_status_that_etcdutl_printed(void **state)
 {
     (void)state;
-    struct buffer image = {0};
+    struct buffer snapshot = {0};
     struct snapshot_status status;
     const char *reason;
-    image_unpack(SAMPLE, &image);
-    assert_int_equal(image.len % 512, 32);
-    int error = image_status(buffer_bytes(&image), &status, &reason);
+    sample_unpack(SAMPLE, &snapshot);
+    assert_int_equal(snapshot.len % 512, 32);
+    int error = sample_status(buffer_bytes(&snapshot), &status, &reason);
     if (error != 0) {
         fail_msg("%s", reason);
     }
@@ -35,24 +35,24 @@ static void test_a_snapshot_of_etcd_has_the_status_that_etcdutl_printed(void **s
     assert_int_equal(status.keys, 25);
     assert_int_equal(status.size, 69632);
     assert_string_equal(status.version, "3.7.0");
-    buffer_free(&image);
+    buffer_free(&snapshot);
 }
 
 static void test_a_live_database_of_etcd_is_read(void **state)
 {
     (void)state;
-    struct buffer image = {0}, rows = {0};
+    struct buffer snapshot = {0}, rows = {0};
     struct snapshot_status status;
     const char *reason;
-    image_unpack(LIVE_DB, &image);
-    int error = image_status(buffer_bytes(&image), &status, &reason);
+    sample_unpack(LIVE_DB, &snapshot);
+    int error = sample_status(buffer_bytes(&snapshot), &status, &reason);
     if (error != 0) {
         fail_msg("%s", reason);
     }
     assert_int_equal(status.revision, 167);
     assert_int_equal(status.keys, 25);
     assert_string_equal(status.version, "3.7.0");
-    buffer_free(&image);
+    buffer_free(&snapshot);
     buffer_free(&rows);
 }
 
@@ -84,7 +84,7 @@ static void put_revision(struct backend *backend, uint64_t main, size_t value_by
     buffer_free(&row);
 }
 
-static void keep(const char *name, const struct buffer *image)
+static void keep(const char *name, const struct buffer *snapshot)
 {
     const char *folder = getenv("KEDGE_IMAGE_OUT");
     char path[500];
@@ -94,11 +94,11 @@ static void keep(const char *name, const struct buffer *image)
     snprintf(path, sizeof path, "%s/%s", folder, name);
     FILE *file = fopen(path, "wb");
     assert_non_null(file);
-    assert_int_equal(fwrite(image->data, 1, image->len, file), image->len);
+    assert_int_equal(fwrite(snapshot->data, 1, snapshot->len, file), snapshot->len);
     fclose(file);
 }
 
-/* Every row of the tables, as image_read collects them. */
+/* Every row of the tables, as sample_read collects them. */
 struct table_rows {
     struct buffer *out;
 };
@@ -130,27 +130,27 @@ static void rows_of(struct backend *backend, struct buffer *out)
 
 static void check_round_trip(struct backend *backend, const char *name)
 {
-    struct buffer image = {0}, again = {0}, rows = {0}, expected = {0};
+    struct buffer snapshot = {0}, again = {0}, rows = {0}, expected = {0};
     const char *reason;
-    image_export(backend, true, 1 << 20, &image);
-    image_export(backend, true, 1000, &again);
-    assert_int_equal(image.len, again.len);
-    assert_memory_equal(image.data, again.data, image.len); /* slices change nothing */
-    keep(name, &image);
-    int error = image_read(buffer_bytes(&image), true, &rows, &reason);
+    sample_export(backend, true, 1 << 20, &snapshot);
+    sample_export(backend, true, 1000, &again);
+    assert_int_equal(snapshot.len, again.len);
+    assert_memory_equal(snapshot.data, again.data, snapshot.len); /* slices change nothing */
+    keep(name, &snapshot);
+    int error = sample_read(buffer_bytes(&snapshot), true, &rows, &reason);
     if (error != 0) {
         fail_msg("%s: %s", name, reason);
     }
     rows_of(backend, &expected);
     assert_int_equal(rows.len, expected.len);
     assert_memory_equal(rows.data, expected.data, rows.len);
-    buffer_free(&image);
+    buffer_free(&snapshot);
     buffer_free(&again);
     buffer_free(&rows);
     buffer_free(&expected);
 }
 
-static void test_an_empty_store_is_an_image_with_ten_empty_buckets(void **state)
+static void test_an_empty_backend_is_a_snapshot_with_ten_empty_buckets(void **state)
 {
     (void)state;
     struct backend *backend = backend_open_memory();
@@ -187,18 +187,18 @@ static void test_what_is_written_is_read_back(void **state)
 
 /* --- damage ------------------------------------------------------------------------------------------------------- */
 
-static void small_image(struct buffer *image)
+static void small_snapshot(struct buffer *snapshot)
 {
     struct backend *backend = backend_open_memory();
     for (uint64_t row = 1; row <= 400; row++) {
         put_revision(backend, row, row % 50 == 0 ? 5000 : row % 40);
     }
     put(backend, BACKEND_META, bytes_str("storageVersion"), bytes_str("3.7.0"));
-    image_export(backend, true, 1 << 20, image);
+    sample_export(backend, true, 1 << 20, snapshot);
     backend_close(backend);
 }
 
-/* A row, or a bucket's name, of what image_read collected. */
+/* A row, or a bucket's name, of what sample_read collected. */
 static struct bytes next_row(const struct buffer *rows, size_t *at)
 {
     size_t begin = *at;
@@ -233,23 +233,23 @@ static unsigned rows_that_differ(const struct buffer *a, const struct buffer *b)
 
 /* With the checksum every change is noticed. Without it (members' images have none), a change is refused, or it is in
  * one key or value, or it changes nothing of what is given out. */
-static void check_flips(struct buffer *image, unsigned flips)
+static void check_flips(struct buffer *snapshot, unsigned flips)
 {
     struct buffer rows = {0}, damaged = {0};
     const char *reason;
     struct random random;
     unsigned counts[2] = {0}, refused = 0;
-    size_t bare = image->len - SNAPSHOT_CHECKSUM;
+    size_t bare = snapshot->len - SNAPSHOT_CHECKSUM;
     random_seed(&random, 17);
-    assert_int_equal(image_read(buffer_bytes(image), true, &rows, &reason), 0);
+    assert_int_equal(sample_read(buffer_bytes(snapshot), true, &rows, &reason), 0);
     for (unsigned i = 0; i < flips; i++) {
         size_t at = random_below(&random, bare);
         uint8_t bit = (uint8_t)(1 << random_below(&random, 8));
-        image->data[at] ^= bit;
-        assert_int_equal(image_read(buffer_bytes(image), true, NULL, &reason), ERR_CORRUPT_DATA);
+        snapshot->data[at] ^= bit;
+        assert_int_equal(sample_read(buffer_bytes(snapshot), true, NULL, &reason), ERR_CORRUPT_DATA);
         assert_non_null(strstr(reason, "offset "));
         damaged.len = 0;
-        int error = image_read(bytes_of(image->data, bare), false, &damaged, &reason);
+        int error = sample_read(bytes_of(snapshot->data, bare), false, &damaged, &reason);
         if (error != 0) {
             assert_int_equal(error, ERR_CORRUPT_DATA);
             assert_non_null(strstr(reason, "offset "));
@@ -261,7 +261,7 @@ static void check_flips(struct buffer *image, unsigned flips)
             }
             counts[differing]++;
         }
-        image->data[at] ^= bit;
+        snapshot->data[at] ^= bit;
     }
     print_message("%u flips: %u refused, %u in one row's content, %u of no effect\n", flips, refused, counts[1],
                   counts[0]);
@@ -273,29 +273,29 @@ static void check_flips(struct buffer *image, unsigned flips)
 static void test_flipped_bits_are_refused_or_change_no_structure(void **state)
 {
     (void)state;
-    struct buffer image = {0}, sample = {0};
-    small_image(&image);
-    check_flips(&image, FLIPS);
-    image_unpack(SAMPLE, &sample);
+    struct buffer snapshot = {0}, sample = {0};
+    small_snapshot(&snapshot);
+    check_flips(&snapshot, FLIPS);
+    sample_unpack(SAMPLE, &sample);
     check_flips(&sample, FLIPS);
-    buffer_free(&image);
+    buffer_free(&snapshot);
     buffer_free(&sample);
 }
 
 static void test_a_cut_file_is_refused(void **state)
 {
     (void)state;
-    struct buffer image = {0};
+    struct buffer snapshot = {0};
     const char *reason;
-    image_unpack(SAMPLE, &image);
-    for (size_t len = 0; len < image.len; len += len < 9000 ? 13 : 501) {
-        if (len == image.len - SNAPSHOT_CHECKSUM) {
+    sample_unpack(SAMPLE, &snapshot);
+    for (size_t len = 0; len < snapshot.len; len += len < 9000 ? 13 : 501) {
+        if (len == snapshot.len - SNAPSHOT_CHECKSUM) {
             continue;
         }
-        assert_int_equal(image_read(bytes_of(image.data, len), true, NULL, &reason), ERR_CORRUPT_DATA);
+        assert_int_equal(sample_read(bytes_of(snapshot.data, len), true, NULL, &reason), ERR_CORRUPT_DATA);
         assert_non_null(strstr(reason, "offset "));
     }
-    buffer_free(&image);
+    buffer_free(&snapshot);
 }
 
 /* Numbers of the file replaced by hostile ones. */
@@ -305,32 +305,32 @@ static void test_hostile_numbers_are_refused(void **state)
     static const uint64_t hostile[] = {0,         1,          2,          3,          4,          0x7f,
                                        0xff,      0x7fff,     0xffff,     0x7fffffff, 0xffffffff, UINT64_MAX,
                                        INT64_MAX, 1ull << 32, 1ull << 52, 17,         18};
-    struct buffer image = {0}, rows = {0}, damaged = {0};
+    struct buffer snapshot = {0}, rows = {0}, damaged = {0};
     const char *reason;
     unsigned refused = 0, tried = 0;
-    small_image(&image);
-    size_t bare = image.len - SNAPSHOT_CHECKSUM;
-    assert_int_equal(image_read(bytes_of(image.data, bare), false, &rows, &reason), 0);
+    small_snapshot(&snapshot);
+    size_t bare = snapshot.len - SNAPSHOT_CHECKSUM;
+    assert_int_equal(sample_read(bytes_of(snapshot.data, bare), false, &rows, &reason), 0);
     for (size_t page = 0; page < bare; page += 4096) {
         for (size_t at = page; at < page + 200; at += 4) {
             for (size_t i = 0; i < sizeof hostile / sizeof hostile[0]; i++) {
                 uint8_t before[8];
-                memcpy(before, image.data + at, 8);
+                memcpy(before, snapshot.data + at, 8);
                 size_t width = i % 2 == 0 ? 8 : 4;
                 uint8_t number[8];
                 put_le64(number, hostile[i]);
-                memcpy(image.data + at, number, width);
+                memcpy(snapshot.data + at, number, width);
                 damaged.len = 0;
-                int error = image_read(bytes_of(image.data, bare), false, &damaged, &reason);
+                int error = sample_read(bytes_of(snapshot.data, bare), false, &damaged, &reason);
                 assert_true(error == 0 || error == ERR_CORRUPT_DATA);
                 refused += error != 0;
                 tried++;
-                memcpy(image.data + at, before, 8);
+                memcpy(snapshot.data + at, before, 8);
             }
         }
     }
     print_message("%u hostile numbers, %u refused\n", tried, refused);
-    buffer_free(&image);
+    buffer_free(&snapshot);
     buffer_free(&rows);
     buffer_free(&damaged);
 }
@@ -365,28 +365,28 @@ static int any_row(struct snapshot_visitor *visitor, struct bytes key, struct by
     return 0;
 }
 
-static void test_a_large_image_is_read_about_once(void **state)
+static void test_a_large_snapshot_is_read_about_once(void **state)
 {
     (void)state;
-    struct buffer image = {0};
+    struct buffer snapshot = {0};
     struct backend *backend = backend_open_memory();
     for (uint64_t main = 1; main <= 5000; main++) {
         put_revision(backend, main, 3500);
     }
-    image_export(backend, false, 1 << 20, &image);
-    struct counted counted = {.source = {.size = image.len, .read = counted_read}};
+    sample_export(backend, false, 1 << 20, &snapshot);
+    struct counted counted = {.source = {.size = snapshot.len, .read = counted_read}};
     struct snapshot_visitor visitor = {.bucket = any_bucket, .row = any_row};
-    snapshot_memory_init(&counted.memory, buffer_bytes(&image));
+    snapshot_memory_init(&counted.memory, buffer_bytes(&snapshot));
     struct snapshot_reader *r = snapshot_reader_new(&counted.source, false);
     int result;
     while ((result = snapshot_reader_step(r, &visitor, 1000)) == SNAPSHOT_MORE) {
     }
     assert_int_equal(result, SNAPSHOT_DONE);
-    print_message("%zu bytes, %llu read\n", image.len, (unsigned long long)counted.read);
-    assert_true(counted.read < image.len + image.len / 4);
+    print_message("%zu bytes, %llu read\n", snapshot.len, (unsigned long long)counted.read);
+    assert_true(counted.read < snapshot.len + snapshot.len / 4);
     snapshot_reader_free(r);
     backend_close(backend);
-    buffer_free(&image);
+    buffer_free(&snapshot);
 }
 
 int main(void)
@@ -394,12 +394,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_snapshot_of_etcd_has_the_status_that_etcdutl_printed),
         cmocka_unit_test(test_a_live_database_of_etcd_is_read),
-        cmocka_unit_test(test_an_empty_store_is_an_image_with_ten_empty_buckets),
+        cmocka_unit_test(test_an_empty_backend_is_a_snapshot_with_ten_empty_buckets),
         cmocka_unit_test(test_what_is_written_is_read_back),
         cmocka_unit_test(test_flipped_bits_are_refused_or_change_no_structure),
         cmocka_unit_test(test_a_cut_file_is_refused),
         cmocka_unit_test(test_hostile_numbers_are_refused),
-        cmocka_unit_test(test_a_large_image_is_read_about_once),
+        cmocka_unit_test(test_a_large_snapshot_is_read_about_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

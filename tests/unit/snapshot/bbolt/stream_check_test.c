@@ -8,7 +8,7 @@
 
 #include "snapshot/bbolt/page_tree.h"
 #include "snapshot/bbolt/stream_check.h"
-#include "tests/support/image_support.h"
+#include "tests/support/snapshot_sample.h"
 
 struct shape {
     uint64_t rows;
@@ -84,9 +84,9 @@ static void test_an_export_passes_and_a_snapshot_of_etcd_is_left_to_the_reader(v
     (void)state;
     struct buffer own = {0}, etcd = {0};
     struct backend *backend = backend_open_memory();
-    image_export(backend, true, 1 << 20, &own);
+    sample_export(backend, true, 1 << 20, &own);
     assert_int_equal(check_in_pieces(buffer_bytes(&own), 1000), STREAM_CHECK_VALID);
-    image_unpack("tests/data/etcd/snapshot.db.gz", &etcd);
+    sample_unpack("tests/data/etcd/snapshot.db.gz", &etcd);
     assert_int_equal(check_in_pieces(buffer_bytes(&etcd), 1000), STREAM_CHECK_UNKNOWN);
     backend_close(backend);
     buffer_free(&own);
@@ -107,7 +107,7 @@ static void test_no_corrupt_file_passes_that_the_reader_refuses(void **state)
             file.data[at] = (uint8_t)(before + changes[i]);
             if (check_in_pieces(buffer_bytes(&file), file.len) != STREAM_CHECK_VALID) {
                 refused++;
-            } else if (image_read(buffer_bytes(&file), false, NULL, &reason) != 0) {
+            } else if (sample_read(buffer_bytes(&file), false, NULL, &reason) != 0) {
                 fail_msg("byte %zu plus %u passes, but the reader says: %s", at, changes[i], reason);
             }
         }

@@ -105,7 +105,7 @@ static void test_all_of_it_may_come_in_the_middle(void **state)
     free(content);
 }
 
-static void test_a_store_may_know_no_ranges(void **state)
+static void test_a_backend_may_know_no_ranges(void **state)
 {
     (void)state;
     static const char *const texts[] = {"HTTP/1.1 200 OK\r\n" HEAD "10\r\n\r\n0123456789", NULL};
@@ -165,7 +165,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_range_may_be_answered_with_less),
         cmocka_unit_test(test_all_of_it_may_come_in_the_middle),
-        cmocka_unit_test(test_a_store_may_know_no_ranges),
+        cmocka_unit_test(test_a_backend_may_know_no_ranges),
         cmocka_unit_test(test_only_a_missing_object_is_absent),
     };
     return cmocka_run_group_tests(tests, set_up, NULL);

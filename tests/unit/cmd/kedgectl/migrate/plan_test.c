@@ -88,7 +88,7 @@ static void disk_space_is_checked_or_stated(void **state)
     assert_int_equal(count(PLAN_BLOCKER, "disk"), 1);
 }
 
-static void v2_keys_block_and_an_unread_store_is_reported(void **state)
+static void v2_keys_block_and_an_unread_backend_is_reported(void **state)
 {
     (void)state;
     assert_int_equal(count(PLAN_UNCHECKED, "v2"), 0);
@@ -138,7 +138,7 @@ int main(void)
         TEST(steps_skip_kedge_members_and_end_with_the_leader_and_finish),
         TEST(old_releases_block_or_warn),
         TEST(disk_space_is_checked_or_stated),
-        TEST(v2_keys_block_and_an_unread_store_is_reported),
+        TEST(v2_keys_block_and_an_unread_backend_is_reported),
         TEST(alarms_and_unreachable_members_block),
         TEST(every_refused_flag_blocks),
     };

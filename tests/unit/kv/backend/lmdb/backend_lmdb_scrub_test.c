@@ -5,7 +5,7 @@
 #include "base/random.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include "tests/support/lmdb_fixture.h"
-#include "tests/support/store_image.h"
+#include "tests/support/lmdb_sample.h"
 #include "tests/support/test_file.h"
 #include <fcntl.h>
 #include <setjmp.h>
@@ -45,13 +45,13 @@ static int load_all(struct lmdb_check_slice *s, uint64_t offset, uint64_t len)
 }
 
 /* Each slice has one record, so the check stops and resumes at every place where it can. */
-static int check_in_slices(struct bytes image, const struct lmdb_check *sound, uint64_t *rows)
+static int check_in_slices(struct bytes contents, const struct lmdb_check *sound, uint64_t *rows)
 {
     struct lmdb_check_slice s = {.meta = sound->txn & 1, .load = load_all, .full = true};
     int error = 0;
     for (*rows = 0; error == 0 && s.cursor.tree <= BACKEND_TABLES;) {
         struct lmdb_check check;
-        error = lmdb_check_slice(image, sound->page_bytes, lmdb_tables(), &s, &check);
+        error = lmdb_check_slice(contents, sound->page_bytes, lmdb_tables(), &s, &check);
         *rows += check.rows;
     }
     return error;
@@ -64,32 +64,32 @@ static void test_slices_find_corrupt_records_nodes_and_keys(void **state)
     struct random random;
     uint64_t rows;
     unsigned found = 0;
-    store_image_create(f->path);
-    struct buffer image = test_file_read(f->path);
-    assert_int_equal(lmdb_check_image(buffer_bytes(&image), lmdb_tables(), &sound), 0);
-    assert_int_equal(check_in_slices(buffer_bytes(&image), &sound, &rows), 0);
+    lmdb_sample_create(f->path);
+    struct buffer contents = test_file_read(f->path);
+    assert_int_equal(lmdb_check_contents(buffer_bytes(&contents), lmdb_tables(), &sound), 0);
+    assert_int_equal(check_in_slices(buffer_bytes(&contents), &sound, &rows), 0);
     assert_int_equal(rows, sound.rows);
     random_seed(&random, 1);
     for (unsigned i = 0; i < 300; i++) {
         /* Two of three flips go to the two ends of a page, where its structure is. */
-        size_t page = 2 + random_below(&random, image.len / sound.page_bytes - 2), near = random_below(&random, 100);
+        size_t page = 2 + random_below(&random, contents.len / sound.page_bytes - 2), near = random_below(&random, 100);
         size_t at = page * sound.page_bytes + (i % 3 == 0   ? near
                                                : i % 3 == 1 ? sound.page_bytes - 1 - near
                                                             : random_below(&random, sound.page_bytes));
         uint8_t bit = (uint8_t)(1u << random_below(&random, 8));
-        image.data[at] ^= bit;
-        int expected = lmdb_check_image(buffer_bytes(&image), lmdb_tables(), &whole);
-        int error = check_in_slices(buffer_bytes(&image), &sound, &rows);
+        contents.data[at] ^= bit;
+        int expected = lmdb_check_contents(buffer_bytes(&contents), lmdb_tables(), &whole);
+        int error = check_in_slices(buffer_bytes(&contents), &sound, &rows);
         bool needs_whole_file = whole.class == LMDB_CHECK_COUNT || whole.class == LMDB_CHECK_FREE ||
                                 whole.class == LMDB_CHECK_META || strstr(whole.reason, "in use") != NULL;
         if (error != expected && !(needs_whole_file && error == 0)) {
             fail_msg("offset %zu: slices give %d, the whole file %d (%s)", at, error, expected, whole.reason);
         }
         found += error != 0;
-        image.data[at] ^= bit;
+        contents.data[at] ^= bit;
     }
     assert_in_range(found, 50, 300);
-    buffer_free(&image);
+    buffer_free(&contents);
 }
 
 /* --- a file in use ------------------------------------------------------------------------------------------------ */
@@ -105,19 +105,19 @@ static void test_a_scrub_reads_all_and_names_the_place_of_corruption(void **stat
     uint64_t in_use = backend_stats(b).size_in_use_bytes;
     assert_in_range(scrub.checked_bytes, in_use * 85 / 100, in_use * 115 / 100);
 
-    struct buffer image = test_file_read(f->path);
+    struct buffer contents = test_file_read(f->path);
     uint8_t last_value[1000];
     memset(last_value, 3002 & 0xff, sizeof last_value);
-    const uint8_t *at = memmem(image.data, image.len, last_value, sizeof last_value);
+    const uint8_t *at = memmem(contents.data, contents.len, last_value, sizeof last_value);
     int fd = open(f->path, O_WRONLY | O_CLOEXEC);
-    assert_int_equal(pwrite(fd, "x", 1, at - image.data + 600000), 1);
+    assert_int_equal(pwrite(fd, "x", 1, at - contents.data + 600000), 1);
     assert_int_equal(scrub_all(b, &scrub), ERR_CORRUPT_DATA);
-    char *expected = mem_printf("%s: offset %td: record checksum mismatch", f->path, at - image.data);
+    char *expected = mem_printf("%s: offset %td: record checksum mismatch", f->path, at - contents.data);
     assert_string_equal(scrub.reason, expected);
     assert_null(backend_fault(b));
     free(expected);
     close(fd);
-    buffer_free(&image);
+    buffer_free(&contents);
     backend_close(b);
 }
 

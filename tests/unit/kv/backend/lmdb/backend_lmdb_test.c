@@ -5,7 +5,7 @@
 #include "kv/backend/backend.h"
 #include "kv/backend/lmdb/lmdb_check.h"
 #include "tests/support/lmdb_fixture.h"
-#include "tests/support/store_image.h"
+#include "tests/support/lmdb_sample.h"
 #include "tests/support/test_file.h"
 #include <fcntl.h>
 #include <setjmp.h>
@@ -42,7 +42,7 @@ static uint64_t count_rows(struct backend *b)
 {
     uint64_t sum;
     struct backend_read *r;
-    assert_int_equal(store_image_sum(b, &sum), 0); /* reads and checks each */
+    assert_int_equal(lmdb_sample_sum(b, &sum), 0); /* reads and checks each */
     assert_int_equal(backend_read_begin(b, &r), 0);
     uint64_t rows = backend_count(r, BACKEND_KEY);
     backend_read_end(r);
@@ -151,7 +151,7 @@ static void test_what_a_crash_left_of_a_creation_is_made_anew(void **state)
     backend_close(b);
 }
 
-static void test_a_file_that_is_no_store_is_refused_and_left_alone(void **state)
+static void test_a_file_that_is_no_backend_is_refused_and_left_alone(void **state)
 {
     struct lmdb_fixture *f = *state;
     struct backend *b;
@@ -383,7 +383,7 @@ static size_t random_ops(struct random *random, uint64_t *next, struct backend_o
 
 /* The same batches to a store in memory; at each step the file is walked, now and then with views held open, commits
  * that find no room, and slices of repacking. KEDGE_TEST_COMMITS for more of it. */
-static void test_random_work_leaves_a_whole_file_and_the_rows_of_the_store_in_memory(void **state)
+static void test_random_work_leaves_a_whole_file_and_the_rows_of_the_backend_in_memory(void **state)
 {
     struct lmdb_fixture *f = *state;
     static struct backend_op ops[WORK_OPS];
@@ -434,8 +434,8 @@ static void test_random_work_leaves_a_whole_file_and_the_rows_of_the_store_in_me
         backend_view_close(view);
     }
     assert_int_equal(backend_commit(b, &last), 0);
-    assert_int_equal(store_image_sum(b, &sum), 0);
-    assert_int_equal(store_image_sum(twin, &twin_sum), 0);
+    assert_int_equal(lmdb_sample_sum(b, &sum), 0);
+    assert_int_equal(lmdb_sample_sum(twin, &twin_sum), 0);
     assert_true(sum == twin_sum);
     printf("commits that found no room: %llu\n", (unsigned long long)full);
     backend_close(b);
@@ -459,10 +459,10 @@ static void repack_all(struct lmdb_fixture *f, struct backend *b, size_t budget)
     struct lmdb_check check;
     uint64_t before, after;
     int slices = 0;
-    assert_int_equal(store_image_sum(b, &before), 0);
+    assert_int_equal(lmdb_sample_sum(b, &before), 0);
     do {
         assert_int_equal(backend_repack(b, budget, &cursor), 0);
-        assert_int_equal(store_image_sum(b, &after), 0);
+        assert_int_equal(lmdb_sample_sum(b, &after), 0);
         assert_true(before == after);
         slices++;
         assert_true(slices < 10000);
@@ -509,13 +509,13 @@ static void test_a_copy_has_all_rows_and_no_free_pages_and_takes_the_stores_name
     assert_int_equal(delete_rows(b, 0, 2500), 0);
     assert_int_equal(delete_rows(b, 5000, 30), 0);
     uint64_t before, after;
-    assert_int_equal(store_image_sum(b, &before), 0);
+    assert_int_equal(lmdb_sample_sum(b, &before), 0);
     struct backend_read *read;
     assert_int_equal(backend_read_begin(b, &read), 0); /* goes on in the old file */
     assert_int_equal(backend_lmdb_copy(b, copy.path, NULL), 0);
     struct backend *smaller = lmdb_fixture_open(&copy, 64 << 20);
     assert_int_equal(backend_lmdb_rename(smaller, f->path), 0);
-    assert_int_equal(store_image_sum(smaller, &after), 0);
+    assert_int_equal(lmdb_sample_sum(smaller, &after), 0);
     assert_true(before == after);
     struct backend_stats full = backend_stats(b), packed = backend_stats(smaller);
     assert_true(packed.size_bytes < full.size_bytes / 2);
@@ -553,7 +553,7 @@ static void test_a_copy_that_finds_no_room_leaves_nothing(void **state)
     backend_close(b);
 }
 
-static void test_repacking_a_store_without_sparse_leaves_commits_nothing(void **state)
+static void test_repacking_a_backend_without_sparse_leaves_commits_nothing(void **state)
 {
     struct lmdb_fixture *f = *state;
     struct backend *b = lmdb_fixture_open(f, 64 << 20);
@@ -646,7 +646,7 @@ int main(void)
         TEST(test_read_only_opens_may_share_and_never_create),
         TEST(test_a_read_only_open_writes_nothing_beside_the_file),
         TEST(test_what_a_crash_left_of_a_creation_is_made_anew),
-        TEST(test_a_file_that_is_no_store_is_refused_and_left_alone),
+        TEST(test_a_file_that_is_no_backend_is_refused_and_left_alone),
         TEST(test_no_writable_map_is_on_the_disk_of_the_database),
         TEST(test_a_lock_file_full_of_rubbish_does_no_harm),
         TEST(test_a_full_map_refuses_commits_and_takes_them_again_after_deletes_or_a_start),
@@ -654,11 +654,11 @@ int main(void)
         TEST(test_a_full_file_system_refuses_commits_and_they_go_on_when_there_is_space),
         TEST(test_the_default_map_is_halved_where_address_space_is_limited),
         TEST(test_pages_freed_by_deletes_are_used_again),
-        TEST(test_random_work_leaves_a_whole_file_and_the_rows_of_the_store_in_memory),
+        TEST(test_random_work_leaves_a_whole_file_and_the_rows_of_the_backend_in_memory),
         TEST(test_repacking_in_slices_frees_the_pages_of_sparse_leaves_and_changes_no_row),
         TEST(test_a_copy_has_all_rows_and_no_free_pages_and_takes_the_stores_name),
         TEST(test_a_copy_that_finds_no_room_leaves_nothing),
-        TEST(test_repacking_a_store_without_sparse_leaves_commits_nothing),
+        TEST(test_repacking_a_backend_without_sparse_leaves_commits_nothing),
         TEST(test_repacking_leaves_rows_with_pages_of_their_own_alone),
         TEST(test_an_open_gives_each_row_once_and_in_order),
     };

@@ -3,7 +3,7 @@
 #include "base/log.h"
 #include "base/random.h"
 #include "kv/backend/backend.h"
-#include "tests/support/store_image.h"
+#include "tests/support/lmdb_sample.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -84,7 +84,7 @@ static int setup(void **state)
     snprintf(folder, sizeof folder, "/tmp/kedge-later-XXXXXX");
     assert_non_null(mkdtemp(folder));
     snprintf(path, sizeof path, "%s/db", folder);
-    store_image_create(path);
+    lmdb_sample_create(path);
     read_file(&sound);
     const struct backend_lmdb_config config = {.path = path, .map_bytes = 16 << 20};
     struct backend *b;
@@ -140,7 +140,7 @@ static void test_rows_are_read_before_they_were_checked(void **state)
 }
 
 /* With no row in table `key` nothing is left for later: a page that is nobody's is found at once. */
-static void test_a_store_without_rows_is_checked_whole(void **state)
+static void test_a_backend_without_rows_is_checked_whole(void **state)
 {
     (void)state;
     enum { PAGE = 4096, LAST_PAGE = 136, TXN = 144 };
@@ -270,7 +270,7 @@ int main(void)
     log_configure(LOG_FATAL, LOG_JSON);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_rows_are_read_before_they_were_checked),
-        cmocka_unit_test(test_a_store_without_rows_is_checked_whole),
+        cmocka_unit_test(test_a_backend_without_rows_is_checked_whole),
         cmocka_unit_test(test_nothing_is_written_before_all_was_checked),
         cmocka_unit_test(test_a_check_can_be_given_up),
         cmocka_unit_test(test_damage_is_met_by_who_reads_it_or_found_behind),

@@ -5,7 +5,7 @@
 #include "base/random.h"
 #include "kv/backend/backend.h"
 #include "kv/backend/lmdb/lmdb_check.h"
-#include "tests/support/store_image.h"
+#include "tests/support/lmdb_sample.h"
 #include "tests/support/test_file.h"
 #include <fcntl.h>
 #include <setjmp.h>
@@ -22,8 +22,8 @@ enum { PAGE = 4096, META = 152, HEAD = 16 };
 struct fixture {
     char folder[64];
     char path[80];
-    struct buffer image; /* of the whole file */
-    uint64_t sum;        /* of its rows */
+    struct buffer contents; /* of the whole file */
+    uint64_t sum;           /* of its rows */
 };
 
 static int setup(void **state)
@@ -33,9 +33,9 @@ static int setup(void **state)
     snprintf(f->folder, sizeof f->folder, "/tmp/kedge-check-XXXXXX");
     assert_non_null(mkdtemp(f->folder));
     snprintf(f->path, sizeof f->path, "%s/db", f->folder);
-    store_image_create(f->path);
-    f->image = test_file_read(f->path);
-    if (store_image_walk(buffer_bytes(&f->image), &f->sum, &check) != 0) {
+    lmdb_sample_create(f->path);
+    f->contents = test_file_read(f->path);
+    if (lmdb_sample_walk(buffer_bytes(&f->contents), &f->sum, &check) != 0) {
         fail_msg("offset %llu: %s", (unsigned long long)check.offset, check.reason);
     }
     *state = f;
@@ -48,7 +48,7 @@ static int teardown(void **state)
     char command[128];
     snprintf(command, sizeof command, "rm -rf '%s'", f->folder);
     assert_int_equal(system(command), 0);
-    buffer_free(&f->image);
+    buffer_free(&f->contents);
     free(f);
     return 0;
 }
@@ -63,8 +63,8 @@ static void test_the_walk_sees_what_the_backend_sees(void **state)
     struct lmdb_check check;
     uint64_t sum, walked;
     assert_int_equal(backend_open_lmdb(&config, &b, NULL), 0);
-    assert_int_equal(store_image_sum(b, &sum), 0);
-    assert_int_equal(store_image_walk(buffer_bytes(&f->image), &walked, &check), 0);
+    assert_int_equal(lmdb_sample_sum(b, &sum), 0);
+    assert_int_equal(lmdb_sample_walk(buffer_bytes(&f->contents), &walked, &check), 0);
     assert_true(sum == walked);
     assert_int_equal(check.page_bytes, PAGE);
     assert_int_equal(check.pages * PAGE, backend_stats(b).size_bytes);
@@ -83,12 +83,12 @@ static void flip(struct fixture *f, struct digest *t, size_t offset, unsigned bi
 {
     struct lmdb_check check;
     uint64_t sum;
-    f->image.data[offset] ^= (uint8_t)(1 << bit);
-    int error = store_image_walk(buffer_bytes(&f->image), &sum, &check);
-    f->image.data[offset] ^= (uint8_t)(1 << bit);
+    f->contents.data[offset] ^= (uint8_t)(1 << bit);
+    int error = lmdb_sample_walk(buffer_bytes(&f->contents), &sum, &check);
+    f->contents.data[offset] ^= (uint8_t)(1 << bit);
     if (error != 0) {
         assert_int_equal(error, ERR_CORRUPT_DATA);
-        assert_true(check.offset < f->image.len);
+        assert_true(check.offset < f->contents.len);
         assert_true(check.reason[0] != 0);
         t->refused[check.class]++;
     } else if (sum == f->sum) {
@@ -129,7 +129,7 @@ static void test_every_bit_of_the_newest_records_is_refused_but_for_address_map_
     struct fixture *f = *state;
     struct lmdb_check check;
     uint64_t sum;
-    store_image_walk(buffer_bytes(&f->image), &sum, &check);
+    lmdb_sample_walk(buffer_bytes(&f->contents), &sum, &check);
     size_t page = (check.txn & 1) * PAGE;
     for (size_t i = 0; i < META; i++) {
         bool padding = i == 8 || i == 9 || (i >= 12 && i < 16) || (i >= 24 && i < 40) || (i >= 88 && i < 92);
@@ -150,17 +150,17 @@ static void test_the_older_meta_page_may_be_what_a_failed_write_left(void **stat
     struct fixture *f = *state;
     struct lmdb_check check;
     uint64_t sum, again;
-    store_image_walk(buffer_bytes(&f->image), &sum, &check);
+    lmdb_sample_walk(buffer_bytes(&f->contents), &sum, &check);
     assert_false(check.failed_write);
     uint64_t last = check.txn;
-    uint8_t *newest = f->image.data + (last & 1) * PAGE;
-    store_image_fail_commit(f->image.data);
-    assert_int_equal(store_image_walk(buffer_bytes(&f->image), &sum, &check), 0);
+    uint8_t *newest = f->contents.data + (last & 1) * PAGE;
+    lmdb_sample_fail_commit(f->contents.data);
+    assert_int_equal(lmdb_sample_walk(buffer_bytes(&f->contents), &sum, &check), 0);
     assert_int_equal(check.txn, last - 1);
     assert_true(check.failed_write);
     assert_true(sum != f->sum);
     memset(newest + 48, 0x5a, 88); /* the records behind the page size, cut short */
-    assert_int_equal(store_image_walk(buffer_bytes(&f->image), &again, &check), 0);
+    assert_int_equal(lmdb_sample_walk(buffer_bytes(&f->contents), &again, &check), 0);
     assert_true(check.failed_write);
     assert_true(sum == again);
 }
@@ -169,7 +169,7 @@ static void test_every_bit_of_each_page_head_and_slot_is_refused_or_harmless(voi
 {
     struct fixture *f = *state;
     struct digest t = {0};
-    for (size_t page = 2; page < f->image.len / PAGE; page++) {
+    for (size_t page = 2; page < f->contents.len / PAGE; page++) {
         for (size_t i = 0; i < HEAD + 16; i++) {
             flip(f, &t, page * PAGE + i, (unsigned)(i * 7 + page) % 8);
             flip(f, &t, page * PAGE + i, (unsigned)(i * 7 + page + 3) % 8);
@@ -187,7 +187,7 @@ static void test_random_flips_are_refused_or_harmless(void **state)
     const char *flips = getenv("KEDGE_TEST_FLIPS");
     random_seed(&random, 3);
     for (int i = flips == NULL ? 4000 : atoi(flips); i > 0; i--) {
-        flip(f, &t, random_below(&random, f->image.len), (unsigned)random_below(&random, 8));
+        flip(f, &t, random_below(&random, f->contents.len), (unsigned)random_below(&random, 8));
     }
     print_tally("random flips", &t);
     assert_true(t.refused[LMDB_CHECK_ROW] > 0);
@@ -201,21 +201,21 @@ static void test_a_run_of_zeros_or_of_another_page_is_refused_or_harmless(void *
     struct lmdb_check check;
     unsigned refused = 0;
     random_seed(&random, 4);
-    buffer_append(&copy, f->image.data, f->image.len);
+    buffer_append(&copy, f->contents.data, f->contents.len);
     for (int i = 0; i < 500; i++) {
         uint64_t sum;
-        size_t pages = f->image.len / PAGE, to = random_below(&random, pages), from = random_below(&random, pages);
+        size_t pages = f->contents.len / PAGE, to = random_below(&random, pages), from = random_below(&random, pages);
         if (i % 2 == 0) {
             memset(copy.data + to * PAGE, 0, i % 4 == 0 ? PAGE : 512);
         } else {
-            memcpy(copy.data + to * PAGE, f->image.data + from * PAGE, i % 4 == 1 ? PAGE : 512);
+            memcpy(copy.data + to * PAGE, f->contents.data + from * PAGE, i % 4 == 1 ? PAGE : 512);
         }
-        if (store_image_walk(buffer_bytes(&copy), &sum, &check) != 0) {
+        if (lmdb_sample_walk(buffer_bytes(&copy), &sum, &check) != 0) {
             refused++;
         } else {
             assert_true(sum == f->sum);
         }
-        memcpy(copy.data + to * PAGE, f->image.data + to * PAGE, PAGE);
+        memcpy(copy.data + to * PAGE, f->contents.data + to * PAGE, PAGE);
     }
     printf("pages zeroed or replaced: refused %u of 500\n", refused);
     assert_true(refused > 200);
@@ -227,29 +227,29 @@ static void test_every_cut_is_refused_until_only_free_pages_are_gone(void **stat
     struct fixture *f = *state;
     struct lmdb_check check;
     uint64_t sum;
-    for (size_t len = 0; len < f->image.len; len += len < 3 * PAGE ? 64 : PAGE / 2) {
+    for (size_t len = 0; len < f->contents.len; len += len < 3 * PAGE ? 64 : PAGE / 2) {
         struct buffer copy = {0}; /* of just this length, so that a sanitizer sees a read behind it */
-        buffer_append(&copy, f->image.data, len);
-        if (store_image_walk(buffer_bytes(&copy), &sum, &check) == 0) {
+        buffer_append(&copy, f->contents.data, len);
+        if (lmdb_sample_walk(buffer_bytes(&copy), &sum, &check) == 0) {
             assert_true(sum == f->sum);
         }
         buffer_free(&copy);
     }
-    assert_int_equal(store_image_walk(bytes_of(f->image.data, f->image.len / 2), &sum, &check), ERR_CORRUPT_DATA);
+    assert_int_equal(lmdb_sample_walk(bytes_of(f->contents.data, f->contents.len / 2), &sum, &check), ERR_CORRUPT_DATA);
     assert_int_equal(check.class, LMDB_CHECK_CUT);
 }
 
-static void test_a_walk_of_a_store_with_a_table_missing_or_unknown_is_refused(void **state)
+static void test_a_walk_of_a_backend_with_a_table_missing_or_unknown_is_refused(void **state)
 {
     struct fixture *f = *state;
     struct lmdb_check check;
     uint64_t sum;
-    for (size_t i = 2 * PAGE; i + 9 < f->image.len; i++) {
-        if (memcmp(f->image.data + i, "authRoles", 9) == 0) {
-            f->image.data[i + 8] = 't';
+    for (size_t i = 2 * PAGE; i + 9 < f->contents.len; i++) {
+        if (memcmp(f->contents.data + i, "authRoles", 9) == 0) {
+            f->contents.data[i + 8] = 't';
         }
     }
-    assert_int_equal(store_image_walk(buffer_bytes(&f->image), &sum, &check), ERR_CORRUPT_DATA);
+    assert_int_equal(lmdb_sample_walk(buffer_bytes(&f->contents), &sum, &check), ERR_CORRUPT_DATA);
     assert_int_equal(check.class, LMDB_CHECK_TABLE);
 }
 
@@ -265,18 +265,18 @@ static void write_file(const char *path, const uint8_t *data, size_t len)
 
 static void write_flipped(struct fixture *f, size_t offset, unsigned bit)
 {
-    f->image.data[offset] ^= (uint8_t)(1 << bit);
-    write_file(f->path, f->image.data, f->image.len);
-    f->image.data[offset] ^= (uint8_t)(1 << bit);
+    f->contents.data[offset] ^= (uint8_t)(1 << bit);
+    write_file(f->path, f->contents.data, f->contents.len);
+    f->contents.data[offset] ^= (uint8_t)(1 << bit);
 }
 
 /* The file is what it was after the flip: nothing was written to it. */
 static void expect_flipped(struct fixture *f, size_t offset, unsigned bit)
 {
     struct buffer after = test_file_read(f->path);
-    assert_int_equal(after.len, f->image.len);
+    assert_int_equal(after.len, f->contents.len);
     after.data[offset] ^= (uint8_t)(1 << bit);
-    assert_memory_equal(after.data, f->image.data, after.len);
+    assert_memory_equal(after.data, f->contents.data, after.len);
     buffer_free(&after);
 }
 
@@ -290,13 +290,13 @@ static void test_a_refused_open_names_file_and_offset_and_leaves_the_file_as_it_
         struct backend_lmdb_config config = {.path = f->path, .map_bytes = 64 << 20};
         struct backend *b;
         char *reason;
-        size_t at = random_below(&random, i < 50 ? 2 * PAGE : f->image.len);
+        size_t at = random_below(&random, i < 50 ? 2 * PAGE : f->contents.len);
         unsigned bit = (unsigned)random_below(&random, 8);
         write_flipped(f, at, bit);
         int error = backend_open_lmdb(&config, &b, &reason);
         if (error == 0) {
             uint64_t sum;
-            assert_int_equal(store_image_sum(b, &sum), 0);
+            assert_int_equal(lmdb_sample_sum(b, &sum), 0);
             assert_true(sum == f->sum);
             backend_close(b);
         } else {
@@ -320,7 +320,7 @@ static void test_an_empty_or_cut_file_is_refused_and_not_made_new(void **state)
             struct backend_lmdb_config config = {.path = f->path, .map_bytes = 64 << 20, .unchecked = !whole};
             struct backend *b;
             char *reason;
-            write_file(f->path, f->image.data, lengths[i]);
+            write_file(f->path, f->contents.data, lengths[i]);
             assert_int_equal(backend_open_lmdb(&config, &b, &reason), ERR_CORRUPT_DATA);
             assert_non_null(strstr(reason, f->path));
             free(reason);
@@ -370,7 +370,7 @@ __attribute__((noreturn)) static void meet_damage(struct fixture *f, size_t offs
     struct backend_read *r;
     struct buffer keys = {0};
     uint64_t sum = f->sum;
-    uint8_t byte = f->image.data[offset] ^ (uint8_t)(1 << bit);
+    uint8_t byte = f->contents.data[offset] ^ (uint8_t)(1 << bit);
     int fd = open(f->path, O_WRONLY | O_CLOEXEC);
     if (backend_open_lmdb(&config, &b, NULL) != 0 || backend_read_begin(b, &r) != 0 ||
         backend_scan(r, BACKEND_KEY, (struct bytes){0}, keep_key, &keys) != 0) {
@@ -380,7 +380,7 @@ __attribute__((noreturn)) static void meet_damage(struct fixture *f, size_t offs
     if (cut ? ftruncate(fd, (off_t)offset) != 0 : pwrite(fd, &byte, 1, (off_t)offset) != 1) {
         _exit(99);
     }
-    int error = scan ? store_image_sum(b, &sum) : get_each(b, &keys);
+    int error = scan ? lmdb_sample_sum(b, &sum) : get_each(b, &keys);
     _exit(error != 0 ? report_of(b, f->path) : sum == f->sum ? SAME : SERVED_WRONG);
 }
 
@@ -388,7 +388,7 @@ static int outcome_of(struct fixture *f, size_t offset, bool cut, unsigned bit, 
 {
     int out[2], status;
     char said[8192] = {0};
-    write_file(f->path, f->image.data, f->image.len);
+    write_file(f->path, f->contents.data, f->contents.len);
     assert_int_equal(pipe(out), 0);
     fflush(stdout);
     pid_t child = fork();
@@ -414,7 +414,7 @@ static int outcome_of(struct fixture *f, size_t offset, bool cut, unsigned bit, 
     return ENDED;
 }
 
-static void test_damage_under_an_open_store_is_reported_or_ends_the_process_and_is_never_served(void **state)
+static void test_damage_under_an_open_backend_is_reported_or_ends_the_process_and_is_never_served(void **state)
 {
     struct fixture *f = *state;
     struct random random;
@@ -423,7 +423,7 @@ static void test_damage_under_an_open_store_is_reported_or_ends_the_process_and_
     random_seed(&random, 8);
     for (int i = flips == NULL ? 150 : atoi(flips) / 10; i > 0; i--) {
         /* Rows, and as often heads and slots, where LMDB is easily led astray. */
-        size_t page = 2 + random_below(&random, f->image.len / PAGE - 2);
+        size_t page = 2 + random_below(&random, f->contents.len / PAGE - 2);
         size_t at = page * PAGE + random_below(&random, i % 2 == 0 ? PAGE : 64);
         digest[outcome_of(f, at, false, (unsigned)random_below(&random, 8), i % 4 < 2)]++;
     }
@@ -434,7 +434,7 @@ static void test_damage_under_an_open_store_is_reported_or_ends_the_process_and_
     assert_true(digest[REPORTED] > 0);
 }
 
-static void test_a_file_cut_under_an_open_store_ends_the_process_with_file_and_offset(void **state)
+static void test_a_file_cut_under_an_open_backend_ends_the_process_with_file_and_offset(void **state)
 {
     struct fixture *f = *state;
     assert_int_equal(outcome_of(f, 2 * PAGE, true, 0, true), ENDED);
@@ -454,11 +454,11 @@ int main(void)
         TEST(test_random_flips_are_refused_or_harmless),
         TEST(test_a_run_of_zeros_or_of_another_page_is_refused_or_harmless),
         TEST(test_every_cut_is_refused_until_only_free_pages_are_gone),
-        TEST(test_a_walk_of_a_store_with_a_table_missing_or_unknown_is_refused),
+        TEST(test_a_walk_of_a_backend_with_a_table_missing_or_unknown_is_refused),
         TEST(test_a_refused_open_names_file_and_offset_and_leaves_the_file_as_it_is),
         TEST(test_an_empty_or_cut_file_is_refused_and_not_made_new),
-        TEST(test_damage_under_an_open_store_is_reported_or_ends_the_process_and_is_never_served),
-        TEST(test_a_file_cut_under_an_open_store_ends_the_process_with_file_and_offset),
+        TEST(test_damage_under_an_open_backend_is_reported_or_ends_the_process_and_is_never_served),
+        TEST(test_a_file_cut_under_an_open_backend_ends_the_process_with_file_and_offset),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,7 +6,7 @@
 #include "kv/backend/backend.h"
 #include "kv/backend/lmdb/lmdb_check.h"
 #include "tests/support/lmdb_fixture.h"
-#include "tests/support/store_image.h"
+#include "tests/support/lmdb_sample.h"
 #include "tests/support/test_file.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -65,7 +65,7 @@ ssize_t write_many(int fd, const struct iovec *pages, int count)
 static int setup(void **state)
 {
     lmdb_fixture_setup(state);
-    store_image_create(((struct lmdb_fixture *)*state)->path);
+    lmdb_sample_create(((struct lmdb_fixture *)*state)->path);
     return 0;
 }
 
@@ -93,7 +93,7 @@ static uint64_t rows(struct backend *b)
 {
     uint64_t sum;
     struct backend_read *r;
-    assert_int_equal(store_image_sum(b, &sum), 0);
+    assert_int_equal(lmdb_sample_sum(b, &sum), 0);
     assert_int_equal(backend_read_begin(b, &r), 0);
     uint64_t count = backend_count(r, BACKEND_KEY);
     backend_read_end(r);
@@ -192,7 +192,7 @@ static void test_a_write_that_was_cut_short_is_tried_again_though_there_is_room_
     backend_close(b);
 }
 
-static void test_writes_that_are_always_cut_short_with_room_to_spare_end_the_store(void **state)
+static void test_writes_that_are_always_cut_short_with_room_to_spare_end_the_backend(void **state)
 {
     struct backend *b = lmdb_fixture_open(*state, MAP_BYTES);
     int error = ERR_DISK_FULL;
@@ -215,7 +215,7 @@ int main(void)
         TEST(test_the_first_commit_of_all_may_fail_so),
         TEST(test_a_read_only_open_takes_it_as_it_is),
         TEST(test_a_write_that_was_cut_short_is_tried_again_though_there_is_room_by_now),
-        TEST(test_writes_that_are_always_cut_short_with_room_to_spare_end_the_store),
+        TEST(test_writes_that_are_always_cut_short_with_room_to_spare_end_the_backend),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,7 +5,7 @@
 #include "kv/backend/backend.h"
 #include "kv/backend/lmdb/lmdb_check.h"
 #include "tests/support/lmdb_fixture.h"
-#include "tests/support/store_image.h"
+#include "tests/support/lmdb_sample.h"
 #include <dlfcn.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -40,7 +40,7 @@ static int teardown(void **state)
 static uint64_t sum_of(struct backend *b)
 {
     uint64_t sum;
-    assert_int_equal(store_image_sum(b, &sum), 0);
+    assert_int_equal(lmdb_sample_sum(b, &sum), 0);
     return sum;
 }
 
@@ -80,7 +80,7 @@ static void use(struct lmdb_fixture *f, long made_on, long used_on, uint32_t pag
 {
     struct lmdb_check check;
     machine_page = made_on;
-    store_image_create(f->path);
+    lmdb_sample_create(f->path);
     struct backend *b = lmdb_fixture_open(f, MAP_BYTES);
     uint64_t sum = sum_of(b);
     backend_close(b);
@@ -101,7 +101,7 @@ static void use(struct lmdb_fixture *f, long made_on, long used_on, uint32_t pag
     assert_int_equal(backend_check_file(f->copy, &check), 0);
 }
 
-static void test_a_store_opens_on_a_machine_with_other_pages(void **state)
+static void test_a_backend_opens_on_a_machine_with_other_pages(void **state)
 {
     static const struct {
         long made_on, used_on;
@@ -119,7 +119,8 @@ int main(void)
 {
     log_configure(LOG_FATAL, LOG_JSON);
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_a_store_opens_on_a_machine_with_other_pages, lmdb_fixture_setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_backend_opens_on_a_machine_with_other_pages, lmdb_fixture_setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

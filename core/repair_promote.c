@@ -1,0 +1,68 @@
+/* A learner that replaces a voter promotes itself. It proposes the change through Raft, which needs no credentials and
+ * works under an etcd leader.
+ *
+ * The learner cannot see the leader's record of its progress. Instead it makes one linearizable read per election
+ * timeout. A read that completes in time shows that the learner has applied all that was committed before it. */
+#include "core/core_impl.h"
+
+#define TIMELY_READS 10
+
+static void read_done(struct core_request *request, int error, ProtobufCMessage *response)
+{
+    (void)response;
+    struct core *core = request->owner;
+    struct repair_promote *promote = &core->repair.promote;
+    promote->busy = false;
+    promote->timely_reads = error == 0 && core->now_ms <= promote->due_ms ? promote->timely_reads + 1 : 0;
+}
+
+/* The membership shows the result. If the proposal was lost, the learner has to prove itself again. */
+static void proposal_done(struct core_request *request, int error, ProtobufCMessage *response)
+{
+    (void)error;
+    (void)response;
+    struct core *core = request->owner;
+    core->repair.promote.busy = false;
+    core->repair.promote.timely_reads = 0;
+}
+
+static bool is_waiting(const struct core *core)
+{
+    const struct repair_promote *promote = &core->repair.promote;
+    return core->config.promote_self && !promote->over && !promote->busy && !core->stopping && core->publish.done;
+}
+
+void repair_promote_slice(struct core *core)
+{
+    struct repair_promote *promote = &core->repair.promote;
+    if (!is_waiting(core)) {
+        return;
+    }
+    const struct kv_member *self = kv_member(core->kv, core->config.member_id);
+    if (self == NULL || !self->learner) {
+        promote->over = true;
+        if (self != NULL) {
+            event_add(core, &(struct core_event){.kind = CORE_EVENT_PROMOTED});
+            repair_notify(core, CORE_REPAIR_PROMOTED);
+        }
+        return;
+    }
+    if (core->now_ms < promote->due_ms) {
+        return;
+    }
+    promote->due_ms = core->now_ms + core->config.election_ms;
+    if (promote->timely_reads < TIMELY_READS) {
+        promote->request = (struct core_request){.done = read_done, .owner = core};
+        promote->busy = core_barrier(core, &promote->request) == 0;
+        promote->timely_reads = promote->busy ? promote->timely_reads : 0;
+        return;
+    }
+    event_add(core, &(struct core_event){.kind = CORE_EVENT_PROMOTING});
+    promote->request = (struct core_request){.done = proposal_done, .owner = core};
+    promote->busy = members_propose_promotion(core, &promote->request, core->config.member_id) == 0;
+}
+
+uint64_t repair_promote_deadline(const struct core *core)
+{
+    return is_waiting(core) ? core->repair.promote.due_ms : UINT64_MAX;
+}

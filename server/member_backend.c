@@ -1,0 +1,175 @@
+/* Opens and closes a member's database and its state machine at startup. */
+#include "server/member.h"
+
+#include "base/check.h"
+#include "base/error.h"
+#include "base/random.h"
+#include "base/version.h"
+#include "core/member/history.h"
+#include "server/repair/restart.h"
+#include "server/startup/refuse.h"
+#include "server/storage/index_cache_file.h"
+#include <stdlib.h>
+#include <unistd.h>
+
+#define LEASE_CHECKPOINT_MS (5 * 60 * 1000)
+
+/* Any thread that reads the database may find it corrupt. */
+static void on_backend_fault(const char *text)
+{
+    repair_restart(REPAIR_DATABASE, text);
+    log_fatal("the database is corrupt or unreadable", log_str("error", text));
+}
+
+static struct backend_lmdb_config backend_settings(struct member *member)
+{
+    return (struct backend_lmdb_config){
+        .path = member->backend_path,
+        .map_bytes = member->config->backend_map_bytes,
+        .unsafe_no_sync = member->config->unsafe_no_fsync,
+        .fault = on_backend_fault,
+        .corrupt_record = repair_restart_corrupt_record,
+    };
+}
+
+int member_open_backend(struct member *member, char **reason)
+{
+    struct backend_lmdb_config config = backend_settings(member);
+    struct index_cache_reading *saved = index_cache_file_begin(member->snap_dir);
+    member->rows = index_cache_file_rows(saved);
+    config.rows = kv_rows_reader(member->rows);
+    config.check_later_above = saved == NULL ? 0 : member->config->backend_check_first_bytes + 1;
+    int error = backend_open_lmdb(&config, &member->backend, reason);
+    index_cache_file_end(saved, member->rows);
+    if (error != 0) {
+        member->backend = NULL;
+        member_close_backend(member);
+    }
+    return error;
+}
+
+void member_close_backend(struct member *member)
+{
+    if (member->kv != NULL) {
+        kv_close(member->kv);
+    }
+    if (member->backend != NULL) {
+        backend_close(member->backend);
+    }
+    kv_rows_free(member->rows);
+    member->kv = NULL;
+    member->backend = NULL;
+    member->rows = NULL;
+}
+
+static uint32_t election_ticks(const struct config *config)
+{
+    return (uint32_t)(config->election_timeout_ms / config->heartbeat_interval_ms);
+}
+
+static struct kv_config state_settings(const struct member *member)
+{
+    const struct config *config = member->config;
+    /* ceil(3/2 election timeouts) in seconds, from ticks as etcd reckons it (mvcc.md "Leases") */
+    uint64_t min_ttl_ms = (uint64_t)(3 * election_ticks(config)) / 2 * config->heartbeat_interval_ms;
+    return (struct kv_config){
+        .member_id = member->id,
+        .quota_bytes = config->quota_backend_bytes,
+        .max_txn_ops = (uint32_t)config->max_txn_ops,
+        .max_request_bytes = (uint32_t)config->max_request_bytes,
+        .token_ttl_ms = config->auth_token_ttl_s * 1000,
+        .signer = member->signer,
+        .traffic = member->traffic,
+        .max_learners = config->max_learners <= 0 ? KV_NO_LEARNERS : (uint32_t)config->max_learners,
+        .lease = {.min_ttl_s = (int64_t)((min_ttl_ms + 999) / 1000),
+                  .retry_ms = 5000 + 2 * config->election_timeout_ms,
+                  .checkpoint_interval_ms = gates_on(&config->gates, GATE_LEASE_CHECKPOINT) ? LEASE_CHECKPOINT_MS : 0,
+                  .hash_seed = random_entropy()},
+    };
+}
+
+int member_open_state(struct member *member, char **reason)
+{
+    struct kv_config settings = state_settings(member);
+    settings.rows = member->rows;
+    member->rows = NULL;
+    int error = kv_open(&settings, member->backend, &member->kv, reason);
+    if (error != 0) {
+        member->kv = NULL;
+        return error;
+    }
+    member_check_cluster_version(member->kv);
+    return 0;
+}
+
+void member_check_cluster_version(const struct kv *kv)
+{
+    if (kv_cluster_too_new(kv)) {
+        log_fatal("invalid downgrade; server version is lower than determined cluster version",
+                  log_str("current-server-version", VERSION_ETCD),
+                  log_str("determined-cluster-version", kv_cluster_version(kv)));
+    }
+}
+
+/* --- images ------------------------------------------------------------------------------------------------------- */
+
+void member_set_generation(struct member *member)
+{
+    member->generation = (struct generation_config){
+        .snap_dir = member->snap_dir,
+        .backend = backend_settings(member),
+        .kv = state_settings(member),
+        .member_id = member->id,
+        .cluster_id = member->cluster_id,
+        .keeps_snapshots = member->config->etcd_readable,
+    };
+}
+
+struct received_snapshots {
+    struct history_snapshots snapshots;
+    struct member *member;
+    struct generation built;
+};
+
+static int build_snapshot(struct history_snapshots *snapshots, struct core_install *install)
+{
+    struct received_snapshots *received = container_of(snapshots, struct received_snapshots, snapshots);
+    struct member *member = received->member;
+    char *reason = NULL, *snapshot = generation_snapshot(&member->generation, install->at.index);
+    int error = access(snapshot, F_OK) == 0 ? 0 : ERR_ABSENT;
+    if (error == 0) {
+        log_info("recovering from a received snapshot", log_str("path", snapshot),
+                 log_uint("snapshot-index", install->at.index),
+                 log_uint("store-applied-index", kv_applied_index(member->kv)));
+        error = generation_build(&member->generation, install->at, NULL, &received->built, &reason);
+        if (error == ERR_CORRUPT_DATA && member->config->self_heal != SELF_HEAL_OFF) {
+            log_warn("the received snapshot is corrupt", log_str("path", snapshot), log_str("error", reason));
+            free(reason);
+            error = ERR_ABSENT; /* the repair fetches another */
+        } else if (error != 0) {
+            refuse_start("cannot recover from a received snapshot", snapshot, reason, NULL);
+        }
+    }
+    install->kv = received->built.kv;
+    free(snapshot);
+    return error;
+}
+
+static int place_snapshot(struct history_snapshots *snapshots, const struct core_install *install)
+{
+    struct received_snapshots *received = container_of(snapshots, struct received_snapshots, snapshots);
+    struct member *member = received->member;
+    if (generation_install(&member->generation, &received->built, install->at.index) != 0) {
+        refuse_start("cannot recover from a received snapshot", member->backend_path, "failed to replace the database",
+                     NULL);
+    }
+    return 0;
+}
+
+void member_take_snapshot(struct member *member, const struct wal_contents *log)
+{
+    struct received_snapshots received = {.snapshots = {.build = build_snapshot, .place = place_snapshot},
+                                          .member = member};
+    CHECK(history_take_snapshot(&member->kv, log, &received.snapshots) == 0);
+    member->backend = kv_backend(member->kv);
+}

@@ -1,0 +1,198 @@
+/* Validates a converted database against the WAL, and implements --migrate-disable-auth. */
+#include "server/migrate/convert_backend.h"
+
+#include "base/check.h"
+#include "base/error.h"
+#include "base/log.h"
+#include "base/version.h"
+#include "kv/cluster/version.h"
+#include "server/migrate/convert_members.h"
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+__attribute__((format(printf, 3, 4))) static int refuse(char **reason, int error, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    CHECK(vasprintf(reason, format, args) >= 0);
+    va_end(args);
+    return error;
+}
+
+static int open_backend(const struct convert_backend_config *config, struct backend **out, char **reason)
+{
+    const struct backend_lmdb_config settings = {.path = config->path};
+    int error = backend_open_lmdb(&settings, out, reason);
+    if (error != 0 && *reason == NULL) {
+        *reason = mem_strdup(error_text(error));
+    }
+    return error;
+}
+
+static int commit(struct backend *backend, struct backend_op *ops, size_t count, char **reason)
+{
+    const struct backend_batch batch = {.ops = ops, .count = count, .bytes = 1024};
+    int error = backend_commit(backend, &batch);
+    return error == 0 ? 0 : refuse(reason, error, "cannot write to the new database: %s", error_text(error));
+}
+
+/* --- looking ------------------------------------------------------------------------------------------------------ */
+
+static int read_version(struct backend_read *read, struct convert_position *at, char **reason)
+{
+    struct bytes value;
+    unsigned major = 3, minor = 5;
+    if (backend_get(read, BACKEND_META, bytes_str("storageVersion"), &value) == 0) {
+        snprintf(at->version, sizeof at->version, "%.*s", (int)value.len, (const char *)value.data);
+        if (!version_parse(value, &major, &minor)) {
+            return refuse(reason, ERR_CORRUPT_DATA, "its storage version is \"%s\"", at->version);
+        }
+    } else if (at->term == 0) {
+        return refuse(reason, ERR_INVALID,
+                      "it was written by etcd 3.4 or earlier. Upgrade this member to etcd 3.5 first, or restore a "
+                      "snapshot of it with `kedgeutl snapshot restore`");
+    } else {
+        snprintf(at->version, sizeof at->version, "3.5.0");
+    }
+    if (major != 3 || minor < VERSION_OLDEST_MINOR || minor > 7) {
+        return refuse(reason, ERR_INVALID, "its storage version is %s; this kedge reads 3.5, 3.6 and 3.7", at->version);
+    }
+    return 0;
+}
+
+/* As in core/member/history.c: keys where the log has only had members come from a restore. members: how many there are. */
+static int check_log(const struct convert_position *at, uint64_t members, const struct wal_contents *log, char **reason)
+{
+    if (at->rows > 0 && at->index <= members && log->snapshot.index < at->index) {
+        return refuse(reason, ERR_INVALID,
+                      "it was restored from a snapshot, but the write-ahead log is older: use the whole directory that "
+                      "the restore created, including its WAL");
+    }
+    if (log->first_index > at->index + 1) {
+        return refuse(reason, ERR_INVALID,
+                      "the write-ahead log starts at entry %" PRIu64 ", but the etcd database ends at entry %" PRIu64
+                      ": they belong to different members, or the database is an older copy",
+                      log->first_index, at->index);
+    }
+    if (log->last_index < at->index) {
+        return refuse(reason, ERR_INVALID,
+                      "the write-ahead log ends at entry %" PRIu64 ", but the etcd database ends at entry %" PRIu64
+                      ": they belong to different members, or the log is an older copy",
+                      log->last_index, at->index);
+    }
+    return 0;
+}
+
+/* etcd was to take over an image that its leader had sent: the start does it after the conversion (member.c). */
+static bool has_later_snapshot(const struct convert_backend_config *config, const struct convert_position *at)
+{
+    if (config->log->snapshot.index <= at->index) {
+        return false;
+    }
+    char *snapshot = mem_printf("%s/%016" PRIx64 ".snap.db", config->snap_dir, config->log->snapshot.index);
+    bool there = access(snapshot, F_OK) == 0;
+    free(snapshot);
+    return there;
+}
+
+static int look(const struct convert_backend_config *config, struct backend_read *read, struct convert_position *at,
+                char **reason)
+{
+    at->index = backend_get_number(read, BACKEND_META, "consistent_index");
+    at->term = backend_get_number(read, BACKEND_META, "term");
+    at->rows = backend_count(read, BACKEND_KEY);
+    int error = read_version(read, at, reason);
+    if (error != 0 || has_later_snapshot(config, at)) {
+        return error;
+    }
+    error = check_log(at, backend_count(read, BACKEND_MEMBERS), config->log, reason);
+    return error != 0 ? error : convert_members_check(read, at->index, config->log, config->wal_dir, reason);
+}
+
+/* --- authentication ----------------------------------------------------------------------------------------------- */
+
+/* Authentication is disabled outside of Raft, so the cluster must have no other member whose state would diverge. The
+ * WAL must have no unapplied entries: with authentication disabled, replay would apply requests that etcd denied. */
+static int check_may_disable(struct backend_read *read, const struct convert_position *at,
+                             const struct wal_contents *log, char **reason)
+{
+    uint64_t members = backend_count(read, BACKEND_MEMBERS);
+    if (members > 1) {
+        return refuse(reason, ERR_INVALID,
+                      "--migrate-disable-auth requires a one-member cluster, but this cluster has %" PRIu64
+                      " members: run `etcdctl auth disable` while etcd is still running",
+                      members);
+    }
+    if (log->last_index > at->index) {
+        return refuse(reason, ERR_INVALID,
+                      "--migrate-disable-auth requires that etcd was shut down cleanly, but its WAL has %" PRIu64
+                      " entries that are not in its database: start etcd once more and stop it with SIGTERM",
+                      log->last_index - at->index);
+    }
+    return 0;
+}
+
+/* As the entry of `auth disable` does it: the revision goes up, users and roles stay. */
+static int disable_auth(struct backend *backend, uint64_t revision, char **reason)
+{
+    static const uint8_t off[] = {0};
+    uint8_t next[8];
+    put_be64(next, revision + 1);
+    struct backend_op ops[] = {
+        {BACKEND_PUT, BACKEND_AUTH, bytes_str("authEnabled"), bytes_of(off, sizeof off)},
+        {BACKEND_PUT, BACKEND_AUTH, bytes_str("authRevision"), bytes_of(next, sizeof next)},
+    };
+    log_warn("authentication is disabled: any client that can reach this member can read and write all keys",
+             log_uint("auth-revision", revision + 1));
+    return commit(backend, ops, 2, reason);
+}
+
+/* --- the face ----------------------------------------------------------------------------------------------------- */
+
+int convert_backend_finish(const struct convert_backend_config *config, struct convert_position *out, char **reason)
+{
+    struct backend *backend;
+    struct backend_read *read;
+    *out = (struct convert_position){0};
+    int error = open_backend(config, &backend, reason);
+    if (error != 0) {
+        return error;
+    }
+    CHECK(backend_read_begin(backend, &read) == 0);
+    error = look(config, read, out, reason);
+    if (error == 0 && config->disable_auth) {
+        error = check_may_disable(read, out, config->log, reason);
+    }
+    uint64_t auth_revision = backend_get_number(read, BACKEND_AUTH, "authRevision");
+    backend_read_end(read);
+    if (error == 0 && config->disable_auth) {
+        error = disable_auth(backend, auth_revision, reason);
+    }
+    backend_close(backend);
+    return error;
+}
+
+int convert_backend_make_empty(const struct convert_backend_config *config, struct backend_op *rows, size_t count,
+                               char **reason)
+{
+    struct backend *backend;
+    if (config->log->first_index > 1) {
+        return refuse(reason, ERR_INVALID,
+                      "the etcd database is empty, and the write-ahead log no longer starts at the first entry");
+    }
+    if (config->log->last_index == 0) {
+        log_warn(
+            "the etcd database and WAL have no entries: a joining member will receive them from the cluster; otherwise "
+            "etcd exited before it finished bootstrapping and could not restart either: remove its data directory",
+            log_str("path", config->path));
+    }
+    int error = open_backend(config, &backend, reason);
+    if (error == 0) {
+        error = commit(backend, rows, count, reason);
+        backend_close(backend);
+    }
+    return error;
+}

@@ -1,0 +1,154 @@
+/* Sends a starting member's requests to its peers, and reads their responses. */
+#include "server/repair/peer_client.h"
+
+#include "base/error.h"
+#include "base/log.h"
+#include "base/version.h"
+#include "kv/cluster/members_json.h"
+#include "server/repair/peer_download.h"
+#include "server/repair/peer_protocol.h"
+
+#include <inttypes.h>
+
+#define PATIENT_MS 10000 /* as etcd waits for the member list when it joins */
+#define MAX_REASON_BYTES 500
+#define HISTORY_HEADER "X-Kedge-History"
+
+static const char *headers(struct arena *arena, uint64_t cluster_id, uint64_t from, uint64_t to)
+{
+    return arena_printf(arena,
+                        "User-Agent: kedge\r\nX-Server-Version: " VERSION_ETCD "\r\nX-Etcd-Cluster-Id: %" PRIx64
+                        "\r\nX-Server-From: %" PRIx64 "\r\nX-Raft-To: %" PRIx64 "\r\n",
+                        cluster_id, from, to);
+}
+
+/* The reason of a refusal, or the failure of a request that got no response. */
+static const char *refusal(const struct question *question, struct arena *arena)
+{
+    const struct bytes text = question->answer;
+    size_t len = 0;
+    while (len < text.len && len < MAX_REASON_BYTES && text.data[len] >= ' ' && text.data[len] <= '~') {
+        len++;
+    }
+    return len == 0 ? question->failure : arena_printf(arena, "%.*s", (int)len, (const char *)text.data);
+}
+
+/* --- the survey --------------------------------------------------------------------------------------------------- */
+
+static const char *read_members(const struct question *question, struct arena *arena, struct survey_reply *reply)
+{
+    struct kv_member *members = NULL;
+    if (question->failure != NULL) {
+        return question->failure;
+    }
+    if (members_json_read_list(question->answer, arena, &members, &reply->member_count) != 0) {
+        return "the response is not a member list";
+    }
+    reply->cluster_id = question_number(question, "x-etcd-cluster-id");
+    reply->members = members;
+    return reply->cluster_id == 0 ? "the response has no cluster ID" : NULL;
+}
+
+static void read_status(const struct question *question, struct arena *arena, struct survey_reply *reply)
+{
+    reply->has_status = question->status == 200;
+    reply->status_failure = reply->has_status || question->status == 404 ? NULL : refusal(question, arena);
+    if (reply->has_status) {
+        reply->status =
+            (struct core_repair_status){.member_id = question_number(question, REPAIR_MEMBER_HEADER),
+                                        .applied = question_number(question, REPAIR_APPLIED_HEADER),
+                                        .leader = question_number(question, REPAIR_LEADER_HEADER),
+                                        .history = question_number(question, HISTORY_HEADER),
+                                        .serves = question_number(question, REPAIR_SERVES_HEADER) != 0,
+                                        .heard = question_number(question, REPAIR_HEARD_HEADER) != 0,
+                                        .removed = question_number(question, REPAIR_REMOVED_HEADER) != 0,
+                                        .replaces_voter = question_number(question, REPAIR_REPLACES_VOTER_HEADER) != 0};
+    }
+}
+
+static bool wants_status(const struct survey_asker *asker, const struct survey_reply *reply)
+{
+    return reply->failure == NULL && (asker->cluster_id == 0 || asker->cluster_id == reply->cluster_id);
+}
+
+void peer_client_ask(const struct config *config, struct start *start, const struct survey_asker *asker,
+                     struct survey_reply *replies, size_t count, bool patient)
+{
+    struct arena *arena = &start->arena;
+    struct question *questions = arena_alloc(arena, count * sizeof *questions);
+    const uint64_t timeout_ms = config->election_timeout_ms + (patient ? PATIENT_MS : 1000);
+    size_t asked = 0;
+    for (size_t i = 0; i < count; i++) {
+        questions[i] = (struct question){.url = replies[i].url, .path = "/members"};
+    }
+    ask_peers(config, arena, questions, count, timeout_ms, NULL);
+    for (size_t i = 0; i < count; i++) {
+        struct survey_reply *reply = &replies[i];
+        reply->failure = read_members(&questions[i], arena, reply);
+        if (reply->failure != NULL && patient) {
+            log_warn("failed to get cluster response",
+                     log_str("address", arena_printf(arena, "%s/members", reply->url)),
+                     log_str("error", reply->failure));
+        }
+        if (wants_status(asker, reply)) {
+            questions[asked++] = (struct question){.url = reply->url,
+                                                   .path = REPAIR_STATUS_PATH,
+                                                   .headers = headers(arena, reply->cluster_id, asker->member_id, 0)};
+        }
+    }
+    ask_peers(config, arena, questions, asked, timeout_ms, NULL);
+    for (size_t i = 0; i < count; i++) {
+        if (wants_status(asker, &replies[i])) {
+            read_status(questions++, arena, &replies[i]);
+        }
+    }
+}
+
+/* --- requests for help -------------------------------------------------------------------------------------------- */
+
+/* The request names the history that the survey found, in case another process has taken the peer's place since. */
+static struct question request_to(struct start *start, const struct survey_peer *peer, uint64_t from, const char *path)
+{
+    const uint64_t fingerprint = start->kv != NULL ? kv_lineage(start->kv)->fingerprint : 0;
+    const char *lines = arena_printf(
+        &start->arena, "%sX-Kedge-Fingerprint: %" PRIx64 "\r\n" HISTORY_HEADER ": %" PRIx64 "\r\n",
+        headers(&start->arena, start->facts.survey.cluster_id, from, peer->member->id), fingerprint, peer->history);
+    return (struct question){.url = peer->url, .path = path, .headers = lines};
+}
+
+static int refused(struct start *start, const struct question *question, char **reason)
+{
+    *reason = mem_strdup(refusal(question, &start->arena));
+    return question->status == REFUSAL_OFF || question->status == REFUSAL_DECLINED ? ERR_NOT_CAPABLE : ERR_AGAIN;
+}
+
+int peer_client_download(const struct config *config, struct start *start, const struct survey_peer *peer,
+                         uint64_t min_index, struct raft_position *at, char **reason)
+{
+    const char *path = arena_printf(&start->arena, REPAIR_SNAPSHOT_PATH "?min-index=%" PRIu64, min_index);
+    struct question question = request_to(start, peer, start->facts.files.self.node_id, path);
+    struct peer_download download = {
+        .config = config, .snap_dir = start->settings.snap_dir, .min_index = min_index, .arena = &start->arena};
+    peer_download_run(&download, &question);
+    if (question.failure != NULL && download.frame.part >= FRAME_DATABASE && !download.failed_locally) {
+        log_warn("failed to download a snapshot", log_hex("remote-peer-id", peer->member->id),
+                 log_str("error", question.failure));
+    }
+    *at = download.frame.at;
+    peer_frame_free(&download.frame);
+    if (download.failed_locally) {
+        *reason = mem_strdup(question.failure);
+        return ERR_NO_SPACE;
+    }
+    return question.failure == NULL ? 0 : refused(start, &question, reason);
+}
+
+int peer_client_replace(const struct config *config, struct start *start, const struct survey_peer *peer,
+                        uint64_t old_id, char **reason)
+{
+    const uint64_t request_timeout_ms = 5000 + 2 * config->election_timeout_ms;
+    struct question question = request_to(start, peer, old_id, REPAIR_REPLACE_PATH);
+    question.body = url_list_text(&start->arena, &config->initial_advertise_peer_urls);
+    ask_peers(config, &start->arena, &question, 1, 3 * request_timeout_ms, NULL); /* it takes two proposals */
+    return question.failure == NULL ? 0 : refused(start, &question, reason);
+}

@@ -1,0 +1,28 @@
+/* Downloads a snapshot from one peer to SNAP_DIR/INDEX.snap.db. Blocks. */
+#ifndef SERVER_REPAIR_PEER_DOWNLOAD_H
+#define SERVER_REPAIR_PEER_DOWNLOAD_H
+
+#include "server/repair/peer_frame.h"
+#include "server/startup/ask.h"
+
+/* Zeroed, then the first four set. */
+struct peer_download {
+    const struct config *config;
+    const char *snap_dir;
+    uint64_t min_index;
+    struct arena *arena; /* for texts */
+
+    struct peer_frame frame; /* the caller frees it */
+    bool failed_locally;     /* this member's disk is the cause, so no other peer can do better */
+
+    /* private */
+    const char *temporary;
+    int file;
+    uint64_t written, settled;
+    uint64_t begun_ms, logged_ms;
+};
+
+/* Sends the request. Afterwards question->failure is NULL if the file is verified and durable. Otherwise no file is left. */
+void peer_download_run(struct peer_download *download, struct question *question);
+
+#endif

@@ -1,0 +1,44 @@
+/* The body of the response to a snapshot request:
+ *
+ *     zero bytes    any number, while the sender prepares the snapshot
+ *     'S'
+ *     8 bytes       the size of the database, big-endian
+ *     4 bytes       the size of the metadata, big-endian
+ *     metadata      position and membership, encoded as a .snap file, which has its own checksum
+ *     database      a bbolt file
+ *     32 bytes      the SHA-256 of the database */
+#ifndef SERVER_REPAIR_PEER_FRAME_H
+#define SERVER_REPAIR_PEER_FRAME_H
+
+#include "raft/types.h"
+#include <openssl/types.h>
+
+/* Appends everything from the 'S' to the end of the metadata. */
+void peer_frame_head(struct buffer *out, uint64_t database_bytes, struct raft_position at,
+                     const struct raft_conf_state *conf, struct bytes v2_json);
+
+enum peer_frame_part { FRAME_PADDING, FRAME_SIZES, FRAME_METADATA, FRAME_DATABASE, FRAME_CHECKSUM, FRAME_END };
+
+/* A parser. Zeroed before the first byte. */
+struct peer_frame {
+    enum peer_frame_part part; /* the one that is being read; FRAME_END: complete and verified */
+
+    /* From FRAME_DATABASE on. */
+    uint64_t database_bytes;
+    struct raft_position at;
+    struct raft_conf_state conf;
+    struct bytes v2_json;
+
+    /* private */
+    uint64_t left; /* of the part */
+    struct buffer collected, metadata;
+    EVP_MD_CTX *digest;
+};
+
+/* Consumes the start of *in, at most to the end of one part. *database: the consumed bytes if they belong to the database,
+ * else empty. Returns NULL, or what is wrong; the parser must then be freed. */
+const char *peer_frame_read(struct peer_frame *frame, struct bytes *in, struct bytes *database);
+/* Leaves it zeroed. */
+void peer_frame_free(struct peer_frame *frame);
+
+#endif

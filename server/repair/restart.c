@@ -1,0 +1,226 @@
+/* Executes the server again in the same process. */
+#include "server/repair/restart.h"
+
+#include "base/error.h"
+#include "base/log.h"
+#include "kv/backend/lmdb/lmdb_guard.h"
+#include "server/member.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/auxv.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+/* The running program, even if an upgrade has replaced its file since. */
+#define SELF "/proc/self/exe"
+#define INHERITED_FDS 64
+#define RANGE_CLOEXEC 4U /* CLOSE_RANGE_CLOEXEC, which older headers lack */
+
+static struct {
+    char **arguments, **environment;
+    const char *program;
+    uint64_t inherited; /* bit n: descriptor n belongs to whoever started the process, such as flock(1) */
+    sigset_t mask;
+
+    struct member *_Atomic member;
+    char mark_path[PATH_MAX]; /* of REPAIR_MARK_DATABASE, for the signal handler */
+    struct loop_timer *leave;
+    bool leaving;
+    char *_Atomic corruption; /* what a read has found */
+    atomic_bool cancelled, database_exempt;
+} process;
+
+static char **copy_texts(char **texts, size_t count)
+{
+    char **copy = mem_zalloc((count + 1) * sizeof *copy);
+    for (size_t i = 0; i < count; i++) {
+        copy[i] = mem_strdup(texts[i]);
+    }
+    return copy;
+}
+
+void repair_restart_remember(int argc, char **argv)
+{
+    size_t variables = 0;
+    while (environ[variables] != NULL) {
+        variables++;
+    }
+    process.arguments = copy_texts(argv, (size_t)argc);
+    process.environment = copy_texts(environ, variables);
+    process.program = (const char *)getauxval(AT_EXECFN); /* NOLINT(performance-no-int-to-ptr) */
+    pthread_sigmask(SIG_SETMASK, NULL, &process.mask);
+    for (int fd = STDERR_FILENO + 1; fd < INHERITED_FDS; fd++) {
+        process.inherited |= (uint64_t)(fcntl(fd, F_GETFD) == 0) << fd;
+    }
+    if (argc > 0 && process.program != NULL && strcmp(process.program, SELF) == 0) {
+        const char *slash = strrchr(argv[0], '/');
+        prctl(PR_SET_NAME, slash != NULL ? slash + 1 : argv[0]); /* or the process list would show "exe" */
+    }
+}
+
+/* --- executing: safe in a signal handler -------------------------------------------------------------------------- */
+
+/* Other threads still use the descriptors, so the kernel has to close them. LMDB leaves the flag off its data file. */
+static void close_descriptors_on_exec(void)
+{
+    struct rlimit limit;
+    if (syscall(SYS_close_range, STDERR_FILENO + 1, ~0U, RANGE_CLOEXEC) != 0 && getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+        for (rlim_t fd = STDERR_FILENO + 1; fd < limit.rlim_cur && fd < 1 << 20; fd++) {
+            fcntl((int)fd, F_SETFD, FD_CLOEXEC);
+        }
+    }
+    for (int fd = STDERR_FILENO + 1; fd < INHERITED_FDS; fd++) {
+        if ((process.inherited >> fd & 1) != 0) {
+            fcntl(fd, F_SETFD, 0);
+        }
+    }
+}
+
+static void execute(void)
+{
+    close_descriptors_on_exec();
+    pthread_sigmask(SIG_SETMASK, &process.mask, NULL);
+    execve(SELF, process.arguments, process.environment);
+    if (process.program != NULL) {
+        execve(process.program, process.arguments, process.environment); /* /proc is not mounted */
+    }
+}
+
+/* The mark need not be synced: a crash of the machine also empties the page cache, so the next start reads the disk. */
+static void restart_after_memory_fault(void)
+{
+    if (!repair_restart_allowed(REPAIR_DATABASE)) {
+        return;
+    }
+    if (open(process.mark_path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) >= 0 && !process.cancelled) {
+        execute();
+    }
+}
+
+void repair_restart_exec(void)
+{
+    log_finish();
+    if (!process.cancelled) {
+        execute();
+        log_fatal("failed to restart the member; start it again to repair it", log_str("error", strerror(errno)));
+    }
+}
+
+/* --- deciding ----------------------------------------------------------------------------------------------------- */
+
+void repair_restart_allow(struct member *member)
+{
+    if (member != NULL && process.arguments != NULL) {
+        snprintf(process.mark_path, sizeof process.mark_path, "%s/%s", member->member_dir,
+                 repair_mark_name(REPAIR_MARK_DATABASE));
+        lmdb_guard_on_corruption(restart_after_memory_fault);
+    }
+    process.member = process.arguments != NULL ? member : NULL;
+}
+
+void repair_restart_exempt_database(void)
+{
+    process.database_exempt = true;
+}
+
+void repair_restart_attach(struct loop_timer *leave)
+{
+    process.leave = leave;
+}
+
+void repair_restart_cancel(void)
+{
+    process.cancelled = true;
+}
+
+bool repair_restart_allowed(enum repair_kind kind)
+{
+    const struct member *member = process.member;
+    /* A member that has lost entries records that in every mode. The start procedure then decides what follows. */
+    return member != NULL && (kind == REPAIR_REPLACE || member->config->self_heal != SELF_HEAL_OFF) &&
+           (kind != REPAIR_DATABASE || !process.database_exempt);
+}
+
+/* Without the mark, the next start would not know what to repair. The record matters less. */
+bool repair_restart_record(enum repair_kind kind, const char *reason)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    const struct member *member = process.member;
+    if (member == NULL || !repair_restart_allowed(kind)) {
+        return false;
+    }
+    pthread_mutex_lock(&lock);
+    int error = repair_log_need(member->repairs, kind, member->id, member_wall_ms(), reason);
+    pthread_mutex_unlock(&lock);
+    if (error != 0) {
+        log_error("failed to record that the member needs a repair", log_str("data-dir", member->config->data_dir),
+                  log_str("error", error_text(error)));
+    }
+    return error == 0;
+}
+
+static bool prepare(enum repair_kind kind, const char *reason)
+{
+    if (!repair_restart_record(kind, reason)) {
+        return false;
+    }
+    log_warn("restarting the member to repair it", log_str("kind", repair_kind_name(kind)), log_str("cause", reason));
+    return true;
+}
+
+void repair_restart(enum repair_kind kind, const char *reason)
+{
+    if (prepare(kind, reason)) {
+        repair_restart_exec();
+    }
+}
+
+/* For corruption with which the member can go on for a moment: it restarts in a later turn. */
+static bool restart_after_transfer(enum repair_kind kind, const char *reason)
+{
+    const struct member *member = process.member;
+    if (member == NULL || process.leave == NULL || !prepare(kind, reason)) {
+        return false;
+    }
+    if (!process.leaving) {
+        process.leaving = true;
+        loop_timer_set(member->loop, process.leave, loop_now_ms(member->loop));
+    }
+    return true;
+}
+
+bool repair_restart_corrupt_record(const char *reason)
+{
+    if (!repair_restart_allowed(REPAIR_DATABASE)) {
+        return false;
+    }
+    char *none = NULL, *copy = mem_strdup(reason);
+    if (!atomic_compare_exchange_strong(&process.corruption, &none, copy)) {
+        free(copy);
+    }
+    return true;
+}
+
+char *repair_restart_take_corruption(void)
+{
+    return atomic_exchange(&process.corruption, NULL);
+}
+
+void repair_restart_damaged(struct core_env *env, enum core_damage damage, const char *reason)
+{
+    (void)env;
+    const struct member *member = process.member;
+    const enum repair_kind kind = member != NULL ? repair_log_classify(member->repairs, damage) : REPAIR_REPLACE;
+    if (kind != REPAIR_HASH && kind != REPAIR_DATABASE) {
+        repair_restart(kind, reason);
+    } else if (restart_after_transfer(kind, reason)) {
+        return;
+    }
+    log_fatal("the member's data is corrupt", log_str("error", reason));
+}
