@@ -40,11 +40,19 @@ STD      := -std=gnu11 -fno-omit-frame-pointer -ffunction-sections -fdata-sectio
 SANFLAGS := $(if $(SANITIZE),-fsanitize=$(SANITIZE) -fno-sanitize-recover=all)
 SANFLAGS += $(if $(FUZZ),-fsanitize=fuzzer-no-link)
 WARNINGS += $(if $(WERROR),-Werror)
-# Nothing reads past what it may: the compiler's own checks in the plain build, the sanitizers' in the others.
-STD      += $(if $(SANITIZE),,-fstack-protector-strong -D_FORTIFY_SOURCE=2)
-LDFLAGS  += -Wl,--gc-sections -pthread
+# Hardening, for builds without a sanitizer (SECURITY.md). clang 14 zeroes variables only with an additional flag.
+MACHINE  := $(shell $(CC) -dumpmachine)
+HARDENING := -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3
+HARDENING += $(if $(filter x86_64%,$(MACHINE)),-fcf-protection) $(if $(filter aarch64%,$(MACHINE)),-mbranch-protection=standard)
+ZERO_INIT := -ftrivial-auto-var-init=zero
+ifneq ($(shell $(CC) $(ZERO_INIT) -fsyntax-only -xc /dev/null 2>&1),)
+ZERO_INIT += -enable-trivial-auto-var-init-zero-knowing-it-will-be-removed-from-clang
+endif
+STD      += $(if $(SANITIZE),,$(HARDENING))
+CODEGEN  := $(if $(SANITIZE),,$(ZERO_INIT))
+LDFLAGS  += -Wl,--gc-sections,-z,relro,-z,now -pthread
 # Packed relocations make the programs a fifteenth smaller.
-LDFLAGS  += $(if $(SANITIZE),,$(if $(filter x86_64%,$(shell $(CC) -dumpmachine)),-Wl$(comma)-z$(comma)pack-relative-relocs))
+LDFLAGS  += $(if $(SANITIZE),,$(if $(filter x86_64%,$(MACHINE)),-Wl$(comma)-z$(comma)pack-relative-relocs))
 LDLIBS   := -luv -lprotobuf-c -lnghttp2 -llmdb -lssl -lcrypto -lcrypt -lz -lzstd -lyaml -lresolv -lm
 
 # Sources are found at any depth: $(call files,DIRECTORIES,PATTERN).
@@ -96,9 +104,9 @@ $(GEN)/%.pb-c.c $(GEN)/%.pb-c.h: %.proto
 
 $(SOUND)/gen/%.o: $(GEN)/%.c | $(GEN_H)
 	@mkdir -p $(@D)
-	$(CC) $(CPPFLAGS) $(STD) $(CFLAGS) $(SANFLAGS) -MMD -MP -c $< -o $@
+	$(CC) $(CPPFLAGS) $(STD) $(CODEGEN) $(CFLAGS) $(SANFLAGS) -MMD -MP -c $< -o $@
 
-compile = $(CC) $(CPPFLAGS) $(STD) $(WARNINGS) $(CFLAGS) $(SANFLAGS) -MMD -MP -c $< -o $@
+compile = $(CC) $(CPPFLAGS) $(STD) $(WARNINGS) $(CODEGEN) $(CFLAGS) $(SANFLAGS) -MMD -MP -c $< -o $@
 $(SOUND)/%.o: %.c | $(GEN_H)
 	@mkdir -p $(@D)
 	$(compile)

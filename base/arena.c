@@ -3,56 +3,56 @@
  * block's free space is not wasted. */
 #include "base/arena.h"
 #include "base/check.h"
+#include "base/sanitizer.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#if defined(__has_feature)
-#if __has_feature(address_sanitizer)
-#define ARENA_POISON 1
-#endif
-#elif defined(__SANITIZE_ADDRESS__)
-#define ARENA_POISON 1
-#endif
-#ifdef ARENA_POISON
-#include <sanitizer/asan_interface.h>
-#else
-#define ASAN_POISON_MEMORY_REGION(p, n) ((void)(p), (void)(n))
-#define ASAN_UNPOISON_MEMORY_REGION(p, n) ((void)(p), (void)(n))
-#endif
-
 enum {
     ARENA_ALIGN = 16,
-    ARENA_BLOCK_FIRST = 768, /* with its head; what a call that stands open for days needs */
-    ARENA_BLOCK_MIN = 2048,  /* what a small request and its answer need: kept for the next one */
+    ARENA_BLOCK_FIRST = 768, /* header included; small, because a stream can hold its arena for days */
+    ARENA_BLOCK_MIN = 2048,  /* enough for a small request and its response; arena_reset keeps one such block */
     ARENA_BLOCK_MAX = 64 * 1024,
+    /* Under AddressSanitizer a block is twice as long and every offset is doubled, which leaves a redzone after each
+     * allocation. Sizes are counted as in other builds, so that limits based on arena.total behave the same. */
+    SPREAD = ADDRESS_SANITIZER ? 2 : 1,
 };
 
 struct arena_block {
     struct arena_block *older;
-    size_t size; /* of content */
+    size_t size; /* of content, without redzones */
     uint8_t content[] __attribute__((aligned(ARENA_ALIGN)));
 };
 
 static struct arena_block *block_new(struct arena *a, size_t size)
 {
-    struct arena_block *block = mem_alloc(sizeof *block + size);
+    struct arena_block *block = mem_alloc(sizeof *block + size * SPREAD);
     block->older = NULL;
     block->size = size;
     a->total += sizeof *block + size;
-    ASAN_POISON_MEMORY_REGION(block->content, size);
+    ASAN_POISON_MEMORY_REGION(block->content, size * SPREAD);
     return block;
 }
 
 static void block_free(struct arena *a, struct arena_block *block)
 {
     a->total -= sizeof *block + block->size;
-    ASAN_UNPOISON_MEMORY_REGION(block->content, block->size);
     free(block);
 }
 
-static __attribute__((noinline)) void *alloc_slow(struct arena *a, size_t size)
+/* The address that the caller gets for `size` bytes at `at`. An empty allocation shares its offset with the next one, so
+ * under AddressSanitizer it points to the end of the block instead. */
+static inline void *hand_out(struct arena_block *block, uint8_t *at, size_t size)
+{
+    if (ADDRESS_SANITIZER) {
+        at = block->content + (size == 0 ? block->size : (size_t)(at - block->content)) * SPREAD;
+        ASAN_UNPOISON_MEMORY_REGION(at, size);
+    }
+    return at;
+}
+
+static __attribute__((noinline)) void *alloc_slow(struct arena *a, size_t size, size_t aligned)
 {
     size_t standard = a->blocks == NULL ? ARENA_BLOCK_FIRST : a->total < ARENA_BLOCK_MIN ? ARENA_BLOCK_MIN : a->total;
     if (standard > ARENA_BLOCK_MAX) {
@@ -60,33 +60,29 @@ static __attribute__((noinline)) void *alloc_slow(struct arena *a, size_t size)
     }
     standard -= sizeof(struct arena_block);
 
-    if (a->blocks != NULL && size > standard / 2) {
-        struct arena_block *own = block_new(a, size);
+    if (a->blocks != NULL && aligned > standard / 2) {
+        struct arena_block *own = block_new(a, aligned);
         own->older = a->blocks->older;
         a->blocks->older = own;
-        ASAN_UNPOISON_MEMORY_REGION(own->content, size);
-        return own->content;
+        return hand_out(own, own->content, size);
     }
-    struct arena_block *block = block_new(a, size > standard ? size : standard);
+    struct arena_block *block = block_new(a, aligned > standard ? aligned : standard);
     block->older = a->blocks;
     a->blocks = block;
-    a->next = block->content + size;
+    a->next = block->content + aligned;
     a->end = block->content + block->size;
-    ASAN_UNPOISON_MEMORY_REGION(block->content, size);
-    return block->content;
+    return hand_out(block, block->content, size);
 }
 
 void *arena_alloc(struct arena *a, size_t size)
 {
     CHECK(size <= SIZE_MAX / 4);
-    size = (size + ARENA_ALIGN - 1) & ~(size_t)(ARENA_ALIGN - 1);
-    if (__builtin_expect(size > (size_t)(a->end - a->next) || a->next == NULL, 0)) {
-        return alloc_slow(a, size);
+    size_t aligned = (size + ARENA_ALIGN - 1) & ~(size_t)(ARENA_ALIGN - 1);
+    if (__builtin_expect(aligned > (size_t)(a->end - a->next) || a->next == NULL, 0)) {
+        return alloc_slow(a, size, aligned);
     }
-    void *p = a->next;
-    a->next += size;
-    ASAN_UNPOISON_MEMORY_REGION(p, size);
-    return p;
+    a->next += aligned;
+    return hand_out(a->blocks, a->next - aligned, size);
 }
 
 void *arena_zalloc(struct arena *a, size_t size)
@@ -144,13 +140,17 @@ void arena_reset(struct arena *a)
             block_free(a, block);
         }
     }
+    if (ADDRESS_SANITIZER && kept != NULL) { /* a new address, so that stale pointers stay invalid */
+        struct arena_block *old = kept;
+        kept = block_new(a, old->size);
+        block_free(a, old);
+    }
     a->blocks = kept;
     a->next = a->end = NULL;
     if (kept != NULL) {
         kept->older = NULL;
         a->next = kept->content;
         a->end = kept->content + kept->size;
-        ASAN_POISON_MEMORY_REGION(kept->content, kept->size);
     }
 }
 
@@ -163,7 +163,7 @@ void arena_join(struct arena *to, struct arena *from)
         while (last->older != NULL) {
             last = last->older;
         }
-        last->older = to->blocks->older; /* behind the newest, which has the room */
+        last->older = to->blocks->older; /* after the newest block, which has the free space */
         to->blocks->older = from->blocks;
         to->total += from->total;
     }

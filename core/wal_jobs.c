@@ -3,6 +3,7 @@
 
 #include "base/canary.h"
 #include "base/check.h"
+#include "base/sanitizer.h"
 
 static struct core_job *save_take(struct core *core)
 {
@@ -61,6 +62,9 @@ static void saved(struct core_job *job)
     save->count = 0;
     job->owner = core->saves.spare;
     core->saves.spare = job;
+    if (ADDRESS_SANITIZER) {
+        save_free(core);
+    }
 }
 
 static void save_start(struct core *core, const struct raft_update *update, struct raft_hard_state state)

@@ -412,10 +412,8 @@ void http2_accept(struct server *server, struct connection *connection, enum htt
     list_init(&h->streams);
     list_push_back(&server->sessions, &h->node);
     server->session_count++;
-    pool_session_begin(&server->memory);
     CHECK(nghttp2_session_server_new3(&h->session, server->callbacks, h, server->session_options,
                                       pool_mem(&server->memory)) == 0);
-    pool_session_made(&server->memory);
     send_settings(h);
     set_timer(h);
     connection_switch(connection, &protocol, h, already_read);

@@ -1,5 +1,6 @@
 /* A gRPC call over an HTTP/2 stream: its lifecycle, and receiving its bytes within the memory limit. */
 #include "base/check.h"
+#include "base/sanitizer.h"
 #include "grpc/http_request.h"
 #include <stdlib.h>
 
@@ -44,7 +45,7 @@ static void to_pool(struct server *server, struct stream *s)
         claim_release(&s->buffered);
     }
     arena_free(&s->call.message_arena);
-    if (server->pool_count >= POOL_STREAMS) {
+    if (ADDRESS_SANITIZER || server->pool_count >= POOL_STREAMS) {
         arena_free(&s->call.arena);
         free(s);
         return;

@@ -3,6 +3,7 @@
  * then. */
 #include "base/canary.h"
 #include "base/check.h"
+#include "base/sanitizer.h"
 #include "raft/raft_impl.h"
 #include <stdlib.h>
 
@@ -108,6 +109,10 @@ static void detach_all(struct raft *r)
         r->attached = block->next;
         for (size_t i = 0; i < block->used; i++) {
             shared_unref(block->entries[i].data);
+        }
+        if (ADDRESS_SANITIZER) {
+            free(block);
+            continue;
         }
         block->next = r->spare;
         r->spare = block;

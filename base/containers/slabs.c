@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/os/memory.h"
+#include "base/sanitizer.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -12,21 +13,17 @@
 #define REGION_BLOCKS 512
 #define REGION_BYTES ((REGION_BLOCKS + 1) * SLABS_BLOCK) /* so that they can begin at a multiple of their size */
 
-/* Under AddressSanitizer everything is the heap's, which it watches. */
-#if defined(__SANITIZE_ADDRESS__)
-#define LARGEST ((size_t)0)
-#else
-#define LARGEST ((size_t)SLABS_LARGEST)
-#endif
+/* Under AddressSanitizer every object comes from malloc, with its exact size. */
+#define FROM_MALLOC(size) (ADDRESS_SANITIZER || (size) > SLABS_LARGEST)
 
-struct slabs_thing {
-    struct slabs_thing *next;
+struct slabs_object {
+    struct slabs_object *next;
 };
 
 struct slabs_block {
     struct slabs_block *next, *before; /* of those with room */
-    struct slabs_thing *free;          /* things that were given back */
-    uint32_t used;                     /* things */
+    struct slabs_object *free;         /* objects that were given back */
+    uint32_t used;                     /* objects */
     uint32_t fresh;                    /* offset of what was never given out */
 };
 
@@ -113,7 +110,7 @@ static bool has_room(const struct slabs_block *block, size_t size)
     return block->free != NULL || block->fresh + size <= SLABS_BLOCK;
 }
 
-/* --- things ------------------------------------------------------------------------------------------------------- */
+/* --- objects ------------------------------------------------------------------------------------------------------- */
 
 static size_t rounded(size_t size)
 {
@@ -122,44 +119,44 @@ static size_t rounded(size_t size)
 
 void *slabs_alloc(struct slabs *slabs, size_t size)
 {
-    size = rounded(size);
-    if (size > LARGEST) {
+    if (FROM_MALLOC(size)) {
         return mem_alloc(size);
     }
+    size = rounded(size);
     struct slabs_block **open = &slabs->open[size / SLABS_STEP], *block = *open;
     if (block == NULL) {
         block = block_new(slabs);
         *block = (struct slabs_block){.fresh = sizeof *block};
         open_add(open, block);
     }
-    struct slabs_thing *thing = block->free;
-    if (thing != NULL) {
-        block->free = thing->next;
+    struct slabs_object *object = block->free;
+    if (object != NULL) {
+        block->free = object->next;
     } else {
-        thing = (struct slabs_thing *)((uint8_t *)block + block->fresh);
+        object = (struct slabs_object *)((uint8_t *)block + block->fresh);
         block->fresh += (uint32_t)size;
     }
     block->used++;
     if (!has_room(block, size)) {
         open_remove(open, block);
     }
-    return thing;
+    return object;
 }
 
-void slabs_free(struct slabs *slabs, void *thing, size_t size)
+void slabs_free(struct slabs *slabs, void *object, size_t size)
 {
-    size = rounded(size);
-    if (size > LARGEST || thing == NULL) {
-        free(thing);
+    if (FROM_MALLOC(size) || object == NULL) {
+        free(object);
         return;
     }
+    size = rounded(size);
     if (slabs->ending) {
         return;
     }
     struct slabs_block **open = &slabs->open[size / SLABS_STEP];
-    struct slabs_block *block = (struct slabs_block *)((uintptr_t)thing & ~(uintptr_t)(SLABS_BLOCK - 1));
+    struct slabs_block *block = (struct slabs_block *)((uintptr_t)object & ~(uintptr_t)(SLABS_BLOCK - 1));
     bool had_room = has_room(block, size);
-    CHECK(block->used > 0, "a thing is given back twice");
+    CHECK(block->used > 0, "a object is given back twice");
     /* The last block with room stays: it is likely to be wanted at once. */
     if (--block->used == 0 && *open != NULL && !(*open == block && block->next == NULL)) {
         if (had_room) {
@@ -168,21 +165,21 @@ void slabs_free(struct slabs *slabs, void *thing, size_t size)
         block_give_back(slabs, block);
         return;
     }
-    *(struct slabs_thing *)thing = (struct slabs_thing){.next = block->free};
-    block->free = thing;
+    *(struct slabs_object *)object = (struct slabs_object){.next = block->free};
+    block->free = object;
     if (!had_room) {
         open_add(open, block);
     }
 }
 
-void *slabs_resize(struct slabs *slabs, void *thing, size_t size, size_t wanted)
+void *slabs_resize(struct slabs *slabs, void *object, size_t size, size_t wanted)
 {
-    if (rounded(size) > LARGEST) {
-        return mem_realloc(thing, rounded(wanted));
+    if (FROM_MALLOC(size)) {
+        return mem_realloc(object, wanted);
     }
     void *larger = slabs_alloc(slabs, wanted);
-    memcpy(larger, thing, size);
-    slabs_free(slabs, thing, size);
+    memcpy(larger, object, size);
+    slabs_free(slabs, object, size);
     return larger;
 }
 

@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define SLABS_LARGEST 2048 /* larger things are the heap's */
+#define SLABS_LARGEST 2048 /* larger objects are the heap's */
 #define SLABS_STEP 8       /* sizes are multiples of this */
 
 struct slabs_block;
@@ -30,9 +30,9 @@ struct slabs {
 
 /* Zero-initialised is empty and valid. Things are 8-byte aligned and uninitialised; never NULL. */
 void *slabs_alloc(struct slabs *slabs, size_t size);
-void *slabs_resize(struct slabs *slabs, void *thing, size_t size, size_t wanted); /* to more; both as asked for */
-void slabs_free(struct slabs *slabs, void *thing, size_t size); /* size as it was asked for; NULL is allowed */
-void slabs_end(struct slabs *slabs);                            /* frees everything but what was too large for a slab */
+void *slabs_resize(struct slabs *slabs, void *object, size_t size, size_t wanted); /* to more; both as asked for */
+void slabs_free(struct slabs *slabs, void *object, size_t size); /* size as it was asked for; NULL is allowed */
+void slabs_end(struct slabs *slabs); /* frees everything but what was too large for a slab */
 /* Uses huge pages while the index is loaded, which saves page faults. Afterwards the kernel must not merge partly freed memory into
  * huge pages again. */
 void slabs_filling(struct slabs *slabs, bool filling);

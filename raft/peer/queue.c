@@ -1,4 +1,5 @@
 /* Bounded queues of outgoing Raft messages. */
+#include "base/sanitizer.h"
 #include "raft/peer/peer_impl.h"
 #include <stdlib.h>
 
@@ -41,7 +42,7 @@ void peer_item_free(struct peer_pool *pool, struct peer_item *item)
     if (item == NULL) {
         return;
     }
-    if (pool->count >= SPARE_MAX || item->owner.capacity > SPARE_ENTRIES) {
+    if (ADDRESS_SANITIZER || pool->count >= SPARE_MAX || item->owner.capacity > SPARE_ENTRIES) {
         free_item(item);
         return;
     }

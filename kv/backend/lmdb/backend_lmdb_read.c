@@ -2,6 +2,7 @@
  * and no search for a reader slot, so a get costs only the tree lookup. */
 #include "base/check.h"
 #include "base/error.h"
+#include "base/sanitizer.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,6 +33,7 @@ int lmdb_read_begin(struct backend *b, struct backend_read **out)
     struct lmdb_read *r = pool_take(l);
     int rc;
     if (r != NULL) {
+        ASAN_UNPOISON_MEMORY_REGION(&r->base, sizeof r->base);
         rc = mdb_txn_renew(r->txn);
     } else {
         r = mem_zalloc(sizeof *r);
@@ -61,6 +63,7 @@ void lmdb_read_end(struct backend_read *read)
     r->looked_ns = 0;
     r->last = NULL;
     mdb_txn_reset(r->txn);
+    ASAN_POISON_MEMORY_REGION(&r->base, sizeof r->base);
     pthread_mutex_lock(&l->lock);
     r->next = l->idle;
     l->idle = r;

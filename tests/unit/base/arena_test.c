@@ -1,4 +1,5 @@
 #include "base/arena.h"
+#include "base/sanitizer.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -60,7 +61,7 @@ static void test_a_large_piece_does_not_waste_the_room_of_the_newest_block(void 
     struct arena a = {0};
     uint8_t *first = arena_alloc(&a, 16);
     arena_alloc(&a, 100000);
-    assert_ptr_equal(arena_alloc(&a, 16), first + 16);
+    assert_ptr_equal(arena_alloc(&a, 16), first + (ADDRESS_SANITIZER ? 32 : 16));
     arena_free(&a);
 }
 
@@ -74,7 +75,7 @@ static void test_reset_keeps_one_small_block(void **state)
     }
     arena_reset(&a);
     assert_in_range(a.total, 1, 4096);
-    assert_ptr_equal(arena_alloc(&a, 16), first);
+    assert_int_equal(arena_alloc(&a, 16) == first, !ADDRESS_SANITIZER);
     arena_reset(&a);
     arena_free(&a);
 
@@ -84,6 +85,28 @@ static void test_reset_keeps_one_small_block(void **state)
     assert_int_equal(a.total, 0);
     arena_free(&a);
 }
+
+#if ADDRESS_SANITIZER
+static void test_the_sanitizer_sees_overflows_and_uses_after_a_reset(void **state)
+{
+    (void)state;
+    struct arena a = {0};
+    uint8_t *at[300];
+    for (size_t size = 0; size < 300; size++) {
+        at[size] = arena_alloc(&a, size);
+    }
+    for (size_t size = 0; size < 300; size++) {
+        assert_ptr_equal(__asan_region_is_poisoned(at[size], size + 1), at[size] + size);
+        assert_true(__asan_address_is_poisoned(at[size] + size + 15));
+    }
+    arena_reset(&a);
+    arena_alloc(&a, 500);
+    for (size_t size = 0; size < 300; size++) {
+        assert_true(__asan_address_is_poisoned(at[size]));
+    }
+    arena_free(&a);
+}
+#endif
 
 static void test_copy_and_printf(void **state)
 {
@@ -106,6 +129,9 @@ int main(void)
         cmocka_unit_test(test_a_large_piece_does_not_waste_the_room_of_the_newest_block),
         cmocka_unit_test(test_reset_keeps_one_small_block),
         cmocka_unit_test(test_copy_and_printf),
+#if ADDRESS_SANITIZER
+        cmocka_unit_test(test_the_sanitizer_sees_overflows_and_uses_after_a_reset),
+#endif
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

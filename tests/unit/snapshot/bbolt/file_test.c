@@ -10,6 +10,7 @@
 
 #include "base/error.h"
 #include "base/random.h"
+#include "base/sanitizer.h"
 #include "snapshot/export.h"
 #include "tests/support/snapshot_sample.h"
 #include <stdio.h>
@@ -225,11 +226,7 @@ static unsigned rows_that_differ(const struct buffer *a, const struct buffer *b)
 }
 
 /* All of it is one thread: under the sanitizer of threads, which takes ten times as long, a few are enough. */
-#ifdef __SANITIZE_THREAD__
-#define FLIPS 300
-#else
-#define FLIPS 2500
-#endif
+#define FLIPS (THREAD_SANITIZER ? 300 : 2500)
 
 /* With the checksum every change is noticed. Without it (members' images have none), a change is refused, or it is in
  * one key or value, or it changes nothing of what is given out. */

@@ -2,6 +2,7 @@
 #include "base/error.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "base/sanitizer.h"
 #include "kv/backend/backend.h"
 #include "kv/backend/lmdb/lmdb_check.h"
 #include "tests/support/lmdb_fixture.h"
@@ -310,13 +311,7 @@ static void test_a_full_file_system_refuses_commits_and_they_go_on_when_there_is
 /* --- the map ------------------------------------------------------------------------------------------------------ */
 
 /* A sanitizer's own shadow needs more address space than any limit here. */
-#if defined(__has_feature)
-#define SANITIZED (__has_feature(address_sanitizer) || __has_feature(thread_sanitizer))
-#elif defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define SANITIZED 1
-#else
-#define SANITIZED 0
-#endif
+#define SANITIZED (ADDRESS_SANITIZER || THREAD_SANITIZER)
 
 static void test_the_default_map_is_halved_where_address_space_is_limited(void **state)
 {
