@@ -48,6 +48,7 @@ void member_stop(struct member *member);
 struct wal_config member_wal_settings(const struct member *member);
 bool member_needs_conversion(const struct member *member);
 bool member_has_spare(const struct member *member); /* --etcd-readable has written its copy of the database */
+void member_check_lmdb(struct config *config);      /* exits if the LMDB library is of an unsupported version */
 int member_open_backend(struct member *member, char **reason); /* or creates an empty one; this locks it */
 int member_open_state(struct member *member, char **reason);
 void member_set_generation(struct member *member);

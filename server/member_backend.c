@@ -1,4 +1,5 @@
 /* Opens and closes a member's database and its state machine at startup. */
+#include "kv/backend/lmdb/lmdb_version.h"
 #include "server/member.h"
 
 #include "base/check.h"
@@ -30,6 +31,15 @@ static struct backend_lmdb_config backend_settings(struct member *member)
         .fault = on_backend_fault,
         .corrupt_record = repair_restart_corrupt_record,
     };
+}
+
+void member_check_lmdb(struct config *config)
+{
+    (void)config;
+    const char *refusal = lmdb_version_refusal();
+    if (refusal != NULL) {
+        log_fatal("unsupported library", log_str("error", refusal));
+    }
 }
 
 int member_open_backend(struct member *member, char **reason)

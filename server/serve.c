@@ -414,6 +414,7 @@ int serve(struct config *config)
     settle_memory();
     serving->config = config;
     log_settings(config);
+    member_check_lmdb(config);
     notify_begin();
     if (loop_init(&serving->loop) != 0) {
         log_fatal("failed to create the event loop");

@@ -6,7 +6,6 @@
 #include <stdbool.h>
 
 bool read_error_is_corruption(int error_number);
-/* For an error of base/error.h and its reason, which may be NULL. The reason of ERR_IO has the text of the errno value. */
-bool read_error_reports_corruption(int error, const char *reason);
+int read_error_code(int error_number); /* ERR_CORRUPT_DATA or ERR_IO */
 
 #endif

@@ -1,6 +1,5 @@
 /* Turns a data directory into facts, and changes no data. An intact WAL and database are read once, and stay open. */
 #include "base/error.h"
-#include "base/os/read_error.h"
 #include "core/member/history_file.h"
 #include "core/start/start_impl.h"
 #include "kv/cluster/lineage.h"
@@ -84,7 +83,7 @@ static int open_wal(struct start *start)
     }
     start->wal = NULL;
     start_close_wal(start);
-    if (error != ERR_ABSENT && !read_error_reports_corruption(error, reason)) {
+    if (error != ERR_ABSENT && error != ERR_CORRUPT_DATA) {
         return failed(start, START_OF_WAL, error, reason);
     }
     error = error == ERR_ABSENT ? error : start_salvage(start);

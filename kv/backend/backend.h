@@ -173,7 +173,7 @@ struct backend_lmdb_config {
 };
 
 /* Opens or creates the file, takes flock(EX) on it for life (SH if read_only). Errors: ERR_LOCKED, ERR_CORRUPT_DATA,
- * ERR_DISK_FULL, ERR_IO, ERR_ABSENT (read_only only), ERR_INVALID (a later format). A
+ * ERR_DISK_FULL, ERR_IO, ERR_ABSENT (read_only only), ERR_INVALID (a later format, or an unsupported LMDB). A
  * refused open has written nothing to the file. *reason (may be NULL) then gets a heap text that names the file and,
  * for ERR_CORRUPT_DATA, the offset; the caller frees it. A new store has one row, "format" in table `kedge`. */
 int backend_open_lmdb(const struct backend_lmdb_config *config, struct backend **out, char **reason);

@@ -5,6 +5,7 @@
 #include "base/canary.h"
 #include "base/error.h"
 #include "base/log.h"
+#include "base/os/read_error.h"
 #include "raft/wal/wal_impl.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -36,6 +37,13 @@ static int system_fault(struct opening *o, const char *what, struct wal_name nam
     return error == ERR_ABSENT ? ERR_IO : error;
 }
 
+/* A segment that the disk cannot read is corrupt, so the start procedure may repair it. */
+static int read_fault(struct opening *o, const char *what, struct wal_name name, int negative_errno)
+{
+    int error = system_fault(o, what, name, negative_errno);
+    return read_error_is_corruption(-negative_errno) ? ERR_CORRUPT_DATA : error;
+}
+
 /* Refuses the log for what stands at an offset of the segment that is being read. */
 static int refuse(struct opening *o, uint64_t offset, const char *why)
 {
@@ -55,7 +63,7 @@ static int open_segment(struct opening *o, size_t i)
     free(path);
     if (error != 0) {
         o->files[i] = NULL;
-        return system_fault(o, "open", o->names[i], error);
+        return read_fault(o, "open", o->names[i], error);
     }
     error = o->writing ? o->w->fs->lock(o->files[i]) : 0;
     if (error == -EAGAIN) {
@@ -74,7 +82,7 @@ static int begin(struct opening *o, size_t i, uint32_t crc)
     }
     o->at = i;
     error = wal_scan_open(&o->scan, o->files[i], 0, crc);
-    return error == 0 ? 0 : system_fault(o, "read", o->names[i], error);
+    return error == 0 ? 0 : read_fault(o, "read", o->names[i], error);
 }
 
 /* The next record: 1; 0 at the segment's end (a torn one included, if that may be: *torn); or an error. */
@@ -91,7 +99,7 @@ static int next_record(struct opening *o, struct wal_record *record, bool *torn)
         *torn = true;
         return o->at == o->count - 1 ? 0 : refuse(o, o->scan.offset, o->scan.fault);
     case WAL_SCAN_FAILED:
-        return system_fault(o, "read", o->names[o->at], o->scan.error);
+        return read_fault(o, "read", o->names[o->at], o->scan.error);
     default:
         return refuse(o, o->scan.offset, o->scan.fault);
     }
@@ -302,7 +310,7 @@ static int refuse_hole(struct opening *o, bool torn)
     }
     int found = wal_marker_find(o->w, o->names[o->at], offset + 8, &marker);
     if (found <= 0) {
-        return found == 0 ? 0 : system_fault(o, "read", o->names[o->at], found);
+        return found == 0 ? 0 : read_fault(o, "read", o->names[o->at], found);
     }
     /* A reader takes no lock, so a running member may have appended the marker in the meantime. */
     o->scan.window.len = 0;
@@ -509,7 +517,7 @@ static int look(struct opening *o)
         size_t last = o->count - 1;
         error = wal_repair_find_stale(o->files[last], offset, &stale_end);
         if (error != 0) {
-            return system_fault(o, "read", o->names[last], error);
+            return read_fault(o, "read", o->names[last], error);
         }
         o->contents->repaired = true;
         o->contents->repaired_file = wal_path(o->w, o->names[last]);

@@ -3,6 +3,7 @@
 
 #include "base/cli/env_sanitize.h"
 #include "server/check/steps.h"
+#include "server/member.h"
 #include "server/security/token_signer.h"
 #include "server/startup/lock_memory.h"
 #include <sys/mman.h>
@@ -44,6 +45,7 @@ static const struct check_step steps[] = {
      LIMIT_S},
     {"discovery", check_discovery_tls, "correct --discovery-cert, --discovery-key or --discovery-cacert", LIMIT_S},
     {"authentication", check_auth_token, "correct --auth-token or the key files that it names", LIMIT_S},
+    {"LMDB", member_check_lmdb, NULL, LIMIT_S},
     {"data directory", check_data_dir, "correct --data-dir or --wal-dir", 0}, /* a large database takes long to read */
     {"initial cluster", check_bootstrap,
      "--initial-cluster must list this member's --name with its --initial-advertise-peer-urls", LIMIT_S},

@@ -1,6 +1,5 @@
 /* Checks the data directory without writing to it. */
 #include "base/error.h"
-#include "base/os/read_error.h"
 #include "raft/ids.h"
 #include "server/check/steps.h"
 #include "server/startup/bootstrap.h"
@@ -97,7 +96,7 @@ static int open_backend(struct start *start, bool create, struct kv **kv, char *
     int error = backend_open_lmdb(&settings, &member->backend, reason);
     error = error != 0 ? error : kv_open(&(struct kv_config){.member_id = member->id}, member->backend, kv, reason);
     log_configure(LOG_WARN, LOG_JSON);
-    return read_error_reports_corruption(error, *reason) ? ERR_CORRUPT_DATA : error;
+    return error;
 }
 
 /* Each step of the check is a process of its own, and frees nothing. */

@@ -5,7 +5,6 @@
 #include "base/error.h"
 #include "base/os/clock.h"
 #include "base/os/dir.h"
-#include "base/os/read_error.h"
 #include "base/random.h"
 #include "kv/cluster/members_json.h"
 #include "server/migrate/convert.h"
@@ -145,7 +144,7 @@ static int open_backend(struct start *start, bool create, struct kv **kv, char *
         member_close_backend(member);
     }
     *kv = member->kv;
-    return read_error_reports_corruption(error, *reason) ? ERR_CORRUPT_DATA : error;
+    return error;
 }
 
 static int convert(struct start *start, char **reason)

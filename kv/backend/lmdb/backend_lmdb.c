@@ -11,7 +11,9 @@
 #include "base/os/deferred_unlink.h"
 #include "base/os/dir.h"
 #include "base/os/owner.h"
+#include "base/os/read_error.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
+#include "kv/backend/lmdb/lmdb_version.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
@@ -177,8 +179,9 @@ static int lock_existing(const struct backend_lmdb_config *config, int *fd, char
     *fd = open(config->path, (config->read_only ? O_RDONLY : O_RDWR) | O_CLOEXEC);
     if (*fd < 0) {
         int error = errno;
-        return error == ENOENT ? ERR_ABSENT
-                               : lmdb_refuse(reason, ERR_IO, "%s: cannot open: %s", config->path, strerror(error));
+        return error == ENOENT
+                   ? ERR_ABSENT
+                   : lmdb_refuse(reason, read_error_code(error), "%s: cannot open: %s", config->path, strerror(error));
     }
     if (flock(*fd, (config->read_only ? LOCK_SH : LOCK_EX) | LOCK_NB) != 0) {
         return lmdb_refuse(reason, ERR_LOCKED, "%s: in use by another process", config->path);
@@ -263,11 +266,14 @@ static int open_tables(struct lmdb *l, char **reason)
 
 int backend_open_lmdb(const struct backend_lmdb_config *config, struct backend **out, char **reason)
 {
-    struct lmdb *l = lmdb_new(config->path, config->read_only);
-    struct lmdb_check check;
     if (reason != NULL) {
         *reason = NULL;
     }
+    if (lmdb_version_refusal() != NULL) {
+        return lmdb_refuse(reason, ERR_INVALID, "%s: %s", config->path, lmdb_version_refusal());
+    }
+    struct lmdb *l = lmdb_new(config->path, config->read_only);
+    struct lmdb_check check;
     int error = open_locked(config, &l->lock_fd, reason);
     if (error == 0) {
         error = lmdb_check_file(l->lock_fd, config, &check);
@@ -283,7 +289,8 @@ int backend_open_lmdb(const struct backend_lmdb_config *config, struct backend *
         int rc = config->read_only ? 0 : lmdb_erase_failed_commit(l->lock_fd, &check);
         rc = rc != 0 ? rc : lmdb_env_open(l, config);
         error = rc == 0 ? open_tables(l, reason)
-                        : lmdb_refuse(reason, lmdb_error(rc), "%s: cannot open: %s", config->path, mdb_strerror(rc));
+                        : lmdb_refuse(reason, read_error_is_corruption(rc) ? ERR_CORRUPT_DATA : lmdb_error(rc),
+                                      "%s: cannot open: %s", config->path, mdb_strerror(rc));
     }
     if (error != 0) {
         release(l);

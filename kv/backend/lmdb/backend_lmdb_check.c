@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "base/os/memory.h"
+#include "base/os/read_error.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include "kv/backend/lmdb/backend_lmdb_rows.h"
 #include "kv/backend/lmdb/lmdb_file.h"
@@ -55,7 +56,7 @@ static int check_failed_to_read(struct lmdb_check *out)
     int error = errno;
     *out = (struct lmdb_check){.class = LMDB_CHECK_CUT};
     snprintf(out->reason, sizeof out->reason, "cannot read: %s", strerror(error));
-    return ERR_IO;
+    return read_error_code(error);
 }
 
 /* Meeting the pages one by one would take many times as long, and a place that the disk cannot read would be a signal
@@ -67,9 +68,9 @@ static int populate(uint8_t *map, size_t len, const struct backend_lmdb_config *
         return 0;
     }
     errno = EIO;
-    check_failed_to_read(out);
+    int error = check_failed_to_read(out);
     out->offset = broken;
-    return ERR_IO;
+    return error;
 }
 
 /* A file larger than this share of memory is met page by page: populating it would only push out its own beginning. */
@@ -135,9 +136,9 @@ int backend_check_file(const char *path, struct lmdb_check *out)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
-        int error = errno == ENOENT ? ERR_ABSENT : ERR_IO;
-        check_failed_to_read(out);
-        return error;
+        bool absent = errno == ENOENT;
+        int error = check_failed_to_read(out);
+        return absent ? ERR_ABSENT : error;
     }
     const struct backend_lmdb_config config = {.path = path};
     int error = lmdb_check_file(fd, &config, out);

@@ -226,6 +226,8 @@ static void test_only_some_read_errors_are_corruption(void **state)
         memory_fs_unreadable(c.m, c.path, 2 * SECTOR, SECTOR);
         memory_fs_set_unreadable_errno(c.m, errors[i]);
         assert_int_equal(wal_check_segment(c.config.fs, &segment, &crc, NULL), corrupt ? ERR_CORRUPT_DATA : ERR_IO);
+        struct wal_contents contents;
+        assert_int_equal(wal_verify(&c.config, &contents, NULL), corrupt ? ERR_CORRUPT_DATA : ERR_IO);
         assert_int_equal(wal_salvage(&c.config, &s, NULL), corrupt ? 0 : ERR_IO);
         if (corrupt) {
             assert_non_null(strstr(s.damage, strerror(-errors[i])));
