@@ -62,6 +62,7 @@ static void note_failure(struct dial *d, const struct dial_attempt *attempt, int
         address_format(&attempt->address, address, sizeof address);
         snprintf(where, sizeof where, "tcp %s", address);
     }
+    d->failure_kind = error == ECONNREFUSED || error == ENOENT ? NET_FAILURE_NOT_LISTENING : NET_FAILURE_NO_RESPONSE;
     snprintf(d->failure, sizeof d->failure, "dial %s: connect: %s", where, address_error(error));
 }
 
@@ -75,6 +76,7 @@ static void fail_soon(struct dial *d)
 static void fail_lookup(struct dial *d, const char *host, const char *why)
 {
     snprintf(d->failure, sizeof d->failure, "dial tcp: lookup %.200s: %s", host, why);
+    d->failure_kind = NET_FAILURE_LOOKUP;
     fail_soon(d);
 }
 
@@ -236,6 +238,7 @@ void dial_start(struct dial *d, struct loop *loop, const char *host, int port, u
     d->lookup = NULL;
     d->count = d->next = 0;
     d->failure[0] = 0;
+    d->failure_kind = NET_FAILURE_NO_RESPONSE;
     d->timer.fire = on_timer;
     d->head_start.fire = on_head_start;
     snprintf(d->where, sizeof d->where, port < 0 ? "unix %s" : "tcp %s:%d", host, port);

@@ -7,6 +7,7 @@
 #define BASE_NET_DIAL_H
 
 #include "base/net/address.h"
+#include "base/net/failure.h"
 #include "base/net/loop.h"
 
 #define DIAL_ADDRESSES 8 /* of a name; the rest isn't tried */
@@ -27,10 +28,11 @@ struct dial {
     struct loop_timer timer; /* the end of the time, or of what failed before a turn was over */
     struct loop_timer head_start;
     struct dial_attempt attempts[DIAL_ADDRESSES];
-    size_t count, next; /* attempts that there are; the first that hasn't begun */
-    char host[256];     /* the name that is being resolved */
-    char where[160];    /* "tcp 127.0.0.1:2379", "unix /path": what is or was tried first */
-    char failure[512];  /* the first; "" = none yet */
+    size_t count, next;            /* attempts that there are; the first that hasn't begun */
+    char host[256];                /* the name that is being resolved */
+    char where[160];               /* "tcp 127.0.0.1:2379", "unix /path": what is or was tried first */
+    char failure[512];             /* the first; "" = none yet */
+    enum net_failure failure_kind; /* valid in on_done, if the attempt failed */
     /* fd >= 0: connected, the owner's now. Otherwise failure is a text like Go's, of what failed first:
      * "dial tcp 127.0.0.1:1: connect: connection refused". Comes in a later turn than dial_start. */
     void (*on_done)(struct dial *dial, int fd, const char *failure);

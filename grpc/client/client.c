@@ -374,18 +374,30 @@ const char *client_connect_errors(const struct client *c, struct arena *arena)
     return text;
 }
 
+enum net_failure client_certificate_failure(const struct client *c)
+{
+    for (size_t i = 0; i < c->endpoint_count; i++) {
+        if (c->links[i]->trouble != NULL && net_failure_is_of_certificate(c->links[i]->trouble_kind)) {
+            return c->links[i]->trouble_kind;
+        }
+    }
+    return NET_FAILURE_OTHER;
+}
+
 static char *connection_error(const struct client *c, struct arena *arena)
 {
     return arena_printf(arena, "connection error: desc = \"%s\"", c->last_failure);
 }
 
-void client_link_failed(struct client_link *link, const char *words, const char *trouble, bool lasting)
+void client_link_failed(struct client_link *link, enum net_failure kind, const char *words, const char *trouble,
+                        bool lasting)
 {
     struct client *c = link->client;
     free(c->last_failure);
     c->last_failure = mem_printf("%s%s", words, trouble);
     free(link->trouble);
     link->trouble = mem_strdup(trouble);
+    link->trouble_kind = kind;
     link->lasting = lasting;
     if (client_no_grpc_endpoint(c) || (c->options.fail_fast && !any_hope(c))) {
         struct list ending; /* who is told may begin another call */

@@ -21,6 +21,7 @@
 #include "base/arena.h"
 #include "base/bytes.h"
 #include "base/error.h"
+#include "base/net/failure.h"
 #include "base/net/loop.h"
 #include <protobuf-c/protobuf-c.h>
 
@@ -109,6 +110,8 @@ void client_outlast_outages(struct client *client);
 const char *client_connected(const struct client *client);
 /* Describes the last connection error of each endpoint. NULL if no connection was attempted. */
 const char *client_connect_errors(const struct client *client, struct arena *arena);
+/* The kind of the first of those errors that concerns a certificate, or NET_FAILURE_OTHER. */
+enum net_failure client_certificate_failure(const struct client *client);
 /* True if no connection ever succeeded and no endpoint is a gRPC server, so waiting cannot help. Calls then fail
  * with code 14 (Unavailable). */
 bool client_no_grpc_endpoint(const struct client *client);

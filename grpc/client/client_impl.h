@@ -58,7 +58,8 @@ struct client_link {
     size_t first_len;
     char *identity_error; /* why the connection is being closed (client_options.anonymous) */
     char *trouble;        /* why it couldn't be used the last time; NULL since it can */
-    bool lasting;         /* the trouble is of a kind that waiting doesn't end */
+    enum net_failure trouble_kind;
+    bool lasting; /* the trouble is of a kind that waiting doesn't end */
 };
 
 struct client_header {
@@ -130,7 +131,8 @@ void client_link_ready(struct client_link *link);
 void client_link_retire(struct client_link *link);
 void client_link_free(struct client_link *link);
 /* The link has begun its backoff. The failure is told in two parts: grpc-go's words, and what is meant for people. */
-void client_link_failed(struct client_link *link, const char *words, const char *trouble, bool lasting);
+void client_link_failed(struct client_link *link, enum net_failure kind, const char *words, const char *trouble,
+                        bool lasting);
 
 /* --- client_link.c ------------------------------------------------------------------------------------------------ */
 void client_link_dial(struct client_link *link);

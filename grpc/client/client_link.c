@@ -207,11 +207,10 @@ static void end_calls(struct client_link *link)
 static void refused(struct client_link *link, enum net_failure kind, const char *failure)
 {
     char text[512];
-    bool lasting = kind == NET_FAILURE_NOT_TLS || kind == NET_FAILURE_HANDSHAKE || kind == NET_FAILURE_UNKNOWN_CA ||
-                   kind == NET_FAILURE_CERTIFICATE;
+    bool lasting = kind == NET_FAILURE_NOT_TLS || kind == NET_FAILURE_HANDSHAKE || net_failure_is_of_certificate(kind);
     snprintf(text, sizeof text, "%.160s: %.320s", link->endpoint->name, failure);
     back_off(link);
-    client_link_failed(link, "transport: authentication handshake failed: ", text, lasting);
+    client_link_failed(link, kind, "transport: authentication handshake failed: ", text, lasting);
 }
 
 static void fail_with_diagnosis(struct client_link *link)
@@ -219,7 +218,7 @@ static void fail_with_diagnosis(struct client_link *link)
     char text[sizeof link->first + 256];
     back_off(link);
     bool lasting = client_diagnose(link, text, sizeof text);
-    client_link_failed(link, "error reading server preface: ", text, lasting);
+    client_link_failed(link, NET_FAILURE_OTHER, "error reading server preface: ", text, lasting);
 }
 
 /* It was connected, and no gRPC server has answered. Who hung up without a word may have waited for TLS, and is asked;
@@ -318,7 +317,7 @@ static void on_dialed(struct dial *dial, int fd, const char *failure)
     }
     if (fd < 0) {
         back_off(link);
-        client_link_failed(link, "transport: Error while dialing: ", failure, false);
+        client_link_failed(link, NET_FAILURE_OTHER, "transport: Error while dialing: ", failure, false);
         return;
     }
     uint64_t dial_ms = link->client->options.dial_timeout_ms;
@@ -339,7 +338,7 @@ static void refuse_plain_text(struct client_link *link)
     char text[512];
     snprintf(text, sizeof text, "%.160s " CLIENT_PLAIN_TEXT, link->endpoint->name);
     back_off(link);
-    client_link_failed(link, "transport: ", text, true);
+    client_link_failed(link, NET_FAILURE_OTHER, "transport: ", text, true);
 }
 
 static void on_timer(struct loop_timer *timer)

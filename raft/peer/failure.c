@@ -14,27 +14,17 @@ static void set(struct peer_failure *out, enum peer_cause cause, const char *tex
     escape_text_into(out->text, sizeof out->text, bytes_str(text));
 }
 
-/* Errors of the network have no kind. Their texts are Go's, which base/net/dial.c keeps for compatibility. */
-static enum peer_cause network_cause(const char *error)
-{
-    if (has(error, "dial tcp: lookup ")) {
-        return PEER_CAUSE_NAME_LOOKUP;
-    }
-    if (has(error, "connection refused") || has(error, "no such file")) {
-        return PEER_CAUSE_NOT_LISTENING;
-    }
-    return has(error, "timeout") || has(error, "connect: ") ? PEER_CAUSE_NO_RESPONSE : PEER_CAUSE_OTHER;
-}
-
 void peer_failure_of_dial(struct peer_failure *out, enum net_failure kind, bool tls, const char *error)
 {
     switch (kind) {
-    case NET_FAILURE_UNKNOWN_CA:
-    case NET_FAILURE_CERTIFICATE:
-        set(out, PEER_CAUSE_CERTIFICATE, error);
+    case NET_FAILURE_LOOKUP:
+        set(out, PEER_CAUSE_NAME_LOOKUP, error);
         break;
-    case NET_FAILURE_HANDSHAKE:
-        set(out, has(error, "certificate") ? PEER_CAUSE_CERTIFICATE : PEER_CAUSE_OTHER, error);
+    case NET_FAILURE_NOT_LISTENING:
+        set(out, PEER_CAUSE_NOT_LISTENING, error);
+        break;
+    case NET_FAILURE_NO_RESPONSE:
+        set(out, PEER_CAUSE_NO_RESPONSE, error);
         break;
     case NET_FAILURE_NOT_TLS:
         set(out, PEER_CAUSE_PROTOCOL, "its peer URL is https, but it responds in plain text");
@@ -47,7 +37,7 @@ void peer_failure_of_dial(struct peer_failure *out, enum net_failure kind, bool 
                 : "it closed the connection without a response; its peer URL is http, so check whether it expects TLS");
         break;
     default:
-        set(out, network_cause(error), error);
+        set(out, net_failure_is_of_certificate(kind) ? PEER_CAUSE_CERTIFICATE : PEER_CAUSE_OTHER, error);
     }
 }
 

@@ -74,7 +74,8 @@ static void on_done(struct http1_client *client, const char *failure)
              plain       ? " (if the server speaks plain HTTP, use http:// in its endpoint)"
              : untrusted ? " (set AWS_CA_BUNDLE to the file with the server's CA certificate)"
                          : "");
-    http->refused = plain || untrusted || kind == NET_FAILURE_CERTIFICATE || kind == NET_FAILURE_PROXY_DENIED;
+    http->refused = plain || untrusted || kind == NET_FAILURE_CERTIFICATE || kind == NET_FAILURE_EXPIRED ||
+                    kind == NET_FAILURE_PROXY_DENIED;
 }
 
 /* --- the question ------------------------------------------------------------------------------------------------- */

@@ -70,7 +70,7 @@ static void refuse_with(struct http1 *h, const char *reason, const char *body)
 
 static void refuse(struct http1 *h, const char *reason)
 {
-    refuse_with(h, reason, strcmp(reason, HTTP1_OTHER_CODING) == 0 ? "Unsupported transfer encoding" : reason);
+    refuse_with(h, reason, reason);
 }
 
 /* --- the memory limit --------------------------------------------------------------------------------------------- */
@@ -259,7 +259,8 @@ static bool read_head(struct http1 *h)
         begin_request(h);
     }
     if (status != 0 || !split_target(h)) {
-        refuse(h, status == 0 ? "400 Bad Request" : reason);
+        reason = status == 0 ? "400 Bad Request" : reason;
+        refuse_with(h, reason, status == 501 ? "Unsupported transfer encoding" : reason);
         return false;
     }
     if (taken(h)) {

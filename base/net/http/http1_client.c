@@ -59,7 +59,9 @@ static void broken(struct http1_client *c, const char *failure)
 
 static void on_total(struct loop_timer *timer)
 {
-    finish(container_of(timer, struct http1_client, total_timer), "timeout");
+    struct http1_client *c = container_of(timer, struct http1_client, total_timer);
+    c->failure_kind = NET_FAILURE_NO_RESPONSE;
+    finish(c, "timeout");
 }
 
 static uint64_t idle_limit(const struct http1_client *c)
@@ -88,6 +90,7 @@ static void on_idle(struct loop_timer *timer)
         c->spared = true;
         loop_timer_set(c->loop, &c->idle_timer, now + STOPPED_MS / 4);
     } else if (now >= due) {
+        c->failure_kind = NET_FAILURE_NO_RESPONSE;
         finish(c, "i/o timeout");
     } else {
         c->spared = false;
@@ -374,6 +377,7 @@ static void tunnelled(struct tunnel *tunnel, int fd, const char *failure)
 static void dialled(struct dial *dial, int fd, const char *failure)
 {
     struct http1_client *c = dial->owner;
+    c->failure_kind = fd < 0 ? dial->failure_kind : NET_FAILURE_OTHER;
     if (fd < 0 || c->proxy[0] == '\0') {
         connected(c, fd, failure);
         return;

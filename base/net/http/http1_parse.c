@@ -164,7 +164,7 @@ static int known_header(const struct http1_header *h, struct http1_head *head, c
     }
     if (http1_same_text(h->name, "transfer-encoding")) {
         if (!http1_same_text(h->value, "chunked") || head->chunked) {
-            return refuse(501, HTTP1_OTHER_CODING, reason);
+            return refuse(501, "501 Not Implemented", reason);
         }
         head->chunked = true;
     } else if (http1_same_text(h->name, "connection")) {

@@ -331,7 +331,7 @@ static void on_silence(struct loop_timer *timer)
     }
     getsockname(connection->fd.fd, &own.any, &own.len);
     address_format(&own, text, sizeof text);
-    tls_refuse(&t->diagnosis, NET_FAILURE_OTHER, "read %s %s->%s: i/o timeout",
+    tls_refuse(&t->diagnosis, NET_FAILURE_NO_RESPONSE, "read %s %s->%s: i/o timeout",
                own.any.sa_family == AF_UNIX ? "unix" : "tcp", text, connection->peer);
     tell_rejected(t);
     connection_close(connection);

@@ -44,6 +44,12 @@ static const char *alert_text(int alert)
     return NULL;
 }
 
+static bool is_about_certificate(int alert)
+{
+    return (alert >= SSL_AD_BAD_CERTIFICATE && alert <= SSL_AD_CERTIFICATE_UNKNOWN) || alert == SSL_AD_UNKNOWN_CA ||
+           alert == SSL_AD_CERTIFICATE_REQUIRED;
+}
+
 static bool is_not_tls(int reason)
 {
     return reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_HTTP_REQUEST ||
@@ -103,7 +109,9 @@ void tls_explain(SSL *ssl, struct tls_verify_result *diagnosis)
     } else if (is_not_tls(reason)) {
         tls_refuse(diagnosis, NET_FAILURE_NOT_TLS, "tls: first record does not look like a TLS handshake");
     } else if (alert != NULL) {
-        tls_refuse(diagnosis, NET_FAILURE_HANDSHAKE, "remote error: tls: %s", alert);
+        tls_refuse(diagnosis,
+                   is_about_certificate(reason - SSL_AD_REASON_OFFSET) ? NET_FAILURE_REJECTED : NET_FAILURE_HANDSHAKE,
+                   "remote error: tls: %s", alert);
     } else {
         tls_refuse(diagnosis, NET_FAILURE_HANDSHAKE, "tls: %s",
                    own != NULL    ? own

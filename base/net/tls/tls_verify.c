@@ -41,8 +41,11 @@ static int check_chain(X509_STORE_CTX *store, bool server, struct tls_verify_res
     int result = X509_V_OK;
     if (error.text != NULL) {
         result = error.kind == TLS_CHAIN_UNKNOWN_CA ? UNKNOWN : error.kind == TLS_CHAIN_EXPIRED ? EXPIRED : BAD;
-        tls_refuse(diagnosis, result == UNKNOWN ? NET_FAILURE_UNKNOWN_CA : NET_FAILURE_CERTIFICATE, TLS_UNVERIFIED "%s",
-                   error.text);
+        tls_refuse(diagnosis,
+                   result == UNKNOWN   ? NET_FAILURE_UNKNOWN_CA
+                   : result == EXPIRED ? NET_FAILURE_EXPIRED
+                                       : NET_FAILURE_CERTIFICATE,
+                   TLS_UNVERIFIED "%s", error.text);
     }
     arena_free(&arena);
     return result;

@@ -19,9 +19,8 @@ static bool is_learner_refusal(const char *error)
 /* The last connection error if it concerns a certificate, or NULL. */
 static const char *certificate_error(const struct client *client, struct arena *arena)
 {
-    const char *error = client_connected(client) != NULL ? NULL : client_connect_errors(client, arena);
-    const char *tls = error == NULL ? NULL : strstr(error, "tls: ");
-    return tls != NULL && strstr(tls, "certificate") != NULL ? error : NULL;
+    bool refused = client_connected(client) == NULL && client_certificate_failure(client) != NET_FAILURE_OTHER;
+    return refused ? client_connect_errors(client, arena) : NULL;
 }
 
 const char *status_explain(struct session *s, const char *error)
@@ -29,11 +28,12 @@ const char *status_explain(struct session *s, const char *error)
     struct arena *arena = &s->call->arena;
     const char *cause = certificate_error(s->client, arena);
     if (cause != NULL) {
-        const char *next =
-            strstr(cause, "remote error") != NULL        ? "the member refuses this client, so check --cert and --key"
-            : strstr(cause, "unknown authority") != NULL ? "pass the cluster's CA with --cacert"
-            : strstr(cause, "has expired") != NULL ? "renew the member's certificate, or correct this machine's clock"
-                                                   : "check the member's certificate, --endpoints and --cacert";
+        enum net_failure kind = client_certificate_failure(s->client);
+        const char *next = kind == NET_FAILURE_REJECTED ? "the member refuses this client, so check --cert and --key"
+                           : kind == NET_FAILURE_UNKNOWN_CA ? "pass the cluster's CA with --cacert"
+                           : kind == NET_FAILURE_EXPIRED
+                               ? "renew the member's certificate, or correct this machine's clock"
+                               : "check the member's certificate, --endpoints and --cacert";
         return arena_printf(arena, "cannot connect because of a certificate: %s; %s", cause, next);
     }
     if (is_learner_refusal(error)) {

@@ -14,12 +14,12 @@ static void test_failed_dials(void **state)
         enum net_failure kind;
         enum peer_cause cause;
     } cases[] = {
-        {"dial tcp: lookup m2.example: no such host", NET_FAILURE_OTHER, PEER_CAUSE_NAME_LOOKUP},
-        {"dial tcp 10.0.0.2:2380: connect: connection refused", NET_FAILURE_OTHER, PEER_CAUSE_NOT_LISTENING},
-        {"dial tcp 10.0.0.2:2380: connect: no route to host", NET_FAILURE_OTHER, PEER_CAUSE_NO_RESPONSE},
-        {"dial tcp 10.0.0.2:2380: i/o timeout", NET_FAILURE_OTHER, PEER_CAUSE_NO_RESPONSE},
+        {"dial tcp: lookup m2.example: no such host", NET_FAILURE_LOOKUP, PEER_CAUSE_NAME_LOOKUP},
+        {"dial tcp 10.0.0.2:2380: connect: connection refused", NET_FAILURE_NOT_LISTENING, PEER_CAUSE_NOT_LISTENING},
+        {"dial tcp 10.0.0.2:2380: connect: no route to host", NET_FAILURE_NO_RESPONSE, PEER_CAUSE_NO_RESPONSE},
+        {"dial tcp 10.0.0.2:2380: i/o timeout", NET_FAILURE_NO_RESPONSE, PEER_CAUSE_NO_RESPONSE},
         {"x509: certificate signed by unknown authority", NET_FAILURE_UNKNOWN_CA, PEER_CAUSE_CERTIFICATE},
-        {"remote error: tls: expired certificate", NET_FAILURE_HANDSHAKE, PEER_CAUSE_CERTIFICATE},
+        {"remote error: tls: expired certificate", NET_FAILURE_REJECTED, PEER_CAUSE_CERTIFICATE},
         {"remote error: tls: protocol version not supported", NET_FAILURE_HANDSHAKE, PEER_CAUSE_OTHER},
         {"tls: first record does not look like a TLS handshake", NET_FAILURE_NOT_TLS, PEER_CAUSE_PROTOCOL},
         {"EOF", NET_FAILURE_EOF, PEER_CAUSE_OTHER},
