@@ -235,7 +235,7 @@ static void test_a_fault_while_opening_does_no_harm(void **state)
         happened = memory_fs_failed_call(f->m)[0] != '\0';
         if (error != 0) {
             assert_true(happened);
-            assert_int_equal(error, ERR_IO);
+            assert_true(error == ERR_IO || error == ERR_CORRUPT_DATA); /* EIO from a read counts as corruption */
             assert_non_null(f->reason);
         }
         memory_fs_fail(f->m, 0, 0, false);
