@@ -134,6 +134,7 @@ bool raft_state_durable(const struct raft *r)
  * job always follows, with what replaces them. */
 void raft_log_cut(struct raft *r, uint64_t from)
 {
+    CHECK(r->role == RAFT_FOLLOWER, "only a follower truncates its log");
     bool earlier_cut = r->cut_sequence > r->durable_sequence + 1;
     r->cut_index = earlier_cut && r->cut_index < from ? r->cut_index : from;
     r->cut_sequence = r->save.sequence + 1;

@@ -27,6 +27,16 @@ static void check_role(const struct raft *r)
     CHECK(r->role != RAFT_LEADER || !raft_alone(r) || r->commit <= r->log.durable);
 }
 
+/* Raft thesis 3.8: the term and the commit index never decrease, and a vote never changes within its term. */
+static void check_hard_state(const struct raft *r)
+{
+    const struct raft_hard_state saved = r->saved_state;
+    CHECK(r->term >= saved.term, "term %lu after %lu", (unsigned long)r->term, (unsigned long)saved.term);
+    CHECK(r->term > saved.term || saved.vote == RAFT_NONE || r->vote == saved.vote, "a second vote in term %lu",
+          (unsigned long)r->term);
+    CHECK(r->commit >= saved.commit, "commit %lu after %lu", (unsigned long)r->commit, (unsigned long)saved.commit);
+}
+
 static void check_progress(const struct raft *r)
 {
     for (size_t i = 0; i < r->member_count; i++) {
@@ -46,6 +56,7 @@ static void check_progress(const struct raft *r)
 void raft_check(const struct raft *r)
 {
     check_log(r);
+    check_hard_state(r);
     check_role(r);
     if (r->role == RAFT_LEADER) {
         check_progress(r);

@@ -112,7 +112,7 @@ static void change_simply(struct raft_conf_state *c, const struct raft_conf_chan
 
 /* What depends on who is a member. A leader that is none any more goes on until it is stopped (raft.md): somebody has
  * to tell the others that it was removed. */
-static void changed(struct raft *r)
+static void membership_changed(struct raft *r)
 {
     raft_build_members(r);
     raft_arm_timers(r);
@@ -138,7 +138,7 @@ void raft_apply_conf_change_v2(struct raft *r, const struct raft_conf_change_v2 
     } else {
         change_simply(c, change);
     }
-    changed(r);
+    membership_changed(r);
     if (after != NULL) {
         raft_conf_state_copy(after, c);
     }

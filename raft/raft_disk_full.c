@@ -28,7 +28,7 @@ bool raft_passes_over(struct raft *r)
     return raft_degraded(r) && r->passed_over++ < TIMES_PASSED_OVER;
 }
 
-static uint64_t may_have_room(const struct raft *r, const struct member *m)
+static uint64_t may_have_free_space(const struct raft *r, const struct member *m)
 {
     return m->progress.id == r->id ? !r->full : !m->progress.full;
 }
@@ -44,7 +44,7 @@ void raft_count_room(struct raft *r)
     full = full && !raft_quorum_has_room(r);
     r->counts_without_room = full ? r->counts_without_room + 1 : 0;
     if (full && !r->quorum_full && r->counts_without_room < AWAITED_COUNTS) {
-        full = !raft_quorum_of(r, may_have_room);
+        full = !raft_quorum_of(r, may_have_free_space);
     }
     r->heartbeat_wanted = r->heartbeat_wanted || full != r->quorum_full; /* all are told */
     r->quorum_full = full;

@@ -53,7 +53,7 @@ static bool conf_change_waits(const struct raft *r)
     return false;
 }
 
-static bool may_stand(const struct raft *r)
+static bool may_campaign(const struct raft *r)
 {
     return raft_is_voter(r, r->id) && !r->installing && !conf_change_waits(r);
 }
@@ -84,7 +84,7 @@ static void become_candidate(struct raft *r)
 /* A request says what this member's log holds, so the log must be durable. It does not wait for the member's own vote:
  * the voters sync at the same time, and none of them starts a rival campaign meanwhile. A pre-vote waits for every sync,
  * because a member whose disk does not respond should not campaign. */
-static void ask_for_votes(struct raft *r, enum campaign kind)
+static void request_votes(struct raft *r, enum campaign kind)
 {
     static const char transfer[] =
         "CampaignTransfer"; /* raft.md: overrides the lease of the leader that asked for it */
@@ -111,24 +111,24 @@ static void campaign(struct raft *r, enum campaign kind)
 {
     if (kind == CAMPAIGN_PRE) {
         become_pre_candidate(r);
-        ask_for_votes(r, kind);
+        request_votes(r, kind);
         raft_poll(r, BALLOT_PRE_VOTE, r->id, true); /* rests on nothing new */
     } else {
         become_candidate(r);
-        ask_for_votes(r, kind);
+        request_votes(r, kind);
     }
 }
 
 void raft_campaign(struct raft *r, enum campaign kind)
 {
-    if (r->role != RAFT_LEADER && may_stand(r)) {
+    if (r->role != RAFT_LEADER && may_campaign(r)) {
         campaign(r, kind);
     }
 }
 
 void raft_campaign_if_alone(struct raft *r)
 {
-    if (r->role == RAFT_FOLLOWER && raft_alone(r) && may_stand(r)) {
+    if (r->role == RAFT_FOLLOWER && raft_alone(r) && may_campaign(r)) {
         campaign(r, CAMPAIGN_ELECTION);
     }
 }

@@ -61,7 +61,7 @@ static bool is_absent(const struct raft *r, uint64_t index)
     return raft_log_slot(&r->log, index, &here) == NULL || !here;
 }
 
-static void want(struct raft *r, struct raft_update *u, uint64_t id, uint64_t from, size_t max_bytes)
+static void request_log_read(struct raft *r, struct raft_update *u, uint64_t id, uint64_t from, size_t max_bytes)
 {
     r->fetch_for = id;
     u->log_read.wanted = true;
@@ -76,7 +76,7 @@ void raft_fetch_fill(struct raft *r, struct raft_update *u)
         return;
     }
     if (r->apply_wants != 0) {
-        want(r, u, RAFT_NONE, r->apply_wants, r->log.bytes_max / 4);
+        request_log_read(r, u, RAFT_NONE, r->apply_wants, r->log.bytes_max / 4);
         u->log_read.to = u->log_read.to < r->commit ? u->log_read.to : r->commit;
         return;
     }
@@ -89,7 +89,7 @@ void raft_fetch_fill(struct raft *r, struct raft_update *u)
         m->fetched.wanted = 0;
         if (from > r->log.start.index && from <= r->log.durable && is_absent(r, from)) {
             r->fetch_next = (r->fetch_next + i + 1) % r->member_count;
-            want(r, u, m->progress.id, from, RAFT_FETCH_BYTES);
+            request_log_read(r, u, m->progress.id, from, RAFT_FETCH_BYTES);
             return;
         }
     }

@@ -68,6 +68,7 @@ void raft_log_append(struct raft_log *l, const struct raft_entry *e)
 /* Forgets the slot at the front. */
 static void pop(struct raft_log *l)
 {
+    CHECK(l->first <= l->durable, "entry %lu would be evicted before it is durable", (unsigned long)l->first);
     drop_data(l, slot(l, l->first));
     l->first++;
     l->head++;
@@ -85,7 +86,7 @@ void raft_log_pass_over(struct raft_log *l, const struct raft_entry *e)
 
 void raft_log_truncate(struct raft_log *l, uint64_t from)
 {
-    CHECK(from >= l->first);
+    CHECK(from >= l->first && from <= l->last + 1);
     for (uint64_t i = from; i <= l->last; i++) {
         drop_data(l, slot(l, i));
     }

@@ -6,6 +6,7 @@
 
 struct raft_position raft_append_own(struct raft *r, enum raft_entry_type type, struct shared *data)
 {
+    CHECK(r->role == RAFT_LEADER, "only a leader creates entries");
     struct raft_entry e = {.index = r->log.last + 1, .term = r->term, .type = type, .data = data};
     raft_log_append(&r->log, &e);
     return (struct raft_position){.index = e.index, .term = e.term};

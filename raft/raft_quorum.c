@@ -69,24 +69,24 @@ uint64_t raft_quorum_read_ack(struct raft *r)
     return quorum_value(r, read_ack_of);
 }
 
-static uint64_t heard_of(const struct raft *r, const struct member *m)
+static uint64_t was_heard(const struct raft *r, const struct member *m)
 {
     return m->progress.id == r->id || m->heard;
 }
 
 bool raft_quorum_heard(struct raft *r)
 {
-    return quorum_value(r, heard_of) > 0;
+    return raft_quorum_of(r, was_heard);
 }
 
-static uint64_t room_of(const struct raft *r, const struct member *m)
+static uint64_t has_free_space(const struct raft *r, const struct member *m)
 {
     return m->progress.id == r->id ? !r->full : m->heard && !m->progress.full;
 }
 
 bool raft_quorum_has_room(struct raft *r)
 {
-    return quorum_value(r, room_of) > 0;
+    return raft_quorum_of(r, has_free_space);
 }
 
 bool raft_quorum_of(struct raft *r, uint64_t (*counts)(const struct raft *r, const struct member *m))

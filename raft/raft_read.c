@@ -56,7 +56,7 @@ void raft_read_answer(struct raft *r, uint64_t context, uint64_t index, int erro
     r->reads[r->read_count++] = (struct raft_read){.context = context, .index = index, .error = error};
 }
 
-static void answer(struct raft *r, struct read_request request)
+static void respond(struct raft *r, struct read_request request)
 {
     if (request.from == RAFT_NONE) {
         raft_read_answer(r, request.context, request.index, 0);
@@ -89,7 +89,7 @@ void raft_reads_begin(struct raft *r, struct read_request request)
     }
     request.index = r->commit;
     if (CANARY(READ_WITHOUT_QUORUM) || (raft_alone(r) && r->confirming.count == 0)) {
-        answer(r, request);
+        respond(r, request);
         return;
     }
     push(&r->confirming, request);
@@ -100,7 +100,7 @@ void raft_reads_confirm(struct raft *r)
 {
     uint64_t position = raft_quorum_read_ack(r);
     while (r->confirming.count > 0 && r->confirmed_reads < position) {
-        answer(r, pop(&r->confirming));
+        respond(r, pop(&r->confirming));
         r->confirmed_reads++;
     }
 }
@@ -139,7 +139,7 @@ static uint64_t next_id(struct raft *r, uint64_t context)
     return id;
 }
 
-static void ask_leader(struct raft *r, struct read_request request)
+static void forward_to_leader(struct raft *r, struct read_request request)
 {
     if (request.data == NULL) {
         request.data = shared_new(8);
@@ -172,12 +172,12 @@ void raft_step_read_index_response(struct raft *r, const struct raft_message *m)
 
 /* --- all ---------------------------------------------------------------------------------------------------------- */
 
-static void begin(struct raft *r, struct read_request request)
+static void route_read(struct raft *r, struct read_request request)
 {
     if (r->role == RAFT_LEADER) {
         raft_reads_begin(r, request);
     } else if (r->leader != RAFT_NONE) {
-        ask_leader(r, request);
+        forward_to_leader(r, request);
     } else if (request.from == RAFT_NONE) {
         push(&r->held_reads, request);
     } else {
@@ -189,12 +189,12 @@ void raft_read_index(struct raft *r, uint64_t context)
 {
     raft_event(r);
     r->dirty = true;
-    begin(r, (struct read_request){.context = context});
+    route_read(r, (struct read_request){.context = context});
 }
 
 void raft_step_read_index(struct raft *r, const struct raft_message *m)
 {
-    begin(r, (struct read_request){.from = m->from, .data = shared_ref(m->entries[0].data)});
+    route_read(r, (struct read_request){.from = m->from, .data = shared_ref(m->entries[0].data)});
 }
 
 void raft_reads_release(struct raft *r)
@@ -203,7 +203,7 @@ void raft_reads_release(struct raft *r)
         return;
     }
     for (size_t n = r->held_reads.count; n > 0; n--) {
-        begin(r, pop(&r->held_reads));
+        route_read(r, pop(&r->held_reads));
     }
 }
 

@@ -54,18 +54,18 @@ void raft_leader_heard(struct raft *r, uint64_t leader)
 void raft_arm_timers(struct raft *r)
 {
     bool leads = r->role == RAFT_LEADER;
-    bool stands = !leads && raft_ids_has(&r->conf.voters, r->id);
-    if (!stands && !leads) {
-        stands = raft_ids_has(&r->conf.voters_outgoing, r->id);
+    bool campaigns = !leads && raft_ids_has(&r->conf.voters, r->id);
+    if (!campaigns && !leads) {
+        campaigns = raft_ids_has(&r->conf.voters_outgoing, r->id);
     }
-    if (!stands) {
+    if (!campaigns) {
         r->election_due_ms = RAFT_NEVER;
     } else if (r->election_due_ms == RAFT_NEVER) {
         r->election_due_ms = r->now_ms + r->election_timeout_ms;
         r->lateness_forgiven = false;
     }
-    bool listened_to = leads && (r->member_count > 1 || raft_member(r, r->id) == NULL);
-    if (!listened_to) {
+    bool has_followers = leads && (r->member_count > 1 || raft_member(r, r->id) == NULL);
+    if (!has_followers) {
         r->heartbeat_due_ms = RAFT_NEVER;
     } else if (r->heartbeat_due_ms == RAFT_NEVER) {
         r->heartbeat_due_ms = r->now_ms + r->heartbeat_ms;
@@ -141,7 +141,7 @@ void raft_peer_connected(struct raft *r)
 
 /* A tick that comes long after its due time means that this process didn't run, not that the others were silent: what
  * they sent waits in the sockets. They get a moment more, once. */
-static bool forgive(struct raft *r, uint64_t *due_ms)
+static bool extend_after_pause(struct raft *r, uint64_t *due_ms)
 {
     uint64_t moment = r->heartbeat_ms;
     if (r->lateness_forgiven || r->now_ms < *due_ms + moment) {
@@ -156,7 +156,7 @@ static void election_timeout(struct raft *r)
 {
     if (r->now_ms >= r->early_due_ms) {
         plan_early_pre_vote(r);
-    } else if (forgive(r, &r->election_due_ms)) {
+    } else if (extend_after_pause(r, &r->election_due_ms)) {
         return;
     } else {
         raft_draw_election_timeout(r);
@@ -168,7 +168,7 @@ static void election_timeout(struct raft *r)
  * for another one. */
 static void check_quorum(struct raft *r)
 {
-    if (forgive(r, &r->check_due_ms)) {
+    if (extend_after_pause(r, &r->check_due_ms)) {
         return;
     }
     if (!raft_quorum_heard(r)) {

@@ -8,7 +8,7 @@
 #define HUNG_ELECTIONS 7 /* the default request timeout: no write that waits for this disk can succeed any more */
 
 /* Who is no member any more has nothing left to lead then (4.2.2), and nobody would tell it of its successor. */
-static void tell_to_stand(struct raft *r, uint64_t to)
+static void send_timeout_now(struct raft *r, uint64_t to)
 {
     raft_message_now(r, RAFT_MSG_TIMEOUT_NOW, to);
     if (raft_member(r, r->id) == NULL) {
@@ -16,7 +16,7 @@ static void tell_to_stand(struct raft *r, uint64_t to)
     }
 }
 
-static void begin(struct raft *r, struct member *to)
+static void start_transfer(struct raft *r, struct member *to)
 {
     r->transferee = to->progress.id;
     r->transfer_due_ms = r->now_ms + r->election_ms;
@@ -24,7 +24,7 @@ static void begin(struct raft *r, struct member *to)
         r->check_due_ms = r->now_ms + r->election_ms;
     }
     if (to->progress.match == r->log.last) {
-        tell_to_stand(r, r->transferee);
+        send_timeout_now(r, r->transferee);
     } else {
         to->append_wanted = true;
     }
@@ -32,7 +32,7 @@ static void begin(struct raft *r, struct member *to)
 }
 
 /* Another one who asks takes the place of the first; asking again for the same changes nothing. */
-static int request(struct raft *r, uint64_t id)
+static int request_transfer(struct raft *r, uint64_t id)
 {
     struct member *to = raft_member(r, id);
     if (to == NULL || to->progress.learner || (to->progress.full && !raft_quorum_full(r))) {
@@ -43,13 +43,13 @@ static int request(struct raft *r, uint64_t id)
     }
     r->transferee = RAFT_NONE;
     if (id != r->id) {
-        begin(r, to);
+        start_transfer(r, to);
     }
     return 0;
 }
 
 /* Priority decides only between members that have every committed entry, since another one would delay the transfer. */
-static bool better_heir(const struct raft *r, const struct member *m, const struct member *than)
+static bool better_transferee(const struct raft *r, const struct member *m, const struct member *than)
 {
     unsigned priority = raft_fitness_decode(m->fitness).priority, other = raft_fitness_decode(than->fitness).priority;
     if (priority != other && m->progress.match >= r->commit && than->progress.match >= r->commit) {
@@ -69,12 +69,13 @@ static uint64_t is_available(const struct raft *r, const struct member *m)
     return m->progress.id != r->id && !m->progress.learner && !m->progress.full && responds(r, m);
 }
 
-static struct member *best_heir(struct raft *r, uint64_t (*qualifies)(const struct raft *r, const struct member *m))
+static struct member *best_transferee(struct raft *r,
+                                      uint64_t (*qualifies)(const struct raft *r, const struct member *m))
 {
     struct member *best = NULL;
     for (size_t i = 0; i < r->member_count; i++) {
         struct member *m = &r->members[i];
-        if (qualifies(r, m) && (best == NULL || better_heir(r, m, best))) {
+        if (qualifies(r, m) && (best == NULL || better_transferee(r, m, best))) {
             best = m;
         }
     }
@@ -94,16 +95,16 @@ int raft_transfer(struct raft *r, uint64_t to)
         return to == RAFT_NONE ? ERR_BAD_LEADER_TRANSFEREE : 0;
     }
     if (to == RAFT_NONE) {
-        const struct member *heir = best_heir(r, is_available);
-        to = heir == NULL ? RAFT_NONE : heir->progress.id;
+        const struct member *transferee = best_transferee(r, is_available);
+        to = transferee == NULL ? RAFT_NONE : transferee->progress.id;
     }
-    return request(r, to);
+    return request_transfer(r, to);
 }
 
 void raft_step_transfer(struct raft *r, const struct raft_message *m)
 {
     if (r->role == RAFT_LEADER) {
-        (void)request(r, m->from);
+        (void)request_transfer(r, m->from);
     } else if (r->role == RAFT_FOLLOWER && r->leader != RAFT_NONE && r->leader != m->from) {
         raft_message_now(r, RAFT_MSG_TRANSFER_LEADER, r->leader)->from = m->from;
     }
@@ -112,7 +113,7 @@ void raft_step_transfer(struct raft *r, const struct raft_message *m)
 void raft_transfer_progress(struct raft *r, struct member *m)
 {
     if (m->progress.id == r->transferee && m->progress.match == r->log.last) {
-        tell_to_stand(r, r->transferee);
+        send_timeout_now(r, r->transferee);
     }
 }
 
@@ -152,28 +153,28 @@ static uint64_t may_be_much_faster(const struct raft *r, const struct member *m)
 /* A leader with a stalled disk still serves slowly, and an election needs a sync on a quorum. So it leaves only for a
  * quorum of much faster members. Once its disk counts as hung, it also counts the members that it cannot hear, because
  * the transferee may reach them. NULL = it stays. */
-static struct member *heir_of_stalled(struct raft *r)
+static struct member *transferee_if_stalled(struct raft *r)
 {
     if (!raft_disk_stalled(r)) {
         return NULL;
     }
     bool hung = r->now_ms >= r->disk_since_ms + (uint64_t)HUNG_ELECTIONS * r->election_ms;
-    return raft_quorum_of(r, hung ? may_be_much_faster : is_much_faster) ? best_heir(r, is_much_faster) : NULL;
+    return raft_quorum_of(r, hung ? may_be_much_faster : is_much_faster) ? best_transferee(r, is_much_faster) : NULL;
 }
 
 void raft_leave_if_stalled(struct raft *r)
 {
-    struct member *heir = r->transferee == RAFT_NONE ? heir_of_stalled(r) : NULL;
-    if (heir != NULL) {
-        begin(r, heir);
+    struct member *transferee = r->transferee == RAFT_NONE ? transferee_if_stalled(r) : NULL;
+    if (transferee != NULL) {
+        start_transfer(r, transferee);
     }
 }
 
 void raft_leave(struct raft *r)
 {
-    struct member *heir = best_heir(r, is_available);
-    if (heir != NULL) {
-        begin(r, heir);
+    struct member *transferee = best_transferee(r, is_available);
+    if (transferee != NULL) {
+        start_transfer(r, transferee);
     } else {
         raft_become_follower(r, r->term, RAFT_NONE);
     }
@@ -183,7 +184,7 @@ void raft_transfer_timeout(struct raft *r)
 {
     r->transferee = RAFT_NONE;
     r->dirty = true;
-    if (heir_of_stalled(r) != NULL || raft_degraded(r)) {
+    if (transferee_if_stalled(r) != NULL || raft_degraded(r)) {
         raft_become_follower(r, r->term, RAFT_NONE);
     } else {
         raft_leave_joint(r); /* it may have stood in the way */

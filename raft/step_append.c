@@ -8,11 +8,11 @@ static void reject(struct raft *r, const struct raft_message *m)
 {
     uint64_t hint = m->index < r->log.last ? m->index : r->log.last;
     hint = raft_log_last_of_term(&r->log, hint, m->log_term);
-    struct raft_message *answer = raft_message_durable(r, RAFT_MSG_APPEND_RESPONSE, m->from);
-    answer->reject = true;
-    answer->index = m->index;
-    answer->reject_hint = hint;
-    answer->log_term = raft_log_term(&r->log, hint);
+    struct raft_message *response = raft_message_durable(r, RAFT_MSG_APPEND_RESPONSE, m->from);
+    response->reject = true;
+    response->index = m->index;
+    response->reject_hint = hint;
+    response->log_term = raft_log_term(&r->log, hint);
 }
 
 /* Figure 3.1, steps 3 and 4. An entry that is there already stays: the message may be an old one, and what follows in

@@ -9,16 +9,16 @@ void raft_step_heartbeat(struct raft *r, const struct raft_message *m)
 {
     raft_commit_to(r, m->commit);
     r->quorum_full = m->reject;
-    struct raft_message *answer = raft_message_now(r, RAFT_MSG_HEARTBEAT_RESPONSE, m->from);
-    answer->reject = r->full;
-    answer->reject_hint = raft_fitness_encode(r->fitness);
-    answer->context_len = m->context_len;
-    memcpy(answer->context, m->context, m->context_len);
+    struct raft_message *response = raft_message_now(r, RAFT_MSG_HEARTBEAT_RESPONSE, m->from);
+    response->reject = r->full;
+    response->reject_hint = raft_fitness_encode(r->fitness);
+    response->context_len = m->context_len;
+    memcpy(response->context, m->context, m->context_len);
 }
 
 /* Raft thesis 6.4, step 3: an echo confirms all reads up to the number in it. What is no number of ours is none: a
  * leader counts its reads from one. */
-static void confirm(struct raft *r, const struct raft_message *m, struct member *from)
+static void confirm_reads(struct raft *r, const struct raft_message *m, struct member *from)
 {
     if (m->context_len != 8) {
         return;
@@ -43,5 +43,5 @@ void raft_step_heartbeat_response(struct raft *r, const struct raft_message *m)
     if (from->progress.match < r->log.last || from->progress.state == RAFT_PROBE) {
         from->append_wanted = true; /* what was sent may be lost */
     }
-    confirm(r, m, from);
+    confirm_reads(r, m, from);
 }

@@ -33,15 +33,15 @@ static bool takes_over(const struct raft *r, const struct raft_message *m)
            r->fitness.priority != RAFT_PRIORITY_ARBITER;
 }
 
-static void request(struct raft *r, const struct raft_message *m)
+static void handle_request(struct raft *r, const struct raft_message *m)
 {
     bool pre = m->type == RAFT_MSG_PRE_VOTE;
     bool granted = may_vote(r, m) && up_to_date(r, m);
-    struct raft_message *answer =
+    struct raft_message *response =
         raft_message_durable(r, pre ? RAFT_MSG_PRE_VOTE_RESPONSE : RAFT_MSG_VOTE_RESPONSE, m->from);
-    answer->reject = !granted;
+    response->reject = !granted;
     if (granted) {
-        answer->term = m->term; /* of a pre-vote: the term that it is for, not the own one */
+        response->term = m->term; /* of a pre-vote: the term that it is for, not the own one */
         if (!pre) {
             r->vote = CANARY(FORGOTTEN_VOTE) ? RAFT_NONE : m->from;
             raft_draw_election_timeout(r);
@@ -58,7 +58,7 @@ void raft_step_vote(struct raft *r, const struct raft_message *m)
     switch (m->type) {
     case RAFT_MSG_VOTE:
     case RAFT_MSG_PRE_VOTE:
-        request(r, m);
+        handle_request(r, m);
         break;
     case RAFT_MSG_VOTE_RESPONSE:
         if (r->counts_votes) {

@@ -25,7 +25,7 @@ struct exchange {
     struct loop_later freeing;
 };
 
-static void ask(struct exchange *x);
+static void send_request(struct exchange *x);
 
 static void free_exchange(struct loop_later *later)
 {
@@ -61,7 +61,7 @@ static void retire(struct exchange *x)
     }
 }
 
-static void done(struct exchange *x, int error, const char *failure)
+static void finish_call(struct exchange *x, int error, const char *failure)
 {
     struct peer_call *call = x->call;
     call->status = error == 0 ? x->client.status : 0;
@@ -93,20 +93,20 @@ static void on_done(struct http1_client *client, const char *failure)
 {
     struct exchange *x = client->owner;
     if (failure == NULL && x->too_long) {
-        done(x, ERR_IO, "the response is too long");
+        finish_call(x, ERR_IO, "the response is too long");
     } else if (failure == NULL) {
-        done(x, 0, NULL);
+        finish_call(x, 0, NULL);
     } else if (loop_now_ms(x->loop) >= x->until_ms) {
-        done(x, ERR_TIMEOUT, failure);
+        finish_call(x, ERR_TIMEOUT, failure);
     } else if (++x->tried < x->urls.count && !client->answered) {
         x->url_at = (x->url_at + 1) % x->urls.count;
-        ask(x);
+        send_request(x);
     } else {
-        done(x, ERR_IO, failure);
+        finish_call(x, ERR_IO, failure);
     }
 }
 
-static void ask(struct exchange *x)
+static void send_request(struct exchange *x)
 {
     const struct peer_call *call = x->call;
     struct buffer headers = {0};
@@ -136,7 +136,7 @@ static void ask(struct exchange *x)
 static void on_refusal(struct loop_timer *timer)
 {
     struct exchange *x = container_of(timer, struct exchange, refusal);
-    done(x, x->refusal_error, x->refusal_error == ERR_IO ? "no usable URL" : NULL);
+    finish_call(x, x->refusal_error, x->refusal_error == ERR_IO ? "no usable URL" : NULL);
 }
 
 /* The URLs to ask, and where to begin. */
@@ -162,14 +162,14 @@ static int find_urls(const struct peer_transport *t, const struct peer_call *cal
 /* One whose connection leads to the URL that is asked first, or a new one. */
 static struct exchange *new_exchange(struct peer_transport *t, struct loop *loop, const struct url *url)
 {
-    struct http1_ask ask = {0};
+    struct http1_ask request = {0};
     if (t != NULL && url != NULL) {
-        peer_address(t, url, &ask);
+        peer_address(t, url, &request);
         list_each(node, &t->spare_calls)
         {
             struct exchange *x = container_of(node, struct exchange, node);
-            if (x->client.connection != NULL && x->client.port == ask.port && x->client.tls == ask.tls &&
-                strcmp(x->client.host, ask.host) == 0) {
+            if (x->client.connection != NULL && x->client.port == request.port && x->client.tls == request.tls &&
+                strcmp(x->client.host, request.host) == 0) {
                 list_remove(&x->node);
                 t->spare_call_count--;
                 return x;
@@ -210,7 +210,7 @@ void peer_call_start(struct peer_transport *t, struct peer_call *call)
         loop_timer_set(x->loop, &x->refusal, loop_now_ms(x->loop));
         return;
     }
-    ask(x);
+    send_request(x);
 }
 
 void peer_call_cancel(struct peer_call *call)
@@ -227,7 +227,7 @@ void call_close_all(struct peer_transport *t)
     while (!list_empty(&t->calls)) {
         struct exchange *x = list_first(&t->calls, struct exchange, node);
         http1_client_close(&x->client);
-        done(x, ERR_STOPPED, NULL);
+        finish_call(x, ERR_STOPPED, NULL);
     }
     while (!list_empty(&t->spare_calls)) {
         close_exchange(list_first(&t->spare_calls, struct exchange, node));

@@ -19,7 +19,7 @@ struct peer *peer_find(const struct peer_transport *t, uint64_t id)
 /* --- where they are ----------------------------------------------------------------------------------------------- */
 
 /* Nothing that is meant to be kept from others is sent in plain text instead. */
-static void drop_unspoken(const struct peer_transport *t, struct url_list *urls)
+static void drop_unsupported_urls(const struct peer_transport *t, struct url_list *urls)
 {
     bool tls = t != NULL && t->config.tls != NULL;
     size_t kept = 0;
@@ -38,7 +38,7 @@ const char *peer_parse_urls(const struct peer_transport *t, struct arena *arena,
     if (error != NULL || urls->count == 0) {
         return error != NULL ? error : "the URL list is empty";
     }
-    drop_unspoken(t, urls);
+    drop_unsupported_urls(t, urls);
     return urls->count == 0 ? "the URLs require TLS: start this member with --peer-trusted-ca-file, --peer-cert-file "
                               "and --peer-key-file"
                             : NULL;
@@ -54,12 +54,12 @@ void peer_next_url(struct peer *peer)
     peer->url_at = (peer->url_at + 1) % peer->urls.count;
 }
 
-void peer_address(const struct peer_transport *t, const struct url *url, struct http1_ask *ask)
+void peer_address(const struct peer_transport *t, const struct url *url, struct http1_ask *request)
 {
     bool is_path = url->scheme == URL_UNIX || url->scheme == URL_UNIXS;
-    ask->tls = url->scheme == URL_HTTPS ? t->config.tls : NULL;
-    ask->host = url->host;
-    ask->port = is_path ? -1 : url->port;
+    request->tls = url->scheme == URL_HTTPS ? t->config.tls : NULL;
+    request->host = url->host;
+    request->port = is_path ? -1 : url->port;
 }
 
 /* --- what is known of them ---------------------------------------------------------------------------------------- */
@@ -124,7 +124,7 @@ void peer_snapshot_ends(struct peer_snapshots *snapshots, bool good, uint64_t to
 }
 
 /* Peers may come and go in the callbacks: each round looks for the first that is left to tell. */
-static void tell_unreachable(struct loop_later *later)
+static void report_unreachable(struct loop_later *later)
 {
     struct peer_transport *t = container_of(later, struct peer_transport, telling);
     bool more = true;
@@ -152,7 +152,7 @@ void peer_unreachable(struct peer *peer)
     peer->counts.sent_failures++;
     if (!t->telling_queued) {
         t->telling_queued = true;
-        loop_later(t->config.loop, &t->telling, tell_unreachable);
+        loop_later(t->config.loop, &t->telling, report_unreachable);
     }
 }
 

@@ -59,14 +59,14 @@ static void start_next(struct pipeline_slot *slot)
     struct buffer headers = {0};
     buffer_append(&headers, t->headers.data, t->headers.len);
     buffer_printf(&headers, "Content-Type: application/protobuf\r\n");
-    struct http1_ask ask = {.method = "POST",
-                            .target = "/raft",
-                            .headers = buffer_bytes(&headers),
-                            .body = buffer_bytes(&slot->body),
-                            .dial_ms = 1000 + t->config.election_ms,
-                            .idle_ms = PEER_DEADLINE_MS};
-    peer_address(peer->transport, peer_url(peer), &ask);
-    http1_client_start(&slot->client, &ask);
+    struct http1_ask request = {.method = "POST",
+                                .target = "/raft",
+                                .headers = buffer_bytes(&headers),
+                                .body = buffer_bytes(&slot->body),
+                                .dial_ms = 1000 + t->config.election_ms,
+                                .idle_ms = PEER_DEADLINE_MS};
+    peer_address(peer->transport, peer_url(peer), &request);
+    http1_client_start(&slot->client, &request);
     buffer_free(&headers);
 }
 

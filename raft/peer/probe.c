@@ -85,16 +85,16 @@ void probe_send(struct probe *probe)
     if (http1_client_busy(&probe->client)) {
         return;
     }
-    struct http1_ask ask = {.method = "GET",
-                            .target = "/raft/probing",
-                            .headers = buffer_bytes(&probe->peer->transport->headers),
-                            .dial_ms = 2000,
-                            .total_ms = PEER_PROBE_MS};
+    struct http1_ask request = {.method = "GET",
+                                .target = "/raft/probing",
+                                .headers = buffer_bytes(&probe->peer->transport->headers),
+                                .dial_ms = 2000,
+                                .total_ms = PEER_PROBE_MS};
     probe->answer_len = 0;
     probe->asked_ns = clock_monotonic_ns();
     probe->asked_wall_ns = clock_wall_ns();
-    peer_address(probe->peer->transport, peer_url(probe->peer), &ask);
-    http1_client_start(&probe->client, &ask);
+    peer_address(probe->peer->transport, peer_url(probe->peer), &request);
+    http1_client_start(&probe->client, &request);
 }
 
 void probe_restart(struct probe *probe)

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 /* Somebody unknown speaks to this member: it becomes a remote. */
-static void meet(struct peer_transport *t, const struct http1_request *request)
+static void add_unknown_sender(struct peer_transport *t, const struct http1_request *request)
 {
     struct bytes from = http1_header(request, "x-server-from"), urls = http1_header(request, "x-peerurls");
     uint64_t id;
@@ -26,10 +26,10 @@ static bool stream_path(struct bytes path, enum stream_kind *kind, struct bytes 
         [STREAM_MSGAPP] = "/raft/stream/msgapp/",
     };
     for (unsigned i = 0; i < STREAM_KINDS; i++) {
-        const struct bytes folder = bytes_str(kinds[i]);
-        if (bytes_has_prefix(path, folder)) {
+        const struct bytes prefix = bytes_str(kinds[i]);
+        if (bytes_has_prefix(path, prefix)) {
             *kind = (enum stream_kind)i;
-            *from = bytes_skip(path, folder.len);
+            *from = bytes_skip(path, prefix.len);
             return memchr(from->data, '/', from->len) == NULL;
         }
     }
@@ -37,7 +37,7 @@ static bool stream_path(struct bytes path, enum stream_kind *kind, struct bytes 
 }
 
 /* The member that asks, or NULL: refused and answered. */
-static struct peer *asker(struct peer_transport *t, struct http1_request *request, struct bytes from)
+static struct peer *requesting_member(struct peer_transport *t, struct http1_request *request, struct bytes from)
 {
     uint64_t id, to;
     if (!peer_hexadecimal(from, &id)) {
@@ -50,7 +50,7 @@ static struct peer *asker(struct peer_transport *t, struct http1_request *reques
     }
     struct peer *peer = peer_find(t, id);
     if (peer == NULL || peer->remote) {
-        meet(t, request);
+        add_unknown_sender(t, request);
         http1_error(request, 404, "error sender not found");
         return NULL;
     }
@@ -73,7 +73,7 @@ static void stream(struct peer_transport *t, struct http1_request *request)
         http1_error(request, 404, "invalid path");
         return;
     }
-    struct peer *peer = asker(t, request, from);
+    struct peer *peer = requesting_member(t, request, from);
     if (peer != NULL) {
         stream_out_attach(&peer->out[kind], request);
     }
@@ -107,7 +107,7 @@ bool peer_take(void *owner, struct http1_request *request)
         return false; /* peer_handle says what is wrong */
     }
     if (peer_admit(t, request)) {
-        meet(t, request);
+        add_unknown_sender(t, request);
         (post ? post_in_take : snapshot_in_take)(t, request);
     }
     return true;

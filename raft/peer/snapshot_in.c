@@ -22,7 +22,7 @@ struct incoming_snapshot {
     struct loop_later freeing;
 };
 
-static struct incoming_snapshot *of(struct peer_snapshot *snapshot)
+static struct incoming_snapshot *incoming_of(struct peer_snapshot *snapshot)
 {
     return container_of(snapshot, struct incoming_snapshot, snapshot);
 }
@@ -78,7 +78,7 @@ static void not_saved(struct incoming_snapshot *in, const char *why)
 }
 
 /* The message is whole: is it for us? */
-static void begin(struct incoming_snapshot *in, struct bytes encoded)
+static void accept_message(struct incoming_snapshot *in, struct bytes encoded)
 {
     struct peer_transport *t = in->transport;
     const struct peer_config *config = &t->config;
@@ -117,7 +117,7 @@ static void begin(struct incoming_snapshot *in, struct bytes encoded)
     }
 }
 
-static void give(struct incoming_snapshot *in, struct bytes data)
+static void deliver_data(struct incoming_snapshot *in, struct bytes data)
 {
     const struct peer_config *config = &in->transport->config;
     if (data.len == 0) {
@@ -141,7 +141,7 @@ static void take_start(struct incoming_snapshot *in, struct bytes *data)
         return;
     }
     if (in->state == SNAPSHOT_MESSAGE) {
-        begin(in, bytes_of(in->start.data + 8, in->start.len - 8));
+        accept_message(in, bytes_of(in->start.data + 8, in->start.len - 8));
         return;
     }
     in->length = get_be64(in->start.data);
@@ -149,7 +149,7 @@ static void take_start(struct incoming_snapshot *in, struct bytes *data)
     if (in->length > PEER_ENVELOPE_BYTES) {
         undecodable(in, "rafthttp: error limit exceeded");
     } else if (in->length == 0) {
-        begin(in, (struct bytes){0});
+        accept_message(in, (struct bytes){0});
     }
 }
 
@@ -160,7 +160,7 @@ static void on_body(struct http1_request *request, struct bytes data)
         take_start(in, &data);
     }
     if (in->request != NULL && in->state == SNAPSHOT_DATA) {
-        give(in, data);
+        deliver_data(in, data);
     }
 }
 
@@ -183,7 +183,7 @@ static void on_body_end(struct http1_request *request)
 
 void peer_snapshot_more(struct peer_snapshot *snapshot)
 {
-    struct incoming_snapshot *in = of(snapshot);
+    struct incoming_snapshot *in = incoming_of(snapshot);
     if (in->request != NULL) {
         http1_body_resume(in->request);
     }
@@ -191,7 +191,7 @@ void peer_snapshot_more(struct peer_snapshot *snapshot)
 
 void peer_snapshot_done(struct peer_snapshot *snapshot, int error, const char *reason)
 {
-    struct incoming_snapshot *in = of(snapshot);
+    struct incoming_snapshot *in = incoming_of(snapshot);
     struct http1_request *request = in->request;
     const struct raft_message *m = &in->message;
     if (error != 0) {

@@ -25,7 +25,7 @@ static void free_snapshot(struct loop_later *later)
 }
 
 /* The end: the source goes back, then raft hears of it. */
-static void end(struct outgoing_snapshot *snapshot, bool ok)
+static void finish_transfer(struct outgoing_snapshot *snapshot, bool ok)
 {
     struct peer_transport *t = snapshot->transport;
     struct peer_source *source = snapshot->source;
@@ -47,7 +47,7 @@ static void end(struct outgoing_snapshot *snapshot, bool ok)
 
 static void on_refusal(struct loop_timer *timer)
 {
-    end(container_of(timer, struct outgoing_snapshot, refusal), false);
+    finish_transfer(container_of(timer, struct outgoing_snapshot, refusal), false);
 }
 
 static void on_done(struct http1_client *client, const char *failure)
@@ -72,7 +72,7 @@ static void on_done(struct http1_client *client, const char *failure)
         peer_unreachable(peer);
         peer_next_url(peer);
     }
-    end(snapshot, ok);
+    finish_transfer(snapshot, ok);
     if (removed) {
         t->config.events->removed(t->config.owner);
     }
@@ -107,23 +107,23 @@ static void put_envelope(struct buffer *out, const struct raft_message *m)
     put_be64(out->data, out->len - 8);
 }
 
-static void ask(struct outgoing_snapshot *snapshot, const struct peer *peer)
+static void send_request(struct outgoing_snapshot *snapshot, const struct peer *peer)
 {
     struct peer_transport *t = snapshot->transport;
     struct buffer headers = {0};
     buffer_append(&headers, t->headers.data, t->headers.len);
     buffer_printf(&headers, "Content-Type: application/octet-stream\r\n");
-    struct http1_ask ask = {.method = "POST",
-                            .target = "/raft/snapshot",
-                            .headers = buffer_bytes(&headers),
-                            .streamed = true,
-                            .length_known = snapshot->source->size_known,
-                            .length = snapshot->envelope.len + snapshot->source->size_bytes,
-                            .dial_ms = 1000 + t->config.election_ms,
-                            .idle_ms = PEER_SNAPSHOT_IDLE_MS,
-                            .answer_ms = PEER_SNAPSHOT_IDLE_MS};
-    peer_address(peer->transport, peer_url(peer), &ask);
-    http1_client_start(&snapshot->client, &ask);
+    struct http1_ask request = {.method = "POST",
+                                .target = "/raft/snapshot",
+                                .headers = buffer_bytes(&headers),
+                                .streamed = true,
+                                .length_known = snapshot->source->size_known,
+                                .length = snapshot->envelope.len + snapshot->source->size_bytes,
+                                .dial_ms = 1000 + t->config.election_ms,
+                                .idle_ms = PEER_SNAPSHOT_IDLE_MS,
+                                .answer_ms = PEER_SNAPSHOT_IDLE_MS};
+    peer_address(peer->transport, peer_url(peer), &request);
+    http1_client_start(&snapshot->client, &request);
     buffer_free(&headers);
 }
 
@@ -147,7 +147,7 @@ void peer_send_snapshot(struct peer_transport *t, const struct raft_message *m, 
     put_envelope(&snapshot->envelope, m);
     log_info("sending database snapshot", log_uint("snapshot-index", m->snapshot.index),
              log_hex("remote-peer-id", m->to), log_uint("bytes", source->size_known ? source->size_bytes : 0));
-    ask(snapshot, peer);
+    send_request(snapshot, peer);
 }
 
 void peer_source_ready(struct peer_source *source)
@@ -173,7 +173,7 @@ void snapshot_out_close(struct peer_transport *t, const struct peer *peer)
     {
         struct outgoing_snapshot *snapshot = container_of(node, struct outgoing_snapshot, node);
         if (peer == NULL || snapshot->to == peer->id) {
-            end(snapshot, false);
+            finish_transfer(snapshot, false);
         }
     }
 }

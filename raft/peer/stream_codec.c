@@ -62,7 +62,7 @@ static void make_back(struct stream_writer *w)
 }
 
 /* The next piece of the message; false when there is none. */
-static bool next_piece(struct stream_writer *w)
+static bool next_part(struct stream_writer *w)
 {
     size_t step = w->step++;
     w->head_sent = 0;
@@ -86,7 +86,7 @@ void stream_write_begin(struct stream_writer *w, const struct raft_message *m)
     w->short_frame = w->kind == STREAM_MSGAPP && m->type == RAFT_MSG_APPEND && w->last.index == m->index &&
                      w->last.term == m->log_term && m->log_term == m->term;
     w->step = 0;
-    next_piece(w);
+    next_part(w);
 }
 
 static size_t put(const uint8_t *from, size_t len, uint8_t *out, size_t cap)
@@ -114,7 +114,7 @@ size_t stream_write(struct stream_writer *w, uint8_t *out, size_t cap)
         if (w->data.len > 0) {
             break;
         }
-        if (!next_piece(w)) {
+        if (!next_part(w)) {
             w->last = after(w->message);
             w->message = NULL;
         }

@@ -182,13 +182,13 @@ static void dial(struct stream_in *in)
              t->config.member_id);
     in->tried_ms = loop_now_ms(t->config.loop);
     in->established = in->refused = false;
-    struct http1_ask ask = {.method = "GET",
-                            .target = target,
-                            .headers = buffer_bytes(&headers),
-                            .dial_ms = 1000 + t->config.election_ms,
-                            .idle_ms = PEER_DEADLINE_MS};
-    peer_address(peer->transport, peer_url(peer), &ask);
-    http1_client_start(&in->client, &ask);
+    struct http1_ask request = {.method = "GET",
+                                .target = target,
+                                .headers = buffer_bytes(&headers),
+                                .dial_ms = 1000 + t->config.election_ms,
+                                .idle_ms = PEER_DEADLINE_MS};
+    peer_address(peer->transport, peer_url(peer), &request);
+    http1_client_start(&in->client, &request);
     buffer_free(&headers);
 }
 

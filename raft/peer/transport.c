@@ -144,7 +144,7 @@ void peer_add_remote(struct peer_transport *t, uint64_t id, const char *urls)
 
 static void send_one(struct peer_transport *t, const struct raft_message *m)
 {
-    CHECK(m->type != RAFT_MSG_SNAPSHOT, "snapshots must be sent with peer_send_image");
+    CHECK(m->type != RAFT_MSG_SNAPSHOT, "snapshots must be sent with peer_send_snapshot");
     struct peer *peer = m->to == RAFT_NONE ? NULL : peer_find(t, m->to);
     if (peer == NULL) {
         return;

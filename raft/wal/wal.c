@@ -65,11 +65,6 @@ void wal_set_ids(struct wal *w, struct wal_metadata ids)
     wire_append_number(&w->metadata, 2, ids.cluster_id);
 }
 
-bool wal_failed(const struct wal *w)
-{
-    return w->dead;
-}
-
 unsigned wal_segment_flags(const struct wal *w)
 {
     return WAL_FS_WRITE | (w->no_sync ? 0 : WAL_FS_APPEND);

@@ -162,7 +162,7 @@ static int read_more(struct taking *t)
     return 0;
 }
 
-static int have(struct taking *t, uint64_t len)
+static int ensure_buffered(struct taking *t, uint64_t len)
 {
     int error =
         len <= t->size - t->offset ? 0 : fault(t, ERR_CORRUPT_DATA, "a record extends past the end of the segment");
@@ -173,15 +173,15 @@ static int have(struct taking *t, uint64_t len)
 }
 
 /* Goes over the next frame. */
-static int next(struct taking *t, uint64_t *type)
+static int next_frame(struct taking *t, uint64_t *type)
 {
     struct wal_record record;
     uint64_t n, pad;
-    int error = have(t, 8);
+    int error = ensure_buffered(t, 8);
     if (error == 0 && !wal_record_length(get_le64(t->x->room + t->at), &n, &pad)) {
         error = fault(t, ERR_CORRUPT_DATA, "a record has an invalid length field");
     }
-    error = error != 0 ? error : have(t, 8 + n + pad);
+    error = error != 0 ? error : ensure_buffered(t, 8 + n + pad);
     if (error != 0) {
         return error;
     }
@@ -201,7 +201,7 @@ static int next(struct taking *t, uint64_t *type)
 
 /* --- stretches ---------------------------------------------------------------------------------------------------- */
 
-static int begin(struct taking *t, const struct wal_mark *mark)
+static int open_segment(struct taking *t, const struct wal_mark *mark)
 {
     const struct wal_fs *fs = t->w->fs;
     char *path = wal_path(t->w, mark->segment);
@@ -223,13 +223,13 @@ static int begin(struct taking *t, const struct wal_mark *mark)
 }
 
 /* From one stretch to the next only other records may stand, such as states: where entries were replaced it ends. */
-static int go_on(struct taking *t, const struct wal_mark *mark, bool *ends)
+static int skip_to_mark(struct taking *t, const struct wal_mark *mark, bool *ends)
 {
     int error = 0;
     *ends = mark->segment.sequence != t->segment.sequence;
     while (error == 0 && !*ends && t->offset < mark->offset) {
         uint64_t type;
-        error = next(t, &type);
+        error = next_frame(t, &type);
         *ends = error == 0 && type == WAL_RECORD_ENTRY;
     }
     return error;
@@ -242,7 +242,7 @@ static int take_stretch(struct taking *t, uint64_t due, uint64_t from, uint64_t 
         size_t at = t->at;
         uint32_t crc = t->crc;
         uint64_t type;
-        error = next(t, &type);
+        error = next_frame(t, &type);
         if (error == 0 && type == WAL_RECORD_ENTRY) {
             if (due++ == from) {
                 t->begin = at;
@@ -256,7 +256,8 @@ static int take_stretch(struct taking *t, uint64_t due, uint64_t from, uint64_t 
 }
 
 /* The stretch that has the entry, up to `to` at most, and the term of its last one. */
-static bool find(struct taking *t, uint64_t index, uint64_t to, struct wal_mark *mark, struct raft_position *until)
+static bool find_stretch(struct taking *t, uint64_t index, uint64_t to, struct wal_mark *mark,
+                         struct raft_position *until)
 {
     struct wal_catalog *catalog = &t->w->catalog;
     pthread_mutex_lock(&t->w->lock);
@@ -270,14 +271,14 @@ static bool find(struct taking *t, uint64_t index, uint64_t to, struct wal_mark 
     return found;
 }
 
-static int take(struct taking *t, uint64_t from, uint64_t to, size_t max_bytes)
+static int take_entries(struct taking *t, uint64_t from, uint64_t to, size_t max_bytes)
 {
     struct wal_mark mark;
     struct raft_position until = {0};
-    if (!find(t, from, to, &mark, &until)) {
+    if (!find_stretch(t, from, to, &mark, &until)) {
         return wal_fail(t->reason, ERR_ABSENT, "%s: entry %" PRIu64 " is missing", t->w->dir, from);
     }
-    int error = begin(t, &mark);
+    int error = open_segment(t, &mark);
     bool ends = false;
     while (error == 0 && !ends) {
         error = take_stretch(t, mark.index, from, until.index);
@@ -285,8 +286,8 @@ static int take(struct taking *t, uint64_t from, uint64_t to, size_t max_bytes)
             return error;
         }
         t->x->last = until;
-        ends = until.index == to || t->end >= max_bytes || !find(t, until.index + 1, to, &mark, &until);
-        error = ends ? 0 : go_on(t, &mark, &ends);
+        ends = until.index == to || t->end >= max_bytes || !find_stretch(t, until.index + 1, to, &mark, &until);
+        error = ends ? 0 : skip_to_mark(t, &mark, &ends);
     }
     return error;
 }
@@ -296,7 +297,7 @@ int wal_excerpt_take(struct wal_excerpt *x, struct wal *w, struct wal_metadata m
 {
     struct taking t = {.x = x, .w = w, .reason = reason};
     *x = (struct wal_excerpt){.room = x->room, .room_bytes = x->room_bytes};
-    int error = take(&t, from, to, max_bytes);
+    int error = take_entries(&t, from, to, max_bytes);
     if (error == 0) {
         put_head(&t, metadata);
         put_end(&t);

@@ -3,6 +3,7 @@
  * wal.md "Opening and reading". Nothing in the directory changes until both have succeeded and the caller has
  * accepted the result. */
 #include "base/canary.h"
+#include "base/check.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "base/os/read_error.h"
@@ -74,7 +75,7 @@ static int open_segment(struct opening *o, size_t i)
 }
 
 /* Begins to read segment i. */
-static int begin(struct opening *o, size_t i, uint32_t crc)
+static int start_scan(struct opening *o, size_t i, uint32_t crc)
 {
     int error = open_segment(o, i);
     if (error != 0) {
@@ -141,7 +142,7 @@ static int read_checkpoints(struct opening *o, size_t i, struct checkpoints *c)
 {
     struct wal_record record;
     bool torn;
-    int more, error = begin(o, i, 0);
+    int more, error = start_scan(o, i, 0);
     if (error != 0) {
         return error;
     }
@@ -299,7 +300,7 @@ static int take_record(struct opening *o, const struct wal_record *record, uint6
 
 /* The records of the segment have ended, cleanly or torn. A sync marker after that point proves that more had been
  * synced, so the cause is not a crash. */
-static int refuse_hole(struct opening *o, bool torn)
+static int refuse_gap(struct opening *o, bool torn)
 {
     struct wal_marker marker;
     struct wal_record record;
@@ -327,7 +328,7 @@ static int refuse_hole(struct opening *o, bool torn)
 static int read_segment(struct opening *o, size_t i, uint32_t *crc, uint64_t *offset, bool *torn)
 {
     struct wal_record record;
-    int more, error = begin(o, i, *crc);
+    int more, error = start_scan(o, i, *crc);
     if (error != 0) {
         return error;
     }
@@ -341,7 +342,7 @@ static int read_segment(struct opening *o, size_t i, uint32_t *crc, uint64_t *of
         }
     }
     if (more == 0) {
-        more = refuse_hole(o, *torn);
+        more = refuse_gap(o, *torn);
     }
     if (more == 0 && !o->head_met) {
         more = refuse(o, 0, "a segment has no metadata record");
@@ -435,6 +436,7 @@ static void remove_leftovers(const struct wal *w)
 static int set_superseded_aside(struct opening *o)
 {
     struct wal *w = o->w;
+    CHECK(w->superseded < w->segment_count, "the last segment is never superseded");
     for (; w->superseded > 0; w->superseded--) {
         char *path = wal_path(w, w->segments[0].name), *aside = mem_printf("%s.damaged", path);
         int error = w->fs->rename(w->fs, path, aside);
@@ -487,7 +489,7 @@ static int list_segments(struct opening *o)
 }
 
 /* What was read becomes the log's. */
-static void keep(struct opening *o, uint64_t offset)
+static void adopt_segments(struct opening *o, uint64_t offset)
 {
     struct wal *w = o->w;
     for (size_t i = 0; i < o->count; i++) {
@@ -502,7 +504,7 @@ static void keep(struct opening *o, uint64_t offset)
     w->checkpoint_index = w->base.index;
 }
 
-static int look(struct opening *o)
+static int inspect(struct opening *o)
 {
     uint64_t offset = 0, stale_end = 0;
     bool torn = false;
@@ -524,16 +526,16 @@ static int look(struct opening *o)
         o->contents->repaired_offset = offset;
         o->contents->repaired_bytes = stale_end - offset;
     }
-    keep(o, offset);
+    adopt_segments(o, offset);
     return 0;
 }
 
-static int run(const struct wal_config *config, bool writing, struct wal **out, struct wal_contents *contents,
-               char **reason)
+static int open_log(const struct wal_config *config, bool writing, struct wal **out, struct wal_contents *contents,
+                    char **reason)
 {
     struct opening o = {.w = wal_new(config), .writing = writing, .reason = reason, .contents = contents};
     *contents = (struct wal_contents){0};
-    int error = look(&o);
+    int error = inspect(&o);
     for (size_t i = 0; i < o.count; i++) {
         if (o.files != NULL && o.files[i] != NULL) {
             config->fs->close(o.files[i]);
@@ -554,7 +556,7 @@ static int run(const struct wal_config *config, bool writing, struct wal **out, 
 
 int wal_open_inspect(const struct wal_config *config, struct wal **out, struct wal_contents *contents, char **reason)
 {
-    return run(config, true, out, contents, reason);
+    return open_log(config, true, out, contents, reason);
 }
 
 int wal_open_finish(struct wal *w, struct wal_contents *contents, char **reason)
@@ -579,14 +581,14 @@ int wal_open(const struct wal_config *config, struct wal **out, struct wal_conte
 
 int wal_verify(const struct wal_config *config, struct wal_contents *contents, char **reason)
 {
-    return run(config, false, NULL, contents, reason);
+    return open_log(config, false, NULL, contents, reason);
 }
 
 int wal_verify_entries(const struct wal_config *config, struct wal_contents *contents,
                        int (*entry)(void *arg, const struct raft_entry *e), void *arg, char **reason)
 {
     struct wal *w;
-    int error = run(config, false, &w, contents, reason);
+    int error = open_log(config, false, &w, contents, reason);
     if (error == 0) {
         error = wal_replay(w, contents->first_index, entry, arg, reason);
         wal_abandon(w);

@@ -46,7 +46,7 @@ static int take(struct reading *r, const struct wal_mark *mark, uint64_t offset,
     return stop;
 }
 
-static void leave_file(struct reading *r)
+static void close_file(struct reading *r)
 {
     if (r->file != NULL) {
         wal_scan_close(&r->scan);
@@ -56,13 +56,13 @@ static void leave_file(struct reading *r)
 }
 
 /* Goes on where the stretch before this one ended, or begins at the mark. */
-static int go_to(struct reading *r, const struct wal_mark *mark)
+static int seek_to_mark(struct reading *r, const struct wal_mark *mark)
 {
     const struct wal_fs *fs = r->w->fs;
     if (r->file != NULL && r->sequence == mark->segment.sequence && r->scan.offset == mark->offset) {
         return 0;
     }
-    leave_file(r);
+    close_file(r);
     char *path = wal_path(r->w, mark->segment);
     int error = fs->open(fs, path, 0, &r->file);
     free(path);
@@ -79,7 +79,7 @@ static int go_to(struct reading *r, const struct wal_mark *mark)
 static int read_stretch(struct reading *r, const struct wal_mark *mark, uint64_t from, uint64_t until)
 {
     uint64_t due = mark->index;
-    int error = go_to(r, mark);
+    int error = seek_to_mark(r, mark);
     while (error == 0 && due <= until) {
         struct wal_record record;
         uint64_t offset = r->scan.offset;
@@ -117,10 +117,10 @@ static int read_stretches(struct reading *r, uint64_t from, uint64_t to)
     return 0;
 }
 
-static int walk(struct reading *r, uint64_t from, uint64_t to)
+static int read_range(struct reading *r, uint64_t from, uint64_t to)
 {
     int error = read_stretches(r, from, to);
-    leave_file(r);
+    close_file(r);
     return error;
 }
 
@@ -128,7 +128,7 @@ int wal_replay(struct wal *w, uint64_t from, int (*entry)(void *arg, const struc
                char **reason)
 {
     struct reading r = {.w = w, .reason = reason, .entry = entry, .arg = arg};
-    return w->catalog.last < w->catalog.first ? 0 : walk(&r, from, w->catalog.last);
+    return w->catalog.last < w->catalog.first ? 0 : read_range(&r, from, w->catalog.last);
 }
 
 struct collected {
@@ -162,7 +162,7 @@ int wal_read(struct wal *w, uint64_t from, uint64_t to, size_t max_bytes, struct
 {
     struct collected c = {.max_bytes = max_bytes};
     struct reading r = {.w = w, .reason = reason, .entry = collect, .arg = &c};
-    int error = walk(&r, from, to);
+    int error = read_range(&r, from, to);
     if (error != 0 && error != ENOUGH) {
         wal_entries_free(c.entries, c.count);
         return error;

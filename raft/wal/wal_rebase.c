@@ -1,6 +1,7 @@
 /* Replaces a WAL with one that begins at a later checkpoint (wal.md "Salvage and rebase"). The new log is a single
  * segment with the next sequence number. Renaming it into place is the commit point: it has the newest checkpoint, so
  * wal_open reads no earlier segment from then on. */
+#include "base/check.h"
 #include "base/error.h"
 #include "raft/wal/wal_impl.h"
 #include "raft/wal/wal_salvage.h"
@@ -109,6 +110,10 @@ static void adopt(struct wal *old, struct wal *fresh)
 
 static int publish(struct wal *old, struct wal *fresh, const char *temporary, char **reason)
 {
+    CHECK(fresh->waiting_bytes == 0 && !fresh->state_waits, "the new segment is incomplete");
+    CHECK(fresh->state.term > old->state.term ||
+              (fresh->state.term == old->state.term && fresh->state.vote == old->state.vote),
+          "a rebase would forget a term or a vote");
     char *path = wal_path(fresh, wal_tail(fresh)->name);
     int error = old->fs->rename(old->fs, temporary, path);
     error = error != 0 ? error : old->fs->sync_dir(old->fs, old->dir);
@@ -166,6 +171,7 @@ static int move_segment(const struct wal *w, struct wal_name name, const char *d
 
 static int move_old_segments(struct wal *w, const char *dir, char **reason)
 {
+    CHECK(w->segment_count == 1, "the old segments are still in use");
     struct wal_name *names = NULL;
     size_t count = 0;
     int error = wal_names_list(w->fs, w->dir, &names, &count);

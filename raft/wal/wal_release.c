@@ -1,4 +1,5 @@
 /* Releases and removes old WAL segments. */
+#include "base/check.h"
 #include "base/error.h"
 #include "raft/wal/wal_impl.h"
 #include <errno.h>
@@ -7,6 +8,8 @@
 /* Removes the oldest segment if nobody holds it. ERR_LOCKED: somebody does. */
 static int remove_oldest(struct wal *w)
 {
+    CHECK(w->segment_count > 1 && w->segments[1].name.index <= w->checkpoint_index,
+          "the oldest segment has entries that no checkpoint covers");
     struct wal_segment *oldest = &w->segments[0];
     struct wal_file *file;
     if (oldest->file != NULL) {
@@ -33,7 +36,7 @@ static int remove_oldest(struct wal *w)
 
 /* How many segments a checkpoint makes needless: those before the newest one that begins below it (as etcd; the entry
  * at the checkpoint itself stays, so that its term can be compared with the store's). */
-static size_t needless(const struct wal *w, uint64_t index)
+static size_t obsolete_segments(const struct wal *w, uint64_t index)
 {
     size_t n = 0;
     while (n + 1 < w->segment_count && w->segments[n + 1].name.index < index) {
@@ -81,7 +84,7 @@ static bool is_held(struct wal *w)
 
 int wal_release(struct wal *w, uint64_t index, size_t max_files, size_t *removed)
 {
-    size_t left = needless(w, index), gone = 0;
+    size_t left = obsolete_segments(w, index), gone = 0;
     int error = 0;
     for (size_t i = 0; i < left; i++) {
         if (w->segments[i].file != NULL) {

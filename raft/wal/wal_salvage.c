@@ -32,7 +32,7 @@ struct salvaging {
     } earlier; /* the latest run that has the entry after that index and does not end the log */
 };
 
-static void note_damage(struct salvaging *s, uint64_t offset, const char *why)
+static void record_corruption(struct salvaging *s, uint64_t offset, const char *why)
 {
     if (s->out->damage == NULL) {
         char *path = wal_path(s->w, s->segment);
@@ -43,7 +43,7 @@ static void note_damage(struct salvaging *s, uint64_t offset, const char *why)
 
 static void break_chain(struct salvaging *s, uint64_t offset, const char *why)
 {
-    note_damage(s, offset, why);
+    record_corruption(s, offset, why);
     s->chained = s->state_known = s->end_known = false;
     s->pending = (struct raft_position){0};
     s->w->catalog.interrupted = true;
@@ -305,7 +305,7 @@ static void end_segment(struct salvaging *s, const struct stop *stop, bool last)
     } else if (stop->result == WAL_SCAN_END || (last && stop->result == WAL_SCAN_TORN)) {
         return;
     } else if (last && stop->result == WAL_SCAN_CORRUPT && hides_no_record(s, stop)) {
-        note_damage(s, stop->offset, stop->why);
+        record_corruption(s, stop->offset, stop->why);
     } else {
         break_chain(s, stop->offset, stop->why);
     }
@@ -365,7 +365,7 @@ static void summarize(struct salvaging *s)
         break_chain(s, s->scan.offset, "the WAL ends before its commit index");
     }
     if (out->snapshot.index < w->base.index) {
-        note_damage(s, 0, "no snapshot record precedes the first entry");
+        record_corruption(s, 0, "no snapshot record precedes the first entry");
     }
     out->metadata = w->ids;
     out->end_intact = s->chained && s->state_known;

@@ -68,9 +68,8 @@ int wal_rebase(struct wal_salvage *salvage, const struct wal_rebase *rebase, cha
 /* --- an open log -------------------------------------------------------------------------------------------------- */
 
 /* wal_rebase for an open log, on the thread that owns it. The hard state comes from memory, and only the entries after
- * the checkpoint are read. If it fails, the log remains usable unless wal_failed says otherwise. */
+ * the checkpoint are read. After a failure other than ERR_IO, the log remains usable. */
 int wal_rebase_open(struct wal *w, const struct wal_rebase *rebase, char **reason);
-bool wal_failed(const struct wal *w); /* every further write fails with ERR_IO */
 
 struct wal_segment_file {
     char *path;

@@ -77,7 +77,7 @@ static bool frame_at(struct wal_scan *s, uint64_t offset, struct wal_record *rec
 }
 
 /* Do two records, of which the second continues the first's checksum, begin behind offset and before end? */
-static bool goes_on(struct wal_scan *s, uint64_t offset, uint64_t region_end)
+static bool records_follow(struct wal_scan *s, uint64_t offset, uint64_t region_end)
 {
     for (offset += 8; offset < region_end && s->error == 0; offset += 8) {
         struct wal_record a, b;
@@ -92,9 +92,9 @@ static bool goes_on(struct wal_scan *s, uint64_t offset, uint64_t region_end)
     return false;
 }
 
-static enum wal_scan_result over_the_end(struct wal_scan *s)
+static enum wal_scan_result classify_overrun(struct wal_scan *s)
 {
-    bool more = goes_on(s, s->offset, s->size);
+    bool more = records_follow(s, s->offset, s->size);
     if (s->error != 0) {
         return WAL_SCAN_FAILED;
     }
@@ -104,13 +104,13 @@ static enum wal_scan_result over_the_end(struct wal_scan *s)
 }
 
 /* The record is whole, but bad: a crash or damage? `in` is not valid any more afterwards. */
-static enum wal_scan_result damaged(struct wal_scan *s, struct bytes in, const char *fault)
+static enum wal_scan_result classify_bad_record(struct wal_scan *s, struct bytes in, const char *fault)
 {
     s->fault = fault;
     if (!wal_record_torn(in, s->offset + 8)) {
         return WAL_SCAN_CORRUPT;
     }
-    bool more = goes_on(s, s->offset, s->offset + 8 + in.len);
+    bool more = records_follow(s, s->offset, s->offset + 8 + in.len);
     if (s->error != 0) {
         return WAL_SCAN_FAILED;
     }
@@ -147,7 +147,7 @@ enum wal_scan_result wal_scan_next(struct wal_scan *s, struct wal_record *record
         return WAL_SCAN_CORRUPT;
     }
     if (n > left - 8 || pad > left - 8 - n) {
-        return over_the_end(s);
+        return classify_overrun(s);
     }
     p = bytes_at(s, s->offset, (size_t)(8 + n + pad));
     if (p == NULL) {
@@ -156,10 +156,10 @@ enum wal_scan_result wal_scan_next(struct wal_scan *s, struct wal_record *record
     s->frame = bytes_of(p, (size_t)(8 + n + pad));
     struct bytes in = bytes_of(p + 8, (size_t)n);
     if (wal_record_decode(in, record) != 0) {
-        return damaged(s, in, "a record can't be parsed");
+        return classify_bad_record(s, in, "a record can't be parsed");
     }
     if (record->type < WAL_RECORD_METADATA || record->type > WAL_RECORD_SNAPSHOT || !has_its_data(record)) {
-        return damaged(s, in, "a record's type is invalid or does not match its data");
+        return classify_bad_record(s, in, "a record's type is invalid or does not match its data");
     }
     uint32_t crc = s->crc;
     if (record->type != WAL_RECORD_CRC) {
@@ -168,7 +168,7 @@ enum wal_scan_result wal_scan_next(struct wal_scan *s, struct wal_record *record
         crc = record->crc;
     }
     if (crc != record->crc) {
-        return damaged(s, in, "a record's checksum doesn't match");
+        return classify_bad_record(s, in, "a record's checksum doesn't match");
     }
     s->crc = crc;
     s->offset += 8 + n + pad;

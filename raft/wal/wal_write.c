@@ -116,6 +116,7 @@ void wal_add_state(struct wal *w)
 
 void wal_add_snapshot(struct wal *w, struct raft_position at, const struct raft_conf_state *conf)
 {
+    CHECK(conf != NULL || at.index == 0, "a checkpoint without a membership could not be read back");
     struct buffer data = {0}, members = {0};
     wire_append_number(&data, 1, at.index);
     wire_append_number(&data, 2, at.term);
@@ -162,7 +163,7 @@ void wal_update_space(struct wal *w)
 }
 
 /* The log can't go on: what the file holds now is not known. */
-static int die(struct wal *w, const char *what, struct wal_name name, uint64_t offset, int negative_errno)
+static int fail_permanently(struct wal *w, const char *what, struct wal_name name, uint64_t offset, int negative_errno)
 {
     char *path = wal_path(w, name);
     w->dead = true;
@@ -188,7 +189,7 @@ static int make_room(struct wal *w, uint64_t bytes)
         return 0;
     }
     if (wal_error(error) != ERR_DISK_FULL) {
-        return die(w, "allocate", tail->name, w->allocated, error);
+        return fail_permanently(w, "allocate", tail->name, w->allocated, error);
     }
     char *path = wal_path(w, tail->name);
     wal_fail(&w->reason, ERR_DISK_FULL, "allocate %s at offset %" PRIu64 ": %s", path, w->allocated, strerror(-error));
@@ -246,6 +247,7 @@ int wal_save(struct wal *w, const struct raft_entry *entries, size_t count, cons
     }
     pthread_mutex_lock(&w->lock);
     for (size_t i = 0; i < count; i++) {
+        CHECK(entries[i].index == entries[0].index + i, "the entries of a save must be consecutive");
         wal_add_entry(w, &entries[i]);
     }
     pthread_mutex_unlock(&w->lock);
@@ -286,9 +288,11 @@ int wal_write_waiting(struct wal *w, struct wal_file *file)
 
 static int write_tail(struct wal *w)
 {
+    CHECK(!w->dead, "a failed write or sync must not be retried");
+    CHECK(w->offset >= w->synced_bytes, "a write would overwrite synced records");
     uint64_t offset = w->offset;
     int error = wal_write_waiting(w, wal_tail(w)->file);
-    return error == 0 ? 0 : die(w, "write", wal_tail(w)->name, offset, error);
+    return error == 0 ? 0 : fail_permanently(w, "write", wal_tail(w)->name, offset, error);
 }
 
 int wal_flush(struct wal *w)
@@ -307,6 +311,7 @@ uint64_t wal_written_bytes(const struct wal *w)
 
 void wal_note_synced(struct wal *w)
 {
+    CHECK(w->waiting_bytes == 0 && !w->state_waits, "unwritten records would count as durable");
     w->marker_due = !w->no_sync;
     w->synced_crc = w->crc;
     pthread_mutex_lock(&w->lock);
@@ -333,13 +338,14 @@ int wal_write_marker(struct wal *w)
 
 static int sync_tail(struct wal *w)
 {
+    CHECK(!w->dead, "a failed write or sync must not be retried");
     if (w->no_sync) {
         return 0;
     }
     FAILPOINT(walBeforeSync);
     int error = w->fs->sync(wal_tail(w)->file);
     FAILPOINT(walAfterSync);
-    return error == 0 ? 0 : die(w, "sync", wal_tail(w)->name, w->offset, error);
+    return error == 0 ? 0 : fail_permanently(w, "sync", wal_tail(w)->name, w->offset, error);
 }
 
 int wal_sync(struct wal *w)
@@ -444,7 +450,7 @@ int wal_prepare(struct wal *w)
  * grows on. */
 static int cut(struct wal *w)
 {
-    CHECK(w->waiting_bytes == 0);
+    CHECK(w->waiting_bytes == 0 && w->offset == w->synced_bytes, "a segment must be synced before it is cut");
     int error = wal_prepare(w);
     if (error != 0) {
         return 0;
@@ -452,7 +458,7 @@ static int cut(struct wal *w)
     struct wal_segment *tail = wal_tail(w);
     struct wal_name name = {.sequence = tail->name.sequence + 1, .index = w->last_index + 1};
     if ((error = w->fs->truncate(tail->file, w->offset)) != 0) {
-        return die(w, "truncate", tail->name, w->offset, error);
+        return fail_permanently(w, "truncate", tail->name, w->offset, error);
     }
     if ((error = sync_tail(w)) != 0) {
         return error;
@@ -474,7 +480,7 @@ static int cut(struct wal *w)
     free(path);
     free(temporary);
     if (error != 0) {
-        return die(w, "begin", name, 0, error);
+        return fail_permanently(w, "begin", name, 0, error);
     }
     wal_add_segment(w, name, w->next);
     w->next = NULL;
