@@ -8,7 +8,7 @@
 #include "kv/mvcc/txn.h"
 #include "raft/raft.pb-c.h"
 
-enum state { STATE_DECODE, STATE_START, STATE_DELETE, STATE_PURGE, STATE_TXN, STATE_REVOKE, STATE_JUDGE };
+enum state { STATE_DECODE, STATE_START, STATE_DELETE, STATE_BULK_DELETE, STATE_TXN, STATE_REVOKE, STATE_AUTHORIZE };
 
 /* Longer entries are decoded in slices, by so many fields for each unit of budget. */
 #define LONG_ENTRY_BYTES ((size_t)16 * 1024)
@@ -120,7 +120,7 @@ Etcdserverpb__ResponseHeader *kv_header(struct arena *arena, int64_t revision)
         message_;                                                                                                      \
     })
 
-static int answer(struct kv_apply *apply, void *response)
+static int respond(struct kv_apply *apply, void *response)
 {
     apply->response = response;
     return KV_DONE;
@@ -166,7 +166,7 @@ static int start_put(struct kv *kv, struct kv_apply *apply)
         return error;
     }
     kv_write_end(kv);
-    answer(apply, response);
+    respond(apply, response);
     return quota_after(kv, apply, over);
 }
 
@@ -182,13 +182,13 @@ static int start_delete(struct kv *kv, struct kv_apply *apply)
     const Etcdserverpb__DeleteRangeRequest *request = apply->request->delete_range;
     Etcdserverpb__DeleteRangeResponse *response = response_new(apply, DeleteRangeResponse, delete_range_response);
     bool prev = request->prev_kv && apply->wanted;
-    answer(apply, response);
+    respond(apply, response);
     if ((!prev || apply->deferred.above_bytes != 0) && bulk_delete_fits(kv, request)) {
         if (prev) {
             deferred_add_previous(kv, &apply->deferred, apply->arena, &response->base, request->key,
                                   request->range_end);
         }
-        apply->state = STATE_PURGE;
+        apply->state = STATE_BULK_DELETE;
         return KV_MORE;
     }
     struct work *work = work_new(apply, STATE_DELETE);
@@ -198,14 +198,14 @@ static int start_delete(struct kv *kv, struct kv_apply *apply)
 }
 
 /* Everything that the answer says is true when it is made; what is left to be done is kv_bulk_delete_step's. */
-static int continue_purge(struct kv *kv, struct kv_apply *apply, size_t *budget)
+static int continue_bulk_delete(struct kv *kv, struct kv_apply *apply, size_t *budget)
 {
     if (bulk_delete_decide(kv, apply->request->delete_range, budget) == KV_MORE) {
         return KV_MORE;
     }
     Etcdserverpb__DeleteRangeResponse *response = (Etcdserverpb__DeleteRangeResponse *)apply->response;
     response->header = kv_header(apply->arena, kv->revision);
-    response->deleted = kv->purge.keys;
+    response->deleted = kv->bulk_delete.keys;
     return KV_DONE;
 }
 
@@ -240,7 +240,7 @@ static int continue_txn(struct kv *kv, struct kv_apply *apply, size_t *budget)
         return progress;
     }
     kv_write_end(kv);
-    answer(apply, response);
+    respond(apply, response);
     return quota_after(kv, apply, work->over_quota);
 }
 
@@ -253,7 +253,7 @@ static int start_compaction(struct kv *kv, struct kv_apply *apply)
     Etcdserverpb__CompactionResponse *response = response_new(apply, CompactionResponse, compaction_response);
     response->header = kv_header(apply->arena, kv->revision);
     apply->effects |= KV_EFFECT_COMPACTION;
-    return answer(apply, response);
+    return respond(apply, response);
 }
 
 /* --- leases ------------------------------------------------------------------------------------------------------- */
@@ -281,7 +281,7 @@ static int start_grant(struct kv *kv, struct kv_apply *apply)
     response->id = grant->id;
     response->ttl = ttl_s;
     apply->effects |= KV_EFFECT_LEASES;
-    answer(apply, response);
+    respond(apply, response);
     return quota_after(kv, apply, over);
 }
 
@@ -316,7 +316,7 @@ static int continue_revoke(struct kv *kv, struct kv_apply *apply, size_t *budget
     Etcdserverpb__LeaseRevokeResponse *response = response_new(apply, LeaseRevokeResponse, lease_revoke_response);
     response->header = kv_header(apply->arena, kv->revision);
     apply->effects |= KV_EFFECT_LEASES;
-    return answer(apply, response);
+    return respond(apply, response);
 }
 
 static int start_checkpoint(struct kv *kv, struct kv_apply *apply)
@@ -337,7 +337,7 @@ static int start_checkpoint(struct kv *kv, struct kv_apply *apply)
         response_new(apply, LeaseCheckpointResponse, lease_checkpoint_response);
     response->header = kv_header(apply->arena, kv->revision);
     apply->effects |= KV_EFFECT_LEASES;
-    return answer(apply, response);
+    return respond(apply, response);
 }
 
 /* --- cluster facts ------------------------------------------------------------------------------------------------ */
@@ -348,7 +348,7 @@ static int start_alarm(struct kv *kv, struct kv_apply *apply)
     Etcdserverpb__AlarmResponse *response = alarm_apply(kv, apply->request->alarm, apply->arena, &changed);
     response->header = kv_header(apply->arena, kv->revision);
     apply->effects |= changed ? KV_EFFECT_ALARMS : 0;
-    return answer(apply, response);
+    return respond(apply, response);
 }
 
 /* 1300 to 1302. store false: the entry's rows are in the store already, only memory follows. */
@@ -418,7 +418,7 @@ static int start_allowed(struct kv *kv, struct kv_apply *apply)
 }
 
 /* Judged by what the log says of users up to here, whoever proposed it at which member. */
-static int continue_judgement(struct kv *kv, struct kv_apply *apply, size_t *budget)
+static int continue_authorization(struct kv *kv, struct kv_apply *apply, size_t *budget)
 {
     int progress = authorize_step(apply->work, budget);
     return progress == KV_DONE ? start_allowed(kv, apply) : progress == KV_MORE ? KV_MORE : refuse(apply, progress);
@@ -443,7 +443,7 @@ static int start_key_request(struct kv *kv, struct kv_apply *apply)
     if (apply->work == NULL) {
         return error != 0 ? refuse(apply, error) : start_allowed(kv, apply);
     }
-    apply->state = STATE_JUDGE;
+    apply->state = STATE_AUTHORIZE;
     return KV_MORE;
 }
 
@@ -477,12 +477,12 @@ static int start_auth(struct kv *kv, struct kv_apply *apply)
         Etcdserverpb__AuthenticateResponse *response = response_new(apply, AuthenticateResponse, authenticate_response);
         response->header = kv_header(apply->arena, kv->revision);
         response->token = entry.token;
-        return answer(apply, response);
+        return respond(apply, response);
     }
     Etcdserverpb__AuthEnableResponse *response = response_new(apply, AuthEnableResponse, auth_enable_response);
     response->base.descriptor = auth_response(apply->request);
     response->header = kv_header(apply->arena, kv->revision);
-    return answer(apply, response);
+    return respond(apply, response);
 }
 
 static int start_request(struct kv *kv, struct kv_apply *apply)
@@ -538,14 +538,14 @@ static int proceed(struct kv *kv, struct kv_apply *apply, size_t *budget)
         return KV_MORE;
     case STATE_DELETE:
         return continue_delete(kv, apply, budget);
-    case STATE_PURGE:
-        return continue_purge(kv, apply, budget);
+    case STATE_BULK_DELETE:
+        return continue_bulk_delete(kv, apply, budget);
     case STATE_TXN:
         return continue_txn(kv, apply, budget);
     case STATE_REVOKE:
         return continue_revoke(kv, apply, budget);
-    case STATE_JUDGE:
-        return continue_judgement(kv, apply, budget);
+    case STATE_AUTHORIZE:
+        return continue_authorization(kv, apply, budget);
     default:
         if (bulk_delete_blocks(kv, apply->request)) {
             bulk_delete_step(kv, budget);
@@ -574,7 +574,7 @@ int kv_apply_step(struct kv *kv, struct kv_apply *apply, size_t budget)
     CHECK(kv->applying, "no entry is being applied");
     int progress = KV_MORE;
     while (progress == KV_MORE && budget > 0) {
-        bool starting = apply->state == STATE_START || apply->state == STATE_JUDGE;
+        bool starting = apply->state == STATE_START || apply->state == STATE_AUTHORIZE;
         progress = proceed(kv, apply, &budget);
         if (progress == KV_MORE && !starting) {
             break; /* it stopped for a bound of its own, such as bytes read */

@@ -19,6 +19,6 @@ struct authorization *authorize_entry(struct kv *kv, struct auth_who who,
 struct authorization *authorize_txn(struct kv *kv, struct auth_who who, const Etcdserverpb__TxnRequest *txn,
                                     struct arena *arena);
 /* KV_DONE: it may; KV_MORE; or the error. Nothing else is applied between two steps of an entry's judgement. */
-int authorize_step(struct authorization *judge, size_t *budget);
+int authorize_step(struct authorization *check, size_t *budget);
 
 #endif

@@ -9,8 +9,8 @@ static void check_pending_rows(const struct kv *kv)
     const struct pending *p = &kv->pending;
     for (int64_t main = p->first_main; main < p->first_main + (int64_t)p->main_count; main++) {
         uint64_t first = pending_seek(p, (struct revision){main, 0});
-        uint64_t end =
-            main == kv->purge.main ? first + (uint64_t)kv->purge.sub : pending_seek(p, (struct revision){main + 1, 0});
+        uint64_t end = main == kv->bulk_delete.main ? first + (uint64_t)kv->bulk_delete.sub
+                                                    : pending_seek(p, (struct revision){main + 1, 0});
         for (uint64_t at = first; at < end; at++) {
             struct revision revision = pending_row(p, at)->revision;
             CHECK(revision.main == main && revision.sub == (int64_t)(at - first),
@@ -42,7 +42,7 @@ static void check_batches(const struct kv *kv)
 /* What is held is the sum of the batches' parts, and each brings the store further than the one before it. */
 static void check_batch_queue(const struct kv *kv)
 {
-    size_t held = 0, purged = 0;
+    size_t held = 0, bulk_bytes = 0;
     uint64_t index = kv->stored_index;
     int64_t revision = 0;
     list_each(node, &kv->batches.queue)
@@ -55,10 +55,10 @@ static void check_batch_queue(const struct kv *kv)
         index = batch->index;
         revision = batch->revision;
         held += batch->held;
-        purged += batch->purged;
+        bulk_bytes += batch->bulk_bytes;
     }
-    CHECK(held == kv->batches.held && purged == kv->batches.purged, "batches hold %zu bytes, %zu were counted", held,
-          kv->batches.held);
+    CHECK(held == kv->batches.held && bulk_bytes == kv->batches.bulk_bytes, "batches hold %zu bytes, %zu were counted",
+          held, kv->batches.held);
     CHECK(index <= kv->applied_index && revision <= kv->revision);
 }
 
@@ -76,16 +76,16 @@ static void check_compactions(const struct kv *kv)
     }
 }
 
-static void check_purge(const struct kv *kv)
+static void check_bulk_delete(const struct kv *kv)
 {
-    const struct bulk_delete *p = &kv->purge;
+    const struct bulk_delete *p = &kv->bulk_delete;
     CHECK((p->main == 0) == (p->batch == NULL), "a bulk delete and its batch must exist together");
     CHECK(p->main == 0 || (p->main <= kv->revision && p->sub <= p->keys));
 }
 
 /* The tally of the store's rows, carried on from batch to batch, is that of the index and of what a compaction under way
  * has taken out of it. */
-static void check_tally(const struct kv *kv)
+static void check_digest(const struct kv *kv)
 {
     struct index_digest stored = kv->stored_digest, now = index_digest(kv->index);
     list_each(node, &kv->batches.queue)
@@ -115,13 +115,13 @@ void kv_check(const struct kv *kv, bool whole)
     check_pending(kv);
     check_batches(kv);
     check_compactions(kv);
-    check_purge(kv);
+    check_bulk_delete(kv);
     index_check(kv->index, whole);
     lease_check(kv->leases, whole);
     if (whole) {
         check_pending_rows(kv);
         check_batch_queue(kv);
         check_pins(kv);
-        check_tally(kv);
+        check_digest(kv);
     }
 }

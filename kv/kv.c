@@ -1,4 +1,5 @@
 /* Revision pins, record lookup and the write transaction: the basis of apply, txns, ranges and compaction. */
+#include "base/check.h"
 #include "base/failpoint.h"
 #include "kv/kv_impl.h"
 
@@ -7,11 +8,11 @@
 void kv_pin_take(struct kv *kv, struct kv_pin *pin, int64_t revision)
 {
     pin->revision = revision;
-    struct list *behind = kv->pins.prev;
-    while (behind != &kv->pins && container_of(behind, struct kv_pin, node)->revision > revision) {
-        behind = behind->prev;
+    struct list *previous = kv->pins.prev;
+    while (previous != &kv->pins && container_of(previous, struct kv_pin, node)->revision > revision) {
+        previous = previous->prev;
     }
-    list_push_front(behind, &pin->node);
+    list_push_front(previous, &pin->node);
 }
 
 void kv_pin_drop(struct kv_pin *pin)
@@ -105,10 +106,11 @@ int kv_row_at(struct kv *kv, struct bytes key_bytes, int64_t revision, struct bu
 
 void kv_write_begin(struct kv *kv)
 {
+    CHECK(kv->applying && !kv_write_dirty(kv), "a write transaction starts outside an entry, or inside another");
     kv->write = (struct kv_write){.main = kv->revision + 1};
 }
 
-static void announce(struct kv *kv, const struct row *row, bool created)
+static void publish_event(struct kv *kv, const struct row *row, bool created)
 {
     if (kv->config.watch == NULL) {
         return;
@@ -126,13 +128,15 @@ static void announce(struct kv *kv, const struct row *row, bool created)
 /* Puts the row where it is found from now on, and on its way to the store. */
 static void add_row(struct kv *kv, struct index_key *key, const struct row *row, const struct index_change *change)
 {
+    CHECK(kv->applying && change->main == kv->revision + 1, "a key is written outside a write transaction");
+    CHECK(!index_range_deleted(kv->index, row_key(row)), "a key is written while a bulk delete covers it");
     index_expect_put_soon(key);
     pending_add(&kv->pending, row);
     index_put(kv->index, key, row_key(row), change);
     kv->write.sub++;
     quotas_written(&kv->quotas, row_key(row));
     traffic_wrote(kv->config.traffic, row_key(row), row->len);
-    announce(kv, row, change->version == 1);
+    publish_event(kv, row, change->version == 1);
 }
 
 /* The key's lease becomes this one. */
@@ -169,6 +173,7 @@ void kv_write_put(struct kv *kv, struct index_key *key, struct bytes key_bytes, 
 
 void kv_write_delete(struct kv *kv, struct index_key *key, bool keep_lease)
 {
+    CHECK(index_change_live(&key->newest), "a deleted key is deleted again");
     struct revision revision = {kv->write.main, kv->write.sub};
     struct row_fields fields = {.key = index_key_bytes(key)};
     const struct row *row = batch_add_row(kv, revision, true, &fields);

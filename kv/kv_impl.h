@@ -55,7 +55,7 @@ struct kv {
     struct list pins;  /* of struct kv_pin, ascending revision */
     size_t kept_bytes; /* of the copies that open ranges keep of partly sent records */
     struct compactions compactions;
-    struct bulk_delete purge;
+    struct bulk_delete bulk_delete;
     struct index_cache_writer index_cache;
     struct quotas quotas;
     struct timeline timeline;

@@ -360,7 +360,7 @@ static int change(struct auth *auth, const Etcdserverpb__InternalRaftRequest *r,
 }
 
 /* A question in the log changes nothing, and no member of today waits for one. */
-static bool is_question(const Etcdserverpb__InternalRaftRequest *r)
+static bool is_read(const Etcdserverpb__InternalRaftRequest *r)
 {
     return r->auth_status != NULL || r->auth_user_get != NULL || r->auth_user_list != NULL ||
            r->auth_role_get != NULL || r->auth_role_list != NULL;
@@ -369,7 +369,7 @@ static bool is_question(const Etcdserverpb__InternalRaftRequest *r)
 int auth_apply(struct auth *auth, struct auth_entry *entry)
 {
     const Etcdserverpb__InternalRaftRequest *r = entry->request;
-    if (r->authenticate != NULL || is_question(r)) {
+    if (r->authenticate != NULL || is_read(r)) {
         return r->authenticate != NULL ? authenticate(auth, entry) : 0;
     }
     const struct auth_who who = {.name = r->header == NULL ? "" : r->header->username};
@@ -378,8 +378,8 @@ int auth_apply(struct auth *auth, struct auth_entry *entry)
     if (error != 0) {
         return error;
     }
-    struct auth_change told;
-    auth_change_begin(auth, r, &told);
+    struct auth_change report;
+    auth_change_begin(auth, r, &report);
     if (r->auth_enable != NULL) {
         error = enable(auth, entry->arena, &changed);
     } else if (r->auth_disable != NULL) {
@@ -391,9 +391,9 @@ int auth_apply(struct auth *auth, struct auth_entry *entry)
         save_revision(auth);
     }
     if (error == 0 || error == ERR_INVALID_AUTH_MGMT) {
-        told.outcome = error != 0 ? AUTH_REFUSED : changed ? AUTH_CHANGED : AUTH_IGNORED;
-        auth_change_keep(auth, r, &told);
+        report.outcome = error != 0 ? AUTH_REFUSED : changed ? AUTH_CHANGED : AUTH_IGNORED;
+        auth_change_keep(auth, r, &report);
     }
-    auth_change_free(&told);
+    auth_change_free(&report);
     return error;
 }

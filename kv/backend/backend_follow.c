@@ -17,6 +17,7 @@ void backend_follow_note(struct backend_follow *f, const struct backend_batch *b
         buffer_append(&f->keys, op->key.data, op->key.len);
     }
     if (batch->index != 0) {
+        CHECK(batch->index >= f->index, "the consistent index moves back to %llu", (unsigned long long)batch->index);
         f->index = batch->index;
         f->term = batch->term != 0 ? batch->term : f->term;
     }
@@ -54,6 +55,7 @@ static int collect(struct backend_follow *f, struct backend_read *read, size_t b
 int backend_follow_step(struct backend_follow *f, struct backend *from, struct backend *to, size_t budget_bytes,
                         bool *same)
 {
+    CHECK(from != to);
     struct backend_batch batch = {0};
     struct backend_read *read;
     int error = backend_read_begin(from, &read);

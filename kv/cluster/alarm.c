@@ -137,7 +137,7 @@ Etcdserverpb__AlarmMember **kv_alarms(const struct kv *kv, Etcdserverpb__AlarmTy
     return list;
 }
 
-static void answer_one(Etcdserverpb__AlarmResponse *response, struct alarm alarm, struct arena *arena)
+static void respond_with(Etcdserverpb__AlarmResponse *response, struct alarm alarm, struct arena *arena)
 {
     response->alarms = arena_alloc(arena, sizeof response->alarms[0]);
     response->alarms[0] = alarm_message(alarm, arena);
@@ -165,13 +165,13 @@ Etcdserverpb__AlarmResponse *alarm_apply(struct kv *kv, const Etcdserverpb__Alar
             *changed = true;
             batch_put(kv, BACKEND_ALARM, bytes_of(row, len), (struct bytes){0});
         }
-        answer_one(response, alarm, arena);
+        respond_with(response, alarm, arena);
         break;
     case ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE:
         if (alarm_remove(&kv->alarms, alarm)) {
             *changed = true;
             batch_delete(kv, BACKEND_ALARM, bytes_of(row, len));
-            answer_one(response, alarm, arena);
+            respond_with(response, alarm, arena);
         }
         break;
     default:

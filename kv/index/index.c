@@ -14,8 +14,8 @@ struct index *index_new(void)
     index->revisions = 0;
     index->past = index->due = NULL;
     index->compacting = false;
-    index->doom = (struct index_range_delete){.main = INT64_MAX};
-    index->births = 0;
+    index->range_tombstone = (struct index_range_delete){.main = INT64_MAX};
+    index->transitions = 0;
     index->ring_floor = 0;
     return index;
 }
@@ -89,7 +89,7 @@ static void history_begin(struct index *index, struct index_key *key)
 }
 
 /* Makes room for one more chunk. */
-static struct index_history *history_room(struct index *index, struct index_key *key)
+static struct index_history *history_reserve(struct index *index, struct index_key *key)
 {
     struct index_history *history = key->history;
     if (history->count == history->capacity) {
@@ -115,7 +115,7 @@ static void history_push(struct index *index, struct index_key *key, const struc
     struct index_history *history = key->history;
     struct chunk *chunk = last_chunk(history);
     if (chunk == NULL || chunk->count == CHUNK_CHANGES) {
-        history = history_room(index, key);
+        history = history_reserve(index, key);
         uint32_t capacity = chunk == NULL ? 2 : CHUNK_CHANGES;
         chunk = slabs_alloc(&index->tree.slabs, chunk_size(capacity));
         chunk->count = 0;
@@ -164,17 +164,17 @@ void index_next(const struct index_key *key, int64_t main, int64_t *created, int
     }
 }
 
-static void ring_add(struct index *index, int64_t main, const struct index_key *key, bool born)
+static void ring_add(struct index *index, int64_t main, const struct index_key *key, bool created)
 {
     if (main <= index->ring_floor) {
         return; /* the ring knows only what is newer */
     }
-    struct birth *slot = &index->ring[index->births % INDEX_RING];
-    if (index->births >= INDEX_RING) {
+    struct transition *slot = &index->ring[index->transitions % INDEX_RING];
+    if (index->transitions >= INDEX_RING) {
         index->ring_floor = slot->main > index->ring_floor ? slot->main : index->ring_floor;
     }
-    *slot = (struct birth){main, key, born};
-    index->births++;
+    *slot = (struct transition){main, key, created};
+    index->transitions++;
 }
 
 struct index_key *index_key_new(struct index *index, struct bytes bytes, const struct index_change *change)
@@ -202,6 +202,8 @@ struct index_key *index_put(struct index *index, struct index_key *key, struct b
         }
         return key;
     }
+    CHECK(change->main > key->newest.main || (change->main == key->newest.main && change->sub > key->newest.sub),
+          "a key changes at revision %lld after %lld", (long long)change->main, (long long)key->newest.main);
     struct index_sum before = index_key_sum(key);
     index_key_change(index, key, change);
     struct index_sum after = index_key_sum(key);
@@ -269,27 +271,28 @@ const struct index_change *index_change_before(const struct index_key *key, int6
 
 void index_range_delete(struct index *index, const struct index_range *range, int64_t main)
 {
-    CHECK(index->doom.main == INT64_MAX && range->end.len > 0,
+    CHECK(index->range_tombstone.main == INT64_MAX && range->end.len > 0,
           "a range tombstone already exists, or the range is empty");
-    index->doom = (struct index_range_delete){.range = *range, .main = main};
+    index->range_tombstone = (struct index_range_delete){.range = *range, .main = main};
     index->ring_floor = main;
 }
 
 void index_range_delete_end(struct index *index)
 {
-    index->doom = (struct index_range_delete){.main = INT64_MAX};
+    index->range_tombstone = (struct index_range_delete){.main = INT64_MAX};
 }
 
 bool index_range_deleted(const struct index *index, struct bytes key)
 {
-    return index->doom.main != INT64_MAX && index_range_has(&index->doom.range, key);
+    return index->range_tombstone.main != INT64_MAX && index_range_has(&index->range_tombstone.range, key);
 }
 
 const struct index_change *index_at(const struct index *index, const struct index_key *key, int64_t main)
 {
     const struct index_change *change = index_change_at(key, main);
     bool live = change != NULL && index_change_live(change);
-    return live && !(main >= index->doom.main && index_range_deleted(index, index_key_bytes(key))) ? change : NULL;
+    return live && !(main >= index->range_tombstone.main && index_range_deleted(index, index_key_bytes(key))) ? change
+                                                                                                              : NULL;
 }
 
 /* The key's last change before `at`, dead or alive. */
@@ -339,10 +342,10 @@ static struct index_sum sum_less(struct index_sum a, struct index_sum b)
 }
 
 /* What the tree counts of the doomed range before this key; NULL = all of it. */
-static struct index_sum doomed_before(const struct index *index, const struct bytes *key)
+static struct index_sum deleted_before(const struct index *index, const struct bytes *key)
 {
-    const struct index_range *range = &index->doom.range;
-    if (index->doom.main == INT64_MAX || (key != NULL && bytes_compare(*key, range->key) <= 0)) {
+    const struct index_range *range = &index->range_tombstone.range;
+    if (index->range_tombstone.main == INT64_MAX || (key != NULL && bytes_compare(*key, range->key) <= 0)) {
         return (struct index_sum){0};
     }
     struct index_sum end;
@@ -358,17 +361,18 @@ static struct index_sum doomed_before(const struct index *index, const struct by
 
 static struct index_sum live_before(const struct index *index, struct bytes key)
 {
-    return sum_less(tree_sum_before(&index->tree, key), doomed_before(index, &key));
+    return sum_less(tree_sum_before(&index->tree, key), deleted_before(index, &key));
 }
 
 static struct index_sum live_first(const struct index *index, uint64_t keys)
 {
     struct index_sum first = tree_sum_first(&index->tree, keys);
-    if (index->doom.main == INT64_MAX || keys <= tree_sum_before(&index->tree, index->doom.range.key).keys) {
+    if (index->range_tombstone.main == INT64_MAX ||
+        keys <= tree_sum_before(&index->tree, index->range_tombstone.range.key).keys) {
         return first;
     }
-    struct index_sum doomed = doomed_before(index, NULL);
-    return sum_less(tree_sum_first(&index->tree, keys + doomed.keys), doomed);
+    struct index_sum deleted = deleted_before(index, NULL);
+    return sum_less(tree_sum_first(&index->tree, keys + deleted.keys), deleted);
 }
 
 /* Sums before the range's start and before its end. */
@@ -377,7 +381,7 @@ static void range_sums(const struct index *index, const struct index_range *rang
 {
     *start = live_before(index, range->key);
     if (end_is_open(range->end)) {
-        *end = sum_less(tree_sum_all(&index->tree), doomed_before(index, NULL));
+        *end = sum_less(tree_sum_all(&index->tree), deleted_before(index, NULL));
     } else if (bytes_compare(range->key, range->end) >= 0) {
         *end = *start;
     } else {
@@ -410,9 +414,9 @@ struct index_sum index_measure_first(const struct index *index, const struct ind
 }
 
 /* How many births and deaths came after main; the ring must reach back so far. */
-static uint64_t births_since(const struct index *index, int64_t main)
+static uint64_t transitions_since(const struct index *index, int64_t main)
 {
-    uint64_t low = index->births < INDEX_RING ? 0 : index->births - INDEX_RING, high = index->births;
+    uint64_t low = index->transitions < INDEX_RING ? 0 : index->transitions - INDEX_RING, high = index->transitions;
     while (low < high) {
         uint64_t middle = low + (high - low) / 2;
         if (index->ring[middle % INDEX_RING].main <= main) {
@@ -421,7 +425,7 @@ static uint64_t births_since(const struct index *index, int64_t main)
             high = middle;
         }
     }
-    return index->births - low;
+    return index->transitions - low;
 }
 
 enum index_counted index_count_at(const struct index *index, const struct index_range *range, int64_t main,
@@ -432,15 +436,15 @@ enum index_counted index_count_at(const struct index *index, const struct index_
     }
     if (!count->begun) {
         uint64_t live = index_measure(index, range).keys;
-        if (births_since(index, main) > 4 * live + 256) {
+        if (transitions_since(index, main) > 4 * live + 256) {
             return INDEX_COUNT_UNKNOWN;
         }
-        *count = (struct index_count){index->births, (int64_t)live, true};
+        *count = (struct index_count){index->transitions, (int64_t)live, true};
     }
     /* What was overwritten meanwhile is at or below ring_floor, so at or below main. */
-    while (count->next > 0 && index->births - count->next < INDEX_RING) {
-        const struct birth *birth = &index->ring[(count->next - 1) % INDEX_RING];
-        if (birth->main <= main) {
+    while (count->next > 0 && index->transitions - count->next < INDEX_RING) {
+        const struct transition *transition = &index->ring[(count->next - 1) % INDEX_RING];
+        if (transition->main <= main) {
             break;
         }
         if (*budget == 0) {
@@ -448,8 +452,8 @@ enum index_counted index_count_at(const struct index *index, const struct index_
         }
         --*budget;
         count->next--;
-        if (index_range_has(range, index_key_bytes(birth->key))) {
-            count->keys += birth->born ? -1 : 1;
+        if (index_range_has(range, index_key_bytes(transition->key))) {
+            count->keys += transition->created ? -1 : 1;
         }
     }
     return INDEX_COUNT_DONE;

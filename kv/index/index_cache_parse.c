@@ -172,7 +172,7 @@ bool index_tombstone_next(struct bytes *tombstones, struct bytes *key, struct in
 }
 
 /* A crash may have cut the last one short. */
-static void read_deaths(struct reading *r)
+static void read_tombstones(struct reading *r)
 {
     while (next_block(r)) {
         buffer_append(&r->cache->tombstones, r->block.data, r->block.len);
@@ -198,7 +198,7 @@ struct index_cache *index_cache_read(bool (*read)(void *arg, uint8_t *to, size_t
     r.cache->last_main = r.cache->index->ring_floor;
     bool whole = !r.wrong;
     if (whole) {
-        read_deaths(&r);
+        read_tombstones(&r);
     }
     buffer_free(&r.block);
     buffer_free(&r.name);

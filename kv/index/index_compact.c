@@ -80,11 +80,11 @@ static bool compact_key(struct compaction_pass *pass, struct index_key *key)
 }
 
 /* Nobody counts below a compaction: a ring that has nothing newer needs no memory. */
-static void ring_settle(struct index *index, int64_t main)
+static void trim_ring(struct index *index, int64_t main)
 {
     enum { PAGE = 64 * 1024 }; /* the largest that there is */
     index->ring_floor = main > index->ring_floor ? main : index->ring_floor;
-    if (index->births > 0 && index->ring[(index->births - 1) % INDEX_RING].main <= main) {
+    if (index->transitions > 0 && index->ring[(index->transitions - 1) % INDEX_RING].main <= main) {
         uintptr_t from = ((uintptr_t)index->ring + PAGE - 1) / PAGE * PAGE;
         memory_give_back((void *)from, ((uintptr_t)(index->ring + INDEX_RING) - from) / PAGE * PAGE);
     }
@@ -93,6 +93,8 @@ static void ring_settle(struct index *index, int64_t main)
 bool index_compact(struct index *index, int64_t main, size_t *budget,
                    void (*drop)(void *arg, const struct index_key *key, const struct index_change *change), void *arg)
 {
+    CHECK(index->range_tombstone.main == INT64_MAX || main < index->range_tombstone.main,
+          "a compaction overtakes a bulk delete");
     struct compaction_pass pass = {index, main, *budget, drop, arg};
     if (!index->compacting) {
         index->due = index->past;
@@ -110,7 +112,7 @@ bool index_compact(struct index *index, int64_t main, size_t *budget,
     }
     index->compacting = index->due != NULL;
     if (!index->compacting) {
-        ring_settle(index, main);
+        trim_ring(index, main);
     }
     *budget = pass.budget;
     return !index->compacting;

@@ -18,10 +18,10 @@ struct index_history {
     struct chunk *chunks[];
 };
 
-struct birth {
+struct transition {
     int64_t main;
     const struct index_key *key;
-    bool born; /* else died */
+    bool created; /* else died */
 };
 
 struct index_range_delete {
@@ -31,14 +31,14 @@ struct index_range_delete {
 
 struct index {
     struct tree tree;
-    struct index_range_delete doom;
+    struct index_range_delete range_tombstone;
     uint64_t revisions;
     struct index_key *past; /* the keys that a compaction has to look at */
     struct index_key *due;  /* those of them that the one under way has not looked at yet */
     bool compacting;
-    uint64_t births;    /* ever put into the ring */
-    int64_t ring_floor; /* the ring knows all births and deaths with main > this */
-    struct birth ring[INDEX_RING];
+    uint64_t transitions; /* ever put into the ring */
+    int64_t ring_floor;   /* the ring knows all births and deaths with main > this */
+    struct transition ring[INDEX_RING];
 };
 
 /* One number goes into a hash, and none is lost: for each state, different numbers lead to different states. */

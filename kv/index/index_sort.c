@@ -81,9 +81,9 @@ static bool sort_by_byte(const struct sort_item *from, struct sort_item *to, siz
     return true;
 }
 
-static void sort_by_heads(struct sort_item *items, struct sort_item *room, size_t count)
+static void sort_by_heads(struct sort_item *items, struct sort_item *scratch, size_t count)
 {
-    struct sort_item *from = items, *to = room;
+    struct sort_item *from = items, *to = scratch;
     for (unsigned shift = 0; shift < 64; shift += 8) {
         if (sort_by_byte(from, to, count, shift)) {
             struct sort_item *sorted = to;
@@ -103,7 +103,7 @@ static int compare_keys(const void *a, const void *b)
 }
 
 /* room: as many items. known: so many bytes all keys share, at least. */
-static void sort_group(struct sort_item *items, struct sort_item *room, size_t count, size_t known, unsigned depth)
+static void sort_group(struct sort_item *items, struct sort_item *scratch, size_t count, size_t known, unsigned depth)
 {
     if (count < GROUP_LEAST || depth == DEPTH_MOST) {
         qsort(items, count, sizeof items[0], compare_keys);
@@ -111,12 +111,12 @@ static void sort_group(struct sort_item *items, struct sort_item *room, size_t c
     }
     size_t skip = shared_prefix(items, count, known);
     read_heads(items, count, skip);
-    sort_by_heads(items, room, count);
+    sort_by_heads(items, scratch, count);
     for (size_t i = 0, end; i < count; i = end) {
         for (end = i + 1; end < count && items[end].head == items[i].head; end++) {
         }
         if (end - i > 1) {
-            sort_group(&items[i], &room[i], end - i, skip, depth + 1);
+            sort_group(&items[i], &scratch[i], end - i, skip, depth + 1);
         }
     }
 }
@@ -127,14 +127,14 @@ void index_sort(struct index_key **keys, size_t count)
         return;
     }
     size_t size = count * sizeof(struct sort_item);
-    struct sort_item *items = memory_map(size), *room = memory_map(size);
+    struct sort_item *items = memory_map(size), *scratch = memory_map(size);
     for (size_t i = 0; i < count; i++) {
         items[i].key = keys[i];
     }
-    sort_group(items, room, count, 0, 0);
+    sort_group(items, scratch, count, 0, 0);
     for (size_t i = 0; i < count; i++) {
         keys[i] = items[i].key;
     }
     memory_unmap(items, size);
-    memory_unmap(room, size);
+    memory_unmap(scratch, size);
 }

@@ -21,7 +21,7 @@ struct lease_table *lease_table_new(const struct lease_config *config)
     list_init(&t->all);
     list_init(&t->queries);
     list_init(&t->waiters);
-    t->reign = 1;
+    t->epoch = 1;
     return t;
 }
 

@@ -24,7 +24,7 @@ static void check_all(const struct lease_table *t)
         const struct lease *l = container_of(node, struct lease, all);
         CHECK(l->granted > granted && l->granted <= t->granted, "leases are listed in the order they were granted in");
         const struct lease_clock *clock = &l->clock;
-        CHECK(!t->primary || clock->reign != t->reign || clock->expires.slot != 0 || clock->expiry_ms == LEASE_FOREVER,
+        CHECK(!t->primary || clock->epoch != t->epoch || clock->expires.slot != 0 || clock->expiry_ms == LEASE_FOREVER,
               "lease %lld would never expire", (long long)l->id);
         granted = l->granted;
         keys += check_keys(l);

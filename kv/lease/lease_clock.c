@@ -83,7 +83,7 @@ void lease_demote(struct lease_table *t)
     }
     t->primary = false;
     t->cursor = NULL;
-    t->reign++;
+    t->epoch++;
     t->expiries.count = t->checkpoints.count = 0;
     struct list *node;
     while ((node = list_pop_front(&t->waiters)) != NULL) {
@@ -158,7 +158,7 @@ size_t lease_expired(struct lease_table *t, uint64_t now_ms, int64_t *ids, size_
     struct heap_node *node;
     while (n < max && (node = heap_min(&t->expiries)) != NULL && node->key < now_ms) {
         const struct lease *l = container_of(node, struct lease, clock.expires);
-        CHECK(t->primary && l->clock.reign == t->reign && l->clock.expiry_ms < now_ms, "lease %lld expires too early",
+        CHECK(t->primary && l->clock.epoch == t->epoch && l->clock.expiry_ms < now_ms, "lease %lld expires too early",
               (long long)l->id);
         if (node->key == l->clock.expiry_ms) {
             t->stats.expired++;

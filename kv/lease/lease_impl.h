@@ -26,7 +26,7 @@ struct lease_clock {
     struct heap_node checkpoint;
     bool checkpoint_out; /* one was handed out and is not applied yet */
     uint32_t clears_out; /* of zero that renewals wait for: one handed out now would be applied behind them */
-    uint32_t reign;      /* the table's when this was written */
+    uint32_t epoch;      /* the table's when this was written */
 };
 
 struct lease {
@@ -62,7 +62,7 @@ struct lease_table {
     struct heap expiries, checkpoints;
     struct list waiters; /* struct lease_waiter.all */
     bool primary;
-    uint32_t reign; /* one more each time that this member ceases to lead */
+    uint32_t epoch; /* one more each time that this member ceases to lead */
     /* Promotion in slices: leases from `cursor` on have no expiry yet. */
     struct list *cursor; /* NULL = done */
     uint64_t promote_base_ms;
@@ -74,8 +74,8 @@ struct lease *lease_find(const struct lease_table *t, int64_t id);
  * when it is looked at. */
 static inline struct lease_clock *lease_clock(const struct lease_table *t, struct lease *l)
 {
-    if (l->clock.reign != t->reign) {
-        l->clock = (struct lease_clock){.expiry_ms = LEASE_FOREVER, .reign = t->reign};
+    if (l->clock.epoch != t->epoch) {
+        l->clock = (struct lease_clock){.expiry_ms = LEASE_FOREVER, .epoch = t->epoch};
     }
     return &l->clock;
 }

@@ -10,7 +10,7 @@ static int compare(const void *a, const void *b)
     return bytes_compare(bytes_of((*ka)->key, (*ka)->len), bytes_of((*kb)->key, (*kb)->len));
 }
 
-static void begin(struct lease *l)
+static void start_revocation(struct lease *l)
 {
     l->revocation = mem_zalloc(sizeof *l->revocation);
     sort_begin(&l->revocation->sort, l->keys, l->key_count, sizeof l->keys[0], compare);
@@ -64,7 +64,7 @@ enum lease_revoke lease_revoke_next(struct lease_table *t, int64_t id, size_t *b
     struct lease *l = lease_find(t, id);
     CHECK(l != NULL, "lease %lld does not exist", (long long)id);
     if (l->revocation == NULL) {
-        begin(l);
+        start_revocation(l);
     }
     struct lease_revocation *r = l->revocation;
     bool sorted = sort_some(l, budget);

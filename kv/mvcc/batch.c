@@ -8,8 +8,8 @@
 
 #include <stdlib.h>
 
-#define TIDY_BLOCKS 16
-#define TIDY_OPS 32768 /* a mebibyte */
+#define FREE_BLOCKS 16
+#define FREE_OPS 32768 /* a mebibyte */
 
 static struct batch *open_batch(struct kv *kv)
 {
@@ -53,7 +53,7 @@ void batch_free(struct kv *kv)
 }
 
 /* The batch to add to. One that is lent out never grows. */
-static struct batch *growing(struct kv *kv)
+static struct batch *writable_batch(struct kv *kv)
 {
     struct batch *batch = open_batch(kv);
     return batch == kv->batches.out ? batch_new(kv) : batch;
@@ -88,7 +88,7 @@ static size_t add_row(struct batch *batch, const struct row *row)
     return sizeof *row + row->len + sizeof op;
 }
 
-static void tally_row(struct batch *batch, const struct row *row, const struct row_fields *fields)
+static void add_to_digest(struct batch *batch, const struct row *row, const struct row_fields *fields)
 {
     bool dead = row_tombstone(row);
     const struct index_change change = {.main = row->revision.main,
@@ -102,18 +102,18 @@ static void tally_row(struct batch *batch, const struct row *row, const struct r
 const struct row *batch_add_row(struct kv *kv, struct revision revision, bool tombstone,
                                 const struct row_fields *fields)
 {
-    struct batch *batch = growing(kv);
+    struct batch *batch = writable_batch(kv);
     const struct row *row = row_new(&batch->arena, revision, tombstone, fields);
     kv->index_cache.changes +=
         1 + fields->value.len / 1024; /* to read a KiB takes a start as long as to add a change */
-    tally_row(batch, row, fields);
+    add_to_digest(batch, row, fields);
     hold(kv, batch, add_row(batch, row));
     return row;
 }
 
 struct batch *batch_keep(struct kv *kv, size_t rows)
 {
-    struct batch *batch = growing(kv);
+    struct batch *batch = writable_batch(kv);
     batch->capacity = batch->count + rows + 64;
     batch->ops = mem_realloc(batch->ops, batch->capacity * sizeof batch->ops[0]); /* growing it later would take long */
     return batch;
@@ -121,20 +121,21 @@ struct batch *batch_keep(struct kv *kv, size_t rows)
 
 const struct row *batch_add_kept(struct kv *kv, struct batch *batch, struct revision revision, struct bytes key)
 {
+    CHECK(batch == kv->bulk_delete.batch && batch != kv->batches.out, "a tombstone is added to the wrong batch");
     const struct row_fields fields = {.key = key};
     const struct row *row = row_new(&batch->arena, revision, true, &fields);
     kv->index_cache.changes++;
-    tally_row(batch, row, &fields);
+    add_to_digest(batch, row, &fields);
     size_t bytes = add_row(batch, row);
-    batch->purged += bytes;
-    kv->batches.purged += bytes;
+    batch->bulk_bytes += bytes;
+    kv->batches.bulk_bytes += bytes;
     return row;
 }
 
 static void change(struct kv *kv, enum backend_kind kind, enum backend_table table, struct bytes key,
                    struct bytes value)
 {
-    struct batch *batch = growing(kv);
+    struct batch *batch = writable_batch(kv);
     struct backend_op op = {
         .kind = (uint8_t)kind,
         .table = (uint8_t)table,
@@ -161,7 +162,7 @@ static void set_drops(struct kv *kv, const struct compaction_progress *drops)
 }
 
 /* One that goes on after a start begins with what was deleted before. */
-static void tell_drops(struct kv *kv, struct revision revision)
+static void record_compaction_progress(struct kv *kv, struct revision revision)
 {
     struct revision before = kv->batches.drops.deleted;
     set_drops(kv, &(struct compaction_progress){.revision = kv->compactions.queue[0].revision,
@@ -177,6 +178,8 @@ static size_t rows_between(struct revision from, struct revision to)
 
 void batch_delete_revision(struct kv *kv, const struct drop *drop)
 {
+    CHECK(kv->compactions.count > 0 && drop->main <= kv->compactions.queue[0].revision,
+          "revision %lld is deleted but not compacted", (long long)drop->main);
     const struct revision revision = drop_revision(drop);
     uint8_t key[ROW_REVISION_MAX];
     size_t len = row_revision_put(key, revision, drop->tombstone);
@@ -184,7 +187,7 @@ void batch_delete_revision(struct kv *kv, const struct drop *drop)
     struct batch *batch = open_batch(kv);
     batch->passed += drop->large ? BATCH_PAGE_ROWS : rows_between(batch->deleted, revision);
     batch->deleted = revision;
-    tell_drops(kv, revision);
+    record_compaction_progress(kv, revision);
 }
 
 size_t batch_closed_with_deletes(const struct kv *kv)
@@ -208,7 +211,8 @@ void batch_finished_compact(struct kv *kv, int64_t revision, const struct index_
 
 void batch_entry_end(struct kv *kv, struct bytes data)
 {
-    struct batch *batch = growing(kv);
+    CHECK(!kv->applying && !kv_write_dirty(kv), "a batch ends in the middle of an entry");
+    struct batch *batch = writable_batch(kv);
     if (data.len > 0) {
         batch->mark = kv_entry_mark(kv->applied_index, data);
     }
@@ -216,7 +220,7 @@ void batch_entry_end(struct kv *kv, struct bytes data)
     batch->term = kv->applied_term;
     batch->revision = kv->revision;
     if (batch->bytes >= BATCH_BYTES || batch->count >= BATCH_OPS ||
-        batch->passed >= (size_t)BATCH_PAGES * BATCH_PAGE_ROWS || batch == kv->purge.batch) {
+        batch->passed >= (size_t)BATCH_PAGES * BATCH_PAGE_ROWS || batch == kv->bulk_delete.batch) {
         batch_new(kv);
     }
 }
@@ -235,7 +239,8 @@ bool kv_batch_wanted(const struct kv *kv)
 {
     const struct batch *batch = list_first(&kv->batches.queue, struct batch, node);
     bool open = batch->node.next == &kv->batches.queue;
-    return kv->batches.out == NULL && !batch_empty(kv, batch) && !(open && kv->applying) && batch != kv->purge.batch;
+    return kv->batches.out == NULL && !batch_empty(kv, batch) && !(open && kv->applying) &&
+           batch != kv->bulk_delete.batch;
 }
 
 static void add_mark(struct kv *kv, struct batch *batch)
@@ -248,16 +253,16 @@ static void add_mark(struct kv *kv, struct batch *batch)
     }
 }
 
-static void add_tally(struct kv *kv, struct batch *batch)
+static void add_digest_record(struct kv *kv, struct batch *batch)
 {
     struct index_digest digest = kv->stored_digest;
     index_digest_join(&digest, &batch->digest);
-    if (batch->tally_row == NULL) {
-        batch->tally_row = arena_alloc(&batch->arena, INDEX_DIGEST_ROW_SIZE);
-        add(batch, index_digest_row(batch->index, &digest, &batch->drops, batch->tally_row));
+    if (batch->digest_record == NULL) {
+        batch->digest_record = arena_alloc(&batch->arena, INDEX_DIGEST_ROW_SIZE);
+        add(batch, index_digest_row(batch->index, &digest, &batch->drops, batch->digest_record));
         hold(kv, batch, INDEX_DIGEST_ROW_SIZE);
     }
-    index_digest_row(batch->index, &digest, &batch->drops, batch->tally_row);
+    index_digest_row(batch->index, &digest, &batch->drops, batch->digest_record);
 }
 
 bool kv_batch_full(const struct kv *kv)
@@ -282,8 +287,10 @@ bool kv_batch_close(struct kv *kv, struct backend_batch *out)
         return false;
     }
     struct batch *batch = list_first(&kv->batches.queue, struct batch, node);
+    CHECK(kv->stored_index <= batch->index && batch->index <= kv->applied_index,
+          "a batch ends at entry %llu, outside the applied but uncommitted entries", (unsigned long long)batch->index);
     add_mark(kv, batch);
-    add_tally(kv, batch);
+    add_digest_record(kv, batch);
     kv->batches.out = batch;
     *out = for_backend(batch);
     return true;
@@ -307,6 +314,7 @@ void kv_batch_done(struct kv *kv, int error)
     struct batch *batch = kv->batches.out;
     CHECK(batch != NULL, "no batch is being committed");
     CHECK(error == 0 || error == ERR_DISK_FULL, "%s", error_name(error));
+    CHECK(batch == list_first(&kv->batches.queue, struct batch, node), "a batch was committed before an older one");
     kv->batches.out = NULL;
     if (error != 0) {
         return;
@@ -319,7 +327,7 @@ void kv_batch_done(struct kv *kv, int error)
         kv->compactions.finished_stored = batch->finished_compact;
     }
     kv->batches.held -= batch->held;
-    kv->batches.purged -= batch->purged;
+    kv->batches.bulk_bytes -= batch->bulk_bytes;
     list_remove(&batch->node);
     list_push_back(&kv->batches.stored, &batch->node);
     if (list_empty(&kv->batches.queue)) {
@@ -330,10 +338,10 @@ void kv_batch_done(struct kv *kv, int error)
 /* The list of a purge's rows is long as well: the system takes its end back, piece by piece. */
 static bool shorten_ops(struct batch *batch)
 {
-    if (batch->capacity <= TIDY_OPS) {
+    if (batch->capacity <= FREE_OPS) {
         return false;
     }
-    batch->capacity -= TIDY_OPS;
+    batch->capacity -= FREE_OPS;
     batch->ops = mem_realloc(batch->ops, batch->capacity * sizeof batch->ops[0]);
     return true;
 }
@@ -346,7 +354,7 @@ bool kv_free_committed(struct kv *kv)
         return more;
     }
     struct batch *batch = list_first(&kv->batches.stored, struct batch, node);
-    if (!arena_free_some(&batch->arena, TIDY_BLOCKS) && !shorten_ops(batch)) {
+    if (!arena_free_some(&batch->arena, FREE_BLOCKS) && !shorten_ops(batch)) {
         batch_destroy(batch);
     }
     return more || !list_empty(&kv->batches.stored);

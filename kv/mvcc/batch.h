@@ -26,7 +26,7 @@ struct batch {
     size_t count, capacity;
     size_t bytes;                     /* of ops' keys and values */
     size_t held;                      /* memory that goes when it is done: kv_pending_bytes */
-    size_t purged;                    /* the same, of a purge's rows */
+    size_t bulk_bytes;                /* the same, of a purge's rows */
     size_t passed;                    /* pages that its deletes touch, times BATCH_PAGE_ROWS */
     struct revision deleted;          /* the last one */
     struct arena arena;               /* rows, and the keys and values of other ops */
@@ -36,14 +36,14 @@ struct batch {
     struct kv_entry_mark mark;        /* of the last entry in it that has data */
     struct index_digest digest;       /* what it adds to that of the store's rows (kv/recovery/index_cache_load.h) */
     struct compaction_progress drops; /* behind it */
-    uint8_t *tally_row;               /* once it was closed, and given back by a full disk */
+    uint8_t *digest_record;           /* once it was closed, and given back by a full disk */
 };
 
 struct batches {
     struct list queue;  /* of struct batch; the last is open for more */
     struct batch *out;  /* lent to the store thread: the first of the queue */
     struct list stored; /* done; their memory goes in slices: kv_free_committed */
-    size_t held, purged;
+    size_t held, bulk_bytes;
     struct compaction_progress drops; /* of the compaction that deletes, as the newest batch has it */
 };
 

@@ -15,20 +15,22 @@ bool bulk_delete_fits(const struct kv *kv, const Etcdserverpb__DeleteRangeReques
 {
     const struct index_range range = range_of(request);
     uint64_t least = kv->config.bulk_delete_keys == 0 ? BULK_DELETE_KEYS : kv->config.bulk_delete_keys;
-    bool free = kv->purge.main == 0 && kv->batches.purged == 0; /* their rows are in no limit: one at a time */
+    bool free =
+        kv->bulk_delete.main == 0 && kv->batches.bulk_bytes == 0; /* their rows are in no limit: one at a time */
     return free && range.end.len > 0 && index_measure(kv->index, &range).keys >= least;
 }
 
 /* --- deciding ----------------------------------------------------------------------------------------------------- */
 
-static bool has(void *arg, struct bytes key)
+static bool in_range(void *arg, struct bytes key)
 {
     return index_range_has(arg, key);
 }
 
-static void begin(struct kv *kv, const struct index_range *range)
+static void start_bulk_delete(struct kv *kv, const struct index_range *range)
 {
-    struct bulk_delete *p = &kv->purge;
+    struct bulk_delete *p = &kv->bulk_delete;
+    CHECK(p->main == 0 && kv->applying && !kv_write_dirty(kv), "a bulk delete starts during another write");
     p->main = kv->revision + 1;
     p->sub = 0;
     p->keys = (int64_t)index_measure(kv->index, range).keys;
@@ -53,11 +55,11 @@ static void begin(struct kv *kv, const struct index_range *range)
 int bulk_delete_decide(struct kv *kv, const Etcdserverpb__DeleteRangeRequest *request, size_t *budget)
 {
     struct index_range range = range_of(request);
-    if (!lease_unbind_some(kv->leases, &kv->purge.leases, has, &range, budget)) {
+    if (!lease_unbind_some(kv->leases, &kv->bulk_delete.leases, in_range, &range, budget)) {
         return KV_MORE;
     }
-    kv->purge.leases = (struct lease_unbinding){0};
-    begin(kv, &range);
+    kv->bulk_delete.leases = (struct lease_unbinding){0};
+    start_bulk_delete(kv, &range);
     return KV_DONE;
 }
 
@@ -69,10 +71,10 @@ static bool puts_into(const struct kv *kv, const Etcdserverpb__PutRequest *put)
 }
 
 /* Do both ranges have a key in common? The purge's has an end. */
-static bool meets(const struct kv *kv, const Etcdserverpb__DeleteRangeRequest *request)
+static bool overlaps(const struct kv *kv, const Etcdserverpb__DeleteRangeRequest *request)
 {
-    const struct index_range range = range_of(request), *purged = &kv->purge.range;
-    return index_range_has(purged, range.key) || (range.end.len > 0 && index_range_has(&range, purged->key));
+    const struct index_range range = range_of(request), *deleted = &kv->bulk_delete.range;
+    return index_range_has(deleted, range.key) || (range.end.len > 0 && index_range_has(&range, deleted->key));
 }
 
 static bool op_blocked(const struct kv *kv, const Etcdserverpb__RequestOp *op)
@@ -81,7 +83,7 @@ static bool op_blocked(const struct kv *kv, const Etcdserverpb__RequestOp *op)
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
         return puts_into(kv, op->request_put);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
-        return meets(kv, op->request_delete_range);
+        return overlaps(kv, op->request_delete_range);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
         return true; /* rare: not looked into */
     default:
@@ -102,21 +104,21 @@ static bool ops_blocked(const struct kv *kv, Etcdserverpb__RequestOp *const *ops
 /* A revoked lease has no keys in the range any more. */
 bool bulk_delete_blocks(const struct kv *kv, const Etcdserverpb__InternalRaftRequest *request)
 {
-    if (kv->purge.main == 0 || request == NULL) {
+    if (kv->bulk_delete.main == 0 || request == NULL) {
         return false;
     }
     const Etcdserverpb__TxnRequest *txn = request->txn;
     return (request->put != NULL && puts_into(kv, request->put)) ||
-           (request->delete_range != NULL && meets(kv, request->delete_range)) ||
+           (request->delete_range != NULL && overlaps(kv, request->delete_range)) ||
            (txn != NULL &&
             (ops_blocked(kv, txn->success, txn->n_success) || ops_blocked(kv, txn->failure, txn->n_failure)));
 }
 
 /* --- carrying out ------------------------------------------------------------------------------------------------- */
 
-static void kill_key(struct kv *kv, struct index_key *key)
+static void write_tombstone(struct kv *kv, struct index_key *key)
 {
-    struct bulk_delete *p = &kv->purge;
+    struct bulk_delete *p = &kv->bulk_delete;
     struct revision revision = {p->main, p->sub++};
     const struct row *row = batch_add_kept(kv, p->batch, revision, index_key_bytes(key));
     struct index_change change = {.main = revision.main, .sub = (uint32_t)revision.sub, .len = row->len};
@@ -127,7 +129,7 @@ static void kill_key(struct kv *kv, struct index_key *key)
 
 static void end(struct kv *kv)
 {
-    struct bulk_delete *p = &kv->purge;
+    struct bulk_delete *p = &kv->bulk_delete;
     CHECK(p->sub == p->keys, "expected to delete %lld keys, deleted %lld", (long long)p->keys, (long long)p->sub);
     index_range_delete_end(kv->index);
     index_walk_end(&p->walk);
@@ -140,14 +142,14 @@ static void end(struct kv *kv)
 
 void bulk_delete_step(struct kv *kv, size_t *budget)
 {
-    struct bulk_delete *p = &kv->purge;
+    struct bulk_delete *p = &kv->bulk_delete;
     while (p->main != 0 && *budget > 0) {
         struct index_key *key = index_walk_next(&p->walk);
         --*budget;
         if (key == NULL) {
             end(kv);
         } else if (index_change_live(&key->newest)) {
-            kill_key(kv, key);
+            write_tombstone(kv, key);
             budget_spend(budget, 1); /* a row and a history are made */
         }
     }
@@ -162,12 +164,12 @@ int kv_bulk_delete_step(struct kv *kv, size_t budget)
 
 bool kv_bulk_deleting(const struct kv *kv)
 {
-    return kv->purge.main != 0;
+    return kv->bulk_delete.main != 0;
 }
 
 void bulk_delete_free(struct kv *kv)
 {
-    index_walk_end(&kv->purge.walk);
-    buffer_free(&kv->purge.start);
-    buffer_free(&kv->purge.end);
+    index_walk_end(&kv->bulk_delete.walk);
+    buffer_free(&kv->bulk_delete.start);
+    buffer_free(&kv->bulk_delete.end);
 }

@@ -77,7 +77,7 @@ void compact_go_on(struct kv *kv, struct interrupted_compaction *begun, int64_t 
 /* Does anything still read the rows that a compaction at this revision removes? */
 static bool rows_are_needed(struct kv *kv, int64_t revision)
 {
-    return kv_oldest_pin(kv) < revision || (kv_bulk_deleting(kv) && kv->purge.main <= revision) ||
+    return kv_oldest_pin(kv) < revision || (kv_bulk_deleting(kv) && kv->bulk_delete.main <= revision) ||
            kv->index_cache.open || (kv->config.watch != NULL && watch_holds_compaction(kv->config.watch, revision));
 }
 
@@ -197,6 +197,7 @@ static void finish(struct kv *kv)
 static void delete_some(struct kv *kv, size_t budget)
 {
     struct compact_deletes *drops = &kv->compactions.drops;
+    CHECK(kv_oldest_pin(kv) >= kv->compactions.queue[0].revision, "a compaction deletes what an open read needs");
     for (; compact_deletes_count(drops) > 0 && budget > 0; budget--) {
         batch_delete_revision(kv, compact_deletes_at(drops, drops->first));
         compact_deletes_shift(drops);

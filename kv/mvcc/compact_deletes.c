@@ -13,6 +13,7 @@ static struct drop *slot(const struct compact_deletes *drops, size_t position)
 
 void compact_deletes_add(struct compact_deletes *drops, const struct drop *drop)
 {
+    CHECK(drops->first == 0, "a record is added after the deletes have started");
     size_t block = drops->end / BLOCK_DROPS;
     if (drops->end % BLOCK_DROPS == 0) {
         if (block == drops->block_capacity) {
@@ -64,7 +65,7 @@ void compact_deletes_sort(struct compact_deletes *drops)
 
 void compact_deletes_shift(struct compact_deletes *drops)
 {
-    CHECK(drops->first < drops->end, "no row is left");
+    CHECK(drops->first < drops->end, "no record is left to delete");
     drops->first++;
     if (drops->first % BLOCK_DROPS == 0) {
         free(drops->blocks[drops->first / BLOCK_DROPS - 1]);

@@ -67,7 +67,7 @@ static const struct drop *next_drop(struct compact_hash_job *job, struct revisio
     return drop;
 }
 
-static bool goes(struct compact_hash_job *job, struct revision revision)
+static bool is_dropped(struct compact_hash_job *job, struct revision revision)
 {
     const struct drop *drop = next_drop(job, revision);
     return drop != NULL && revision_compare(drop_revision(drop), revision) == 0;
@@ -75,15 +75,15 @@ static bool goes(struct compact_hash_job *job, struct revision revision)
 
 /* Of what lies below the compaction before this one, etcd hashes the rows that live on. Where none does it leaves out
  * nothing. Tombstones of that compaction's own revision never count. */
-static void look_at(struct compact_hash_job *job, struct revision revision, bool tombstone, struct bytes key,
-                    struct bytes value)
+static void hash_record(struct compact_hash_job *job, struct revision revision, bool tombstone, struct bytes key,
+                        struct bytes value)
 {
-    bool gone = goes(job, revision);
+    bool dropped = is_dropped(job, revision);
     bool old = revision.main <= job->previous;
-    if (!old || ((!gone || job->nothing_stays) && !(revision.main == job->previous && tombstone))) {
+    if (!old || ((!dropped || job->nothing_stays) && !(revision.main == job->previous && tombstone))) {
         job->hash = crc32c(crc32c(job->hash, key.data, key.len), value.data, value.len);
     }
-    if (!gone && !tombstone) {
+    if (!dropped && !tombstone) {
         add_row(&job->fresh, revision, key, value);
     }
 }
@@ -94,7 +94,7 @@ static bool visit(void *arg, struct bytes key, struct bytes value)
     struct revision revision;
     bool tombstone;
     if (row_revision_get(key, &revision, &tombstone) != 0) {
-        job->damaged = true;
+        job->corrupt = true;
         return false;
     }
     if (revision_compare(revision, job->end) >= 0) {
@@ -107,10 +107,10 @@ static bool visit(void *arg, struct bytes key, struct bytes value)
     }
     job->budget--;
     if (job->pass == PASS_SURVIVORS) {
-        job->nothing_stays = goes(job, revision);
+        job->nothing_stays = is_dropped(job, revision);
         return job->nothing_stays;
     }
-    look_at(job, revision, tombstone, key, value);
+    hash_record(job, revision, tombstone, key, value);
     return true;
 }
 
@@ -121,13 +121,13 @@ static int scan(struct compact_hash_job *job)
     size_t len = row_revision_put(from, job->next, false);
     job->more = false;
     int error = backend_scan(job->view, BACKEND_KEY, bytes_of(from, len), visit, job);
-    if (error != 0 || job->damaged) {
+    if (error != 0 || job->corrupt) {
         return ERR_CORRUPT_DATA;
     }
     return job->more ? KV_MORE : KV_DONE;
 }
 
-static void look_from(struct compact_hash_job *job, struct revision next, struct revision end)
+static void set_scan_range(struct compact_hash_job *job, struct revision next, struct revision end)
 {
     job->next = next;
     job->end = end;
@@ -136,7 +136,7 @@ static void look_from(struct compact_hash_job *job, struct revision next, struct
 /* --- the old ones ------------------------------------------------------------------------------------------------- */
 
 /* Takes the next stretch over as it is. False: it loses a row, and its rows are to be looked at. */
-static bool take_over(struct compact_hash_job *job)
+static bool reuse_stretch(struct compact_hash_job *job)
 {
     const struct stretches *old = job->stretches;
     const struct stretch *s = &old->all[job->stretch++], *behind = job->stretch < old->count ? s + 1 : NULL;
@@ -146,7 +146,7 @@ static bool take_over(struct compact_hash_job *job)
     }
     const struct drop *drop = next_drop(job, from);
     if (drop != NULL && revision_compare(drop_revision(drop), end) < 0) {
-        look_from(job, from, end);
+        set_scan_range(job, from, end);
         return false;
     }
     job->hash = crc32c_join(job->hash, s->crc, s->bytes);
@@ -162,7 +162,7 @@ static int pass_old(struct compact_hash_job *job)
         if (job->budget == 0) {
             return KV_MORE;
         }
-        if (!take_over(job)) {
+        if (!reuse_stretch(job)) {
             progress = scan(job);
         }
     }
@@ -171,20 +171,20 @@ static int pass_old(struct compact_hash_job *job)
 
 /* --- passes ------------------------------------------------------------------------------------------------------- */
 
-static void begin(struct compact_hash_job *job)
+static void sort_and_start(struct compact_hash_job *job)
 {
     const struct revision behind = {job->revision + 1, 0};
     compact_deletes_sort(job->drops);
     job->hash = crc32c(0, "key", 3);
     job->pass = !job->wanted ? PASS_DONE : job->previous > 0 ? PASS_SURVIVORS : PASS_ROWS;
-    look_from(job, (struct revision){0}, behind);
+    set_scan_range(job, (struct revision){0}, behind);
 }
 
 static void survivors_known(struct compact_hash_job *job)
 {
     job->drop = 0;
     job->pass = job->stretches->revision == job->previous ? PASS_OLD : PASS_ROWS;
-    look_from(job, (struct revision){0}, job->end);
+    set_scan_range(job, (struct revision){0}, job->end);
 }
 
 static void finish(struct compact_hash_job *job)
@@ -200,14 +200,14 @@ static int step(struct compact_hash_job *job)
 {
     int progress = KV_DONE;
     if (job->pass == PASS_SORT) {
-        begin(job);
+        sort_and_start(job);
     }
     if (job->pass == PASS_SURVIVORS && (progress = scan(job)) == KV_DONE) {
         survivors_known(job);
     }
     if (job->pass == PASS_OLD && progress == KV_DONE && (progress = pass_old(job)) == KV_DONE) {
         job->pass = PASS_ROWS;
-        look_from(job, (struct revision){job->previous + 1, 0}, (struct revision){job->revision + 1, 0});
+        set_scan_range(job, (struct revision){job->previous + 1, 0}, (struct revision){job->revision + 1, 0});
     }
     if (job->pass == PASS_ROWS && progress == KV_DONE && (progress = scan(job)) == KV_DONE) {
         finish(job);

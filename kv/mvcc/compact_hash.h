@@ -41,7 +41,7 @@ struct compact_hash_job {
     struct revision end;    /* the first row behind those to look at */
     struct stretches fresh; /* what stays */
     bool nothing_stays;
-    bool damaged, more;
+    bool corrupt, more;
     size_t budget; /* in rows */
     uint32_t hash; /* out */
 };

@@ -9,12 +9,12 @@ struct scan {
     size_t budget, bytes;
     watch_visit *visit;
     void *visit_arg;
-    bool damaged;
+    bool corrupt;
     enum watch_rows result;
 };
 
 /* Hands one row on; false = stop for now. */
-static bool hand_on(struct scan *scan, struct revision revision, bool tombstone, struct bytes row)
+static bool visit_record(struct scan *scan, struct revision revision, bool tombstone, struct bytes row)
 {
     bool more = scan->visit(scan->visit_arg, revision.main, revision.sub, tombstone, row);
     *scan->from = (struct watch_position){revision.main, revision.sub + 1};
@@ -33,7 +33,7 @@ static bool visit_stored(void *arg, struct bytes key, struct bytes value)
     struct revision revision;
     bool tombstone;
     if (row_revision_get(key, &revision, &tombstone) != 0) {
-        scan->damaged = true;
+        scan->corrupt = true;
         return false;
     }
     if (revision.main > scan->to_main) {
@@ -43,7 +43,7 @@ static bool visit_stored(void *arg, struct bytes key, struct bytes value)
         *scan->from = (struct watch_position){revision.main, revision.sub + 1};
         return true;
     }
-    return hand_on(scan, revision, tombstone, value);
+    return visit_record(scan, revision, tombstone, value);
 }
 
 static void scan_backend(struct kv *kv, struct scan *scan)
@@ -52,10 +52,10 @@ static void scan_backend(struct kv *kv, struct scan *scan)
     uint8_t key[ROW_REVISION_MAX];
     size_t len = row_revision_put(key, (struct revision){scan->from->main, scan->from->sub}, false);
     if (backend_read_begin(kv->backend, &read) != 0) {
-        scan->damaged = true;
+        scan->corrupt = true;
         return;
     }
-    scan->damaged |= backend_scan(read, BACKEND_KEY, bytes_of(key, len), visit_stored, scan) != 0;
+    scan->corrupt |= backend_scan(read, BACKEND_KEY, bytes_of(key, len), visit_stored, scan) != 0;
     backend_read_end(read);
 }
 
@@ -66,7 +66,7 @@ static void scan_pending(struct kv *kv, struct scan *scan, int64_t to_main)
     uint64_t end = pending_seek(pending, (struct revision){to_main + 1, 0}); /* behind it rows may still be missing */
     for (uint64_t at = pending_seek(pending, from); at < end; at++) {
         const struct row *row = pending_row(pending, at);
-        if (!hand_on(scan, row->revision, row_tombstone(row), row_bytes(row))) {
+        if (!visit_record(scan, row->revision, row_tombstone(row), row_bytes(row))) {
             return;
         }
     }
@@ -76,7 +76,7 @@ static enum watch_rows source_rows(void *arg, struct watch_position *from, int64
                                    watch_visit *visit, void *visit_arg)
 {
     struct kv *kv = arg;
-    int64_t known = kv_bulk_deleting(kv) ? kv->purge.main - 1 : kv->revision;
+    int64_t known = kv_bulk_deleting(kv) ? kv->bulk_delete.main - 1 : kv->revision;
     bool waits = to_main > known && kv_bulk_deleting(kv);
     to_main = to_main < known ? to_main : known;
     int64_t first_pending = pending_first_main(&kv->pending);
@@ -91,7 +91,7 @@ static enum watch_rows source_rows(void *arg, struct watch_position *from, int64
     if (from->main <= scan.to_main) {
         scan_backend(kv, &scan);
     }
-    if (scan.damaged) { /* the backend has reported the fault, which stops a server */
+    if (scan.corrupt) { /* the backend has reported the fault, which stops a server */
         return WATCH_ROWS_WAIT;
     }
     if (scan.result == WATCH_ROWS_END) {

@@ -7,7 +7,7 @@
 #define RING_KEPT ((size_t)1 << 18)
 
 /* Room for so many more. */
-static void rows_room(struct pending *p, uint64_t more)
+static void reserve_capacity(struct pending *p, uint64_t more)
 {
     uint64_t count = p->end - p->first + more;
     if (p->rows != NULL && count <= p->mask + 1) {
@@ -62,7 +62,7 @@ static void main_begin(struct pending *p, int64_t main)
 void pending_add(struct pending *p, const struct row *row)
 {
     int64_t main = row->revision.main;
-    rows_room(p, 1);
+    reserve_capacity(p, 1);
     if (p->main_count == 0 || main == p->first_main + (int64_t)p->main_count) {
         CHECK(row->revision.sub == 0, "first row of a revision has sub %lld", (long long)row->revision.sub);
         main_begin(p, main);
@@ -76,7 +76,7 @@ void pending_add(struct pending *p, const struct row *row)
 
 void pending_reserve(struct pending *p, int64_t main, uint64_t count)
 {
-    rows_room(p, count);
+    reserve_capacity(p, count);
     main_begin(p, main);
     p->end += count;
 }

@@ -82,7 +82,7 @@ static void keep(struct kv_range *range, struct bytes row)
 }
 
 /* A row was read: did it have to come from the disk? */
-static void notice(struct kv_range_work *work, struct row_reader *rows)
+static void detect_cold(struct kv_range_work *work, struct row_reader *rows)
 {
     if (work->fetched > 0) {
         work->fetched--;
@@ -110,7 +110,7 @@ static int read_some(struct kv_range *range, struct row_reader *rows, uint8_t *o
             return ERR_CORRUPT_DATA;
         }
         if (!open) {
-            notice(work, rows);
+            detect_cold(work, rows);
             work->head[0] = work->tag;
             work->head_len = 1 + varint_put(work->head + 1, row.len);
             work->offset = 0;

@@ -16,13 +16,13 @@
 /* A txn of the tree whose branch was chosen; its operations from `at` on are still to be looked at. */
 struct frame {
     Etcdserverpb__RequestOp **ops;
-    Etcdserverpb__ResponseOp **answers;
+    Etcdserverpb__ResponseOp **responses;
     size_t count, at;
 };
 
 struct op {
     const Etcdserverpb__RequestOp *request;
-    Etcdserverpb__ResponseOp *answer;
+    Etcdserverpb__ResponseOp *response;
 };
 
 enum pass { PASS_COMPARE, PASS_CHECK, PASS_EXECUTE };
@@ -53,7 +53,7 @@ struct txn_run {
     bool op_open;
     struct kv_pin past; /* read-only: the oldest revision that a range was allowed to read; from the check on */
     struct kv_range range;
-    Etcdserverpb__RangeResponse *range_answer;
+    Etcdserverpb__RangeResponse *range_result;
     struct txn_delete del;
 };
 
@@ -183,32 +183,32 @@ static void *grown(struct arena *arena, void *old, size_t count, size_t *capacit
 static void enter_branch(struct txn_run *run, bool succeeded)
 {
     const Etcdserverpb__TxnRequest *txn = run->comparing;
-    Etcdserverpb__TxnResponse *answer = run->compared;
+    Etcdserverpb__TxnResponse *response = run->compared;
     struct frame frame = {
         .ops = succeeded ? txn->success : txn->failure,
         .count = succeeded ? txn->n_success : txn->n_failure,
     };
-    frame.answers = arena_alloc(run->arena, (frame.count + 1) * sizeof frame.answers[0]);
-    answer->succeeded = succeeded;
+    frame.responses = arena_alloc(run->arena, (frame.count + 1) * sizeof frame.responses[0]);
+    response->succeeded = succeeded;
     if (!succeeded && run->kv->config.watch != NULL) {
         /* After a conflict, kube-apiserver 1.38 waits for its watch to reach the response's revision. */
         watch_progress_wanted(run->kv->config.watch);
     }
-    answer->n_responses = frame.count;
-    answer->responses = frame.answers;
+    response->n_responses = frame.count;
+    response->responses = frame.responses;
     run->frames = grown(run->arena, run->frames, run->depth, &run->frame_capacity, sizeof frame);
     run->frames[run->depth++] = frame;
     run->comparing = NULL;
     run->compare_at = 0;
 }
 
-static Etcdserverpb__TxnResponse *answer_new(struct arena *arena)
+static Etcdserverpb__TxnResponse *txn_response_new(struct arena *arena)
 {
-    Etcdserverpb__TxnResponse *answer = arena_alloc(arena, sizeof *answer);
-    etcdserverpb__txn_response__init(answer);
-    answer->header = arena_alloc(arena, sizeof *answer->header);
-    etcdserverpb__response_header__init(answer->header);
-    return answer;
+    Etcdserverpb__TxnResponse *response = arena_alloc(arena, sizeof *response);
+    etcdserverpb__txn_response__init(response);
+    response->header = arena_alloc(arena, sizeof *response->header);
+    etcdserverpb__response_header__init(response->header);
+    return response;
 }
 
 /* Takes the next operation of the innermost branch into the program, or goes down into a nested txn, or up. */
@@ -220,18 +220,18 @@ static void take_op(struct txn_run *run)
         return;
     }
     Etcdserverpb__RequestOp *request = frame->ops[frame->at];
-    Etcdserverpb__ResponseOp *answer = arena_alloc(run->arena, sizeof *answer);
-    etcdserverpb__response_op__init(answer);
-    frame->answers[frame->at++] = answer;
+    Etcdserverpb__ResponseOp *response = arena_alloc(run->arena, sizeof *response);
+    etcdserverpb__response_op__init(response);
+    frame->responses[frame->at++] = response;
     if (request->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
         run->comparing = request->request_txn;
-        run->compared = answer_new(run->arena);
-        answer->response_case = ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_TXN;
-        answer->response_txn = run->compared;
+        run->compared = txn_response_new(run->arena);
+        response->response_case = ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_TXN;
+        response->response_txn = run->compared;
         return;
     }
     run->program = grown(run->arena, run->program, run->count, &run->capacity, sizeof run->program[0]);
-    run->program[run->count++] = (struct op){request, answer};
+    run->program[run->count++] = (struct op){request, response};
 }
 
 static int pass_compare(struct txn_run *run, size_t *budget)
@@ -264,7 +264,7 @@ static int pass_compare(struct txn_run *run, size_t *budget)
 
 /* What was found to be there stays there until it is read, though a compaction may be applied in between. Nothing is
  * while an entry is. */
-static void hold_past(struct txn_run *run, int64_t revision)
+static void pin_revision(struct txn_run *run, int64_t revision)
 {
     bool held = run->past.revision != 0 && run->past.revision <= revision;
     if (run->read_only && revision > 0 && !held) {
@@ -284,7 +284,7 @@ static int check_range(struct txn_run *run, const Etcdserverpb__RangeRequest *re
     if (request->revision < run->kv->compact_revision) {
         return ERR_COMPACTED;
     }
-    hold_past(run, request->revision);
+    pin_revision(run, request->revision);
     return 0;
 }
 
@@ -321,10 +321,10 @@ static int pass_check(struct txn_run *run, size_t *budget, int *error)
 static void defer_range(struct txn_run *run, const struct op *op)
 {
     const Etcdserverpb__RangeRequest *request = op->request->request_range;
-    op->answer->response_range =
+    op->response->response_range =
         range_response(&(struct kv_range){.header_revision = run->range.header_revision}, run->arena);
     const struct deferred_read read = {
-        .response = &op->answer->response_range->base,
+        .response = &op->response->response_range->base,
         .request = request,
         .revision = request->revision > 0 ? request->revision : run->current,
         .own_changes = request->revision > 0 || run->read_only ? 0 : run->kv->write.sub,
@@ -335,10 +335,10 @@ static void defer_range(struct txn_run *run, const struct op *op)
 
 static int run_range(struct txn_run *run, const struct op *op, size_t *budget)
 {
-    op->answer->response_case = ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE;
+    op->response->response_case = ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE;
     if (run->deferred == NULL) {
         budget_spend(budget, 1);
-        op->answer->response_range = range_response(&(struct kv_range){0}, run->arena);
+        op->response->response_range = range_response(&(struct kv_range){0}, run->arena);
         return KV_DONE;
     }
     if (!run->op_open) {
@@ -350,16 +350,16 @@ static int run_range(struct txn_run *run, const struct op *op, size_t *budget)
             return KV_DONE;
         }
         run->op_open = true;
-        run->range_answer = NULL;
+        run->range_result = NULL;
     }
-    if (run->range_answer == NULL) {
+    if (run->range_result == NULL) {
         int progress = range_resolve(&run->range, budget);
         if (progress != KV_DONE) {
             return progress;
         }
-        run->range_answer = op->answer->response_range = range_response(&run->range, run->arena);
+        run->range_result = op->response->response_range = range_response(&run->range, run->arena);
     }
-    int progress = range_fill(&run->range, run->range_answer, run->arena, budget);
+    int progress = range_fill(&run->range, run->range_result, run->arena, budget);
     if (progress == KV_DONE) {
         kv_range_end(&run->range);
         run->op_open = false;
@@ -379,22 +379,22 @@ static size_t old_bytes(const struct txn_run *run, const Etcdserverpb__PutReques
 
 static int run_put(struct txn_run *run, const struct op *op, size_t *budget)
 {
-    Etcdserverpb__PutResponse *answer = arena_alloc(run->arena, sizeof *answer);
-    etcdserverpb__put_response__init(answer);
-    op->answer->response_case = ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_PUT;
-    op->answer->response_put = answer;
+    Etcdserverpb__PutResponse *response = arena_alloc(run->arena, sizeof *response);
+    etcdserverpb__put_response__init(response);
+    op->response->response_case = ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_PUT;
+    op->response->response_put = response;
     kv_spend_row(budget, old_bytes(run, op->request->request_put));
-    return txn_put(run->kv, op->request->request_put, run->deferred, run->arena, answer);
+    return txn_put(run->kv, op->request->request_put, run->deferred, run->arena, response);
 }
 
 static int run_delete(struct txn_run *run, const struct op *op, size_t *budget)
 {
     if (!run->op_open) {
-        Etcdserverpb__DeleteRangeResponse *answer = arena_alloc(run->arena, sizeof *answer);
-        etcdserverpb__delete_range_response__init(answer);
-        op->answer->response_case = ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_DELETE_RANGE;
-        op->answer->response_delete_range = answer;
-        txn_delete_begin(&run->del, run->kv, op->request->request_delete_range, run->deferred, run->arena, answer);
+        Etcdserverpb__DeleteRangeResponse *response = arena_alloc(run->arena, sizeof *response);
+        etcdserverpb__delete_range_response__init(response);
+        op->response->response_case = ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_DELETE_RANGE;
+        op->response->response_delete_range = response;
+        txn_delete_begin(&run->del, run->kv, op->request->request_delete_range, run->deferred, run->arena, response);
         run->op_open = true;
     }
     int progress = txn_delete_step(&run->del, run->kv, run->arena, budget);
@@ -445,7 +445,7 @@ struct txn_run *txn_begin(struct kv *kv, const Etcdserverpb__TxnRequest *request
     run->current = current;
     run->read_only = read_only;
     run->deferred = deferred;
-    run->response = answer_new(arena);
+    run->response = txn_response_new(arena);
     run->comparing = request;
     run->compared = run->response;
     return run;
@@ -511,7 +511,7 @@ int kv_permit_range(struct kv *kv, const struct auth_who *who, const Etcdserverp
 }
 
 /* KV_DONE with read->error set, or as soon as the txn may be read. */
-static int judge_read(struct kv *kv, struct kv_txn_read *read, size_t *budget)
+static int authorize_read(struct kv *kv, struct kv_txn_read *read, size_t *budget)
 {
     if (read->judge == NULL) {
         read->judge = authorize_txn(kv, read->who, read->request, read->arena);
@@ -530,7 +530,7 @@ int kv_txn_read_step(struct kv *kv, struct kv_txn_read *read, size_t budget)
     if (!kv->auth.enabled) {
         read->allowed = true;
     }
-    if (!read->allowed && (judge_read(kv, read, &budget) == KV_MORE || !read->allowed)) {
+    if (!read->allowed && (authorize_read(kv, read, &budget) == KV_MORE || !read->allowed)) {
         return read->error == 0 ? KV_MORE : KV_DONE;
     }
     if (read->work == NULL) {

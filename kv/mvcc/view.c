@@ -6,7 +6,7 @@
 /* --- the last revision -------------------------------------------------------------------------------------------- */
 
 struct first_row {
-    bool found, damaged;
+    bool found, corrupt;
     struct revision revision;
 };
 
@@ -16,7 +16,7 @@ static bool visit_first(void *arg, struct bytes key, struct bytes value)
     bool tombstone;
     (void)value;
     first->found = true;
-    first->damaged = row_revision_get(key, &first->revision, &tombstone) != 0;
+    first->corrupt = row_revision_get(key, &first->revision, &tombstone) != 0;
     return false;
 }
 
@@ -27,7 +27,7 @@ static int find_row(struct backend_read *view, int64_t main, struct first_row *f
     size_t len = row_revision_put(key, (struct revision){main, 0}, false);
     *first = (struct first_row){0};
     int error = backend_scan(view, BACKEND_KEY, bytes_of(key, len), visit_first, first);
-    return error != 0 ? error : first->damaged ? ERR_CORRUPT_DATA : 0;
+    return error != 0 ? error : first->corrupt ? ERR_CORRUPT_DATA : 0;
 }
 
 /* By bisection: a view only scans upwards. */

@@ -101,7 +101,7 @@ size_t writes_of_request(const ProtobufCMessage *request, writes_visit *visit, v
 
 void writes_of_last_revision(const struct kv *kv, void (*visit)(void *arg, struct bytes key), void *arg)
 {
-    if (kv->purge.main == kv->revision) {
+    if (kv->bulk_delete.main == kv->revision) {
         return;
     }
     for (uint64_t at = pending_seek(&kv->pending, (struct revision){kv->revision, 0}); at < kv->pending.end; at++) {

@@ -7,9 +7,9 @@
 
 #include <stdlib.h>
 
-#define TALLY "index-tally"
+#define DIGEST_KEY "index-tally"
 
-enum { OLD_TALLY_SIZE = 24 }; /* without drops */
+enum { OLD_DIGEST_SIZE = 24 }; /* without drops */
 
 struct backend_op index_digest_row(uint64_t index, const struct index_digest *digest,
                                    const struct compaction_progress *drops, uint8_t value[INDEX_DIGEST_ROW_SIZE])
@@ -25,7 +25,8 @@ struct backend_op index_digest_row(uint64_t index, const struct index_digest *di
     for (size_t i = 0; i < INDEX_DIGEST_ROW_SIZE / 8; i++) {
         put_be64(value + 8 * i, numbers[i]);
     }
-    return (struct backend_op){BACKEND_PUT, BACKEND_KEDGE, bytes_str(TALLY), bytes_of(value, INDEX_DIGEST_ROW_SIZE)};
+    return (struct backend_op){BACKEND_PUT, BACKEND_KEDGE, bytes_str(DIGEST_KEY),
+                               bytes_of(value, INDEX_DIGEST_ROW_SIZE)};
 }
 
 bool index_digest_read(struct backend_read *read, uint64_t index, struct index_digest *digest,
@@ -33,8 +34,8 @@ bool index_digest_read(struct backend_read *read, uint64_t index, struct index_d
 {
     struct bytes value;
     *drops = (struct compaction_progress){0};
-    if (backend_get(read, BACKEND_KEDGE, bytes_str(TALLY), &value) != 0 ||
-        (value.len != INDEX_DIGEST_ROW_SIZE && value.len != OLD_TALLY_SIZE)) {
+    if (backend_get(read, BACKEND_KEDGE, bytes_str(DIGEST_KEY), &value) != 0 ||
+        (value.len != INDEX_DIGEST_ROW_SIZE && value.len != OLD_DIGEST_SIZE)) {
         return false;
     }
     const uint8_t *at = value.data;
@@ -54,7 +55,7 @@ void interrupted_compaction_free(struct interrupted_compaction *begun)
     *begun = (struct interrupted_compaction){0};
 }
 
-struct bringing {
+struct catch_up {
     struct index_cache *cache;
     bool wrong;
 };
@@ -74,19 +75,20 @@ static struct index_key *add(struct index_cache *cache, struct index_key *key, s
 }
 
 /* What compactions have not taken is in the store still. */
-static bool taken(const struct index_change *tombstone, int64_t finished, const struct compaction_progress *drops)
+static bool was_compacted(const struct index_change *tombstone, int64_t finished,
+                          const struct compaction_progress *drops)
 {
     const struct revision at = {tombstone->main, tombstone->sub};
     return at.main <= finished || (at.main <= drops->revision && revision_compare(at, drops->deleted) <= 0);
 }
 
-static void bury(struct index_cache *cache, int64_t finished, const struct compaction_progress *drops)
+static void apply_tombstones(struct index_cache *cache, int64_t finished, const struct compaction_progress *drops)
 {
     struct bytes tombstones = buffer_bytes(&cache->tombstones), name;
     struct index_change tombstone;
     while (index_tombstone_next(&tombstones, &name, &tombstone)) {
         struct index_key *key = index_find(cache->index, name);
-        if (key != NULL && taken(&tombstone, finished, drops) && later(&tombstone, &key->newest)) {
+        if (key != NULL && was_compacted(&tombstone, finished, drops) && later(&tombstone, &key->newest)) {
             add(cache, key, name, &tombstone);
         }
     }
@@ -94,7 +96,7 @@ static void bury(struct index_cache *cache, int64_t finished, const struct compa
 
 static bool add_row(void *arg, struct bytes row_key, struct bytes value)
 {
-    struct bringing *b = arg;
+    struct catch_up *b = arg;
     struct row_fields fields;
     struct index_change change;
     if (load_validate(row_key, value, &fields, &change) != NULL) {
@@ -116,7 +118,7 @@ static bool add_rows(struct index_cache *cache, struct backend_read *read)
 {
     uint8_t from[ROW_REVISION_MAX];
     size_t len = row_revision_put(from, (struct revision){cache->revision + 1, 0}, false);
-    struct bringing b = {.cache = cache};
+    struct catch_up b = {.cache = cache};
     return backend_scan(read, BACKEND_KEY, bytes_of(from, len), add_row, &b) == 0 && !b.wrong;
 }
 
@@ -133,7 +135,7 @@ static bool lease_in_row(struct backend_read *read, struct index_cache_lease *le
 }
 
 /* Leaves those that the keys have still. */
-static bool settle_leases(struct index_cache *cache, struct backend_read *read)
+static bool resolve_leases(struct index_cache *cache, struct backend_read *read)
 {
     size_t kept = 0;
     for (size_t i = 0; i < cache->lent_count; i++) {
@@ -179,8 +181,8 @@ static void drop_again(void *arg, const struct index_key *key, const struct inde
 }
 
 /* What it has deleted and the image lacks is in neither; what the image has and the store lacks is deleted again. */
-static void go_on(struct index_cache *cache, const struct compaction_progress *drops,
-                  struct interrupted_compaction *begun)
+static void resume_compaction(struct index_cache *cache, const struct compaction_progress *drops,
+                              struct interrupted_compaction *begun)
 {
     begun->from = *drops;
     begun->from.digest = (struct index_digest){0};
@@ -190,15 +192,15 @@ static void go_on(struct index_cache *cache, const struct compaction_progress *d
 bool index_cache_catch_up(struct index_cache *cache, struct backend_read *read, int64_t finished,
                           const struct compaction_progress *drops, struct interrupted_compaction *begun)
 {
-    bury(cache, finished, drops);
-    if (!add_rows(cache, read) || !settle_leases(cache, read)) {
+    apply_tombstones(cache, finished, drops);
+    if (!add_rows(cache, read) || !resolve_leases(cache, read)) {
         return false;
     }
     if (finished > 0) {
         compact(cache, finished, dropped, cache);
     }
     if (drops->revision > 0) {
-        go_on(cache, drops, begun);
+        resume_compaction(cache, drops, begun);
     }
     return true;
 }

@@ -12,7 +12,7 @@
 /* Nobody waits for a member that stops, but for its next start. */
 #define PART_AT_STOP 64
 /* Of deaths that wait to be written. */
-#define DEATHS_BYTES ((size_t)32 << 20)
+#define TOMBSTONES_MAX_BYTES ((size_t)32 << 20)
 
 void index_cache_writer_init(struct kv *kv, const struct index_cache *cache, struct interrupted_compaction *begun)
 {
@@ -27,7 +27,7 @@ void index_cache_writer_init(struct kv *kv, const struct index_cache *cache, str
 }
 
 /* The image that there is can't be brought up to date any more. */
-static void give_up(struct kv *kv)
+static void invalidate(struct kv *kv)
 {
     kv->index_cache.revision = INT64_MAX;
     kv->index_cache.changes += index_revisions(kv->index);
@@ -42,10 +42,11 @@ void index_cache_writer_free(struct kv *kv)
 
 void index_cache_writer_dropped(struct kv *kv, const struct index_key *key, const struct index_change *change)
 {
+    CHECK(!kv->index_cache.open, "a compaction changes the index while its cache is written");
     if (!index_change_live(change) && change->main > kv->index_cache.revision) {
         index_tombstone_add(&kv->index_cache.tombstones, index_key_bytes(key), change);
-        if (kv->index_cache.tombstones.len > DEATHS_BYTES) {
-            give_up(kv);
+        if (kv->index_cache.tombstones.len > TOMBSTONES_MAX_BYTES) {
+            invalidate(kv);
         }
     }
 }
@@ -63,7 +64,7 @@ static int64_t lease(void *kv, struct bytes key)
 }
 
 /* Between two entries, with each key's changes and lease as the last one left them. */
-static bool settled(const struct kv *kv)
+static bool between_entries(const struct kv *kv)
 {
     return !kv->applying && !kv_bulk_deleting(kv);
 }
@@ -77,7 +78,7 @@ bool kv_index_cache_due(const struct kv *kv, bool stops)
 }
 
 /* There will be no more of the one that is being made. */
-static void drop(struct index_cache_writer *l)
+static void abandon(struct index_cache_writer *l)
 {
     l->changes += l->changes_before;
     index_writing_end(&l->writing);
@@ -87,14 +88,14 @@ static void drop(struct index_cache_writer *l)
 void kv_index_cache_stop(struct kv *kv)
 {
     if (kv->index_cache.open) {
-        drop(&kv->index_cache);
+        abandon(&kv->index_cache);
     }
 }
 
 bool kv_index_cache_begin(struct kv *kv)
 {
     struct index_cache_writer *l = &kv->index_cache;
-    if (!settled(kv) || kv->compactions.count > 0) {
+    if (!between_entries(kv) || kv->compactions.count > 0) {
         return false;
     }
     kv_index_cache_stop(kv);
@@ -109,51 +110,51 @@ bool kv_index_cache_begin(struct kv *kv)
 
 bool kv_index_cache_writing(const struct kv *kv)
 {
-    return kv->index_cache.open && settled(kv);
+    return kv->index_cache.open && between_entries(kv);
 }
 
 /* What a compaction has noted goes behind the image that there is, and should be there before its deletes are stored. */
-static bool give_deaths(struct kv *kv, struct kv_cache_chunk *piece)
+static bool take_tombstones(struct kv *kv, struct kv_cache_chunk *chunk)
 {
     struct index_cache_writer *l = &kv->index_cache;
     bool more_come = kv->compactions.count > 0 && kv->compactions.phase == COMPACTION_MARK;
-    if (l->tombstones.len < (more_come ? DEATHS_BYTES / 64 : 1)) {
+    if (l->tombstones.len < (more_come ? TOMBSTONES_MAX_BYTES / 64 : 1)) {
         return false;
     }
     index_tombstones_end(&l->tombstones);
-    *piece = (struct kv_cache_chunk){.kind = KV_CACHE_CHUNK_APPENDED, .bytes = l->tombstones};
+    *chunk = (struct kv_cache_chunk){.kind = KV_CACHE_CHUNK_APPENDED, .bytes = l->tombstones};
     l->tombstones = (struct buffer){0};
     return true;
 }
 
-bool kv_index_cache_step(struct kv *kv, size_t budget, struct kv_cache_chunk *piece)
+bool kv_index_cache_step(struct kv *kv, size_t budget, struct kv_cache_chunk *chunk)
 {
     struct index_cache_writer *l = &kv->index_cache;
     if (!l->open) {
-        return give_deaths(kv, piece);
+        return take_tombstones(kv, chunk);
     }
-    piece->kind = l->first ? KV_CACHE_CHUNK_FIRST : KV_CACHE_CHUNK_NEXT;
-    if (!settled(kv) || !index_writing_step(&l->writing, &budget, &piece->bytes)) {
+    chunk->kind = l->first ? KV_CACHE_CHUNK_FIRST : KV_CACHE_CHUNK_NEXT;
+    if (!between_entries(kv) || !index_writing_step(&l->writing, &budget, &chunk->bytes)) {
         return false;
     }
-    piece->last = index_writing_done(&l->writing);
+    chunk->last = index_writing_done(&l->writing);
     l->first = false;
     return true;
 }
 
-void kv_index_cache_state(struct kv *kv, const struct kv_cache_chunk *piece, bool kept)
+void kv_index_cache_state(struct kv *kv, const struct kv_cache_chunk *chunk, bool kept)
 {
     struct index_cache_writer *l = &kv->index_cache;
-    if (piece->kind == KV_CACHE_CHUNK_APPENDED) {
+    if (chunk->kind == KV_CACHE_CHUNK_APPENDED) {
         if (!kept) {
-            give_up(kv);
+            invalidate(kv);
         }
         return;
     }
     CHECK(l->open, "the index cache is not being written");
     if (!kept) {
-        drop(l);
-    } else if (piece->last) {
+        abandon(l);
+    } else if (chunk->last) {
         l->revision = l->writing.revision;
         l->open = false;
         index_writing_end(&l->writing);

@@ -179,7 +179,7 @@ const char *load_validate(struct bytes key, struct bytes value, struct row_field
     return NULL;
 }
 
-static bool look(void *arg, struct bytes key, struct bytes value, void *note)
+static bool summarize_record(void *arg, struct bytes key, struct bytes value, void *note)
 {
     struct kv_rows *rows = arg;
     struct row_fields fields;
@@ -199,8 +199,8 @@ static bool look(void *arg, struct bytes key, struct bytes value, void *note)
 
 const struct backend_rows *kv_rows_reader(struct kv_rows *rows)
 {
-    rows->reader =
-        (struct backend_rows){.look = look, .take = take_notes, .arg = rows, .note_bytes = sizeof(struct note)};
+    rows->reader = (struct backend_rows){
+        .look = summarize_record, .take = take_notes, .arg = rows, .note_bytes = sizeof(struct note)};
     return &rows->reader;
 }
 
@@ -213,7 +213,7 @@ static void take_noted(struct kv_rows *rows)
 void kv_rows_add(struct kv_rows *rows, struct bytes key, struct bytes value)
 {
     const struct note *note = &rows->notes[rows->noted];
-    if (look(rows, key, value, &rows->notes[rows->noted])) {
+    if (summarize_record(rows, key, value, &rows->notes[rows->noted])) {
         rows->noted++;
         if (rows->noted == NOTES || note->long_key != NULL) {
             take_noted(rows);

@@ -377,7 +377,7 @@ uint64_t kv_applied_index(const struct kv *kv)
 
 bool kv_all_stored(const struct kv *kv)
 {
-    return !kv->applying && kv->batches.out == NULL && !kv_batch_wanted(kv) && kv->purge.main == 0 &&
+    return !kv->applying && kv->batches.out == NULL && !kv_batch_wanted(kv) && kv->bulk_delete.main == 0 &&
            kv->compactions.count == 0;
 }
 
@@ -399,6 +399,7 @@ struct backend *kv_backend(const struct kv *kv)
 
 struct backend *kv_replace_backend(struct kv *kv, struct backend *backend)
 {
+    CHECK(backend != NULL && backend != kv->backend, "the backend must be replaced by a different one");
     struct backend *before = kv->backend;
     kv->backend = backend;
     return before;

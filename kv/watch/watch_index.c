@@ -176,10 +176,10 @@ static bool ends_after(const struct watch_target *t, struct bytes key)
     return t->unbounded || bytes_compare(t->end, key) > 0;
 }
 
-static void stab(struct watch_target *at, struct bytes key, struct watch_targets *out)
+static void match_ranges(struct watch_target *at, struct bytes key, struct watch_targets *out)
 {
     while (at != NULL && ends_after(at->widest, key)) {
-        stab(at->left, key, out);
+        match_ranges(at->left, key, out);
         if (bytes_compare(at->key, key) > 0) {
             return; /* all on the right begin behind the key */
         }
@@ -196,7 +196,7 @@ void watch_index_match(const struct watch_index *x, struct bytes key, struct wat
     if (node != NULL) {
         push(out, container_of(node, struct watch_target, by_key));
     }
-    stab(x->root, key, out);
+    match_ranges(x->root, key, out);
 }
 
 void watch_index_release(struct watch_index *x, struct watch_target *t)

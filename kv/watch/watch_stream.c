@@ -283,7 +283,7 @@ void watch_refuse(struct watch_stream *s, const char *reason)
 }
 
 /* "\0" as end: all keys from the key on; an empty key is the lowest there is. false = empty range. */
-static bool understand_range(const struct watch_request *request, struct range *r)
+static bool parse_range(const struct watch_request *request, struct range *r)
 {
     r->key = request->key.len == 0 ? bytes_of("", 1) : request->key;
     r->unbounded = request->range_end.len == 1 && request->range_end.data[0] == 0;
@@ -299,7 +299,7 @@ void watch_create(struct watch_stream *s, const struct watch_request *request)
         watch_refuse(s, error_text(ERR_COMPACTED));
         return;
     }
-    if (!understand_range(request, &range)) {
+    if (!parse_range(request, &range)) {
         watch_refuse(s, "mvcc: watcher range is empty");
         return;
     }
@@ -370,7 +370,7 @@ static bool starts_in_future(const struct watch_stream *s, int64_t rev)
     return false;
 }
 
-static void answer_progress(struct watch_stream *s)
+static void send_progress(struct watch_stream *s)
 {
     list_remove(&s->progress_wait);
     if (s->watcher_count > 0 && s->ended_count == 0 && (s->lagging_count == 0 || CANARY(PROGRESS_AHEAD)) &&
@@ -384,7 +384,7 @@ void watch_progress(struct watch_stream *s)
 {
     watch_prompt_request(s);
     if (s->hub->fanned == s->hub->published) {
-        answer_progress(s);
+        send_progress(s);
     } else if (list_empty(&s->progress_wait)) {
         s->progress_wanted = s->hub->published;
         list_push_back(&s->hub->progress_wait, &s->progress_wait);
@@ -397,7 +397,7 @@ void watch_progress_step(struct watch_hub *h)
     {
         struct watch_stream *s = container_of(node, struct watch_stream, progress_wait);
         if (s->progress_wanted <= h->fanned && h->fan.batch == NULL) {
-            answer_progress(s);
+            send_progress(s);
         }
     }
 }

@@ -328,6 +328,7 @@ int backend_lmdb_rename(struct backend *b, const char *path)
 {
     struct lmdb *l = (struct lmdb *)b;
     CHECK(b->driver == &driver);
+    CHECK(!l->read_only && !backend_has_readers(b), "a backend is renamed while it is read-only or being read");
     int rc = rename_durably(l, path);
     if (rc != 0) {
         return lmdb_error(rc) == ERR_DISK_FULL ? ERR_DISK_FULL : lmdb_write_failed(l, rc, "rename");

@@ -79,7 +79,7 @@ static bool fits_memory(size_t len)
     return len < memory_limit() / 2;
 }
 
-static int check_snapshot(void *arg, struct lmdb_rows *rows)
+static int check_contents(void *arg, struct lmdb_rows *rows)
 {
     struct check *check = arg;
     struct lmdb_check_tables tables = *lmdb_tables();
@@ -92,7 +92,7 @@ static int check_whole(struct bytes contents, const struct backend_lmdb_config *
 {
     struct check check = {.contents = contents, .out = out, .give_up = config->give_up};
     int error =
-        config->rows == NULL ? check_snapshot(&check, NULL) : lmdb_rows_run(check_snapshot, &check, config->rows);
+        config->rows == NULL ? check_contents(&check, NULL) : lmdb_rows_run(check_contents, &check, config->rows);
     return given_up(config->give_up) ? ERR_STOPPED : error;
 }
 

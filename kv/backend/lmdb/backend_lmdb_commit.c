@@ -46,7 +46,7 @@ static bool no_space(const struct lmdb *l)
 }
 
 /* LMDB takes no transaction once the write of a meta page has failed. */
-static bool has_given_up(const struct lmdb *l)
+static bool refuses_transactions(const struct lmdb *l)
 {
     MDB_txn *txn;
     int rc = mdb_txn_begin(l->env, NULL, 0, &txn);
@@ -61,13 +61,13 @@ static bool has_given_up(const struct lmdb *l)
 static bool may_retry(struct lmdb *l, int rc)
 {
     bool short_write = rc == EIO && errno != EIO;
-    if ((!short_write && lmdb_error(rc) != ERR_DISK_FULL) || has_given_up(l)) {
+    if ((!short_write && lmdb_error(rc) != ERR_DISK_FULL) || refuses_transactions(l)) {
         return false;
     }
     return !short_write || no_space(l) || ++l->cut_short <= MOST_CUT_SHORT;
 }
 
-static void tell_map_full(struct lmdb *l)
+static void warn_map_full(struct lmdb *l)
 {
     if (!l->map_full) {
         log_warn(
@@ -81,7 +81,7 @@ static void tell_map_full(struct lmdb *l)
 int lmdb_commit_failed(struct lmdb *l, int rc, const char *what)
 {
     if (rc == MDB_MAP_FULL) {
-        tell_map_full(l);
+        warn_map_full(l);
     }
     if (may_retry(l, rc)) {
         return ERR_DISK_FULL; /* the caller logs it once; this may happen every 100 ms */

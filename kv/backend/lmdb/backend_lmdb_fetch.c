@@ -11,7 +11,7 @@
 /* --- noticing ----------------------------------------------------------------------------------------------------- */
 
 /* Pages that this thread has waited for since it began. */
-static long waits(void)
+static long major_faults(void)
 {
     struct rusage usage;
     return getrusage(RUSAGE_THREAD, &usage) == 0 ? usage.ru_majflt : 0;
@@ -38,7 +38,7 @@ bool lmdb_waited(struct backend_read *read)
         return false;
     }
     long were = seen;
-    seen = waits();
+    seen = major_faults();
     return seen != were;
 }
 
@@ -62,12 +62,12 @@ static bool in_memory(void *from, size_t len, size_t machine_page)
 }
 
 /* The stretch of the file that was asked for last. */
-struct asked {
+struct requested {
     size_t from, end;
 };
 
 /* Rows that follow one another in the file are fetched in windows, others one by one. False: it is there. */
-static bool ask(const struct lmdb *l, struct asked *a, const void *p, size_t len)
+static bool request_bytes(const struct lmdb *l, struct requested *a, const void *p, size_t len)
 {
     enum { NEAR = 64 << 10, WINDOW = 256 << 10 };
     size_t at = (size_t)((const uint8_t *)p - l->map), machine_page = (size_t)sysconf(_SC_PAGESIZE);
@@ -85,9 +85,9 @@ static bool ask(const struct lmdb *l, struct asked *a, const void *p, size_t len
 void lmdb_expect(const struct lmdb *l, MDB_val value)
 {
     enum { LONG = 64 << 10 };
-    struct asked nothing = {0};
+    struct requested nothing = {0};
     if (value.mv_size >= LONG) {
-        ask(l, &nothing, value.mv_data, value.mv_size);
+        request_bytes(l, &nothing, value.mv_data, value.mv_size);
     }
 }
 
@@ -109,8 +109,8 @@ int lmdb_expect_deletes(const struct lmdb *l, MDB_txn *txn, const struct backend
             return rc;
         }
         if (rc == 0 && v.mv_size > l->page_bytes / 2) {
-            struct asked nothing = {0};
-            ask(l, &nothing, v.mv_data, 1);
+            struct requested nothing = {0};
+            request_bytes(l, &nothing, v.mv_data, 1);
         }
     }
     return 0;
@@ -141,14 +141,14 @@ bool lmdb_fetch(struct backend_read *read, const struct bytes *keys, size_t coun
 {
     struct lmdb_read *r = (struct lmdb_read *)read;
     const struct lmdb *l = (struct lmdb *)read->backend;
-    struct asked asked = {0};
+    struct requested requested = {0};
     struct bytes value;
-    bool asked_disk = false;
-    long before = waits();
+    bool used_disk = false;
+    long before = major_faults();
     struct lmdb_guard *guard = lmdb_guard_enter(l->guard);
     for (size_t i = 0; i < count; i++) {
         if (find(r, keys[i], &value)) {
-            asked_disk |= ask(l, &asked, value.data, value.len);
+            used_disk |= request_bytes(l, &requested, value.data, value.len);
         }
     }
     for (size_t i = 0; i < count; i++) {
@@ -157,5 +157,5 @@ bool lmdb_fetch(struct backend_read *read, const struct bytes *keys, size_t coun
         }
     }
     lmdb_guard_leave(guard);
-    return asked_disk || waits() != before;
+    return used_disk || major_faults() != before;
 }

@@ -7,33 +7,33 @@
 /* More than a slice of the core reads: this is a start that takes the rows behind its saved index, maybe from the disk. */
 #define LONG_SCAN_BYTES ((size_t)4 << 20)
 
-static struct lmdb_checked_cursor look_of(const struct lmdb *l, struct lmdb_check *out)
+static struct lmdb_checked_cursor cursor_of(const struct lmdb *l, struct lmdb_check *out)
 {
     return (struct lmdb_checked_cursor){
         .contents = bytes_of(l->map, l->left_bytes), .page_bytes = l->page_bytes, .table = l->left, .out = out};
 }
 
 /* ERR_CORRUPT_DATA is reported, the others go through. */
-static int told(struct lmdb *l, const struct lmdb_check *check, int error)
+static int report_corruption(struct lmdb *l, const struct lmdb_check *check, int error)
 {
     return error == ERR_CORRUPT_DATA ? lmdb_damage(l, l->map + check->offset, check->reason) : error;
 }
 
-static int row_of(struct lmdb *l, struct lmdb_checked_cursor *look, struct bytes *key, struct bytes *value)
+static int row_of(struct lmdb *l, struct lmdb_checked_cursor *cursor, struct bytes *key, struct bytes *value)
 {
     struct bytes stored;
-    int error = told(l, look->out, lmdb_checked_cursor_row(look, key, &stored));
+    int error = report_corruption(l, cursor->out, lmdb_checked_cursor_row(cursor, key, &stored));
     return error != 0 ? error : lmdb_row_at(l, BACKEND_KEY, lmdb_val(*key), lmdb_val(stored), false, value);
 }
 
 int lmdb_lazy_verify_get(struct lmdb *l, struct bytes key, struct bytes *value)
 {
     struct lmdb_check check;
-    struct lmdb_checked_cursor look = look_of(l, &check);
+    struct lmdb_checked_cursor cursor = cursor_of(l, &check);
     struct lmdb_guard *before = lmdb_guard_enter(l->guard);
     struct bytes found = {0};
-    int error = told(l, &check, lmdb_checked_cursor_seek(&look, key));
-    error = error != 0 ? error : row_of(l, &look, &found, value);
+    int error = report_corruption(l, &check, lmdb_checked_cursor_seek(&cursor, key));
+    error = error != 0 ? error : row_of(l, &cursor, &found, value);
     lmdb_guard_leave(before);
     return error == 0 && !bytes_equal(found, key) ? ERR_ABSENT : error;
 }
@@ -42,19 +42,19 @@ int lmdb_lazy_verify_scan(struct lmdb *l, struct bytes from,
                           bool (*visit)(void *arg, struct bytes key, struct bytes value), void *arg)
 {
     struct lmdb_check check;
-    struct lmdb_checked_cursor look = look_of(l, &check);
+    struct lmdb_checked_cursor cursor = cursor_of(l, &check);
     struct lmdb_guard *before = lmdb_guard_enter(l->guard);
     struct bytes key, value;
     struct lmdb_ahead ahead = {0};
     size_t bytes = 0;
-    int error = told(l, &check, lmdb_checked_cursor_seek(&look, from));
-    while (error == 0 && (error = row_of(l, &look, &key, &value)) == 0 && visit(arg, key, value)) {
+    int error = report_corruption(l, &check, lmdb_checked_cursor_seek(&cursor, from));
+    while (error == 0 && (error = row_of(l, &cursor, &key, &value)) == 0 && visit(arg, key, value)) {
         bytes += value.len;
         if (bytes > LONG_SCAN_BYTES) {
             lmdb_ahead_begin(l, &ahead, false);
             lmdb_ahead_touch(l, &ahead, (size_t)(value.data - l->map));
         }
-        error = told(l, &check, lmdb_checked_cursor_next(&look));
+        error = report_corruption(l, &check, lmdb_checked_cursor_next(&cursor));
     }
     lmdb_ahead_end(&ahead);
     lmdb_guard_leave(before);
@@ -93,7 +93,7 @@ int backend_lmdb_check(struct backend *b, const struct backend_rows *rows, const
                                                             (unsigned long long)check.offset, check.reason);
 }
 
-static int settle(struct lmdb *l, const struct backend_rows *rows)
+static int finish_verification(struct lmdb *l, const struct backend_rows *rows)
 {
     struct lmdb_check check;
     int error = check_rest(l, rows, NULL, &check);
@@ -106,10 +106,10 @@ static int settle(struct lmdb *l, const struct backend_rows *rows)
 
 int lmdb_lazy_verify_settle(struct lmdb *l)
 {
-    return settle(l, NULL);
+    return finish_verification(l, NULL);
 }
 
 int lmdb_lazy_verify_check(struct backend *b, const struct backend_rows *rows)
 {
-    return backend_lmdb_is_checked(b) ? ERR_ABSENT : settle((struct lmdb *)b, rows);
+    return backend_lmdb_is_checked(b) ? ERR_ABSENT : finish_verification((struct lmdb *)b, rows);
 }

@@ -57,9 +57,9 @@ size_t lmdb_populate(uint8_t *map, size_t len, bool beside_others, const atomic_
     struct populate p = {
         .map = map, .len = len, .piece = beside_others ? SMALL_PIECE : PIECE, .give_up = give_up, .broken = SIZE_MAX};
     pthread_t threads[THREADS - 1];
-    long processors = sysconf(_SC_NPROCESSORS_ONLN);
+    long cpus = sysconf(_SC_NPROCESSORS_ONLN);
     size_t pieces = beside_others ? 1 : (len + PIECE - 1) / PIECE, count = 0;
-    while (count + 1 < THREADS && count + 1 < pieces && (long)count + 1 < processors &&
+    while (count + 1 < THREADS && count + 1 < pieces && (long)count + 1 < cpus &&
            thread_try_start(&threads[count], "store-read", run, &p) == 0) {
         count++;
     }

@@ -14,7 +14,7 @@
 /* What is asked for ahead stands in the disk's queue before the log's next sync. */
 enum { WINDOW = 128 << 10, AHEAD = 6, WORTH_IT = 1 << 20 };
 enum { MOST_PAGES = WINDOW / 4096, LOANS = 32, LOANS_AT_ONCE = 2 };
-enum { ASKED = 1, MAPPED = 2, LENT = 4 }; /* of a window */
+enum { REQUESTED = 1, MAPPED = 2, LENT = 4 }; /* of a window */
 
 /* Bytes of the file, of one window, that are in memory for this reader alone. */
 struct lmdb_loan {
@@ -29,7 +29,7 @@ static void *place(const struct lmdb *l, size_t offset)
 /* --- what is given back ------------------------------------------------------------------------------------------- */
 
 /* The oldest ones. Each call stops the other processors for a moment, so neighbours go together; many would keep this one for long. */
-static void give_back(const struct lmdb *l, struct lmdb_ahead *a, size_t count)
+static void evict(const struct lmdb *l, struct lmdb_ahead *a, size_t count)
 {
     for (size_t i = 0; i < count;) {
         size_t at = a->loans[i].at, end = at;
@@ -69,7 +69,7 @@ static void borrow(const struct lmdb *l, struct lmdb_ahead *a, size_t window)
         return;
     }
     if (a->loan_count == LOANS) {
-        give_back(l, a, LOANS_AT_ONCE);
+        evict(l, a, LOANS_AT_ONCE);
     }
     a->loans[a->loan_count++] = loan;
 }
@@ -88,12 +88,12 @@ void lmdb_ahead_begin(const struct lmdb *l, struct lmdb_ahead *a, bool passes_by
     }
 }
 
-static void ask(const struct lmdb *l, struct lmdb_ahead *a, size_t window)
+static void request_window(const struct lmdb *l, struct lmdb_ahead *a, size_t window)
 {
     if (a->loans != NULL && (a->windows[window] & LENT) == 0) {
         borrow(l, a, window);
     }
-    a->windows[window] |= ASKED;
+    a->windows[window] |= REQUESTED;
     madvise(place(l, window * WINDOW), WINDOW, MADV_WILLNEED);
 }
 
@@ -105,7 +105,7 @@ void lmdb_ahead_touch(const struct lmdb *l, struct lmdb_ahead *a, size_t offset)
     }
     for (size_t i = window; i < a->count && i <= window + AHEAD; i++) {
         if (a->windows[i] == 0 || (i == window && a->windows[i] == LENT)) { /* what was given back may not be needed */
-            ask(l, a, i);
+            request_window(l, a, i);
         }
     }
     a->windows[window] |= MAPPED;

@@ -80,6 +80,7 @@ static void run_end(struct slice *s)
 {
     struct run *r = &s->run;
     if (r->leaves >= 2 && r->used <= (r->leaves - 1) * capacity_of(s->l) / 10 * 9) {
+        CHECK(r->first_moved <= r->second_moved && r->second_moved <= s->count, "a run of leaves has lost records");
         size_t tail = s->count - r->second_moved;
         memmove(s->moved + r->first_moved, s->moved + r->second_moved, tail * sizeof *s->moved);
         s->count = r->first_moved + tail; /* the first leaf's bytes stay in the buffer, unused */
@@ -131,7 +132,7 @@ static void leaf_row(struct slice *s, MDB_val k, MDB_val v)
 }
 
 /* Reads leaves until the budget is reached; *next is then the first key not looked at, or empty at the table's end. */
-static int look(struct slice *s, MDB_cursor *c, struct buffer *next)
+static int find_sparse_leaves(struct slice *s, MDB_cursor *c, struct buffer *next)
 {
     MDB_val k = {.mv_size = next->len, .mv_data = next->data}, v;
     int rc = mdb_cursor_get(c, &k, &v, next->len == 0 ? MDB_FIRST : MDB_SET_RANGE);
@@ -157,7 +158,7 @@ static int look(struct slice *s, MDB_cursor *c, struct buffer *next)
     return rc;
 }
 
-static int look_in_read(struct slice *s, struct buffer *next)
+static int plan_moves(struct slice *s, struct buffer *next)
 {
     struct backend_read *r;
     MDB_cursor *c;
@@ -167,7 +168,7 @@ static int look_in_read(struct slice *s, struct buffer *next)
     }
     int rc = mdb_cursor_open(((struct lmdb_read *)r)->txn, s->l->tables[BACKEND_KEY], &c);
     if (rc == 0) {
-        rc = look(s, c, next);
+        rc = find_sparse_leaves(s, c, next);
         mdb_cursor_close(c);
     }
     backend_read_end(r);
@@ -216,7 +217,7 @@ int lmdb_repack(struct backend *b, size_t budget_bytes, struct buffer *cursor)
     struct buffer next = {0};
     buffer_append(&next, cursor->data, cursor->len);
     struct lmdb_guard *before = lmdb_guard_enter(s.l->guard);
-    int error = look_in_read(&s, &next);
+    int error = plan_moves(&s, &next);
     if (error == 0 && s.count > 0) {
         error = rewrite(&s);
     }

@@ -173,7 +173,7 @@ static void advance(struct backend_scrub *scrub, struct lmdb_check_cursor cursor
     scrub->done = cursor.tree > BACKEND_TABLES;
 }
 
-static int check_snapshot(struct copy *c, const uint8_t meta[LMDB_FILE_META_END])
+static int check_contents(struct copy *c, const uint8_t meta[LMDB_FILE_META_END])
 {
     struct lmdb_check check = {.class = LMDB_CHECK_FINE};
     int error = load_metas(c, meta);
@@ -212,7 +212,7 @@ static int check_file(struct copy *c)
     if (c->contents == MAP_FAILED) {
         return fail(c, ERR_IO, strerror(errno));
     }
-    error = check_snapshot(c, meta);
+    error = check_contents(c, meta);
     munmap(c->contents, map_bytes);
     return error;
 }

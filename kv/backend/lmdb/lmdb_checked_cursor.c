@@ -25,22 +25,22 @@ static int check_leaf(struct walk *w, const uint8_t *page, unsigned count)
 }
 
 /* The rows of a leaf lie between the keys of the branch above it: a page that is whole but of another time may not. */
-static int check_place(struct lmdb_checked_cursor *look, unsigned leaf)
+static int check_place(struct lmdb_checked_cursor *cursor, unsigned leaf)
 {
-    struct walk *w = &look->walk;
-    unsigned slot = leaf == 0 ? 0 : look->stack[leaf - 1].slot, used = 0;
+    struct walk *w = &cursor->walk;
+    unsigned slot = leaf == 0 ? 0 : cursor->stack[leaf - 1].slot, used = 0;
     struct node n = {0}, bound = {0};
     int error = 0;
     if (slot > 0) {
-        error = walk_node(w, look->stack[leaf].page, 0, true, &n, &used);
-        error = error != 0 ? error : walk_node(w, look->stack[leaf - 1].page, slot, false, &bound, &used);
+        error = walk_node(w, cursor->stack[leaf].page, 0, true, &n, &used);
+        error = error != 0 ? error : walk_node(w, cursor->stack[leaf - 1].page, slot, false, &bound, &used);
         if (error == 0 && bytes_compare(n.key, bound.key) < 0) {
             return walk_refuse(w, LMDB_CHECK_ORDER, n.key.data, "key is out of order");
         }
     }
-    if (error == 0 && leaf > 0 && slot + 1 < look->stack[leaf - 1].count) {
-        error = walk_node(w, look->stack[leaf].page, look->stack[leaf].count - 1, true, &n, &used);
-        error = error != 0 ? error : walk_node(w, look->stack[leaf - 1].page, slot + 1, false, &bound, &used);
+    if (error == 0 && leaf > 0 && slot + 1 < cursor->stack[leaf - 1].count) {
+        error = walk_node(w, cursor->stack[leaf].page, cursor->stack[leaf].count - 1, true, &n, &used);
+        error = error != 0 ? error : walk_node(w, cursor->stack[leaf - 1].page, slot + 1, false, &bound, &used);
         if (error == 0 && bytes_compare(n.key, bound.key) >= 0) {
             return walk_refuse(w, LMDB_CHECK_ORDER, n.key.data, "key is out of order");
         }
@@ -49,10 +49,10 @@ static int check_place(struct lmdb_checked_cursor *look, unsigned leaf)
 }
 
 /* Enters a page at this depth. */
-static int enter(struct lmdb_checked_cursor *look, uint64_t number, unsigned depth)
+static int enter(struct lmdb_checked_cursor *cursor, uint64_t number, unsigned depth)
 {
-    struct walk *w = &look->walk;
-    bool leaf = depth + 1 == look->table.depth;
+    struct walk *w = &cursor->walk;
+    bool leaf = depth + 1 == cursor->table.depth;
     unsigned count = 0;
     if (number < 2 || number >= w->file_pages) {
         return walk_refuse(w, LMDB_CHECK_CUT, NULL, "page %llu is beyond the end of the file",
@@ -65,28 +65,28 @@ static int enter(struct lmdb_checked_cursor *look, uint64_t number, unsigned dep
                 : count == 0 ? walk_refuse(w, LMDB_CHECK_PAGE, page + 12, "empty branch page")
                              : 0;
     }
-    look->stack[depth].page = page;
-    look->stack[depth].count = count;
-    look->stack[depth].slot = 0;
-    return error == 0 && leaf ? check_place(look, depth) : error;
+    cursor->stack[depth].page = page;
+    cursor->stack[depth].count = count;
+    cursor->stack[depth].slot = 0;
+    return error == 0 && leaf ? check_place(cursor, depth) : error;
 }
 
-static int node_at(struct lmdb_checked_cursor *look, unsigned depth, unsigned slot, struct node *n)
+static int node_at(struct lmdb_checked_cursor *cursor, unsigned depth, unsigned slot, struct node *n)
 {
-    struct walk *w = &look->walk;
+    struct walk *w = &cursor->walk;
     unsigned used = 0;
-    return walk_node(w, look->stack[depth].page, slot, depth + 1 == look->table.depth, n, &used);
+    return walk_node(w, cursor->stack[depth].page, slot, depth + 1 == cursor->table.depth, n, &used);
 }
 
 /* The first slot whose key is not below this one; of a branch the one that leads there. */
-static int find_slot(struct lmdb_checked_cursor *look, unsigned depth, struct bytes key)
+static int find_slot(struct lmdb_checked_cursor *cursor, unsigned depth, struct bytes key)
 {
-    bool leaf = depth + 1 == look->table.depth;
-    unsigned low = leaf ? 0 : 1, high = look->stack[depth].count; /* a branch's first key counts as "before all" */
+    bool leaf = depth + 1 == cursor->table.depth;
+    unsigned low = leaf ? 0 : 1, high = cursor->stack[depth].count; /* a branch's first key counts as "before all" */
     while (low < high) {
         unsigned middle = (low + high) / 2;
         struct node n = {0};
-        int error = node_at(look, depth, middle, &n);
+        int error = node_at(cursor, depth, middle, &n);
         if (error != 0) {
             return error;
         }
@@ -97,61 +97,61 @@ static int find_slot(struct lmdb_checked_cursor *look, unsigned depth, struct by
             high = middle;
         }
     }
-    look->stack[depth].slot = leaf ? low : low - 1;
+    cursor->stack[depth].slot = leaf ? low : low - 1;
     return 0;
 }
 
 /* Down from the slot of a branch to a leaf: to the key, or to the first row if there is none. */
-static int descend(struct lmdb_checked_cursor *look, unsigned depth, const struct bytes *key)
+static int descend(struct lmdb_checked_cursor *cursor, unsigned depth, const struct bytes *key)
 {
     int error = 0;
-    for (; error == 0 && depth + 1 < look->table.depth; depth++) {
+    for (; error == 0 && depth + 1 < cursor->table.depth; depth++) {
         struct node n = {0};
-        error = node_at(look, depth, look->stack[depth].slot, &n);
-        error = error != 0 ? error : enter(look, n.child, depth + 1);
+        error = node_at(cursor, depth, cursor->stack[depth].slot, &n);
+        error = error != 0 ? error : enter(cursor, n.child, depth + 1);
         if (error == 0 && key != NULL) {
-            error = find_slot(look, depth + 1, *key);
+            error = find_slot(cursor, depth + 1, *key);
         }
     }
     return error;
 }
 
 /* The leaf's slot may be one behind its last row: then the next leaf's first one is meant. */
-static int settle(struct lmdb_checked_cursor *look)
+static int skip_leaf_end(struct lmdb_checked_cursor *cursor)
 {
-    unsigned leaf = look->table.depth - 1, depth = leaf;
-    if (look->stack[leaf].slot < look->stack[leaf].count) {
+    unsigned leaf = cursor->table.depth - 1, depth = leaf;
+    if (cursor->stack[leaf].slot < cursor->stack[leaf].count) {
         return 0;
     }
-    while (depth > 0 && look->stack[depth - 1].slot + 1 >= look->stack[depth - 1].count) {
+    while (depth > 0 && cursor->stack[depth - 1].slot + 1 >= cursor->stack[depth - 1].count) {
         depth--;
     }
     if (depth == 0) {
         return ERR_ABSENT;
     }
-    look->stack[depth - 1].slot++;
-    return descend(look, depth - 1, NULL);
+    cursor->stack[depth - 1].slot++;
+    return descend(cursor, depth - 1, NULL);
 }
 
-int lmdb_checked_cursor_seek(struct lmdb_checked_cursor *look, struct bytes key)
+int lmdb_checked_cursor_seek(struct lmdb_checked_cursor *cursor, struct bytes key)
 {
-    if (look->table.depth == 0) {
+    if (cursor->table.depth == 0) {
         return ERR_ABSENT;
     }
-    look->walk = (struct walk){.contents = look->contents,
-                               .out = look->out,
-                               .page_bytes = look->page_bytes,
-                               .file_pages = look->contents.len / look->page_bytes};
-    int error = enter(look, look->table.root, 0);
-    error = error != 0 ? error : find_slot(look, 0, key);
-    error = error != 0 ? error : descend(look, 0, &key);
-    return error != 0 ? error : settle(look);
+    cursor->walk = (struct walk){.contents = cursor->contents,
+                                 .out = cursor->out,
+                                 .page_bytes = cursor->page_bytes,
+                                 .file_pages = cursor->contents.len / cursor->page_bytes};
+    int error = enter(cursor, cursor->table.root, 0);
+    error = error != 0 ? error : find_slot(cursor, 0, key);
+    error = error != 0 ? error : descend(cursor, 0, &key);
+    return error != 0 ? error : skip_leaf_end(cursor);
 }
 
-int lmdb_checked_cursor_next(struct lmdb_checked_cursor *look)
+int lmdb_checked_cursor_next(struct lmdb_checked_cursor *cursor)
 {
-    look->stack[look->table.depth - 1].slot++;
-    return settle(look);
+    cursor->stack[cursor->table.depth - 1].slot++;
+    return skip_leaf_end(cursor);
 }
 
 /* Data in pages of its own. */
@@ -171,12 +171,12 @@ static int long_value(struct walk *w, struct node *n)
     return 0;
 }
 
-int lmdb_checked_cursor_row(struct lmdb_checked_cursor *look, struct bytes *key, struct bytes *value)
+int lmdb_checked_cursor_row(struct lmdb_checked_cursor *cursor, struct bytes *key, struct bytes *value)
 {
-    struct walk *w = &look->walk;
+    struct walk *w = &cursor->walk;
     struct node n = {0};
-    unsigned leaf = look->table.depth - 1;
-    int error = node_at(look, leaf, look->stack[leaf].slot, &n);
+    unsigned leaf = cursor->table.depth - 1;
+    int error = node_at(cursor, leaf, cursor->stack[leaf].slot, &n);
     if (error == 0 && (n.flags & N_BIG)) {
         error = long_value(w, &n);
     }

@@ -22,10 +22,10 @@ struct lmdb_checked_cursor {
 };
 
 /* Goes to the first row whose key is not below this one. 0, ERR_ABSENT: there is none; ERR_CORRUPT_DATA. */
-int lmdb_checked_cursor_seek(struct lmdb_checked_cursor *look, struct bytes key);
+int lmdb_checked_cursor_seek(struct lmdb_checked_cursor *cursor, struct bytes key);
 /* Behind either: the row. *value is what the file has of it. 0, ERR_CORRUPT_DATA. */
-int lmdb_checked_cursor_row(struct lmdb_checked_cursor *look, struct bytes *key, struct bytes *value);
+int lmdb_checked_cursor_row(struct lmdb_checked_cursor *cursor, struct bytes *key, struct bytes *value);
 /* Goes to the next row. As lmdb_checked_cursor_seek. */
-int lmdb_checked_cursor_next(struct lmdb_checked_cursor *look);
+int lmdb_checked_cursor_next(struct lmdb_checked_cursor *cursor);
 
 #endif

@@ -29,14 +29,14 @@ static bool reserve(const char *open_as, size_t bytes)
 
 static bool in_memory(struct lmdb_lock_file *lock, const char *backend, size_t bytes)
 {
-    char *folder = mem_strdup(MEMORY "/kedge.XXXXXX"), *real = realpath(backend, NULL);
-    if (real == NULL || mkdtemp(folder) == NULL) {
+    char *directory = mem_strdup(MEMORY "/kedge.XXXXXX"), *real = realpath(backend, NULL);
+    if (real == NULL || mkdtemp(directory) == NULL) {
         free(real);
-        free(folder);
+        free(directory);
         return false;
     }
-    lock->folder = folder;
-    lock->open_as = mem_printf("%s/db", folder);
+    lock->directory = directory;
+    lock->open_as = mem_printf("%s/db", directory);
     bool made = symlink(real, lock->open_as) == 0 && reserve(lock->open_as, bytes);
     free(real);
     if (!made) {
@@ -56,14 +56,14 @@ void lmdb_lock_file_begin(struct lmdb_lock_file *lock, const char *backend, size
 
 void lmdb_lock_file_opened(struct lmdb_lock_file *lock)
 {
-    if (lock->folder != NULL) {
+    if (lock->directory != NULL) {
         char *path = mem_printf("%s-lock", lock->open_as);
         unlink(path);
         unlink(lock->open_as);
-        rmdir(lock->folder);
+        rmdir(lock->directory);
         free(path);
     }
-    free(lock->folder);
+    free(lock->directory);
     free(lock->open_as);
     *lock = (struct lmdb_lock_file){.open_as = NULL};
 }

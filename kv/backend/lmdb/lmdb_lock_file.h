@@ -8,8 +8,8 @@
 #include <stddef.h>
 
 struct lmdb_lock_file {
-    char *open_as; /* the name by which LMDB is to open the store; its lock file is that with "-lock" */
-    char *folder;  /* in memory: of open_as; NULL: it stands beside the store */
+    char *open_as;   /* the name by which LMDB is to open the store; its lock file is that with "-lock" */
+    char *directory; /* in memory: of open_as; NULL: it stands beside the store */
 };
 
 /* `bytes` are reserved for it, if they can be. lmdb_lock_file_opened follows. */
