@@ -198,6 +198,9 @@ static void delete_some(struct kv *kv, size_t budget)
 {
     struct compact_deletes *drops = &kv->compactions.drops;
     CHECK(kv_oldest_pin(kv) >= kv->compactions.queue[0].revision, "a compaction deletes what an open read needs");
+    if (drops->first == 0 && !kv->compactions.hash_ok) {
+        compact_deletes_sort(drops); /* the hash job, which normally sorts them, may not have run */
+    }
     for (; compact_deletes_count(drops) > 0 && budget > 0; budget--) {
         batch_delete_revision(kv, compact_deletes_at(drops, drops->first));
         compact_deletes_shift(drops);

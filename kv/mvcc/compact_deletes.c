@@ -66,6 +66,8 @@ void compact_deletes_sort(struct compact_deletes *drops)
 void compact_deletes_shift(struct compact_deletes *drops)
 {
     CHECK(drops->first < drops->end, "no record is left to delete");
+    CHECK(drops->first + 1 == drops->end || compare(slot(drops, drops->first), slot(drops, drops->first + 1)) <= 0,
+          "records are not deleted in revision order");
     drops->first++;
     if (drops->first % BLOCK_DROPS == 0) {
         free(drops->blocks[drops->first / BLOCK_DROPS - 1]);
