@@ -8,7 +8,7 @@ CC := gcc
 endif
 PREFIX   ?= /usr/local
 # SANITIZE=address,undefined or thread; CHAOS=1: with failpoints; WERROR=1: a warning fails the build;
-# FUZZ=1: instrumented for libFuzzer (`make fuzz` sets it).
+# FUZZ=1: instrumented for libFuzzer (`make fuzz` sets it); COVERAGE=1: counts lines (`make fuzz-coverage` sets it).
 SANITIZE ?=
 CHAOS    ?=
 # CANARIES=1: with planted bugs, for `make canaries` alone.
@@ -25,7 +25,7 @@ AR    := $(CROSS)ar
 
 comma := ,
 VARIANT := $(if $(filter-out gcc,$(CC)),-$(notdir $(CC)))$(if $(SANITIZE),-$(subst $(comma),-,$(SANITIZE)))
-VARIANT := $(strip $(VARIANT)$(if $(CHAOS),-chaos)$(if $(CANARIES),-canaries)$(if $(FUZZ),-fuzz))
+VARIANT := $(strip $(VARIANT)$(if $(CHAOS),-chaos)$(if $(CANARIES),-canaries)$(if $(FUZZ),-fuzz)$(if $(COVERAGE),-coverage))
 B := build/obj$(VARIANT)
 # Where the objects are that have no planted bug: in the build that one with such bugs stands beside, else here.
 SOUND := $(subst -canaries,,$(B))
@@ -39,6 +39,7 @@ CPPFLAGS += -I. -I$(GEN) -D_GNU_SOURCE $(if $(CHAOS),-DKEDGE_CHAOS)
 STD      := -std=gnu11 -fno-omit-frame-pointer -ffunction-sections -fdata-sections -pthread
 SANFLAGS := $(if $(SANITIZE),-fsanitize=$(SANITIZE) -fno-sanitize-recover=all)
 SANFLAGS += $(if $(FUZZ),-fsanitize=fuzzer-no-link)
+SANFLAGS += $(if $(COVERAGE),-fprofile-instr-generate -fcoverage-mapping -fcoverage-compilation-dir=.)
 WARNINGS += $(if $(WERROR),-Werror)
 # Hardening, for builds without a sanitizer (SECURITY.md). clang 14 zeroes variables only with an additional flag.
 MACHINE  := $(shell $(CC) -dumpmachine)
@@ -87,7 +88,7 @@ SIM_BIN  := $(BIN)/kedge-sim
 # T=kv or T=kv/apply runs only those tests. Without T, all run that have not opted out (tests/select-tests).
 UNIT_RUN := $(if $(T),$(filter $(patsubst %,tests/unit/%%,$(T)),$(UNIT_C)),$(shell tests/select-tests '$(SANITIZE)' $(UNIT_C)))
 UNIT_BIN := $(UNIT_RUN:%.c=$(B)/%)
-FUZZ_BIN := $(FUZZ_C:%.c=$(B)/%)
+FUZZ_BIN := $(patsubst %.c,$(B)/%,$(if $(T),$(filter $(patsubst %,tests/fuzz/%%,$(T)),$(FUZZ_C)),$(FUZZ_C)))
 LOAD_C    := $(sort $(wildcard tests/bench/load/*.c))
 BENCH_BIN := $(BIN)/bench/load $(BENCH_C:tests/bench/%.c=$(BIN)/bench/%)
 OWN_C    := $(LIB_C) $(call files,cmd chaos tests/unit tests/fuzz tests/support tests/bench,*.c)
@@ -185,7 +186,7 @@ $(B)/tests/unit/%: $(B)/tests/unit/%.o $(LIBSIM) $(LIBSUPPORT) $(LIBCMD) $(LIBKE
 	$(filter-out %pack-relative-relocs,$(link)) $(FAST_LINKER) -lcmocka $(LDLIBS)
 
 $(B)/tests/fuzz/%: $(B)/tests/fuzz/%.o $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
-	$(link) -fsanitize=fuzzer $(LDLIBS)
+	$(filter-out %pack-relative-relocs,$(link)) $(FAST_LINKER) -fsanitize=fuzzer $(LDLIBS)
 
 -include $(shell find $(sort $(B) $(SOUND)) -name '*.d' 2>/dev/null)
 
@@ -256,12 +257,17 @@ bench: $(PROGRAMS) $(BENCH_BIN) ## compare with etcd in interleaved rounds
 scale: $(PROGRAMS) $(BENCH_BIN) ## how figures grow with what a server holds: ROWS="s1 s7" SIZES="1 5 10"
 	@KEDGE_BIN=$(BIN) tests/bench/scale/run $(if $(ROWS),--rows="$(ROWS)") $(if $(SIZES),--sizes="$(SIZES)")
 
-.PHONY: fuzz fuzz-programs fuzz-run
-fuzz: ## each fuzz target for SECONDS=n
+.PHONY: fuzz fuzz-coverage fuzz-programs fuzz-run
+fuzz: ## each fuzz target for SECONDS=n; T="http tls": only those whose name starts so
 	@$(MAKE) --no-print-directory CC=clang-14 SANITIZE=address,undefined FUZZ=1 fuzz-run
+fuzz-coverage: ## the lines that the fuzz targets reach from their seeds; CORPUS=build/fuzz adds what `make fuzz` found
+	@$(MAKE) --no-print-directory CC=clang-14 COVERAGE=1 CFLAGS=-O0 FUZZ_MODE=coverage fuzz-run
 fuzz-programs: $(FUZZ_BIN)
-fuzz-run: $(FUZZ_BIN)
-	@tests/run-fuzz $(SECONDS) $(FUZZ_BIN)
+COVERED ?= grpc/ raft/peer/ kv/auth/
+fuzz-run: $(FUZZ_BIN) $(if $(COVERAGE),$(B)/whole)
+	@WHOLE=$(B)/whole COVERED='$(COVERED)' tests/run-fuzz $(or $(FUZZ_MODE),$(SECONDS)) $(FUZZ_BIN)
+$(B)/whole: $(B)/cmd/kedge/main.o $(LIB_O) $(LIBCMD)
+	$(link) $(LDLIBS)
 
 .PHONY: prove
 prove: all ## every test at full length, including those that are too slow for CI (hours)
