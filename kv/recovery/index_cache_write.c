@@ -114,7 +114,7 @@ bool kv_index_cache_writing(const struct kv *kv)
 }
 
 /* What a compaction has noted goes behind the image that there is, and should be there before its deletes are stored. */
-static bool take_tombstones(struct kv *kv, struct kv_cache_chunk *chunk)
+static bool take_tombstones(struct kv *kv, struct kv_cache_chunk *piece)
 {
     struct index_cache_writer *l = &kv->index_cache;
     bool more_come = kv->compactions.count > 0 && kv->compactions.phase == COMPACTION_MARK;
@@ -122,30 +122,30 @@ static bool take_tombstones(struct kv *kv, struct kv_cache_chunk *chunk)
         return false;
     }
     index_tombstones_end(&l->tombstones);
-    *chunk = (struct kv_cache_chunk){.kind = KV_CACHE_CHUNK_APPENDED, .bytes = l->tombstones};
+    *piece = (struct kv_cache_chunk){.kind = KV_CACHE_CHUNK_APPENDED, .bytes = l->tombstones};
     l->tombstones = (struct buffer){0};
     return true;
 }
 
-bool kv_index_cache_step(struct kv *kv, size_t budget, struct kv_cache_chunk *chunk)
+bool kv_index_cache_step(struct kv *kv, size_t budget, struct kv_cache_chunk *piece)
 {
     struct index_cache_writer *l = &kv->index_cache;
     if (!l->open) {
-        return take_tombstones(kv, chunk);
+        return take_tombstones(kv, piece);
     }
-    chunk->kind = l->first ? KV_CACHE_CHUNK_FIRST : KV_CACHE_CHUNK_NEXT;
-    if (!between_entries(kv) || !index_writing_step(&l->writing, &budget, &chunk->bytes)) {
+    piece->kind = l->first ? KV_CACHE_CHUNK_FIRST : KV_CACHE_CHUNK_NEXT;
+    if (!between_entries(kv) || !index_writing_step(&l->writing, &budget, &piece->bytes)) {
         return false;
     }
-    chunk->last = index_writing_done(&l->writing);
+    piece->last = index_writing_done(&l->writing);
     l->first = false;
     return true;
 }
 
-void kv_index_cache_state(struct kv *kv, const struct kv_cache_chunk *chunk, bool kept)
+void kv_index_cache_state(struct kv *kv, const struct kv_cache_chunk *piece, bool kept)
 {
     struct index_cache_writer *l = &kv->index_cache;
-    if (chunk->kind == KV_CACHE_CHUNK_APPENDED) {
+    if (piece->kind == KV_CACHE_CHUNK_APPENDED) {
         if (!kept) {
             invalidate(kv);
         }
@@ -154,7 +154,7 @@ void kv_index_cache_state(struct kv *kv, const struct kv_cache_chunk *chunk, boo
     CHECK(l->open, "the index cache is not being written");
     if (!kept) {
         abandon(l);
-    } else if (chunk->last) {
+    } else if (piece->last) {
         l->revision = l->writing.revision;
         l->open = false;
         index_writing_end(&l->writing);
