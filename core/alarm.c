@@ -29,17 +29,22 @@ void alarm_propose(struct core *core, struct core_own *own, Etcdserverpb__AlarmR
     own_propose(core, own, &internal, PROPOSE_OWN, done);
 }
 
-static bool own_alarm(const struct core *core)
+bool alarm_is_raised(const struct core *core, Etcdserverpb__AlarmType type, uint64_t member)
 {
     struct arena arena = {0};
     size_t count;
     bool found = false;
-    Etcdserverpb__AlarmMember **alarms = kv_alarms(core->kv, ETCDSERVERPB__ALARM_TYPE__NOSPACE, &arena, &count);
+    Etcdserverpb__AlarmMember **alarms = kv_alarms(core->kv, type, &arena, &count);
     for (size_t i = 0; i < count; i++) {
-        found |= alarms[i]->memberid == core->config.member_id;
+        found |= alarms[i]->memberid == member;
     }
     arena_free(&arena);
     return found;
+}
+
+static bool own_alarm(const struct core *core)
+{
+    return alarm_is_raised(core, ETCDSERVERPB__ALARM_TYPE__NOSPACE, core->config.member_id);
 }
 
 void alarm_started(struct core *core)
@@ -91,7 +96,7 @@ static bool near_quota(const struct kv_stats *stats)
 }
 
 /* Copied, the file would be small enough, with some to spare. */
-static bool is_worth_a_copy(const struct kv_stats *stats)
+static bool is_worth_defragmenting(const struct kv_stats *stats)
 {
     return stats->size_in_use_bytes < stats->quota_bytes / PARTS * (PARTS - 2);
 }
@@ -104,11 +109,11 @@ static bool has_much_free_space(const struct kv_stats *stats)
 
 static bool should_shrink(const struct kv_stats *stats)
 {
-    return (near_quota(stats) && is_worth_a_copy(stats)) ||
+    return (near_quota(stats) && is_worth_defragmenting(stats)) ||
            (stats->size_bytes >= stats->quota_bytes / 100 * WARNING_PERCENT && has_much_free_space(stats));
 }
 
-static void copied(struct core_request *request, int error, ProtobufCMessage *response)
+static void defragmented(struct core_request *request, int error, ProtobufCMessage *response)
 {
     (void)response;
     struct core *core = request->owner;
@@ -123,7 +128,7 @@ static bool shrink(struct core *core)
 {
     if (core->alarm.copy.state == REQUEST_NONE && core->now_ms >= core->alarm.copy_retry_ms) {
         core->alarm.copy_retry_ms = core->now_ms + COPY_RETRY_MS;
-        core->alarm.copy = (struct core_request){.done = copied, .owner = core};
+        core->alarm.copy = (struct core_request){.done = defragmented, .owner = core};
         (void)core_defragment(core, &core->alarm.copy);
     }
     return core->alarm.copy.state != REQUEST_NONE;
@@ -135,7 +140,7 @@ static bool shrink(struct core *core)
 static void over_quota(struct core *core)
 {
     struct kv_stats stats = kv_stats(core->kv);
-    bool has_room = has_much_free_space(&stats) || (near_quota(&stats) && is_worth_a_copy(&stats));
+    bool has_room = has_much_free_space(&stats) || (near_quota(&stats) && is_worth_defragmenting(&stats));
     bool may_fit = (has_room && !core->alarm.refused_write) || (near_quota(&stats) && !kv_compact_stored(core->kv));
     if (may_fit && shrink(core)) {
         return;
@@ -163,7 +168,7 @@ static void deactivate(struct core *core, uint64_t member,
                   ETCDSERVERPB__ALARM_TYPE__NOSPACE, member, done);
 }
 
-static void take_back(struct core *core)
+static void clear_own(struct core *core)
 {
     if (core->alarm.clear.in_flight || core->alarm.raise.in_flight) {
         return;
@@ -216,7 +221,7 @@ static void clear_left_over(struct core *core)
     arena_free(&arena);
 }
 
-static void look_at_quota(struct core *core)
+static void check_quota(struct core *core)
 {
     struct kv_stats stats = kv_stats(core->kv);
     if (!near_quota(&stats)) {
@@ -243,11 +248,11 @@ void alarm_slice(struct core *core, bool disk_lacks)
         core->alarm.quorum_full_ms = core->now_ms;
     }
     if (core->alarm.raise_waits) {
-        look_at_quota(core);
+        check_quota(core);
         core->alarm.raise_waits = disk_lacks || core->alarm.over_quota;
     }
     if (kv_alarm(core->kv, ETCDSERVERPB__ALARM_TYPE__NOSPACE)) {
-        look_at_quota(core);
+        check_quota(core);
         if (core->leading) {
             clear_left_over(core);
         }
@@ -263,7 +268,7 @@ void alarm_slice(struct core *core, bool disk_lacks)
     if (disk_lacks || core->alarm.over_quota || !core->alarm.ours) {
         core->alarm.room_since_ms = core->now_ms;
     } else if (core->now_ms >= core->alarm.room_since_ms + SETTLED_MS) {
-        take_back(core);
+        clear_own(core);
     }
 }
 

@@ -17,7 +17,7 @@ struct headed_response {
 
 /* On a full disk nothing leaves pending. When a quorum lacks room nothing large is admitted either: what is committed
  * then is applied all the same, or linearizable reads and the alarm's own entry would wait for space. */
-static bool held_back(struct core *core)
+static bool is_backpressured(struct core *core)
 {
     return (kv_pending_bytes(core->kv) > CORE_MAX_PENDING_BYTES &&
             !(core->space.disk_full && core->space.quorum_full)) ||
@@ -25,9 +25,9 @@ static bool held_back(struct core *core)
 }
 
 /* Takes the next entry up. False: none, or its bytes have to come back from the log first. */
-static bool begin(struct core *core)
+static bool start_entry(struct core *core)
 {
-    if (core->applied >= core->commit || held_back(core) || install_holds(core)) {
+    if (core->applied >= core->commit || is_backpressured(core) || install_holds(core)) {
         return false;
     }
     const struct raft_entry *entry = raft_entry(core->raft, core->applied + 1);
@@ -91,7 +91,6 @@ void core_observe_own_writes(struct core *core, own_write_observer *observer, vo
 {
     core->own_writes.observer = observer;
     core->own_writes.arg = arg;
-    core->own_writes.after_id = core->proposals.next_id;
 }
 
 const struct own_write *core_claim_own_write(struct core *core, const struct core_request *request)
@@ -106,7 +105,7 @@ const struct own_write *core_claim_own_write(struct core *core, const struct cor
 static void offer_own_write(struct core *core)
 {
     const struct kv_apply *apply = &core->apply.entry;
-    bool own = apply->request_id > core->own_writes.after_id && apply->request_id <= core->proposals.next_id;
+    bool own = apply->request_id > core->proposals.first_id && apply->request_id <= core->proposals.next_id;
     if (own && core->own_writes.observer != NULL && kv_revision(core->kv) > core->apply.revision) {
         core->own_writes.current =
             (struct own_write){apply->request_id, apply->request, kv_revision(core->kv), apply->error};
@@ -122,7 +121,7 @@ static void report_unclaimed_write(struct core *core)
     }
 }
 
-static void answer(struct core *core)
+static void respond(struct core *core)
 {
     struct kv_apply *apply = &core->apply.entry;
     struct core_request *request = apply->request_id == 0 ? NULL : propose_take(core, apply->request_id);
@@ -157,7 +156,7 @@ static void clear_arena(struct core *core)
 }
 
 /* The end of one is the beginning of the next. */
-static void measure(struct core *core)
+static void record_apply_time(struct core *core)
 {
     const struct kv_apply *apply = &core->apply.entry;
     core->clock_ns = core_clock_ns(core);
@@ -173,10 +172,10 @@ static void measure(struct core *core)
     }
 }
 
-static void finish(struct core *core)
+static void finish_entry(struct core *core)
 {
     struct kv_apply *apply = &core->apply.entry;
-    measure(core);
+    record_apply_time(core);
     core->applied = apply->index;
     core->apply.running = false;
     core->stats.applied_total++;
@@ -199,7 +198,7 @@ static void finish(struct core *core)
         kv_update_storage_version(core->kv);
     }
     offer_own_write(core);
-    answer(core);
+    respond(core);
     report_unclaimed_write(core);
     shared_unref(core->apply.data);
     core->apply.data = NULL;
@@ -236,7 +235,7 @@ static bool apply_entries(struct core *core)
     unsigned steps = 0;
     for (uint64_t cost = 0, looked = 0; cost < CORE_TURN_ENTRIES;) {
         size_t pending = kv_pending_bytes(core->kv);
-        if (!core->apply.running && !begin(core)) {
+        if (!core->apply.running && !start_entry(core)) {
             break;
         }
         find_waiter(core);
@@ -249,7 +248,7 @@ static bool apply_entries(struct core *core)
             continue;
         }
         cost += entry_cost(core, pending);
-        finish(core);
+        finish_entry(core);
         if (cost >= looked + CORE_LEAST_ENTRIES) {
             if (core_turn_overdue(core)) {
                 break;
@@ -281,7 +280,7 @@ bool apply_slice(struct core *core)
         arena_free_some(&core->apply.spent, SPENT_BLOCKS);
     }
     return core->apply.running || purging || core->apply.spent.blocks != NULL ||
-           (core->applied < core->commit && !held_back(core) && !core->log_read.out && !install_holds(core));
+           (core->applied < core->commit && !is_backpressured(core) && !core->log_read.out && !install_holds(core));
 }
 
 void apply_free(struct core *core)

@@ -14,7 +14,7 @@ static uint64_t periodic_interval(const struct core *core)
     return period < LONGEST_INTERVAL_MS ? period : LONGEST_INTERVAL_MS;
 }
 
-static uint64_t tick(const struct core *core)
+static uint64_t sample_interval_ms(const struct core *core)
 {
     if (core->config.auto_compact_period_ms == 0) {
         return REVISION_INTERVAL_MS;
@@ -29,7 +29,7 @@ static void take_sample(struct core *core)
 {
     struct auto_compact *a = &core->auto_compact;
     if (a->samples == NULL) {
-        a->room = (size_t)(core->config.auto_compact_period_ms / tick(core)) + 1;
+        a->room = (size_t)(core->config.auto_compact_period_ms / sample_interval_ms(core)) + 1;
         a->samples = mem_zalloc(a->room * sizeof *a->samples);
     }
     a->samples[(a->first + a->count) % a->room] = kv_revision(core->kv);
@@ -42,7 +42,7 @@ static void take_sample(struct core *core)
 
 /* --- compacting --------------------------------------------------------------------------------------------------- */
 
-static void end(struct core *core, int error)
+static void finish_compaction(struct core *core, int error)
 {
     struct auto_compact *a = &core->auto_compact;
     a->own.in_flight = false;
@@ -56,7 +56,7 @@ static void end(struct core *core, int error)
         a->last_ms = core->now_ms;
         a->first_is_over = true;
     }
-    a->due_ms = core->now_ms + tick(core);
+    a->due_ms = core->now_ms + sample_interval_ms(core);
     if (core->config.auto_compact_period_ms != 0) {
         take_sample(core);
     }
@@ -65,7 +65,7 @@ static void end(struct core *core, int error)
 static void compacted(struct core_request *request, int error, ProtobufCMessage *response)
 {
     (void)response;
-    end(((struct core_own *)request->owner)->core, error);
+    finish_compaction(((struct core_own *)request->owner)->core, error);
 }
 
 static void compact(struct core *core, int64_t revision)
@@ -80,14 +80,14 @@ static void compact(struct core *core, int64_t revision)
     event_add(core, &(struct core_event){.kind = CORE_EVENT_COMPACT_BEGIN, .revision = revision});
     own_propose(core, &a->own, &internal, PROPOSE_LEADING, compacted);
     if (!a->own.in_flight) {
-        end(core, ERR_NOT_LEADER);
+        finish_compaction(core, ERR_NOT_LEADER);
     }
 }
 
 /* --- what is due -------------------------------------------------------------------------------------------------- */
 
 /* The revision to compact to now; 0 = none. */
-static int64_t wanted(const struct core *core)
+static int64_t revision_due(const struct core *core)
 {
     const struct auto_compact *a = &core->auto_compact;
     if (core->config.auto_compact_period_ms == 0) {
@@ -113,13 +113,13 @@ void auto_compact_slice(struct core *core)
     if (a->due_ms == 0) { /* the first turn after the start */
         a->last_ms = core->now_ms;
     } else if (core->leading) {
-        int64_t revision = wanted(core);
+        int64_t revision = revision_due(core);
         if (revision != 0) {
             compact(core, revision);
             return;
         }
     }
-    a->due_ms = core->now_ms + tick(core);
+    a->due_ms = core->now_ms + sample_interval_ms(core);
     if (core->config.auto_compact_period_ms != 0) {
         take_sample(core);
     }

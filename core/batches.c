@@ -87,7 +87,8 @@ static void checkpointed(struct core_job *job)
 static bool checkpoint_due(const struct core *core, uint64_t stored)
 {
     bool wanted = core->checkpoints.wanted_index > core->checkpoints.index && stored >= core->checkpoints.wanted_index;
-    return wanted || stored >= core->checkpoints.index + core->config.snapshot_count;
+    return wanted ||
+           (stored > core->checkpoints.index && stored - core->checkpoints.index >= core->config.snapshot_count);
 }
 
 /* Only what the store has durably may be a checkpoint (architecture.md "checkpoint"). A change of members that was
@@ -106,6 +107,8 @@ static void checkpoint(struct core *core, struct raft_position stored)
         batches_want_checkpoint(core);
         return;
     }
+    /* The WAL is released up to a checkpoint, so the backend must have all of those entries. */
+    CHECK(stored.index >= core->checkpoints.index && stored.index <= kv_stats(core->kv).stored_index);
     core->checkpoints.job.kind = CORE_CHECKPOINT;
     core->checkpoints.job.owner = core;
     core->checkpoints.job.done = checkpointed;
@@ -220,6 +223,8 @@ static void commit(struct core *core)
     if (!kv_batch_close(core->kv, &core->commits.job.commit)) {
         return;
     }
+    CHECK(core->commits.job.commit.index <= raft_status(core->raft).durable_index,
+          "the backend would be ahead of the WAL");
     core->commits.job.kind = CORE_COMMIT;
     core->commits.job.owner = core;
     core->commits.job.done = committed;

@@ -21,7 +21,7 @@ static void hashed(struct core_hash *hash, int error)
     core->compaction.hash = NULL;
 }
 
-static void hash_begin(struct core *core)
+static void start_compaction_hash(struct core *core)
 {
     if (core->compaction.hash != NULL || core->stopping) {
         return;
@@ -35,7 +35,7 @@ static void hash_begin(struct core *core)
 }
 
 /* Those who asked for a physical compaction and wait for its end. `done` may take others of them back. */
-static void tell_waiters(struct core *core)
+static void finish_waiters(struct core *core)
 {
     struct list now;
     list_init(&now);
@@ -91,7 +91,7 @@ bool compact_slice(struct core *core)
         core->compaction.check_ms = core->now_ms + COMPACT_POLL_MS;
         break;
     case KV_COMPACT_HASH:
-        hash_begin(core);
+        start_compaction_hash(core);
         break;
     case KV_COMPACT_RUN:
         if (kv_compact_backlogged(core->kv)) {
@@ -107,7 +107,7 @@ bool compact_slice(struct core *core)
         break;
     }
     if (!list_empty(&core->compaction.waiting)) {
-        tell_waiters(core);
+        finish_waiters(core);
     }
     hash_compaction_over(core);
     return more;

@@ -6,7 +6,7 @@
 #include "base/failpoint.h"
 
 /* How much room there is, and what follows from that for clients and for the alarm. */
-static void room_slice(struct core *core)
+static void space_slice(struct core *core)
 {
     if (space_look(core)) {
         alarm_slice(core, core->space.full && core->space.quorum_full);
@@ -22,7 +22,7 @@ static void refusal_slice(struct core *core)
     }
 }
 
-static uint64_t room_deadline(const struct core *core)
+static uint64_t space_deadline(const struct core *core)
 {
     return core->space.full || core->space.quorum_full || alarm_watches(core) ? core->space.check_ms : UINT64_MAX;
 }
@@ -70,7 +70,7 @@ bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms)
     more |= watch_step(core->hub, now_ms, CORE_WATCH_BUDGET);
     more |= lease_expiry_slice(core);
     more |= lease_call_slice(core);
-    room_slice(core);
+    space_slice(core);
     refusal_slice(core);
     fence_slice(core);
     publish_slice(core);
@@ -109,7 +109,7 @@ uint64_t core_deadline(const struct core *core)
     at = earlier(at, install_deadline(core));
     at = earlier(at, defragment_deadline(core));
     at = earlier(at, log_evict_deadline(core));
-    at = earlier(at, room_deadline(core));
+    at = earlier(at, space_deadline(core));
     at = earlier(at, lease_expiry_deadline(core));
     at = earlier(at, lease_call_deadline(core));
     return earlier(at, publish_deadline(core));
@@ -167,7 +167,7 @@ struct core *core_new(const struct core_config *config, struct raft *raft, struc
 }
 
 /* Everything that is open. */
-static void end_all(struct core *core)
+static void cancel_all(struct core *core)
 {
     propose_fail_all(core, ERR_STOPPED);
     promote_fail_all(core, ERR_STOPPED);
@@ -191,7 +191,7 @@ static void end_all(struct core *core)
 void core_free(struct core *core)
 {
     CHECK(core->jobs_out == 0);
-    end_all(core);
+    cancel_all(core);
     save_free(core);
     fence_free(core);
     install_free(core);
@@ -250,7 +250,7 @@ void core_advance_election(struct core *core, uint64_t by_ms)
 void core_stop(struct core *core)
 {
     core->stopping = true;
-    end_all(core);
+    cancel_all(core);
     save_commit(core);
 }
 

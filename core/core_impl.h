@@ -67,12 +67,11 @@ struct core {
     struct elected elected;
     struct saves saves;
     struct log_read log_read;
-    struct forget forget;
+    struct eviction_state eviction;
     struct apply apply;
     struct {
         own_write_observer *observer;
         void *arg;
-        uint64_t after_id;        /* request ids up to this one are from before the start */
         struct own_write current; /* while its request is answered */
         bool unclaimed;
     } own_writes;
@@ -80,7 +79,7 @@ struct core {
     struct commits commits;
     struct checkpoints checkpoints;
     struct repacks repacks;
-    struct keep keep;
+    struct index_cache_state index_cache;
     struct views views;
     struct hashes hashes;
     struct defragment defragment;
@@ -93,7 +92,7 @@ struct core {
     struct wal_repair wal_repair;
     struct restart *restart; /* NULL unless the database is known to be corrupt */
     struct priority priority;
-    struct notes notes;
+    struct events_state events;
     struct lease_clock clock;
     struct space space;
     struct core_serving serving;
@@ -208,8 +207,8 @@ void read_cancel(struct core *core, struct core_request *barrier);
 void read_ask(struct core *core);
 void read_answered(struct core *core, const struct raft_read *read);
 void read_leader_changed(struct core *core);
-void read_refuse(struct core *core, int refusal); /* ends the barriers, which this member would not reach */
-void read_ask_again(struct core *core);           /* what was lost, now that somebody can answer */
+void read_refuse(struct core *core, int error); /* ends the barriers, which this member would not reach */
+void read_ask_again(struct core *core);         /* what was lost, now that somebody can answer */
 bool read_serve(struct core *core);
 bool read_retry(struct core *core); /* true: more have timed out */
 void read_fail_all(struct core *core, int error);
@@ -256,7 +255,7 @@ void defragment_free(struct core *core);
 bool index_cache_slice(struct core *core);
 static inline void index_cache_reset(struct core *core) /* the state machine is another one now */
 {
-    core->keep.kv = NULL;
+    core->index_cache.kv = NULL;
 }
 void index_cache_writing_free(struct core *core);
 
@@ -335,6 +334,7 @@ bool serving_isolated(const struct core *core); /* no Raft message may be sent o
 /* alarm.c */
 void alarm_started(struct core *core);                      /* all that the log had before this start is applied */
 void alarm_changed(struct core *core, uint64_t request_id); /* an applied entry changed the alarms */
+bool alarm_is_raised(const struct core *core, Etcdserverpb__AlarmType type, uint64_t member);
 void alarm_slice(struct core *core, bool disk_lacks);
 bool alarm_watches(const struct core *core); /* slices are due though nobody asks for anything */
 /* Proposes to raise or clear a member's alarm, with own_propose. */

@@ -13,7 +13,7 @@ static void raised(struct core_request *request, int error, ProtobufCMessage *re
     ((struct core_own *)request->owner)->in_flight = false;
 }
 
-static void accuse(struct core *core, uint64_t member)
+static void queue_alarm(struct core *core, uint64_t member)
 {
     struct corrupt_check *check = &core->corrupt_check;
     if (check->accused_count < CORRUPT_ACCUSED) {
@@ -53,7 +53,7 @@ static bool comparable(const struct kv_hash_result *own, const struct kv_hash_re
 }
 
 /* What is wrong with a member, by the leader's data before and after it was asked. */
-static enum core_event_kind judge(const struct corrupt_check *check, const struct kv_hash_result *peer)
+static enum core_event_kind find_difference(const struct corrupt_check *check, const struct kv_hash_result *peer)
 {
     const struct kv_hash_result *before = &check->data.before, *after = &check->data.after;
     if (peer->current_revision > after->current_revision) {
@@ -75,11 +75,11 @@ static void compare_data(struct core *core)
         event_add(core, &(struct core_event){.kind = CORE_EVENT_OWN_HASH_CHANGED,
                                              .own = check->data.before,
                                              .other = check->data.after});
-        accuse(core, core->config.member_id);
+        queue_alarm(core, core->config.member_id);
     }
     for (size_t i = 0; i < check->data.peers.count; i++) {
         const struct peer_hash *peer = &check->data.peers.peers[i];
-        enum core_event_kind wrong = peer->answered ? judge(check, &peer->result) : CORE_EVENT_NONE;
+        enum core_event_kind wrong = peer->answered ? find_difference(check, &peer->result) : CORE_EVENT_NONE;
         checked += peer->answered;
         if (wrong == CORE_EVENT_NONE) {
             continue;
@@ -89,7 +89,7 @@ static void compare_data(struct core *core)
         note.own.hash = check->data.before.hash;
         event_add(core, &note);
         if (!accused) {
-            accuse(core, peer->call.to);
+            queue_alarm(core, peer->call.to);
             accused = true;
         }
     }
@@ -180,7 +180,7 @@ static void take_hash(struct core *core, struct kv_hash_result *into, void (*the
     }
 }
 
-static void finish(struct core *core)
+static void finish_data_check(struct core *core)
 {
     if (core->leading) {
         compare_data(core);
@@ -195,7 +195,7 @@ static void up_to_date(struct core_request *request, int error, ProtobufCMessage
     if (error != 0 || core->stopping) {
         end_round(core);
     } else {
-        take_hash(core, &core->corrupt_check.data.after, finish);
+        take_hash(core, &core->corrupt_check.data.after, finish_data_check);
     }
 }
 
@@ -250,7 +250,7 @@ static size_t with_hash(const struct corrupt_check *check, const struct kv_hash_
 }
 
 /* Those outside of the majority are accused; without one nobody knows who is right, and member 0 is. */
-static void accuse_minority(struct core *core, const struct kv_hash_result *own)
+static void alarm_minority(struct core *core, const struct kv_hash_result *own)
 {
     struct corrupt_check *check = &core->corrupt_check;
     const struct peer_hashes *peers = &check->compactions.peers;
@@ -260,9 +260,9 @@ static void accuse_minority(struct core *core, const struct kv_hash_result *own)
         any |= same_compaction(&peers->peers[i], own) && with_hash(check, own, peers->peers[i].result.hash) >= quorum;
     }
     if (!any) {
-        accuse(core, 0);
+        queue_alarm(core, 0);
     } else if (!own_good) {
-        accuse(core, core->config.member_id);
+        queue_alarm(core, core->config.member_id);
     }
     for (size_t i = 0; i < peers->count; i++) {
         const struct peer_hash *peer = &peers->peers[i];
@@ -275,7 +275,7 @@ static void accuse_minority(struct core *core, const struct kv_hash_result *own)
                                              .other = peer->result,
                                              .quorum = any});
         if (any) {
-            accuse(core, peer->call.to);
+            queue_alarm(core, peer->call.to);
         }
     }
     if (any && !own_good) {
@@ -297,7 +297,7 @@ static bool compare_compaction(struct core *core, const struct kv_hash_result *o
         compared += same_compaction(&peers->peers[i], own);
     }
     if (with_hash(check, own, own->hash) != compared + 1) {
-        accuse_minority(core, own);
+        alarm_minority(core, own);
         return true;
     }
     if (compared < peers->count) {

@@ -24,7 +24,7 @@ void defragment_init(struct core *core)
     list_init(&core->defragment.waiting);
 }
 
-static void answer(struct core *core, int error)
+static void finish_requests(struct core *core, int error)
 {
     struct list now;
     list_init(&now);
@@ -39,7 +39,7 @@ static void answer(struct core *core, int error)
 
 /* --- stores that are still read from ------------------------------------------------------------------------------ */
 
-static void close_unread(struct core *core)
+static void close_unused(struct core *core)
 {
     size_t kept = 0;
     for (size_t i = 0; i < core->defragment.old_backend_count; i++) {
@@ -65,16 +65,18 @@ static void keep_old(struct core *core, struct backend *old)
 static void copied(struct core_job *job)
 {
     struct core *core = job->owner;
+    CHECK(!install_holds(core) && job->defragment.backend != kv_backend(core->kv));
+    CHECK(job->defragment.backend == NULL || job->defragment.error == 0, "a failed copy must not replace the backend");
     core->defragment.out = false;
     if (job->defragment.backend != NULL) {
         keep_old(core, kv_replace_backend(core->kv, job->defragment.backend));
         core->stats.defragments_total++;
         histogram_observe(&core->times.defragments, core_clock_ns(core) - core->defragment.begun_ns);
     }
-    answer(core, job->defragment.error);
+    finish_requests(core, job->defragment.error);
 }
 
-static void begin(struct core *core)
+static void start_copy(struct core *core)
 {
     core->defragment.next = false;
     core->defragment.out = true;
@@ -86,12 +88,12 @@ static void begin(struct core *core)
     core_job_start(core, &core->defragment.job);
 }
 
-static bool settled(const struct core *core)
+static bool backend_is_quiet(const struct core *core)
 {
     return !core->commits.wanted && !core->commits.out && !core->repacks.wanted && kv_compact_stored(core->kv);
 }
 
-static bool worth_it(const struct core *core)
+static bool has_enough_free_space(const struct core *core)
 {
     struct kv_stats stats = kv_stats(core->kv);
     return stats.size_in_use_bytes < stats.size_bytes &&
@@ -101,27 +103,27 @@ static bool worth_it(const struct core *core)
 void defragment_slice(struct core *core)
 {
     if (core->defragment.old_backend_count > 0) {
-        close_unread(core);
+        close_unused(core);
     }
     if (list_empty(&core->defragment.waiting) || core->defragment.out || core->stopping || install_holds(core) ||
         core->repacks.out) {
         return;
     }
-    if (!core->defragment.next && !settled(core) && core->now_ms < core->defragment.at_ms) {
+    if (!core->defragment.next && !backend_is_quiet(core) && core->now_ms < core->defragment.at_ms) {
         return;
     }
-    if (worth_it(core) || FAILPOINTS_ENABLED("defrag")) {
-        begin(core);
+    if (has_enough_free_space(core) || FAILPOINTS_ENABLED("defrag")) {
+        start_copy(core);
     } else {
         core->defragment.next = false;
         histogram_observe(&core->times.defragments, 0);
-        answer(core, 0);
+        finish_requests(core, 0);
     }
 }
 
 /* --- after a great deletion ---------------------------------------------------------------------------------------- */
 
-static void given_back(struct core_request *request, int error, ProtobufCMessage *response)
+static void ignore_result(struct core_request *request, int error, ProtobufCMessage *response)
 {
     (void)request;
     (void)error; /* the memory stays until the next one */
@@ -135,7 +137,7 @@ void defragment_after_deletion(struct core *core)
     struct backend_stats stats = backend_stats(kv_backend(core->kv));
     if (stats.largest_bytes >= KEPT_BYTES && stats.size_in_use_bytes <= stats.largest_bytes * COPIED_TIMES &&
         core->defragment.after_deletion.state == REQUEST_NONE) {
-        core->defragment.after_deletion = (struct core_request){.done = given_back};
+        core->defragment.after_deletion = (struct core_request){.done = ignore_result};
         (void)core_defragment(core, &core->defragment.after_deletion);
     }
 }
@@ -179,7 +181,7 @@ int core_defragment(struct core *core, struct core_request *request)
 
 void defragment_fail_all(struct core *core, int error)
 {
-    answer(core, error);
+    finish_requests(core, error);
 }
 
 void defragment_free(struct core *core)

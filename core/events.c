@@ -4,23 +4,23 @@
 /* The oldest goes when nobody takes them, as in the simulator. */
 void event_add(struct core *core, const struct core_event *note)
 {
-    struct notes *notes = &core->notes;
-    notes->items[(notes->first + notes->count) % CORE_EVENTS] = *note;
-    if (notes->count < CORE_EVENTS) {
-        notes->count++;
+    struct events_state *events = &core->events;
+    events->items[(events->first + events->count) % CORE_EVENTS] = *note;
+    if (events->count < CORE_EVENTS) {
+        events->count++;
     } else {
-        notes->first = (notes->first + 1) % CORE_EVENTS;
+        events->first = (events->first + 1) % CORE_EVENTS;
     }
 }
 
 bool core_take_event(struct core *core, struct core_event *note)
 {
-    struct notes *notes = &core->notes;
-    if (notes->count == 0) {
+    struct events_state *events = &core->events;
+    if (events->count == 0) {
         return false;
     }
-    *note = notes->items[notes->first];
-    notes->first = (notes->first + 1) % CORE_EVENTS;
-    notes->count--;
+    *note = events->items[events->first];
+    events->first = (events->first + 1) % CORE_EVENTS;
+    events->count--;
     return true;
 }

@@ -29,7 +29,7 @@ static int hash_run(void *arg)
     return progress;
 }
 
-static void measure(const struct core_hash *hash)
+static void record_duration(const struct core_hash *hash)
 {
     struct core_times *times = &hash->core->times;
     if (hash->error == 0 && !hash->cancelled && hash->kind != KV_HASH_COMPACTION) {
@@ -42,7 +42,7 @@ static void measure(const struct core_hash *hash)
 static void view_closed(struct core_view *view)
 {
     struct core_hash *hash = view->owner;
-    measure(hash);
+    record_duration(hash);
     list_remove(&hash->node);
     hash->state = HASH_NONE;
     if (hash->work != NULL) {
@@ -99,7 +99,7 @@ static bool compacting(struct core *core)
 }
 
 /* 0: a job was started. Otherwise as core_hash. */
-static int look_up(struct core *core, struct core_hash *hash)
+static int use_cache_or_start(struct core *core, struct core_hash *hash)
 {
     if (hash->kind == KV_HASH_KV) {
         int error = kv_hash_cached(core->kv, hash->revision, &hash->result);
@@ -127,7 +127,7 @@ int core_hash(struct core *core, struct core_hash *hash, enum kv_hash_kind kind,
         list_push_back(&core->hashes.waiting, &hash->node);
         return 0;
     }
-    return look_up(core, hash);
+    return use_cache_or_start(core, hash);
 }
 
 void hash_compaction_over(struct core *core)
@@ -142,7 +142,7 @@ void hash_compaction_over(struct core *core)
     while ((node = list_pop_front(&now)) != NULL) {
         struct core_hash *hash = container_of(node, struct core_hash, node);
         hash->state = HASH_NONE;
-        int error = look_up(core, hash);
+        int error = use_cache_or_start(core, hash);
         if (error != 0) {
             hash->done(hash, error == CORE_READY ? 0 : error);
         }

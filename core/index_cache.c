@@ -9,13 +9,13 @@
 static int write_index_cache(void *arg)
 {
     struct core *core = arg;
-    return core->env->write_index_cache(core->env, &core->keep.piece);
+    return core->env->write_index_cache(core->env, &core->index_cache.piece);
 }
 
-static void kept(struct core_job *job)
+static void chunk_written(struct core_job *job)
 {
     struct core *core = job->owner;
-    struct keep *k = &core->keep;
+    struct index_cache_state *k = &core->index_cache;
     k->out = false;
     k->not_before_ms = job->error != 0 ? core->now_ms + KEEP_RETRY_MS : 0;
     if (k->kv != NULL) {
@@ -24,12 +24,12 @@ static void kept(struct core_job *job)
     buffer_free(&k->piece.bytes);
 }
 
-static void give(struct core *core)
+static void write_chunk(struct core *core)
 {
-    struct keep *k = &core->keep;
+    struct index_cache_state *k = &core->index_cache;
     batches_do_not_defer(core); /* after a crash, a cache that is ahead of the backend is useless */
     k->out = true;
-    k->job = (struct core_job){.kind = CORE_WORK, .owner = core, .done = kept};
+    k->job = (struct core_job){.kind = CORE_WORK, .owner = core, .done = chunk_written};
     k->job.work = (struct core_work){.run = write_index_cache, .arg = core};
     list_init(&k->job.node);
     core_job_start(core, &k->job);
@@ -37,7 +37,7 @@ static void give(struct core *core)
 
 bool index_cache_slice(struct core *core)
 {
-    struct keep *k = &core->keep;
+    struct index_cache_state *k = &core->index_cache;
     if (core->env->write_index_cache == NULL || k->out || core->stopping || install_holds(core)) {
         return false;
     }
@@ -46,7 +46,7 @@ bool index_cache_slice(struct core *core)
         k->kv = core->kv;
     }
     if (kv_index_cache_step(core->kv, KV_BUDGET, &k->piece)) {
-        give(core);
+        write_chunk(core);
         return false;
     }
     bool due = core->now_ms >= k->not_before_ms && kv_index_cache_due(core->kv, false);
@@ -55,6 +55,6 @@ bool index_cache_slice(struct core *core)
 
 void index_cache_writing_free(struct core *core)
 {
-    CHECK(!core->keep.out);
-    buffer_free(&core->keep.piece.bytes);
+    CHECK(!core->index_cache.out);
+    buffer_free(&core->index_cache.piece.bytes);
 }

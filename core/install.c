@@ -44,7 +44,7 @@ static void retire_unused(struct core *core)
 
 /* --- the end of an install ---------------------------------------------------------------------------------------- */
 
-static void over(struct core *core)
+static void end_install(struct core *core)
 {
     raft_conf_state_free(&core->install.conf);
     core->install.kv = NULL;
@@ -58,21 +58,28 @@ static void drop_snapshot(struct core *core, struct raft_position at)
     }
 }
 
-static void give_up(struct core *core)
+static void abort_install(struct core *core)
 {
     drop_snapshot(core, core->install.at);
     if (core->install.kv != NULL) {
         core->env->retire(core->env, core->install.kv);
     }
-    over(core);
+    end_install(core);
     raft_snapshot_failed(core->raft);
 }
 
+static bool backend_is_idle(const struct core *core)
+{
+    return !core->apply.running && !core->commits.out && !core->repacks.out && !core->defragment.out &&
+           !core->checkpoints.out;
+}
+
 /* All in one turn. */
-static void swap(struct core *core)
+static void switch_generation(struct core *core)
 {
     struct kv *old = core->kv, *kv = core->install.kv;
     const struct raft_position at = core->install.at;
+    CHECK(core->install.stage == INSTALL_PLACING && backend_is_idle(core));
     CHECK(kv_applied_index(kv) == at.index && at.index >= core->applied);
     compact_drop_hash(core);
     index_cache_reset(core);
@@ -88,7 +95,7 @@ static void swap(struct core *core)
     watch_set_source(core->hub, kv_watch_source(kv));
     watch_restore(core->hub);
     core->stats.snapshots_installed_total++;
-    over(core);
+    end_install(core);
     retire(core, old);
     backend_applied(core);
     if (core->env->members_changed != NULL) {
@@ -99,7 +106,7 @@ static void swap(struct core *core)
 static void placed(struct core_job *job)
 {
     CHECK(job->error == 0);
-    swap(job->owner);
+    switch_generation(job->owner);
 }
 
 /* --- steps -------------------------------------------------------------------------------------------------------- */
@@ -123,7 +130,7 @@ static void recorded(struct core_job *job)
     CHECK(error == 0 || error == ERR_DISK_FULL);
     if (error != 0) {
         core_snapshot_does_not_fit(core);
-        give_up(core); /* the leader comes again */
+        abort_install(core); /* the leader comes again */
         return;
     }
     core->install.stage = INSTALL_PLACING;
@@ -131,18 +138,13 @@ static void recorded(struct core_job *job)
     start_job(core, CORE_PLACE, placed);
 }
 
-static bool quiet(const struct core *core)
-{
-    return !core->apply.running && !core->commits.out && !core->repacks.out && !core->defragment.out &&
-           !core->checkpoints.out && !core->log_read.out;
-}
-
 static void record(struct core *core)
 {
     if (core->applied > core->install.at.index) {
-        give_up(core);
+        abort_install(core);
         return;
     }
+    CHECK(kv_applied_index(core->install.kv) == core->install.at.index, "the WAL would record another position");
     core->install.stage = INSTALL_RECORDING;
     core->install.job.checkpoint = (struct core_checkpoint){.at = core->install.at, .kv = core->install.kv};
     raft_conf_state_copy(&core->install.job.checkpoint.conf, &core->install.conf);
@@ -157,7 +159,7 @@ static void built(struct core_job *job)
         core_snapshot_does_not_fit(core);
     }
     if (job->error != 0 || core->stopping) {
-        give_up(core);
+        abort_install(core);
     } else {
         core->install.stage = INSTALL_WAITING;
     }
@@ -189,8 +191,8 @@ void install_slice(struct core *core)
 {
     if (core->install.stage == INSTALL_WAITING) {
         if (core->stopping) {
-            give_up(core);
-        } else if (quiet(core)) {
+            abort_install(core);
+        } else if (backend_is_idle(core) && !core->log_read.out) {
             record(core);
         }
     }

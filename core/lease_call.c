@@ -18,7 +18,7 @@
 enum call_state { CALL_NONE, CALL_QUEUED, CALL_DELAYED, CALL_HELD, CALL_ASKING, CALL_READING, CALL_DECIDING };
 
 /* One that leaves ASKING makes room for one that is HELD. */
-static void leave(struct core_lease_call *call)
+static void unlink_call(struct core_lease_call *call)
 {
     struct core *core = call->core;
     if (call->state == CALL_ASKING) {
@@ -35,7 +35,7 @@ static void leave(struct core_lease_call *call)
 
 static void move_to(struct core_lease_call *call, enum call_state state, struct list *list)
 {
-    leave(call);
+    unlink_call(call);
     call->core->lease_calls.asking += state == CALL_ASKING;
     call->state = (uint8_t)state;
     list_push_back(list, &call->node);
@@ -47,9 +47,9 @@ static void try_again(struct core_lease_call *call)
     move_to(call, CALL_DELAYED, &call->core->lease_calls.delayed);
 }
 
-static void end(struct core_lease_call *call, int error)
+static void finish_call(struct core_lease_call *call, int error)
 {
-    leave(call);
+    unlink_call(call);
     call->state = CALL_NONE;
     call->done(call, error);
 }
@@ -62,11 +62,11 @@ static void decided(struct lease_waiter *waiter, int error)
     if (error == ERR_NOT_PRIMARY) {
         try_again(call);
     } else {
-        end(call, error);
+        finish_call(call, error);
     }
 }
 
-static void read_through(struct core_request *request, int error, ProtobufCMessage *response)
+static void barrier_done(struct core_request *request, int error, ProtobufCMessage *response)
 {
     (void)response;
     struct core_lease_call *call = request->owner;
@@ -79,12 +79,12 @@ static void read_through(struct core_request *request, int error, ProtobufCMessa
 }
 
 /* All that was committed before is applied then, and this member led when it was asked. */
-static void read_first(struct core_lease_call *call)
+static void start_barrier(struct core_lease_call *call)
 {
-    call->request = (struct core_request){.done = read_through, .owner = call};
+    call->request = (struct core_request){.done = barrier_done, .owner = call};
     move_to(call, CALL_READING, &call->core->lease_calls.out);
     if (core_barrier(call->core, &call->request) != 0) {
-        end(call, ERR_STOPPED);
+        finish_call(call, ERR_STOPPED);
     }
 }
 
@@ -98,7 +98,7 @@ static void clear_checkpoint(struct core_lease_call *call)
     checkpoint.checkpoints = items;
     checkpoint.n_checkpoints = 1;
     internal.lease_checkpoint = &checkpoint;
-    call->request = (struct core_request){.done = read_through, .owner = call};
+    call->request = (struct core_request){.done = barrier_done, .owner = call};
     move_to(call, CALL_READING, &call->core->lease_calls.out);
     if (propose_internal(call->core, &call->request, &internal, PROPOSE_LEADING) != 0) {
         try_again(call);
@@ -111,7 +111,7 @@ static void renew_here(struct core_lease_call *call)
     bool checkpointed = false;
     int error = lease_renew(kv_leases(core->kv), call->id, core->now_ms, &call->ttl_s, &checkpointed);
     if (error == ERR_LEASE_NOT_FOUND && !call->confirmed) {
-        read_first(call); /* its grant may be on its way */
+        start_barrier(call); /* its grant may be on its way */
     } else if (error == ERR_AGAIN && checkpointed) {
         clear_checkpoint(call);
     } else if (error == ERR_AGAIN) {
@@ -124,7 +124,7 @@ static void renew_here(struct core_lease_call *call)
     } else if (error == ERR_NOT_PRIMARY) {
         try_again(call);
     } else {
-        end(call, error);
+        finish_call(call, error);
     }
 }
 
@@ -138,16 +138,16 @@ static void look_up_here(struct core_lease_call *call)
         call->granted_ttl_s = info.granted_ttl_s;
         call->keys_here = call->with_keys;
     }
-    end(call, error);
+    finish_call(call, error);
 }
 
-static void answer_here(struct core_lease_call *call)
+static void serve_as_leader(struct core_lease_call *call)
 {
     struct core *core = call->core;
     if (!core->leading || !lease_is_primary(kv_leases(core->kv))) {
         try_again(call); /* its first entry is not applied yet */
     } else if (!call->confirmed) {
-        read_first(call);
+        start_barrier(call);
     } else if (call->question) {
         look_up_here(call);
     } else {
@@ -157,7 +157,7 @@ static void answer_here(struct core_lease_call *call)
 
 /* --- another member leads ----------------------------------------------------------------------------------------- */
 
-static bool take_renewal(struct core_lease_call *call, struct bytes body)
+static bool parse_renewal(struct core_lease_call *call, struct bytes body)
 {
     const Etcdserverpb__LeaseKeepAliveResponse *response = (const Etcdserverpb__LeaseKeepAliveResponse *)pb_unpack(
         &etcdserverpb__lease_keep_alive_response__descriptor, body, call->arena, NULL);
@@ -167,7 +167,7 @@ static bool take_renewal(struct core_lease_call *call, struct bytes body)
     return response != NULL;
 }
 
-static bool take_answer(struct core_lease_call *call, struct bytes body)
+static bool parse_time_to_live(struct core_lease_call *call, struct bytes body)
 {
     const Leasepb__LeaseInternalResponse *wrapped = (const Leasepb__LeaseInternalResponse *)pb_unpack(
         &leasepb__lease_internal_response__descriptor, body, call->arena, NULL);
@@ -189,10 +189,10 @@ static void answered(struct core_peer_call *peer)
 {
     struct core_lease_call *call = peer->owner;
     if (peer->error == 0 && peer->status == 404) {
-        end(call, ERR_LEASE_NOT_FOUND);
+        finish_call(call, ERR_LEASE_NOT_FOUND);
     } else if (peer->error == 0 && peer->status == 200 &&
-               (call->question ? take_answer(call, peer->response) : take_renewal(call, peer->response))) {
-        end(call, 0);
+               (call->question ? parse_time_to_live(call, peer->response) : parse_renewal(call, peer->response))) {
+        finish_call(call, 0);
     } else {
         try_again(call);
     }
@@ -231,11 +231,11 @@ static void try_now(struct core_lease_call *call)
         call->expires_ms = core->now_ms + core->config.request_timeout_ms;
     }
     if (core->now_ms >= call->expires_ms) {
-        end(call, core->leader == RAFT_NONE ? ERR_NO_LEADER : ERR_TIMEOUT);
+        finish_call(call, core->leader == RAFT_NONE ? ERR_NO_LEADER : ERR_TIMEOUT);
     } else if (core->leader == core->config.member_id) {
-        answer_here(call);
+        serve_as_leader(call);
     } else if (call->passed_on) {
-        end(call, ERR_NOT_PRIMARY);
+        finish_call(call, ERR_NOT_PRIMARY);
     } else if (core->leader == RAFT_NONE || core->env->peer_call == NULL) {
         try_again(call);
     } else if (core->lease_calls.asking >= MAX_ASKING) {
@@ -331,7 +331,7 @@ int core_lease_time_to_live(struct core *core, struct core_lease_call *call)
     return start(core, call, true, false);
 }
 
-static void let_go(struct core_lease_call *call)
+static void cancel_pending(struct core_lease_call *call)
 {
     if (call->state == CALL_ASKING) {
         call->core->env->peer_call_cancel(call->core->env, &call->peer);
@@ -345,8 +345,8 @@ void core_lease_cancel(struct core_lease_call *call)
     if (call->state == CALL_NONE) {
         return;
     }
-    let_go(call);
-    leave(call);
+    cancel_pending(call);
+    unlink_call(call);
     call->state = CALL_NONE;
 }
 
@@ -365,7 +365,7 @@ void lease_call_fail_all(struct core *core, int error)
     list_splice(&core->lease_calls.queued, &core->lease_calls.out);
     while (!list_empty(&core->lease_calls.queued)) {
         struct core_lease_call *call = list_first(&core->lease_calls.queued, struct core_lease_call, node);
-        let_go(call);
-        end(call, error);
+        cancel_pending(call);
+        finish_call(call, error);
     }
 }

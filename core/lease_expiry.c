@@ -9,7 +9,7 @@
 #define EXPIRIES_IN_FLIGHT 512
 #define EXPIRIES_A_TURN 64
 
-struct cert_expiry {
+struct revocation {
     struct core_request request;
     struct core *core;
     int64_t id;
@@ -30,7 +30,7 @@ void clock_leader_changed(struct core *core, bool leader)
 static void revoked(struct core_request *request, int error, ProtobufCMessage *response)
 {
     (void)response;
-    struct cert_expiry *expiry = request->owner;
+    struct revocation *expiry = request->owner;
     struct core *core = expiry->core;
     core->clock.expiries_out--;
     if (error == 0) {
@@ -44,7 +44,7 @@ static void revoked(struct core_request *request, int error, ProtobufCMessage *r
 
 static void revoke(struct core *core, int64_t id)
 {
-    struct cert_expiry *expiry = mem_zalloc(sizeof *expiry);
+    struct revocation *expiry = mem_zalloc(sizeof *expiry);
     expiry->core = core;
     expiry->id = id;
     expiry->request.owner = expiry;
@@ -98,7 +98,7 @@ static void confirm(struct core *core)
 
 #define CHECKPOINTS_A_ROUND 256 /* four rounds a second: limits.tsv has 1,000 leases a second */
 
-static void checkpoints_told(struct core_request *request, int error, ProtobufCMessage *response)
+static void checkpoints_applied(struct core_request *request, int error, ProtobufCMessage *response)
 {
     (void)response;
     struct core_own *own = request->owner;
@@ -106,7 +106,7 @@ static void checkpoints_told(struct core_request *request, int error, ProtobufCM
     own->core->stats.lease_checkpoints_total += error == 0;
 }
 
-static void tell_checkpoints(struct core *core)
+static void propose_checkpoints(struct core *core)
 {
     struct lease_checkpoint_due due[CHECKPOINTS_A_ROUND];
     Etcdserverpb__LeaseCheckpoint items[CHECKPOINTS_A_ROUND], *pointers[CHECKPOINTS_A_ROUND];
@@ -129,7 +129,7 @@ static void tell_checkpoints(struct core *core)
     Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     internal.lease_checkpoint = &request;
     /* Never through another leader: it has given these leases more time since, and maybe renewed them. */
-    own_propose(core, &core->clock.checkpoint, &internal, PROPOSE_LEADING, checkpoints_told);
+    own_propose(core, &core->clock.checkpoint, &internal, PROPOSE_LEADING, checkpoints_applied);
 }
 
 /* --- what is due -------------------------------------------------------------------------------------------------- */
@@ -150,7 +150,7 @@ bool lease_expiry_slice(struct core *core)
     if (core->stopping || more || !due(core)) {
         return more;
     }
-    tell_checkpoints(core);
+    propose_checkpoints(core);
     if (!is_confirmed(core) && !CANARY(OLD_LEADER_REVOKES)) {
         confirm(core);
         return more;

@@ -6,9 +6,9 @@
 #define WORTH_BYTES ((size_t)4 << 20)
 
 /* The heap has it then, between things that are in use. Where as much is written all the time it is left there. */
-static void forgotten(struct core *core)
+static void trim_heap(struct core *core)
 {
-    size_t left = raft_status(core->raft).log_bytes, before = core->forget.bytes;
+    size_t left = raft_status(core->raft).log_bytes, before = core->eviction.bytes;
     if (core->env->heap_freed != NULL && before > left && before - left >= WORTH_BYTES && left < before / 4) {
         core->env->heap_freed(core->env);
     }
@@ -16,11 +16,11 @@ static void forgotten(struct core *core)
 
 bool log_evict_slice(struct core *core)
 {
-    struct forget *f = &core->forget;
+    struct eviction_state *f = &core->eviction;
     if (f->running) {
         f->running = raft_evict_entries(core->raft, f->index, core_budget(core));
         if (!f->running) {
-            forgotten(core);
+            trim_heap(core);
         }
     } else if (f->index < core->applied && core->now_ms >= f->due_ms) {
         f->index = f->recent;
@@ -34,5 +34,5 @@ bool log_evict_slice(struct core *core)
 
 uint64_t log_evict_deadline(const struct core *core)
 {
-    return core->forget.index < core->applied ? core->forget.due_ms : UINT64_MAX;
+    return core->eviction.index < core->applied ? core->eviction.due_ms : UINT64_MAX;
 }

@@ -131,8 +131,9 @@ static int may_promote(const struct core *core, uint64_t id)
 static int propose(struct core *core, struct core_request *request, enum raft_conf_change_type type, uint64_t node_id,
                    struct bytes context)
 {
-    if (core_files_missing(core)) {
-        return ERR_MEMBER_FILES_MISSING;
+    int refusal = core_files_missing(core) ? ERR_MEMBER_FILES_MISSING : core_refusal(core);
+    if (refusal != 0) {
+        return refusal;
     }
     struct buffer out = {0};
     request->id = core_next_id(core);
@@ -225,7 +226,7 @@ int members_promote(struct core *core, struct core_request *request, uint64_t id
 }
 
 /* The change that this leader proposed last is not applied yet, whether somebody still waits for it or not. */
-static bool change_under_way(const struct core *core)
+static bool change_in_progress(const struct core *core)
 {
     return core->members.change_at.term == core->term && core->members.change_at.index > core->applied;
 }
@@ -240,7 +241,7 @@ static bool leader_takes_changes(const struct core *core)
 static bool may_propose(const struct core *core)
 {
     return core->leader != RAFT_NONE && !raft_status(core->raft).leader_gone &&
-           (core->role != RAFT_LEADER || leader_takes_changes(core)) && !change_under_way(core) &&
+           (core->role != RAFT_LEADER || leader_takes_changes(core)) && !change_in_progress(core) &&
            propose_find((struct core *)core, core->members.change_id) == NULL;
 }
 
@@ -298,7 +299,7 @@ static void transfer_end(struct core_request *request, int error)
 /* Raft gives a transfer up after an election timeout; and nothing comes of it when the other has gone, as when all
  * members are stopped at once. (etcd's MoveLeader waits for the request's own time.) One that was not there yet may
  * still come: a member that was started a moment ago hears its leader before the leader takes it for active. */
-static bool given_up(const struct core *core, struct core_request *request)
+static bool transfer_failed(const struct core *core, struct core_request *request)
 {
     struct raft_status status = raft_status(core->raft);
     bool active = members_active_since(core, request->id) != 0;
@@ -311,7 +312,7 @@ void members_slice(struct core *core)
     list_each(node, &core->members.transfers)
     {
         struct core_request *request = container_of(node, struct core_request, node);
-        if (core->leader == request->id || core->now_ms >= request->expires_ms || given_up(core, request)) {
+        if (core->leader == request->id || core->now_ms >= request->expires_ms || transfer_failed(core, request)) {
             transfer_end(request, core->leader == request->id ? 0 : ERR_TIMEOUT_LEADER_TRANSFER);
         }
     }

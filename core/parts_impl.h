@@ -122,7 +122,7 @@ struct log_read {
 };
 
 /* log_evict.c: what of the log was applied long ago */
-struct forget {
+struct eviction_state {
     uint64_t index, recent; /* what was applied at the last two looks; up to `index` it leaves memory */
     uint64_t due_ms;        /* the next look */
     size_t bytes;           /* in memory at the last one */
@@ -171,7 +171,7 @@ struct repacks {
 };
 
 /* index_cache.c: the index for a later start */
-struct keep {
+struct index_cache_state {
     struct core_job job;
     struct kv_cache_chunk piece;
     struct kv *kv;          /* whose index it is of; NULL = one that was replaced meanwhile */
@@ -294,7 +294,7 @@ struct corrupt_check {
 #define CORE_EVENTS 64
 
 /* events.c */
-struct notes {
+struct events_state {
     struct core_event items[CORE_EVENTS];
     size_t first, count;
 };

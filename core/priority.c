@@ -65,18 +65,8 @@ static bool close_window(struct sync_meter *meter, uint64_t now_ms)
 
 static bool has_corrupt_alarm(const struct core *core)
 {
-    if (!kv_alarm(core->kv, ETCDSERVERPB__ALARM_TYPE__CORRUPT)) {
-        return false;
-    }
-    struct arena arena = {0};
-    size_t count;
-    bool found = false;
-    Etcdserverpb__AlarmMember **alarms = kv_alarms(core->kv, ETCDSERVERPB__ALARM_TYPE__CORRUPT, &arena, &count);
-    for (size_t i = 0; i < count; i++) {
-        found |= alarms[i]->memberid == core->config.member_id;
-    }
-    arena_free(&arena);
-    return found;
+    const Etcdserverpb__AlarmType corrupt = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
+    return kv_alarm(core->kv, corrupt) && alarm_is_raised(core, corrupt, core->config.member_id);
 }
 
 static bool healthy(const struct core *core)

@@ -32,7 +32,7 @@ static struct core_request *promote_free(struct core_promote *promote)
     return request;
 }
 
-static void end(struct core_promote *promote, int error)
+static void finish_promotion(struct core_promote *promote, int error)
 {
     struct core_request *request = promote_free(promote);
     request->done(request, error, NULL);
@@ -50,7 +50,7 @@ static void promoted(struct core_promote *promote)
 }
 
 /* etcd answers 412 for both errors, so its response text is the only thing that tells them apart. */
-static bool says(struct bytes text, int error)
+static bool response_names(struct bytes text, int error)
 {
     const char *words = strstr(error_text(error), ": ") + 2; /* skip the prefix: it may also be "membership" */
     return memmem(text.data, text.len, words, strlen(words)) != NULL;
@@ -68,15 +68,15 @@ static void answered(struct core_peer_call *call)
     if (call->status == 200) {
         promoted(promote);
     } else if (call->status == 404) {
-        end(promote, ERR_MEMBER_NOT_FOUND);
-    } else if (call->status == 412 && says(call->response, ERR_LEARNER_NOT_READY)) {
-        end(promote, ERR_LEARNER_NOT_READY);
-    } else if (call->status == 412 && says(call->response, ERR_MEMBER_NOT_LEARNER)) {
-        end(promote, ERR_MEMBER_NOT_LEARNER);
+        finish_promotion(promote, ERR_MEMBER_NOT_FOUND);
+    } else if (call->status == 412 && response_names(call->response, ERR_LEARNER_NOT_READY)) {
+        finish_promotion(promote, ERR_LEARNER_NOT_READY);
+    } else if (call->status == 412 && response_names(call->response, ERR_MEMBER_NOT_LEARNER)) {
+        finish_promotion(promote, ERR_MEMBER_NOT_LEARNER);
     }
 }
 
-static void ask(struct core_promote *promote)
+static void ask_leader(struct core_promote *promote)
 {
     struct core *core = promote->core;
     promote->call = (struct core_peer_call){.to = core->leader,
@@ -90,7 +90,7 @@ static void ask(struct core_promote *promote)
     core->env->peer_call(core->env, &promote->call);
 }
 
-static void here(struct core_promote *promote)
+static void promote_as_leader(struct core_promote *promote)
 {
     struct core *core = promote->core;
     uint64_t id = promote->id;
@@ -124,13 +124,13 @@ void promote_slice(struct core *core)
     {
         struct core_promote *promote = container_of(node, struct core_promote, node);
         if (core->now_ms >= promote->request->expires_ms) {
-            end(promote, ERR_TIMEOUT);
+            finish_promotion(promote, ERR_TIMEOUT);
         } else if (promote->asking || core->leader == RAFT_NONE || core->now_ms < promote->retry_ms) {
             continue;
         } else if (core->leader == core->config.member_id) {
-            here(promote);
+            promote_as_leader(promote);
         } else {
-            ask(promote);
+            ask_leader(promote);
         }
     }
 }
@@ -161,6 +161,6 @@ void promote_cancel(struct core *core, struct core_request *request)
 void promote_fail_all(struct core *core, int error)
 {
     while (!list_empty(&core->promotes)) {
-        end(list_first(&core->promotes, struct core_promote, node), error);
+        finish_promotion(list_first(&core->promotes, struct core_promote, node), error);
     }
 }

@@ -57,7 +57,7 @@ struct core_request *propose_find(struct core *core, uint64_t id)
 }
 
 /* As in etcd an answer is one, also if it is an error; only what never got as far as the log has failed. */
-static void measure(struct core *core, const struct core_request *request)
+static void record_latency(struct core *core, const struct core_request *request)
 {
     if (request->kind != 0 && request->begun_ns != 0) {
         histogram_observe(&core->times.requests[request->kind][request->state != REQUEST_WAITING],
@@ -72,7 +72,7 @@ struct core_request *propose_take(struct core *core, uint64_t id)
         if (request->id == id) {
             *at = request->next_in_table;
             list_remove(&request->node);
-            measure(core, request);
+            record_latency(core, request);
             if (request->state == REQUEST_WAITING) { /* it never reached a log */
                 quota_release(core->kv, id);
             }
@@ -136,7 +136,7 @@ static struct shared *encode(const Etcdserverpb__InternalRaftRequest *internal, 
 }
 
 /* The entry of a proposal that cannot go yet is kept until it can or the request's time is over. */
-static void keep(struct core_request *request, struct shared *data, struct list *queue)
+static void queue_entry(struct core_request *request, struct shared *data, struct list *queue)
 {
     struct core_waiting *waiting = mem_zalloc(sizeof *waiting);
     waiting->request = request;
@@ -147,7 +147,7 @@ static void keep(struct core_request *request, struct shared *data, struct list 
 }
 
 /* From now on its entry is known by its id. */
-static void enter(struct core *core, struct core_request *request)
+static void register_request(struct core *core, struct core_request *request)
 {
     request->waiting = NULL;
     request->state = REQUEST_PROPOSED;
@@ -182,8 +182,8 @@ void propose_stamp(struct core *core)
 void propose_queue(struct core *core, struct core_request *request, struct shared *data, struct list *queue)
 {
     request->index = 0;
-    enter(core, request);
-    keep(request, data, queue);
+    register_request(core, request);
+    queue_entry(request, data, queue);
 }
 
 /* With leadership on its way to another member etcd refuses; here such a proposal waits for the new leader, as one
@@ -201,7 +201,7 @@ static bool is_held(const struct core *core)
 }
 
 /* 0, and the entry's index if this member leads. */
-static int hand_over(struct core *core, struct core_request *request, struct shared *data, enum propose_kind kind)
+static int give_to_raft(struct core *core, struct core_request *request, struct shared *data, enum propose_kind kind)
 {
     struct raft_position at = {0};
     if (kind == PROPOSE_LEADING && raft_status(core->raft).role != RAFT_LEADER) {
@@ -278,16 +278,16 @@ int propose_internal(struct core *core, struct core_request *request, Etcdserver
     internal->header = NULL;
     int error = kind == PROPOSE_ADMITTED ? admit(core, request, internal, data->len) : 0;
     if (error == 0) {
-        error = hand_over(core, request, data, kind);
+        error = give_to_raft(core, request, data, kind);
     }
     if (error != 0 && !must_wait(error)) {
         quota_release(core->kv, request->id);
         shared_unref(data);
         return error;
     }
-    enter(core, request);
+    register_request(core, request);
     if (error != 0) {
-        keep(request, data, &core->proposals.waiting);
+        queue_entry(request, data, &core->proposals.waiting);
     } else {
         shared_unref(data);
     }
@@ -326,7 +326,7 @@ void propose_waiting(struct core *core)
     while (!list_empty(&core->proposals.waiting)) {
         struct core_waiting *waiting = list_first(&core->proposals.waiting, struct core_waiting, node);
         struct core_request *request = waiting->request;
-        int error = hand_over(core, request, waiting->data, PROPOSE_OWN);
+        int error = give_to_raft(core, request, waiting->data, PROPOSE_OWN);
         if (must_wait(error)) {
             return;
         }

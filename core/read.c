@@ -230,7 +230,7 @@ static void range_ready(struct core_request *barrier, int error, ProtobufCMessag
 }
 
 /* Who asks, by what is known now. */
-static int find_out(core_who *who, void *owner, struct auth_who *out)
+static int identify_user(core_who *who, void *owner, struct auth_who *out)
 {
     *out = (struct auth_who){.name = ""};
     return who == NULL ? 0 : who(owner, out);
@@ -239,7 +239,7 @@ static int find_out(core_who *who, void *owner, struct auth_who *out)
 static int permit_range(struct core *core, const struct core_range *range)
 {
     struct auth_who who;
-    int error = find_out(range->who, range->owner, &who);
+    int error = identify_user(range->who, range->owner, &who);
     return error != 0 ? error : kv_permit_range(core->kv, &who, range->request);
 }
 
@@ -280,7 +280,7 @@ void core_range_cancel(struct core_range *range)
     range->state = READ_NONE;
 }
 
-static void range_over(struct core_range *range, int error)
+static void finish_range(struct core_range *range, int error)
 {
     if (range->state == READ_RUNNING && error != 0) {
         kv_range_end(&range->range);
@@ -315,7 +315,7 @@ static bool range_step(struct core *core, struct list *node, uint64_t *cost)
             *cost = STEP_COST + 2 * range->range.kvs;
         }
     }
-    range_over(range, error);
+    finish_range(range, error);
     return true;
 }
 
@@ -374,7 +374,7 @@ void core_txn_read_cancel(struct core_txn_read *txn)
     txn->state = READ_NONE;
 }
 
-static void txn_over(struct core_txn_read *txn, int error, Etcdserverpb__TxnResponse *response)
+static void finish_txn(struct core_txn_read *txn, int error, Etcdserverpb__TxnResponse *response)
 {
     list_remove(&txn->node);
     txn->state = READ_NONE;
@@ -385,9 +385,9 @@ static bool txn_step(struct core *core, struct list *node, uint64_t *cost)
 {
     struct core_txn_read *txn = container_of(node, struct core_txn_read, node);
     if (txn->kv == NULL) {
-        int error = find_out(txn->who, txn->owner, &txn->read.who);
+        int error = identify_user(txn->who, txn->owner, &txn->read.who);
         if (error != 0) {
-            txn_over(txn, error, NULL);
+            finish_txn(txn, error, NULL);
             return true;
         }
         txn->kv = core->kv; /* a generation that comes meanwhile is not its own */
@@ -402,7 +402,7 @@ static bool txn_step(struct core *core, struct list *node, uint64_t *cost)
     if (response != NULL && response->header != NULL) {
         core_header(core, response->header, false);
     }
-    txn_over(txn, txn->read.error, response);
+    finish_txn(txn, txn->read.error, response);
     return true;
 }
 
@@ -454,7 +454,7 @@ void read_init(struct core *core)
     list_init(&core->reads.txns);
 }
 
-static void end_barriers(struct core *core, int error)
+void read_refuse(struct core *core, int error)
 {
     if (core->reads.gathering != NULL) {
         list_push_back(&core->reads.batches, &core->reads.gathering->node);
@@ -465,22 +465,17 @@ static void end_barriers(struct core *core, int error)
     }
 }
 
-void read_refuse(struct core *core, int refusal)
-{
-    end_barriers(core, refusal);
-}
-
 void read_fail_all(struct core *core, int error)
 {
-    end_barriers(core, error);
+    read_refuse(core, error);
     while (!list_empty(&core->reads.ranges)) {
-        range_over(list_first(&core->reads.ranges, struct core_range, node), error);
+        finish_range(list_first(&core->reads.ranges, struct core_range, node), error);
     }
     while (!list_empty(&core->reads.txns)) {
         struct core_txn_read *txn = list_first(&core->reads.txns, struct core_txn_read, node);
         if (txn->state == READ_RUNNING) {
             kv_txn_read_cancel(txn->kv, &txn->read);
         }
-        txn_over(txn, error, NULL);
+        finish_txn(txn, error, NULL);
     }
 }

@@ -33,7 +33,7 @@ static void end_attempt(struct core *core)
     peer_hashes_free(&core->repair.hash.peers);
 }
 
-static void give_up(struct core *core, const char *reason)
+static void end_undecided(struct core *core, const char *reason)
 {
     end_attempt(core);
     core->repair.hash.verdict = REPAIR_UNDECIDED;
@@ -49,7 +49,7 @@ static void retry(struct core *core, const char *reason)
         return;
     }
     if (++state->attempts >= MAX_ATTEMPTS && !state->unconfirmed && !alarm_is_active(core)) {
-        give_up(core, reason);
+        end_undecided(core, reason);
         return;
     }
     end_attempt(core);
@@ -71,6 +71,8 @@ static bool was_downloaded(const struct core *core)
 static void report_difference(struct core *core, const struct repair_tally *tally)
 {
     struct repair_hash *state = &core->repair.hash;
+    CHECK(repair_enabled(core) && tally->refuted && tally->majority_count > kv_voter_count(core->kv) / 2,
+          "law 9: intact data is replaced only against a quorum");
     const struct kv_hash_result own = state->own.hash, majority = tally->majority->result;
     const enum repair_relation relation = repair_relation(core, tally->majority);
     end_attempt(core);
@@ -125,6 +127,7 @@ static const char *reason_to_keep(const struct core *core, uint64_t id)
 
 static void confirm_rebuild(struct core *core)
 {
+    CHECK(core->repair.hash.unconfirmed && !core->repair.hash.held);
     end_attempt(core);
     core->repair.hash.unconfirmed = false;
     repair_notify(core, CORE_REPAIR_HASH_AGREES);
@@ -149,6 +152,7 @@ static void disarmed(struct core_request *request, int error, ProtobufCMessage *
 static void disarm(struct core *core, uint64_t id)
 {
     struct repair_hash *state = &core->repair.hash;
+    CHECK(state->unconfirmed && !state->held, "only a verified rebuild clears CORRUPT alarms");
     state->disarming = id;
     alarm_propose(core, &state->disarm, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE,
                   ETCDSERVERPB__ALARM_TYPE__CORRUPT, id, disarmed);
@@ -204,12 +208,10 @@ static void agree(struct core *core, const struct repair_tally *tally)
     state->verdict = REPAIR_AGREES;
     event_add(core, &(struct core_event){
                         .kind = CORE_EVENT_COMPARE_AGREES, .own = state->own.hash, .count = tally->same_voters});
-    if (!state->unconfirmed) {
-        end_attempt(core);
-    } else if (core->config.hash_rebuilt) {
+    if (state->unconfirmed) {
         clear_alarms(core);
     } else {
-        confirm_rebuild(core); /* the repair was for another fault, so it explains no alarm */
+        end_attempt(core);
     }
 }
 
@@ -234,10 +236,10 @@ static void decide(struct core *core)
     } else if (tally.agrees) {
         agree(core, &tally);
     } else if (tally.majority != NULL) {
-        give_up(core,
-                "a majority has another hash, but it is not proven to be independent and of this member's history");
+        end_undecided(
+            core, "a majority has another hash, but it is not proven to be independent and of this member's history");
     } else if (tally.complete) {
-        give_up(core, "no majority of the voters agrees on one hash");
+        end_undecided(core, "no majority of the voters agrees on one hash");
     } else {
         retry(core, "too few members reported a hash for the same revisions");
     }
@@ -422,13 +424,7 @@ bool core_backend_suspect(const struct core *core)
     if (state->verdict == REPAIR_AGREES) {
         return false;
     }
-    struct arena arena = {0};
-    size_t count;
-    Etcdserverpb__AlarmMember **alarms = kv_alarms(core->kv, ETCDSERVERPB__ALARM_TYPE__CORRUPT, &arena, &count);
-    bool suspect = state->verdict == REPAIR_DIFFERS || state->held || was_downloaded(core);
-    for (size_t i = 0; i < count; i++) {
-        suspect |= alarms[i]->memberid == core->config.member_id || alarms[i]->memberid == 0;
-    }
-    arena_free(&arena);
-    return suspect;
+    return state->verdict == REPAIR_DIFFERS || state->held || was_downloaded(core) ||
+           alarm_is_raised(core, ETCDSERVERPB__ALARM_TYPE__CORRUPT, core->config.member_id) ||
+           alarm_is_raised(core, ETCDSERVERPB__ALARM_TYPE__CORRUPT, 0);
 }

@@ -2,6 +2,7 @@
 #include "core/core_impl.h"
 
 #include "base/canary.h"
+#include "base/check.h"
 #include "base/text/human.h"
 
 #define STATUS_PATH "/kedge/repair/status"
@@ -206,6 +207,7 @@ static void decide(struct core *core)
     restart->decision = restart_decide(&restart->facts);
     end_round(core);
     if (restart->decision == RESTART_NOW && restart->claiming) {
+        CHECK(repair_enabled(core) && !restart->requested);
         restart->requested = true;
         core->env->damaged(core->env, CORE_DAMAGE_DATABASE, restart->reason);
         return;

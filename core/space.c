@@ -14,29 +14,29 @@
 #define KEPT_FROM_DELETES ((size_t)512 << 10)
 
 /* What makes room, or says that there is none: admitted as long as the reserve lasts. */
-static bool makes_room(const Etcdserverpb__InternalRaftRequest *internal)
+static bool frees_space(const Etcdserverpb__InternalRaftRequest *internal)
 {
     return internal->compaction != NULL || internal->lease_revoke != NULL || internal->alarm != NULL ||
            internal->delete_range != NULL;
 }
 
 /* What is on its way to the log will take room that the log doesn't know of yet. */
-static bool short_of_room(const struct core *core, size_t bytes)
+static bool short_of_space(const struct core *core, size_t bytes)
 {
     return core->space.disk_full || core->env->space(core->env).ordinary_bytes < bytes + core->saves.bytes;
 }
 
-static bool snapshot_lacks_room(const struct core *core)
+static bool snapshot_lacks_space(const struct core *core)
 {
     return core->space.snapshot_failed_ms != 0 && core->applied == core->space.snapshot_applied;
 }
 
-/* Only another attempt shows whether a snapshot fits by now, and the leader sends none to a full member. So that state
- * ends after a while. */
-static void look(struct core *core)
+/* A snapshot that did not fit makes this member count as full, but only for a while. Only another attempt shows whether
+ * it fits now, and the leader sends none to a full member unless the quorum needs it. */
+static void update_full(struct core *core)
 {
-    bool waits = snapshot_lacks_room(core) && core->now_ms < core->space.snapshot_failed_ms + SNAPSHOT_RETRY_MS;
-    bool full = waits || short_of_room(core, CORE_BATCH_BYTES);
+    bool waits = snapshot_lacks_space(core) && core->now_ms < core->space.snapshot_failed_ms + SNAPSHOT_RETRY_MS;
+    bool full = waits || short_of_space(core, CORE_BATCH_BYTES);
     if (full != core->space.full) {
         core->space.full = full;
         raft_set_full(core->raft, full);
@@ -63,19 +63,19 @@ void core_snapshot_does_not_fit(struct core *core)
 
 bool core_disk_full(const struct core *core)
 {
-    return core->space.full || snapshot_lacks_room(core);
+    return core->space.full || snapshot_lacks_space(core);
 }
 
 /* --- admission ---------------------------------------------------------------------------------------------------- */
 
-static int admit_room(struct core *core, const Etcdserverpb__InternalRaftRequest *internal, size_t bytes)
+static int admit_space(struct core *core, const Etcdserverpb__InternalRaftRequest *internal, size_t bytes)
 {
-    if (makes_room(internal)) {
+    if (frees_space(internal)) {
         uint64_t kept = internal->delete_range != NULL ? KEPT_FROM_DELETES : 0;
         return core->env->space(core->env).total_bytes < bytes + kept ? ERR_NO_SPACE : 0;
     }
-    if (short_of_room(core, bytes)) {
-        look(core);
+    if (short_of_space(core, bytes)) {
+        update_full(core);
         space_look_soon(core); /* the next turn does what follows */
         return core->space.quorum_full ? ERR_NO_SPACE : ERR_MEMBER_FULL;
     }
@@ -98,7 +98,7 @@ int space_admit(struct core *core, const Etcdserverpb__InternalRaftRequest *inte
     if (error == 0) {
         error = refused;
     }
-    return error != 0 ? error : admit_room(core, internal, bytes);
+    return error != 0 ? error : admit_space(core, internal, bytes);
 }
 
 /* Entries of a leader that does not know yet, or of an etcd. As if they were lost: it sends them again. Of what the log
@@ -126,7 +126,7 @@ bool space_look(struct core *core)
         return false;
     }
     core->space.check_ms = core->now_ms + LOOK_MS;
-    look(core);
+    update_full(core);
     return true;
 }
 

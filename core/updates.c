@@ -77,7 +77,7 @@ static void soft_state(struct core *core, const struct raft_update *update)
 }
 
 /* Everything but what may bring new events: the update is open. */
-static void take_up(struct core *core, const struct raft_update *update)
+static void handle_update(struct core *core, const struct raft_update *update)
 {
     save_update(core, update);
     send(core, update->messages, update->message_count);
@@ -101,7 +101,7 @@ static void take_up(struct core *core, const struct raft_update *update)
 }
 
 /* Those who wait for a leader, or for another one. */
-static void tell_waiting(struct core *core)
+static void notify_waiters(struct core *core)
 {
     if (core->elected.is_news) {
         core->elected.is_news = false;
@@ -115,7 +115,7 @@ static void tell_waiting(struct core *core)
     }
 }
 
-static void taken_up(struct core *core, struct raft_save given)
+static void close_update(struct core *core, struct raft_save given)
 {
     FAILPOINT(raftBeforeAdvance);
     raft_update_done(core->raft);
@@ -128,8 +128,8 @@ void updates_carry_out(struct core *core)
 {
     while (raft_update_pending(core->raft)) {
         const struct raft_update *update = raft_update(core->raft);
-        take_up(core, update);
-        taken_up(core, update->save);
-        tell_waiting(core);
+        handle_update(core, update);
+        close_update(core, update->save);
+        notify_waiters(core);
     }
 }

@@ -26,7 +26,7 @@ void view_init(struct core *core)
 }
 
 /* Hashes are never cut: the others are images that somebody takes. */
-static void measure(const struct core_view *view)
+static void record_duration(const struct core_view *view)
 {
     struct core *core = view->core;
     if (view->read != NULL && view->cut != NULL) {
@@ -35,10 +35,10 @@ static void measure(const struct core_view *view)
 }
 
 /* Nobody has it any more. */
-static void end(struct core_view *view, bool was_out)
+static void release_view(struct core_view *view, bool was_out)
 {
     struct core *core = view->core;
-    measure(view);
+    record_duration(view);
     list_remove(&view->node);
     if (was_out) {
         CHECK(core->views.out > 0);
@@ -94,7 +94,7 @@ static void opened(struct core_job *job)
     view->opened_ns = core_clock_ns(view->core);
     view->state = VIEW_OPEN;
     if (view->closing) {
-        end(view, true);
+        release_view(view, true);
         return;
     }
     /* The store ends the member itself when it meets damage; this is for stores that do not (tests). */
@@ -121,7 +121,7 @@ int core_view_open(struct core *core, struct core_view *view, uint64_t index)
     return 0;
 }
 
-static bool has_place(const struct core_view *view)
+static bool may_open(const struct core_view *view)
 {
     const struct core *core = view->core;
     return core->views.out < MAX_VIEWS && !(view->for_client && core->views.client_out >= MAX_CLIENT_VIEWS);
@@ -148,7 +148,7 @@ static void open_waiting(struct core *core)
     list_each(node, &core->views.waiting)
     {
         struct core_view *view = container_of(node, struct core_view, node);
-        if (!has_place(view)) {
+        if (!may_open(view)) {
             view->progress_ms = core->now_ms; /* no limit here: the open views make progress, or they are cut */
             continue;
         }
@@ -176,7 +176,7 @@ static void worked(struct core_job *job)
     view->state = VIEW_OPEN;
     view->progress_ms = view->core->now_ms;
     if (view->closing) {
-        end(view, true);
+        release_view(view, true);
     } else {
         view->work_done(view, job->error);
     }
@@ -211,10 +211,10 @@ void core_view_close(struct core_view *view)
     case VIEW_WORKING:
         break; /* its job comes back */
     case VIEW_OPEN:
-        end(view, true);
+        release_view(view, true);
         break;
     default:
-        end(view, false);
+        release_view(view, false);
         break;
     }
 }

@@ -1,6 +1,7 @@
 /* The backup agent's lifecycle and main step, and its inspection of the backup destination. */
 #include "core/backup/agent_impl.h"
 
+#include "base/budget.h"
 #include "base/log.h"
 #include <stdlib.h>
 
@@ -120,11 +121,6 @@ static void survey_turn(struct backup_agent *agent)
 }
 
 /* --- the turn ----------------------------------------------------------------------------------------------------- */
-
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 void backup_agent_turn(struct backup_agent *agent)
 {

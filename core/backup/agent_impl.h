@@ -69,6 +69,7 @@ static inline void agent_wake(const struct backup_agent *agent)
 
 /* common.c */
 void agent_failed(struct backup_agent *agent, const char *message, const char *error); /* logs and counts it */
+void agent_report_retention(struct backup_agent *agent, const struct backup_job *job, size_t removed);
 void agent_slot_taken(struct backup_agent *agent, int64_t slot_s);
 
 /* Each *_turn does what is due and returns when it wants its next turn. */

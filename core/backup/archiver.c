@@ -7,6 +7,7 @@
  * Entries that the archive lacks stay in the member's WAL, up to --backup-log-hold and while the disk has room. */
 #include "core/backup/agent_impl.h"
 
+#include "base/check.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "core/wal_repair.h"
@@ -66,7 +67,7 @@ static void wait_for(struct archiver *a, uint64_t ms)
 }
 
 /* While the end of the archive is unknown, this holds the whole WAL. */
-static void hold(struct archiver *a)
+static void hold_wal(struct archiver *a)
 {
     const struct backup_agent_config *config = &a->agent->config;
     wal_hold(config->wal, a->has_room ? a->archived_index : UINT64_MAX, config->archive_hold_bytes);
@@ -75,7 +76,7 @@ static void hold(struct archiver *a)
 void archiver_set_room(struct archiver *a, bool has_room)
 {
     a->has_room = has_room;
-    hold(a);
+    hold_wal(a);
 }
 
 /* --- lag ---------------------------------------------------------------------------------------------------------- */
@@ -142,7 +143,7 @@ static void order_backup(struct archiver *a)
 }
 
 /* Nothing remembers the need: the next look finds it again if the backup fails. */
-static void meet_need(struct archiver *a)
+static void request_needed_backup(struct archiver *a)
 {
     struct backup_agent *agent = a->agent;
     a->look_due_ms = 0;
@@ -159,7 +160,7 @@ static void meet_need(struct archiver *a)
 
 /* --- jobs --------------------------------------------------------------------------------------------------------- */
 
-static int look_job(struct backup_job *job)
+static int inspect_job(struct backup_job *job)
 {
     struct archiver *a = of_job(job);
     return backup_archive_find_end(&a->work, a->look_index);
@@ -168,11 +169,16 @@ static int look_job(struct backup_job *job)
 static int write_job(struct backup_job *job)
 {
     struct archiver *a = of_job(job);
-    return backup_archive_write(&a->work, a->moments, a->count);
+    const uint64_t before = a->work.last.index, goal = a->moments[a->count - 1].index;
+    const int error = backup_archive_write(&a->work, a->moments, a->count);
+    /* The WAL is released up to this position, so a failed write must not move it. */
+    CHECK(error != 0 ? a->work.last.index == before : a->work.last.index >= before && a->work.last.index <= goal);
+    return error;
 }
 
 static void post(struct archiver *a, int (*run)(struct backup_job *job), void (*done)(struct backup_job *job))
 {
+    CHECK(!a->job_out);
     a->job_out = true;
     a->job = (struct backup_job){.run = run, .done = done};
     a->successes = a->agent->stats.successes;
@@ -180,7 +186,7 @@ static void post(struct archiver *a, int (*run)(struct backup_job *job), void (*
 }
 
 /* A job has come back. False if it failed, or if its result no longer matters. */
-static bool take_back(struct archiver *a)
+static bool finish_job(struct archiver *a)
 {
     struct backup_agent_stats *stats = &a->agent->stats;
     a->job_out = false;
@@ -207,7 +213,7 @@ static bool take_back(struct archiver *a)
     stats->archived_s = a->work.time_s;
     stats->archived_revision = a->work.revision;
     a->archived_index = a->work.last.index;
-    hold(a);
+    hold_wal(a);
     return true;
 }
 
@@ -217,6 +223,7 @@ static void write_segment(struct archiver *a)
 {
     find_moments(a);
     if (a->count > 0 && a->moments[a->count - 1].index > a->work.last.index) {
+        CHECK(a->moments[a->count - 1].index <= stored_index(a), "only durable, committed entries are archived");
         a->work.need = BACKUP_NEED_NONE;
         post(a, write_job, written);
     } else if (a->count == 0) {
@@ -231,10 +238,10 @@ static void written(struct backup_job *job)
         core_wal_damaged(a->agent->config.core, a->work.damage);
         a->work.damage[0] = '\0';
     }
-    if (!take_back(a)) {
+    if (!finish_job(a)) {
         /* try again after an interval */
     } else if (a->work.need != BACKUP_NEED_NONE) {
-        meet_need(a);
+        request_needed_backup(a);
     } else if (a->work.last.index < a->moments[a->count - 1].index || a->count == MOMENTS) {
         write_segment(a);
     }
@@ -242,7 +249,7 @@ static void written(struct backup_job *job)
     agent_wake(a->agent);
 }
 
-static void act_on_look(struct archiver *a)
+static void act_on_inspection(struct archiver *a)
 {
     struct raft_status status = raft_of(a);
     bool leads = status.role == RAFT_LEADER, behind = a->work.last.index < a->had_index;
@@ -254,7 +261,7 @@ static void act_on_look(struct archiver *a)
     a->had_index = stored_index(a);
     a->look_due_ms = need != BACKUP_NEED_NONE ? 0 : agent_now_ms(a->agent) + LOOK_INTERVALS * a->interval_ms;
     if (need != BACKUP_NEED_NONE && certain) {
-        meet_need(a);
+        request_needed_backup(a);
     }
     if (leads || behind) {
         write_segment(a);
@@ -263,11 +270,11 @@ static void act_on_look(struct archiver *a)
     }
 }
 
-static void looked(struct backup_job *job)
+static void inspected(struct backup_job *job)
 {
     struct archiver *a = of_job(job);
-    if (take_back(a)) {
-        act_on_look(a);
+    if (finish_job(a)) {
+        act_on_inspection(a);
     }
     agent_wake(a->agent);
 }
@@ -278,6 +285,7 @@ static void follow_lineage(struct archiver *a, uint64_t lineage)
 {
     struct backup_agent *agent = a->agent;
     const struct core *core = agent->config.core;
+    CHECK(!a->job_out);
     backup_archive_free(&a->work);
     a->work = (struct backup_archive){.store = &agent->stores[BACKUP_LANE_ARCHIVE],
                                       .wal = agent->config.wal,
@@ -301,7 +309,7 @@ static void start_job(struct archiver *a)
         write_segment(a);
     } else {
         a->look_index = stored_index(a);
-        post(a, look_job, looked);
+        post(a, inspect_job, inspected);
     }
 }
 

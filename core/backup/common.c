@@ -1,6 +1,7 @@
 /* Helpers shared by the parts of the backup agent: jobs, failures and the last schedule slot. */
 #include "core/backup/agent_impl.h"
 
+#include "base/error.h"
 #include "base/log.h"
 #include <stdio.h>
 
@@ -24,6 +25,20 @@ void agent_failed(struct backup_agent *agent, const char *message, const char *e
     stats->last_failure_s = agent_wall_s(agent);
     snprintf(stats->last_error, sizeof stats->last_error, "%s", error);
     log_error(message, log_str("target", agent->config.destination), log_str("error", error));
+}
+
+void agent_report_retention(struct backup_agent *agent, const struct backup_job *job, size_t removed)
+{
+    if (job->error == ERR_PERMISSION_DENIED) {
+        if (!agent->warned_of_kept) {
+            log_warn("the destination does not allow the removal of old backups", log_str("error", job->reason));
+        }
+        agent->warned_of_kept = true;
+    } else if (job->error != 0) {
+        agent_failed(agent, "failed to remove old backups", job->reason);
+    } else if (removed > 0) {
+        log_info("removed old backups", log_uint("count", removed));
+    }
 }
 
 void agent_slot_taken(struct backup_agent *agent, int64_t slot_s)

@@ -97,7 +97,7 @@ static bool is_valid(struct backup_agent *agent, const struct backup_order *orde
     return true;
 }
 
-static struct backup_report obey(struct backup_agent *agent, const struct backup_order *order, uint64_t from)
+static struct backup_report follow_order(struct backup_agent *agent, const struct backup_order *order, uint64_t from)
 {
     if (!is_valid(agent, order, from)) {
         return (struct backup_report){0};
@@ -120,7 +120,7 @@ static int serve_order(struct backup_agent *agent, const Kedgepb__BackupOrder *s
                                        .run = said->run,
                                        .slot_s = said->slot,
                                        .last_s = said->last};
-    struct backup_report report = obey(agent, &order, said->from);
+    struct backup_report report = follow_order(agent, &order, said->from);
     Kedgepb__BackupReport message = KEDGEPB__BACKUP_REPORT__INIT;
     message.able = report.able;
     message.running = report.running;
@@ -231,7 +231,7 @@ static void give_orders(struct backup_agent *agent)
     size_t count = backup_coordinator_tick(&agent->lead, &facts, orders);
     for (size_t i = 0; i < count; i++) {
         if (orders[i].to == own_id(agent)) {
-            struct backup_report report = obey(agent, &orders[i], own_id(agent));
+            struct backup_report report = follow_order(agent, &orders[i], own_id(agent));
             backup_coordinator_on_response(&agent->lead, orders[i].to, orders[i].term, &report, facts.now_ms);
         } else {
             send_order(agent, &orders[i]);
@@ -285,7 +285,7 @@ static bool queues_behind_own_backup(const struct backup_agent *agent, const str
     return now->queue && agent->run != NULL && !run_hangs(agent->run) && !atomic_load(&agent->stopping);
 }
 
-static void decided(struct backup_now *now, uint64_t run, uint64_t busy)
+static void handle_grant(struct backup_now *now, uint64_t run, uint64_t busy)
 {
     struct backup_agent *agent = now->agent;
     uint64_t now_ms = agent_now_ms(agent);
@@ -314,7 +314,7 @@ static void request_answered(struct core_peer_call *call)
     struct backup_agent *agent = now->agent;
     const Kedgepb__BackupGrant *grant = response_of(call, &kedgepb__backup_grant__descriptor, &now->arena);
     now->calling = false;
-    decided(now, grant != NULL ? grant->run : 0, grant != NULL ? grant->busy : 0);
+    handle_grant(now, grant != NULL ? grant->run : 0, grant != NULL ? grant->busy : 0);
     agent_wake(agent);
 }
 
@@ -324,12 +324,12 @@ static void ask_leader(struct backup_now *now)
     struct raft_status status = core_raft_status(agent->config.core);
     uint64_t busy = 0;
     if (queues_behind_own_backup(agent, now)) {
-        decided(now, 0, own_id(agent));
+        handle_grant(now, 0, own_id(agent));
         return;
     }
     if (status.leader == own_id(agent) || status.leader == RAFT_NONE) {
         uint64_t run = backup_coordinator_request(&agent->lead, own_id(agent), agent_now_ms(agent), &busy);
-        decided(now, run, busy);
+        handle_grant(now, run, busy);
         return;
     }
     Kedgepb__BackupOrder message = KEDGEPB__BACKUP_ORDER__INIT;

@@ -78,7 +78,7 @@ static struct backup_run *of_job(struct backup_job *job)
 
 static void post(struct backup_run *run, int (*work)(struct backup_job *job), void (*done)(struct backup_job *job))
 {
-    CHECK(!run->job_out);
+    CHECK(!run->job_out && (!run->ended || run->phase == PHASE_CLEAN));
     run->job_out = true;
     run->applied_index = kv_applied_index(core_kv(run->agent->config.core));
     run->job_since_ms = agent_now_ms(run->agent);
@@ -202,7 +202,7 @@ void run_free(struct backup_run *run)
 }
 
 /* Frees the run once neither the lane nor the worker uses it. */
-static void settle(struct backup_run *run)
+static void free_if_unused(struct backup_run *run)
 {
     struct backup_agent *agent = run->agent;
     if (!run->job_out && !run->feeding && run->ended) {
@@ -214,6 +214,7 @@ static void settle(struct backup_run *run)
 
 static void report_end(struct backup_run *run, const char *error)
 {
+    CHECK(!run->ended && (error != NULL || run->phase == PHASE_RETAIN || run->slot_taken));
     run->ended = true;
     run->agent->finished = run->number;
     run->agent->finished_well = error == NULL;
@@ -233,7 +234,7 @@ static void close_feed(struct backup_run *run)
 static void cleaned(struct backup_job *job)
 {
     of_job(job)->job_out = false;
-    settle(of_job(job));
+    free_if_unused(of_job(job));
 }
 
 /* Leaves a job out, so the run stays allocated until that comes back. */
@@ -251,6 +252,7 @@ static void fail(struct backup_run *run, const char *why)
     if (run->ended) {
         return;
     }
+    CHECK(run->phase != PHASE_RETAIN, "a committed backup must not be aborted");
     atomic_store(&run->cancel, true);
     core_cancel(run->agent->config.core, &run->barrier);
     agent_failed(run->agent, "backup failed", why);
@@ -261,7 +263,7 @@ static void fail(struct backup_run *run, const char *why)
 }
 
 /* A job has come back. False if the backup does not continue. */
-static bool take_back(struct backup_run *run)
+static bool finish_job(struct backup_run *run)
 {
     run->job_out = false;
     if (run->ended) {
@@ -275,22 +277,12 @@ static bool take_back(struct backup_run *run)
 static void retained(struct backup_job *job)
 {
     struct backup_run *run = of_job(job);
-    struct backup_agent *agent = run->agent;
     run->job_out = false;
-    if (job->error == ERR_PERMISSION_DENIED) {
-        if (!agent->warned_of_kept) {
-            log_warn("the destination does not allow the removal of old backups", log_str("error", job->reason));
-        }
-        agent->warned_of_kept = true;
-    } else if (job->error != 0) {
-        agent_failed(agent, "failed to remove old backups", job->reason);
-    } else if (run->removal.backups > 0) {
-        log_info("removed old backups", log_uint("count", run->removal.backups));
-    }
+    agent_report_retention(run->agent, job, run->removal.backups);
     if (!run->ended) {
         report_end(run, NULL);
     }
-    settle(run);
+    free_if_unused(run);
 }
 
 static void note_success(struct backup_run *run)
@@ -307,9 +299,10 @@ static void committed(struct backup_job *job)
 {
     struct backup_run *run = of_job(job);
     const struct backup_manifest *manifest = &run->writer.manifest;
-    if (!take_back(run)) {
+    if (!finish_job(run)) {
         return;
     }
+    CHECK(run->phase == PHASE_COMMIT && !run->writer.begun, "retention needs a committed backup");
     note_success(run);
     run->agent->stats.successes++;
     log_info("took a backup", log_str("name", manifest->name), log_int("revision", manifest->revision),
@@ -322,7 +315,8 @@ static void committed(struct backup_job *job)
 
 static void verified(struct backup_job *job)
 {
-    if (take_back(of_job(job))) {
+    if (finish_job(of_job(job))) {
+        CHECK(of_job(job)->phase == PHASE_VERIFY && of_job(job)->piece.last, "only a whole backup may be committed");
         of_job(job)->phase = PHASE_PERMIT;
     }
 }
@@ -334,7 +328,7 @@ static void write_next(struct backup_run *run);
 static void written(struct backup_job *job)
 {
     struct backup_run *run = of_job(job);
-    if (!take_back(run)) {
+    if (!finish_job(run)) {
         return;
     }
     if (run->piece.last) {
@@ -363,6 +357,7 @@ static struct backup_run *of_feed(struct snapshot_stream *feed)
 static void feed_opened(struct snapshot_stream *feed)
 {
     struct backup_run *run = of_feed(feed);
+    CHECK(feed->view->at.index >= run->applied_index, "the backup lacks entries from before its barrier");
     describe_view(&run->writer.manifest, core_kv(run->agent->config.core), feed->view, agent_wall_s(run->agent));
     post(run, begin_job, written);
 }
@@ -384,13 +379,14 @@ static void feed_failed(struct snapshot_stream *feed, int error)
 static void feed_closed(struct snapshot_stream *feed)
 {
     of_feed(feed)->feeding = false;
-    settle(of_feed(feed));
+    free_if_unused(of_feed(feed));
 }
 
 static void start_copy(struct backup_run *run)
 {
     static const struct snapshot_consumer target = {
         .opened = feed_opened, .ready = feed_ready, .failed = feed_failed, .closed = feed_closed};
+    CHECK(!run->diverged && !run->slot_taken);
     run->phase = PHASE_COPY;
     run->feed = (struct snapshot_stream){.target = &target, .piece_blobs = PIECE_BLOBS, .checksum = true};
     run->feeding = snapshot_stream_open(&run->feed, run->agent->config.core) == 0;
@@ -417,7 +413,7 @@ static void start_fork(struct backup_run *run)
 static void compared(struct backup_job *job)
 {
     struct backup_run *run = of_job(job);
-    if (!take_back(run)) {
+    if (!finish_job(run)) {
         return;
     }
     if (core_lineage(run->agent->config.core)->id != run->writer.manifest.lineage.id) {
@@ -462,14 +458,14 @@ static void start_barrier(struct backup_run *run)
 static void surveyed(struct backup_job *job)
 {
     struct backup_run *run = of_job(job);
-    if (!take_back(run)) {
+    if (!finish_job(run)) {
         return;
     }
     if (run->slot_taken) {
         log_info("the backup for this slot already exists", log_str("name", run->writer.manifest.name));
         note_success(run);
         report_end(run, NULL);
-        settle(run);
+        free_if_unused(run);
     } else if (CANARY(BACKUP_WITHOUT_BARRIER)) {
         start_copy(run);
     } else {
@@ -526,7 +522,7 @@ void run_permit(struct backup_run *run, uint64_t number)
 }
 
 /* A distant destination takes a piece little by little. The view of the store stays open as long as it does. */
-static void see_progress(struct backup_run *run)
+static void note_progress(struct backup_run *run)
 {
     unsigned moved = atomic_load(&target_of(run)->moved);
     if (moved != run->moved) {
@@ -551,7 +547,7 @@ uint64_t run_turn(struct backup_run *run)
     if (run->ended) {
         return UINT64_MAX;
     }
-    see_progress(run);
+    note_progress(run);
     if (run->phase == PHASE_RETAIN) {
         if (is_overdue(run)) {
             report_end(run, NULL); /* the backup is there; only the old ones still are too */

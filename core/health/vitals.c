@@ -21,7 +21,7 @@
 
 /* --- seconds ------------------------------------------------------------------------------------------------------ */
 
-static struct vitals_second now(const struct vitals *v)
+static struct vitals_second take_sample(const struct vitals *v)
 {
     const struct core_stats stats = core_stats(v->core);
     const struct kv_stats kv = kv_stats(core_kv(v->core));
@@ -38,15 +38,15 @@ static struct vitals_second now(const struct vitals *v)
     };
 }
 
-static uint64_t kept(const struct vitals *v)
+static uint64_t sample_count(const struct vitals *v)
 {
     return v->count < VITALS_SECONDS ? v->count : VITALS_SECONDS;
 }
 
 /* The one that ended so many seconds before the last, or the oldest. NULL: there is none. */
-static const struct vitals_second *ago(const struct vitals *v, uint64_t seconds)
+static const struct vitals_second *sample_before(const struct vitals *v, uint64_t seconds)
 {
-    uint64_t back = seconds < kept(v) ? seconds : kept(v) - 1;
+    uint64_t back = seconds < sample_count(v) ? seconds : sample_count(v) - 1;
     return v->count == 0 ? NULL : &v->seconds[(v->count - 1 - back) % VITALS_SECONDS];
 }
 
@@ -163,7 +163,7 @@ static void notice_alarms(struct vitals *v, const struct core_stats *stats)
 
 static void notice_disk(struct vitals *v, const struct raft_status *raft)
 {
-    const struct vitals_second *last = ago(v, 0), *before = ago(v, RECENT_S);
+    const struct vitals_second *last = sample_before(v, 0), *before = sample_before(v, RECENT_S);
     uint64_t since_ms = last->syncs.since_ms;
     double ms = mean(&before->syncs, &last->syncs);
     double waits_ms = since_ms == 0 ? 0 : (double)(core_now_ms(v->core) - since_ms);
@@ -220,7 +220,7 @@ void vitals_second(struct vitals *v)
     notice_members(v);
     notice_alarms(v, &stats);
     notice_work(v, &stats);
-    v->seconds[v->count++ % VITALS_SECONDS] = now(v);
+    v->seconds[v->count++ % VITALS_SECONDS] = take_sample(v);
     notice_disk(v, &raft);
     forget_finished_restarts(v);
     growth_sample(&v->growth, kv_stats(core_kv(v->core)).size_in_use_bytes);
@@ -231,15 +231,16 @@ void vitals_second(struct vitals *v)
 
 /* --- telling ------------------------------------------------------------------------------------------------------ */
 
-static Kedgepb__Pace *tell_pace(const struct vitals *v, struct arena *arena, size_t field, const struct core_pace *last)
+static Kedgepb__Pace *report_pace(const struct vitals *v, struct arena *arena, size_t field,
+                                  const struct core_pace *last)
 {
     Kedgepb__Pace *pace = vitals_new(arena, Pace, pace);
     pace->waiting_ms = last->since_ms == 0 ? 0 : core_now_ms(v->core) - last->since_ms;
     if (v->count > 0) {
-        const struct core_pace *recent = (const void *)((const uint8_t *)ago(v, RECENT_S) + field);
-        const struct core_pace *before = (const void *)((const uint8_t *)ago(v, BEFORE_S) + field);
-        const struct core_pace *first = (const void *)((const uint8_t *)ago(v, VITALS_SECONDS) + field);
-        uint64_t seconds = kept(v) < RECENT_S ? kept(v) : RECENT_S;
+        const struct core_pace *recent = (const void *)((const uint8_t *)sample_before(v, RECENT_S) + field);
+        const struct core_pace *before = (const void *)((const uint8_t *)sample_before(v, BEFORE_S) + field);
+        const struct core_pace *first = (const void *)((const uint8_t *)sample_before(v, VITALS_SECONDS) + field);
+        uint64_t seconds = sample_count(v) < RECENT_S ? sample_count(v) : RECENT_S;
         pace->ms = mean(recent, last);
         pace->per_s = (double)(last->count - recent->count) / (double)seconds;
         pace->normal_ms = mean(first, before);
@@ -260,7 +261,7 @@ static Kedgepb__Integrity *report_integrity(const struct vitals *v, struct arena
     return out;
 }
 
-static void tell_links(const struct vitals *v, struct arena *arena, Kedgepb__Vitals *out)
+static void report_links(const struct vitals *v, struct arena *arena, Kedgepb__Vitals *out)
 {
     size_t count;
     const struct kv_member *members = kv_members(core_kv(v->core), &count);
@@ -277,7 +278,7 @@ static void tell_links(const struct vitals *v, struct arena *arena, Kedgepb__Vit
     }
 }
 
-static void tell_alarms(const struct vitals *v, struct arena *arena, Kedgepb__Vitals *out)
+static void report_alarms(const struct vitals *v, struct arena *arena, Kedgepb__Vitals *out)
 {
     size_t count;
     Etcdserverpb__AlarmMember **alarms = kv_alarms(core_kv(v->core), ETCDSERVERPB__ALARM_TYPE__NONE, arena, &count);
@@ -292,14 +293,14 @@ static void tell_alarms(const struct vitals *v, struct arena *arena, Kedgepb__Vi
 /* A database that only regains the size it had before a compaction is not growing. */
 static uint64_t earlier_peak_size(const struct vitals *v)
 {
-    uint64_t peak = ago(v, GROWTH_S)->size;
-    for (uint64_t back = GROWTH_S; back < kept(v); back++) {
-        peak = ago(v, back)->size > peak ? ago(v, back)->size : peak;
+    uint64_t peak = sample_before(v, GROWTH_S)->size;
+    for (uint64_t back = GROWTH_S; back < sample_count(v); back++) {
+        peak = sample_before(v, back)->size > peak ? sample_before(v, back)->size : peak;
     }
     return peak;
 }
 
-static Kedgepb__Growth *tell_growth(const struct vitals *v, struct arena *arena, uint64_t quota)
+static Kedgepb__Growth *report_growth(const struct vitals *v, struct arena *arena, uint64_t quota)
 {
     const struct growth_forecast forecast = growth_forecast(&v->growth, quota);
     Kedgepb__Growth *growth = vitals_new(arena, Growth, growth);
@@ -308,15 +309,15 @@ static Kedgepb__Growth *tell_growth(const struct vitals *v, struct arena *arena,
     return growth;
 }
 
-static Kedgepb__Flood *tell_flood(const struct vitals *v, struct arena *arena, const struct vitals_second *last,
-                                  uint64_t quota)
+static Kedgepb__Flood *report_flood(const struct vitals *v, struct arena *arena, const struct vitals_second *last,
+                                    uint64_t quota)
 {
     Kedgepb__Flood *flood = vitals_new(arena, Flood, flood);
     flood->group = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)v->busiest.name, .len = v->busiest.len};
     flood->writes_per_s = v->busiest.writes_per_s;
-    uint64_t seconds = kept(v) < GROWTH_S ? kept(v) : GROWTH_S;
+    uint64_t seconds = sample_count(v) < GROWTH_S ? sample_count(v) : GROWTH_S;
     if (v->count > RECENT_S) {
-        const struct vitals_second *recent = ago(v, RECENT_S);
+        const struct vitals_second *recent = sample_before(v, RECENT_S);
         uint64_t before = earlier_peak_size(v);
         flood->new_keys_per_s = last->keys > recent->keys ? (double)(last->keys - recent->keys) / RECENT_S : 0;
         if (seconds >= GROWTH_LEAST_S && last->size > before && quota > last->size) {
@@ -326,7 +327,7 @@ static Kedgepb__Flood *tell_flood(const struct vitals *v, struct arena *arena, c
     return flood;
 }
 
-static void tell_events(const struct vitals *v, struct arena *arena, Kedgepb__Vitals *out)
+static void report_events(const struct vitals *v, struct arena *arena, Kedgepb__Vitals *out)
 {
     out->n_events = v->event_count < VITALS_EVENTS ? v->event_count : VITALS_EVENTS;
     out->events = arena_alloc(arena, (out->n_events + 1) * sizeof *out->events);
@@ -343,11 +344,11 @@ static uint32_t microseconds(double ms)
     return ms * 1000 < UINT32_MAX ? (uint32_t)(ms * 1000) : UINT32_MAX;
 }
 
-static void tell_seconds(const struct vitals *v, struct arena *arena, Kedgepb__Vitals *out)
+static void report_seconds(const struct vitals *v, struct arena *arena, Kedgepb__Vitals *out)
 {
-    out->seconds = arena_alloc(arena, (kept(v) + 1) * sizeof *out->seconds);
-    for (uint64_t back = kept(v); back-- > 1;) {
-        const struct vitals_second *from = ago(v, back), *to = ago(v, back - 1);
+    out->seconds = arena_alloc(arena, (sample_count(v) + 1) * sizeof *out->seconds);
+    for (uint64_t back = sample_count(v); back-- > 1;) {
+        const struct vitals_second *from = sample_before(v, back), *to = sample_before(v, back - 1);
         Kedgepb__Second *second = out->seconds[out->n_seconds++] = vitals_new(arena, Second, second);
         second->writes = (uint32_t)(to->writes.count - from->writes.count);
         second->write_ms = (uint32_t)mean(&from->writes, &to->writes);
@@ -378,8 +379,8 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     Kedgepb__Vitals *out = vitals_new(arena, Vitals, vitals);
     const struct raft_status raft = core_raft_status(v->core);
     const struct kv_stats kv = kv_stats(core_kv(v->core));
-    const struct vitals_second last = now(v);
-    const struct vitals_second *recent = v->count == 0 ? &last : ago(v, RECENT_S);
+    const struct vitals_second last = take_sample(v);
+    const struct vitals_second *recent = v->count == 0 ? &last : sample_before(v, RECENT_S);
     out->id = core_member_id(v->core);
     out->name = (char *)(uintptr_t)name_of(v, out->id);
     out->version = (char *)(uintptr_t)VERSION_ETCD;
@@ -389,7 +390,7 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     out->program = (char *)(uintptr_t)v->program;
     out->learner = raft.learner;
     out->leader = raft.leader;
-    const struct vitals_second none = {0}, *oldest = v->count == 0 ? &none : ago(v, VITALS_SECONDS);
+    const struct vitals_second none = {0}, *oldest = v->count == 0 ? &none : sample_before(v, VITALS_SECONDS);
     /* Both times are at least 1, because 0 means unknown. The leader may have changed since the last sample. */
     out->leader_ms =
         1 + (v->count == 0 || raft.leader != v->told.leader ? 0 : core_now_ms(v->core) - v->leader_since_ms);
@@ -401,8 +402,8 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     out->applied = kv.applied_index;
     out->committed = raft.commit;
     out->durable = raft.durable_index;
-    out->writes = tell_pace(v, arena, offsetof(struct vitals_second, writes), &last.writes);
-    out->syncs = tell_pace(v, arena, offsetof(struct vitals_second, syncs), &last.syncs);
+    out->writes = report_pace(v, arena, offsetof(struct vitals_second, writes), &last.writes);
+    out->syncs = report_pace(v, arena, offsetof(struct vitals_second, syncs), &last.syncs);
     out->applied_per_s = (double)(last.applied - recent->applied) / RECENT_S;
     out->files_missing = core_files_missing(v->core);
     out->disk_full = core_disk_full(v->core);
@@ -412,18 +413,18 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     out->keys = kv.keys;
     out->revision = kv.revision;
     out->compact_revision = kv.compact_revision;
-    out->flood = tell_flood(v, arena, &last, kv.quota_bytes);
-    out->growth = tell_growth(v, arena, kv.quota_bytes);
+    out->flood = report_flood(v, arena, &last, kv.quota_bytes);
+    out->growth = report_growth(v, arena, kv.quota_bytes);
     out->wall_ms = core_wall_ms(v->core);
     out->last_backup = v->last_backup_s == NULL ? 0 : *v->last_backup_s;
     out->integrity = report_integrity(v, arena);
     out->history = core_history_describe(v->core, arena);
     out->conflicts = core_history_conflicts(v->core, arena, &out->n_conflicts);
     out->hash_difference = hash_difference(v, arena);
-    tell_links(v, arena, out);
-    tell_alarms(v, arena, out);
-    tell_events(v, arena, out);
-    tell_seconds(v, arena, out);
+    report_links(v, arena, out);
+    report_alarms(v, arena, out);
+    report_events(v, arena, out);
+    report_seconds(v, arena, out);
     if (v->host != NULL) {
         v->host->complete(v->host, out, arena);
     }

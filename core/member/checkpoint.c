@@ -1,6 +1,7 @@
 /* Saves a checkpoint and purges the files that it makes obsolete. */
 #include "core/member/checkpoint.h"
 
+#include "base/check.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "core/member/log_retention.h"
@@ -105,6 +106,7 @@ bool checkpoint_may_retry(const struct core_checkpoint *checkpoint, int error)
 int checkpoint_save(struct log_jobs *log, struct core_checkpoint *checkpoint)
 {
     char *reason = NULL;
+    CHECK(checkpoint->repair == NULL || checkpoint->kv == NULL, "a received snapshot never repairs the WAL");
     FAILPOINT_IF(checkpoint->kv != NULL, raftBeforeSaveSnap);
     log_jobs_working(log, LOG_CHECKPOINTING, true);
     int error = snap_file_write(log->fs, log->snap_dir, checkpoint->at, &checkpoint->conf, checkpoint->data, &reason);

@@ -41,8 +41,8 @@ static bool has_applied_entry(struct backend_read *read, const struct wal_conten
     return same;
 }
 
-static enum history judge(const struct kv *kv, struct backend_read *read, const struct wal_contents *log,
-                          struct wal *wal)
+static enum history compare(const struct kv *kv, struct backend_read *read, const struct wal_contents *log,
+                            struct wal *wal)
 {
     const struct kv_stats stats = kv_stats(kv);
     const uint64_t applied = stats.applied_index;
@@ -65,7 +65,7 @@ enum history history_check(const struct kv *kv, const struct wal_contents *log, 
 {
     struct backend_read *read;
     CHECK(backend_read_begin(kv_backend(kv), &read) == 0);
-    enum history history = judge(kv, read, log, wal);
+    enum history history = compare(kv, read, log, wal);
     backend_read_end(read);
     return history;
 }
@@ -78,6 +78,7 @@ int history_take_snapshot(struct kv **kv, const struct wal_contents *log, struct
     }
     int error = snapshots->build(snapshots, &install);
     if (error == 0) {
+        CHECK(kv_applied_index(install.kv) == install.at.index);
         error = snapshots->place(snapshots, &install);
     }
     if (error != 0) {

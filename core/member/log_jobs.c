@@ -2,6 +2,7 @@
 #include "core/member/log_jobs.h"
 
 #include "base/canary.h"
+#include "base/check.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "core/member/checkpoint.h"
@@ -39,6 +40,8 @@ static int save(struct log_jobs *log, const struct core_save *save)
 {
     const struct raft_hard_state none = {0};
     bool has_state = !raft_hard_state_equal(save->hard_state, none);
+    CHECK(!log->refusing, "a save after a refused one would leave a gap");
+    CHECK(save->count == 0 || save->must_sync, "entries must be synced before they are reported");
     log_jobs_working(log, LOG_COLLECTING, true);
     int error = wal_save(log->wal, save->entries, save->count, has_state ? &save->hard_state : NULL);
     if (error == 0) {
@@ -60,6 +63,7 @@ static int sync_log(struct log_jobs *log)
 static void report_saves(struct log_jobs *log, struct list *jobs, size_t count)
 {
     for (; count > 0; count--) {
+        CHECK(next_is_save(jobs));
         report(log, job_of(jobs->next), 0);
     }
 }
@@ -169,7 +173,7 @@ static int other_job(struct log_jobs *log, struct core_job *job)
 }
 
 /* What needn't wait for the saves that wait for room (core/job.h). */
-static int pass_by(struct log_jobs *log, struct list *jobs)
+static int run_overtaking_jobs(struct log_jobs *log, struct list *jobs)
 {
     int error = 0;
     list_each(node, jobs)
@@ -188,7 +192,7 @@ int log_jobs_run(struct log_jobs *log, struct list *jobs)
         error = next_is_save(jobs) ? save_or_refuse(log, jobs) : other_job(log, job_of(jobs->next));
     }
     if (error == ERR_DISK_FULL) {
-        int passing = pass_by(log, jobs);
+        int passing = run_overtaking_jobs(log, jobs);
         error = passing != 0 ? passing : ERR_DISK_FULL;
     }
     if (error == 0 || error == ERR_DISK_FULL) {

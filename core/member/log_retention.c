@@ -1,5 +1,6 @@
 /* Decides how many WAL segments stay, by age, size and free disk space. */
 #include "core/member/log_retention.h"
+#include "base/check.h"
 
 #define POLL_MS 1000
 #define SPARE_BYTES (4 * WAL_SEGMENT_BYTES) /* more than a member writes between two polls */
@@ -30,6 +31,7 @@ static size_t segments_to_keep(struct log_jobs *log)
 static int release(struct log_jobs *log, size_t keep)
 {
     const uint64_t index = log->retention.checkpoint_index;
+    CHECK(keep >= log->max_wals, "retention only adds to the segments that etcd keeps");
     return wal_release(log->wal, index > log->catchup_entries ? index - log->catchup_entries : 0, keep, NULL);
 }
 

@@ -4,6 +4,7 @@
  */
 #include "core/member/repair_log.h"
 
+#include "base/check.h"
 #include "base/crc32c.h"
 #include "base/error.h"
 #include "base/text/rfc3339.h"
@@ -305,6 +306,7 @@ int repair_log_begin(const struct repair_log *log, struct repair_record *record)
 
 int repair_log_finish(const struct repair_log *log, struct repair_record *record, int64_t wall_ms)
 {
+    CHECK(record->state == REPAIR_BEGUN);
     record->state = REPAIR_FINISHED;
     record->duration_ms = wall_ms > record->time_ms ? (uint64_t)(wall_ms - record->time_ms) : 0;
     record->time_ms = wall_ms;
@@ -315,6 +317,7 @@ int repair_log_finish(const struct repair_log *log, struct repair_record *record
 
 int repair_log_make_dir(const struct repair_log *log, const struct repair_record *record, bool for_wal, char **path)
 {
+    CHECK(record->state == REPAIR_BEGUN, "a repair must be recorded before it sets files aside");
     char *damaged;
     int error = make_dir(log->fs, for_wal && log->wal_dir != NULL ? log->wal_dir : log->data_dir, "damaged", &damaged);
     int inner = make_dir(log->fs, damaged, record->dir, path);

@@ -85,6 +85,7 @@ int replay_entry(struct replay *r, const struct raft_entry *e)
         .arena = &r->arena,
     };
     run_apply(r, &apply);
+    CHECK(kv_applied_index(r->kv) == e->index);
     arena_reset(&r->arena);
     return kv_pending_bytes(r->kv) < BATCH_BYTES ? 0 : commit(r);
 }
@@ -107,7 +108,9 @@ const struct kv *replay_kv(const struct replay *r)
 
 int replay_end(struct replay *r)
 {
-    return commit(r);
+    const int error = commit(r);
+    CHECK(error != 0 || kv_stats(r->kv).stored_index == kv_applied_index(r->kv), "replayed entries were not committed");
+    return error;
 }
 
 void replay_free(struct replay *r)

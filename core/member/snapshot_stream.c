@@ -18,9 +18,10 @@ void snapshot_chunk_free(struct snapshot_chunk *piece)
 
 /* --- on the worker ------------------------------------------------------------------------------------------------ */
 
-static int make(struct snapshot_stream *feed)
+static int produce_chunk(struct snapshot_stream *feed)
 {
     struct snapshot_chunk *piece = &feed->made;
+    CHECK(piece->count == 0 && !piece->last, "the previous chunk was not taken, or was the last");
     int progress = SNAPSHOT_MORE;
     while (piece->count < feed->piece_blobs && progress == SNAPSHOT_MORE) {
         struct shared *blob = piece->blobs[piece->count++] = shared_new(SNAPSHOT_BLOB_BYTES);
@@ -35,7 +36,7 @@ static int make(struct snapshot_stream *feed)
 static int work(void *arg)
 {
     struct snapshot_stream *feed = arg;
-    return feed->planned ? make(feed) : snapshot_export_plan(feed->export, PLAN_ROWS * feed->piece_blobs);
+    return feed->planned ? produce_chunk(feed) : snapshot_export_plan(feed->export, PLAN_ROWS * feed->piece_blobs);
 }
 
 /* --- on the core's thread ----------------------------------------------------------------------------------------- */

@@ -1,4 +1,5 @@
 /* Creates the WAL of a member that founds a cluster or joins one. */
+#include "base/canary.h"
 #include "base/check.h"
 #include "base/failpoint.h"
 #include "core/member/history_file.h"
@@ -70,7 +71,7 @@ int start_found(struct start *start)
     struct founder *founders = arena_alloc(arena, count * sizeof *founders);
     struct raft_entry *entries = arena_alloc(arena, count * sizeof *entries);
     uint64_t *ids = arena_alloc(arena, count * sizeof *ids);
-    CHECK(start->facts.files.damage == START_EMPTY && !start->facts.known_as_started);
+    CHECK(start->facts.files.damage == START_EMPTY && !start->facts.known_as_started && !settings->joins);
     for (size_t i = 0; i < count; i++) {
         founders[i] = founder_of(&settings->initial[i], settings->token, arena);
         ids[i] = founders[i].id;
@@ -98,6 +99,8 @@ int start_found(struct start *start)
 static int set_old_data_aside(struct start *start)
 {
     const struct repair_record *record;
+    CHECK((start->facts.survey.awaited && start->facts.survey.quorum) || CANARY(OLD_ID_KEPT),
+          "data is set aside only for a learner that a quorum confirms");
     int error = start_begin_repair(start, &record);
     error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_LOST);
     error = error != 0 ? error : start_set_backend_aside(start, record, false);
@@ -124,6 +127,7 @@ int start_join(struct start *start)
 int start_discard_bootstrap(struct start *start)
 {
     const struct repair_record *record;
+    CHECK(start->facts.files.unused && !start->facts.files.has_keys, "only an unused member is discarded");
     free(start->cause);
     start->cause = mem_strdup("the member was first started with --initial-cluster-state=new, but should have joined");
     int error = start_begin_repair(start, &record);

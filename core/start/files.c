@@ -1,4 +1,5 @@
 /* Closes a starting member's files, and sets aside those that an action replaces. */
+#include "base/check.h"
 #include "base/error.h"
 #include "core/member/history_file.h"
 #include "core/start/start_impl.h"
@@ -65,6 +66,7 @@ static int set_files_aside(struct start *start, const struct repair_record *reco
 
 int start_set_wal_aside(struct start *start, const struct repair_record *record)
 {
+    CHECK(start->kv == NULL, "the database is set aside before its WAL");
     start_close_wal(start);
     int error = set_files_aside(start, record, false, ".snap");
     error = error != 0 ? error : set_files_aside(start, record, true, ".wal");

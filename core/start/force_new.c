@@ -135,6 +135,7 @@ static int find_standing(struct start *start, struct standing *standing, uint64_
         return ERR_INVALID;
     }
     *last = standing->removed_at != 0 ? standing->removed_at - 1 : log->last_index;
+    CHECK(*last >= applied, "applied entries must not be truncated");
     return 0;
 }
 
@@ -186,6 +187,7 @@ int start_force(struct start *start)
     const struct wal_config *wal = &start->settings.wal;
     struct standing standing = {.self = start->facts.files.self.node_id};
     uint64_t last = 0;
+    CHECK(start->facts.files.damage == START_INTACT && start_forces(&start->settings, start->facts.files.marks));
     int error = find_standing(start, &standing, &last);
     /* A torn write would leave entries that no leader wrote, so the member must not return to its old cluster then. */
     error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_DIVERGED);

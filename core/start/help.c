@@ -10,7 +10,7 @@
 
 /* --- the survey --------------------------------------------------------------------------------------------------- */
 
-static void ask(struct start *start, const struct survey_asker *asker, struct survey_reply *replies, size_t count)
+static void ask_urls(struct start *start, const struct survey_asker *asker, struct survey_reply *replies, size_t count)
 {
     if (start->host->ask == NULL) {
         for (size_t i = 0; i < count; i++) {
@@ -29,7 +29,7 @@ static size_t ask_all(struct start *start, const struct survey_asker *asker, str
         for (; asked < start->urls.count && asked < MAX_URLS; asked++) {
             replies[asked] = (struct survey_reply){.url = start->urls.items[asked]};
         }
-        ask(start, asker, &replies[first], asked - first);
+        ask_urls(start, asker, &replies[first], asked - first);
         for (const struct survey_reply *reply = &replies[first]; reply < &replies[asked]; reply++) {
             if (survey_follows(&start->settings, asker, reply)) {
                 peer_urls_add_members(&start->urls, reply->members, reply->member_count);
@@ -151,7 +151,7 @@ static const char *find_twin(struct start *start, const struct survey_asker *ask
     for (size_t i = 0; i < own->count; i++) {
         replies[i] = (struct survey_reply){.url = own->items[i].text};
     }
-    ask(start, asker, replies, own->count);
+    ask_urls(start, asker, replies, own->count);
     for (size_t i = 0; i < own->count; i++) {
         if (replies[i].failure == NULL) {
             return replies[i].url;
@@ -204,6 +204,8 @@ int start_ask_replacement(struct start *start)
     struct start_files *files = &start->facts.files;
     const struct survey *survey = &start->facts.survey;
     const struct repair_record *record;
+    CHECK(start->settings.self_heal == SELF_HEAL_REPLACE && files->damage >= START_WAL_END && survey->quorum);
+    CHECK(!survey->foreign || CANARY(REPAIR_ACROSS_HISTORIES), "law 9: the peers have another history");
     uint64_t old_id = survey->self != NULL ? survey->self->id : 0;
     /* An earlier request may have removed the old ID without adding the learner. */
     if (old_id == 0 && (!start_is_unfinished(start, REPAIR_REPLACE, &old_id) || old_id == 0)) {

@@ -17,7 +17,7 @@ static int rebase(struct start *start, const struct repair_record *record, const
     struct buffer members = {0};
     struct raft_conf_state conf = {0};
     char *dir = NULL;
-    CHECK(start->salvaged);
+    CHECK(start->salvaged && start->wal == NULL && (at.index == 0 || kv_applied_index(kv) == at.index));
     int error = repair_log_make_dir(&settings->log, record, true, &dir);
     if (error == 0 && at.index > 0) {
         kv_conf_state(kv, &arena, &conf.voters.ids, &conf.voters.count, &conf.learners.ids, &conf.learners.count);
@@ -35,11 +35,19 @@ static int rebase(struct start *start, const struct repair_record *record, const
     return error;
 }
 
+static int record_repair(struct start *start, const struct repair_record **record)
+{
+    const struct start_files *files = &start->facts.files;
+    CHECK(start->settings.self_heal != SELF_HEAL_OFF && files->may_repair && files->mixup == START_NO_MIXUP);
+    CHECK(files->damage > START_INTACT && files->damage < START_WAL_END, "the member must know its term and vote");
+    return start_begin_repair(start, record);
+}
+
 int start_rebase(struct start *start)
 {
     const struct repair_record *record;
     CHECK(start->facts.files.gap_covered);
-    const int error = start_begin_repair(start, &record);
+    const int error = record_repair(start, &record);
     return error != 0 ? error : rebase(start, record, start->kv, start_applied(start), false);
 }
 
@@ -50,7 +58,7 @@ int start_replay(struct start *start, bool from_spare)
     const struct start_files *files = &start->facts.files;
     const struct repair_record *record;
     CHECK(from_spare ? files->has_spare : files->wal_complete);
-    int error = start_begin_repair(start, &record);
+    int error = record_repair(start, &record);
     if (error == 0 && !from_spare && files->has_checkpoint) {
         error = start_salvage(start);
         error = error != 0 ? error : rebase(start, record, NULL, (struct raft_position){0}, false);
@@ -75,7 +83,8 @@ static bool contradicts(const struct wal_salvage *salvage, struct raft_position 
 int start_install(struct start *start, struct kv *downloaded, struct raft_position at)
 {
     const struct repair_record *record;
-    int error = start_begin_repair(start, &record);
+    CHECK(!start->facts.survey.foreign || CANARY(REPAIR_ACROSS_HISTORIES), "law 9: the peer has another history");
+    int error = record_repair(start, &record);
     error = error != 0 ? error : start_clear_marks(start, REPAIR_MARK_REPLAYED);
     error = error != 0 ? error : start_set_backend_aside(start, record, false);
     FAILPOINT(healAfterStoreSetAside);

@@ -202,6 +202,8 @@ static enum start_result resume(struct start *start)
     unsigned done = REPAIR_MARK_JOINING | REPAIR_MARK_ASKED | REPAIR_MARK_CONFLICT;
     done |= settings->force_new_cluster ? 0 : REPAIR_MARK_FORCED;
     CHECK(start->wal != NULL && start->facts.files.agreement == HISTORY_ONE);
+    CHECK(start->facts.files.mixup == START_NO_MIXUP &&
+          (start->facts.files.damage == START_INTACT || start->facts.files.damage == START_OUTCAST));
     int error = open_for_writing(start);
     if (error == 0 && start->facts.reverifying && (start->facts.files.marks & REPAIR_MARK_DATABASE) != 0) {
         start_record_declined(start, REPAIR_DATABASE,

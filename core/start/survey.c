@@ -163,7 +163,7 @@ static const struct survey_reply *reply_of(const struct combining *c, const stru
     return found;
 }
 
-static const char *silence(const struct survey_reply *reply, const struct kv_member *member, uint64_t history)
+static const char *why_silent(const struct survey_reply *reply, const struct kv_member *member, uint64_t history)
 {
     if (reply == NULL) {
         return "it has no peer URL of its own";
@@ -180,7 +180,7 @@ static const char *silence(const struct survey_reply *reply, const struct kv_mem
 static struct survey_peer describe(const struct combining *c, const struct kv_member *member, uint64_t history)
 {
     const struct survey_reply *reply = reply_of(c, member);
-    const char *problem = silence(reply, member, history);
+    const char *problem = why_silent(reply, member, history);
     if (problem != NULL) {
         return (struct survey_peer){.member = member, .kind = SURVEY_SILENT, .problem = problem};
     }

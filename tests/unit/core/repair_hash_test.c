@@ -404,7 +404,7 @@ static void test_a_source_that_cannot_compare_sends(void **state)
 
 static void replay(size_t i)
 {
-    c.beds[i].config.backend_replayed = true;
+    c.beds[i].config.hash_rebuilt = c.beds[i].config.backend_replayed = true;
     restart(i);
     cluster_fixture_advance(&c, 5000);
 }
@@ -461,14 +461,14 @@ static void test_a_replay_that_cannot_be_compared_serves(void **state)
     assert_int_equal(reported[0].outcomes[CORE_REPAIR_HASH_AGREES], 1);
 }
 
-static void test_a_replay_clears_no_alarm(void **state)
+static void test_a_replay_that_agrees_clears_its_alarm(void **state)
 {
     (void)state;
     size_t leader = start(3, REPAIR), replayed = (leader + 1) % 3;
     raise_alarm(leader, replayed + 1);
     replay(replayed);
     assert_int_equal(reported[replayed].outcomes[CORE_REPAIR_HASH_AGREES], 1);
-    assert_true(kv_alarm(c.beds[leader].kv, CORRUPT));
+    assert_false(kv_alarm(c.beds[leader].kv, CORRUPT));
 }
 
 int main(void)
@@ -498,7 +498,7 @@ int main(void)
         cmocka_unit_test(test_a_replay_that_differs_outside_the_keys_is_downloaded_instead),
         cmocka_unit_test_teardown(test_a_replay_that_differs_from_its_only_peer_waits_for_the_third, finish),
         cmocka_unit_test_teardown(test_a_replay_that_cannot_be_compared_serves, finish),
-        cmocka_unit_test_teardown(test_a_replay_clears_no_alarm, finish),
+        cmocka_unit_test_teardown(test_a_replay_that_agrees_clears_its_alarm, finish),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,6 +25,8 @@ static void expect_refusal(struct cluster_fixture *c, size_t at, int refusal)
     assert_false(core_has_leader(c->beds[at].core));
     assert_int_equal(put(c, at), refusal);
     assert_int_equal(core_fixture_barrier(&c->beds[at], &read), refusal);
+    char url[] = "http://127.0.0.1:1", *urls[] = {url};
+    assert_int_equal(core_member_update(c->beds[at].core, &read.request, at + 1, urls, 1), refusal);
 }
 
 static void expect_recovery(struct cluster_fixture *c, size_t at)
