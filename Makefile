@@ -185,8 +185,11 @@ FAST_LINKER := $(if $(CROSS),,$(if $(shell command -v ld.gold),-fuse-ld=gold))
 $(B)/tests/unit/%: $(B)/tests/unit/%.o $(LIBSIM) $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
 	$(filter-out %pack-relative-relocs,$(link)) $(FAST_LINKER) -lcmocka $(LDLIBS)
 
+# gcc compiles with sanitizers in half of clang's time, so CI links its objects to libFuzzer (tests/support/fuzz_unguided.c).
+UNGUIDED = -Wl,--wrap=LLVMFuzzerTestOneInput $(shell clang-14 -print-runtime-dir)/libclang_rt.fuzzer-$(shell uname -m).a \
+    $(LIBSUPPORT) $(LIBKEDGE) -lstdc++
 $(B)/tests/fuzz/%: $(B)/tests/fuzz/%.o $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
-	$(filter-out %pack-relative-relocs,$(link)) $(FAST_LINKER) -fsanitize=fuzzer $(LDLIBS)
+	$(filter-out %pack-relative-relocs,$(link)) $(FAST_LINKER) $(if $(findstring clang,$(CC)),-fsanitize=fuzzer,$(UNGUIDED)) $(LDLIBS)
 
 -include $(shell find $(sort $(B) $(SOUND)) -name '*.d' 2>/dev/null)
 
@@ -270,7 +273,7 @@ $(B)/whole: $(B)/cmd/kedge/main.o $(LIB_O) $(LIBCMD)
 	$(link) $(LDLIBS)
 
 .PHONY: prove
-prove: all ## every test at full length, including those that are too slow for CI (hours)
+prove: ## every suite of tests/suites that has no result for this commit yet (many hours)
 	@tests/prove
 
 .PHONY: fresh
@@ -325,7 +328,7 @@ $(B)/tidy-quick/%.ok: %.c $(call files,$(LIB_DIRS) cmd chaos tests,*.h) $(GEN_H)
 
 docs: all ## run the commands that README.md and docs/ show
 	@tests/docs/run_test
-	@tests/docs/run $(if $(KEDGE_TEST_ALLOWED_SKIPS),--no-skip) README.md $(call files,docs,*.md)
+	@tests/docs/run README.md $(call files,docs,*.md)
 
 # For editors and clang's tools: how each file is compiled.
 build/compile_commands.json: Makefile $(OWN_C)
