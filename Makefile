@@ -190,6 +190,11 @@ UNGUIDED = -Wl,--wrap=LLVMFuzzerTestOneInput $(shell clang-14 -print-runtime-dir
     $(LIBSUPPORT) $(LIBKEDGE) -lstdc++
 $(B)/tests/fuzz/%: $(B)/tests/fuzz/%.o $(LIBSUPPORT) $(LIBCMD) $(LIBKEDGE)
 	$(filter-out %pack-relative-relocs,$(link)) $(FAST_LINKER) $(if $(findstring clang,$(CC)),-fsanitize=fuzzer,$(UNGUIDED)) $(LDLIBS)
+# A whole member runs on replacements for its clocks, threads, sockets and disks (tests/support/member_system.h).
+$(B)/tests/fuzz/member_%: LDFLAGS += $(patsubst __wrap_%,-Wl$(comma)--wrap=%,$(shell grep -oh '__wrap_\w*' tests/support/member_s*.c))
+# For tests/run-fuzz-canaries: a copy of one file with a planted bug takes the place of the original.
+$(B)/tests/fuzz/member_planted_%: $(B)/build/fuzz/planted/%.o $(B)/tests/fuzz/member_client_fuzz.o $(LIBSUPPORT) $(LIBKEDGE)
+	$(filter-out %pack-relative-relocs,$(link)) $(FAST_LINKER) -fsanitize=fuzzer $(LDLIBS)
 
 -include $(shell find $(sort $(B) $(SOUND)) -name '*.d' 2>/dev/null)
 

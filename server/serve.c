@@ -141,7 +141,7 @@ static void transfer_and_stop(void *owner)
     leadership_transfer_on_stop(&serving->leadership, stop_clients, serving);
 }
 
-static void stop(struct serving *serving)
+void serve_stop(struct serving *serving)
 {
     if (!serving->stopping) {
         serving->stopping = true;
@@ -183,7 +183,7 @@ static void restart_due(struct loop_timer *timer)
 
 static void removal_due(struct loop_timer *timer)
 {
-    stop(container_of(timer, struct serving, removal));
+    serve_stop(container_of(timer, struct serving, removal));
 }
 
 static void removed(void *owner)
@@ -213,7 +213,7 @@ static void on_signal(uv_signal_t *handle, int signum)
     serving->stop_signal = signum;
     repair_restart_cancel();
     log_info("received signal; shutting down", log_str("signal", signum == SIGINT ? "interrupt" : "terminated"));
-    stop(serving);
+    serve_stop(serving);
 }
 
 static void watch_signals(struct serving *serving)
@@ -406,16 +406,9 @@ static void choose_source(struct serving *serving)
     }
 }
 
-int serve(struct config *config)
+void serve_open_member(struct serving *serving, struct config *config)
 {
-    /* Never freed: the process ends when it is over, and with it what the loop still holds (connections that close). */
-    static struct serving the_one;
-    struct serving *serving = &the_one;
-    settle_memory();
     serving->config = config;
-    log_settings(config);
-    member_check_lmdb(config);
-    notify_begin();
     if (loop_init(&serving->loop) != 0) {
         log_fatal("failed to create the event loop");
     }
@@ -433,13 +426,18 @@ int serve(struct config *config)
     log_events_init(&serving->news, &serving->member);
     log_maintenance_begin(&serving->member);
     audit_log_start(&serving->audit, &serving->loop, config);
-    watch_signals(serving);
+}
+
+void serve_open_ports(struct serving *serving)
+{
     open_client_ports(serving);
     serve_open_http_ports(serving);
     await_ready(serving);
     loop_wake(&serving->loop);
-    loop_run(&serving->loop);
+}
 
+bool serve_close(struct serving *serving)
+{
     backup_report_stop(&serving->facts.backups);
     backup_stop(&serving->backup);
     loop_hook_remove(&serving->loop, &serving->core_hook);
@@ -451,6 +449,23 @@ int serve(struct config *config)
     const bool rejoins = serving->removed_ms != 0 && serving->stop_signal == 0 && host_can_rejoin(&serving->member);
     member_stop(&serving->member);
     audit_log_end(&serving->audit);
+    return rejoins;
+}
+
+int serve(struct config *config)
+{
+    /* Never freed: the process ends when it is over, and with it what the loop still holds (connections that close). */
+    static struct serving the_one;
+    struct serving *serving = &the_one;
+    settle_memory();
+    log_settings(config);
+    member_check_lmdb(config);
+    notify_begin();
+    serve_open_member(serving, config);
+    watch_signals(serving);
+    serve_open_ports(serving);
+    loop_run(&serving->loop);
+    const bool rejoins = serve_close(serving);
     log_info("closed etcd server", log_str("name", config->name), log_str("data-dir", config->data_dir));
     if (rejoins) {
         log_warn("restarting the member to rejoin the cluster under a new ID");

@@ -1,4 +1,4 @@
-/* What the main loop (serve.c) and its listeners (serve_ports.c) share. */
+/* What the main loop (serve.c), its listeners (serve_ports.c) and the fuzz targets share. */
 #ifndef SERVER_SERVE_IMPL_H
 #define SERVER_SERVE_IMPL_H
 
@@ -68,6 +68,13 @@ struct serving {
     uint64_t removed_ms; /* from the cluster; 0 = it is a member */
     bool served, stopping, calls_ended, clients_gone, peers_gone;
 };
+
+/* The steps of serve(), in order, for a zeroed struct. The event loop runs after the second, and ends some time after
+ * serve_stop. serve_close returns true if the member was removed and a restart would bring it back. */
+void serve_open_member(struct serving *serving, struct config *config);
+void serve_open_ports(struct serving *serving);
+void serve_stop(struct serving *serving);
+bool serve_close(struct serving *serving);
 
 struct server_options serve_client_options(struct serving *serving);
 struct pages serve_client_pages(struct serving *serving);
