@@ -11,6 +11,7 @@
 #include "raft/peer/identity.h"
 #include "snapshot/restore.h"
 #include "tests/support/memory_fs.h"
+#include "tests/support/memory_member.h"
 #include "tests/support/memory_start.h"
 
 #define HOST_EPOCH_MS INT64_C(1700000000000)
@@ -43,12 +44,7 @@ void volume_free(struct volume *volume);
 void volume_drop_backend(struct volume *volume);
 void volume_allow_forcing(struct volume *volume); /* removes the mark, as the log advises before a second force */
 uint64_t volume_applied_index(const struct volume *volume);
-
-struct backend *volume_backend_copy(struct backend *backend);
-void volume_backend_export(struct backend *backend, struct buffer *out);
-/* Installs a snapshot in an empty store. A position means that it came from a peer; index 0 keeps the snapshot's own. */
-int volume_backend_install(struct snapshot_source *source, struct raft_position at, struct backend *into);
-struct backend *backend_from_snapshot(const struct buffer *snapshot, struct raft_position at);
+struct backend *volume_open_spare(const struct volume *volume); /* as a new backend */
 
 /* --- machines ----------------------------------------------------------------------------------------------------- */
 

@@ -9,7 +9,6 @@
 #include "core/repair.h"
 #include "core/restart.h"
 #include "core/wal_repair.h"
-#include "tests/support/core_fixture.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -56,17 +55,15 @@ static struct core_space space(struct core_env *env)
 
 static void retire(struct core_env *env, struct kv *kv)
 {
-    struct backend *backend = kv_backend(kv);
     (void)env;
-    kv_close(kv);
-    backend_close(backend);
+    memory_kv_close(kv);
 }
 
 /* A real member makes no checkpoint without a new spare database, so the WAL continues from the spare one in either case. */
 static void refresh_spare(struct machine *m)
 {
     if (m->network->settings.keeps_spare) {
-        volume_backend_export(m->volume.backend, &m->volume.spare);
+        memory_snapshot_of(m->volume.backend, &m->volume.spare);
     }
 }
 
@@ -89,7 +86,7 @@ static void log_trouble(struct log_jobs *log, const char *what, const char *reas
 static int install(struct machine *m, struct core_install *job)
 {
     const struct kv_config settings = machine_kv_settings(m->id);
-    CHECK(kv_open(&settings, backend_from_snapshot(&m->raft_snapshot, job->at), &job->kv, NULL) == 0);
+    CHECK(memory_snapshot_open(&m->raft_snapshot, job->at, &settings, &job->kv, NULL) == 0);
     machine_note(m, "installs a Raft snapshot at %" PRIu64, job->at.index);
     CALL_HOOK(m, installed, m, job->at);
     return 0;
@@ -238,11 +235,6 @@ void machine_tick(struct machine *m)
 
 /* --- the process -------------------------------------------------------------------------------------------------- */
 
-static void watch_ready(struct watch_stream *stream, void *arg)
-{
-    (void)stream, (void)arg;
-}
-
 static struct core_config core_settings(const struct machine *m, const struct start *start)
 {
     static const char *const urls[] = {"http://client.test:2379"};
@@ -277,7 +269,7 @@ static void assemble_core(struct machine *m, const struct start *start)
                                 .wall_ms = machine_wall_ms(m),
                                 .core = core_settings(m, start),
                                 .raft = {.pre_vote = true, .log_bytes = m->network->settings.short_wal ? 512 : 0},
-                                .watch = {.ready = watch_ready}};
+                                .watch = {.ready = memory_watch_ignore}};
     assembly.raft.seed = random_next(m->network->random);
     CHECK(assemble(&assembly, &parts, &reason) == 0, "%s", reason);
     m->core = parts.core;
@@ -362,7 +354,7 @@ bool machine_export(struct machine *m, struct buffer *out, struct raft_position 
     }
     machine_turn(m);
     if (open) {
-        core_fixture_export(view.read, out);
+        memory_snapshot_of_view(view.read, out);
         *at = view.at;
     }
     core_view_close(&view);
@@ -392,25 +384,12 @@ void machine_find_corruption(struct machine *m)
     m->dirty = true;
 }
 
-static int scrub_wal(struct machine *m, char **reason)
-{
-    struct wal_segment_file *segments = NULL;
-    size_t count = 0;
-    uint32_t crc = 0;
-    int error = wal_list_segments(m->log.wal, &segments, &count, reason);
-    for (size_t i = 0; error == 0 && i < count; i++) {
-        error = wal_check_segment(m->log.fs, &segments[i], &crc, reason);
-    }
-    wal_segment_files_free(segments, count);
-    return error;
-}
-
 void machine_scrub(struct machine *m)
 {
     char *reason = NULL;
     if (m->volume.fault != BACKEND_SOUND) {
         machine_find_corruption(m);
-    } else if (scrub_wal(m, &reason) == 0) {
+    } else if (memory_scrub_wal(m->log.wal, m->log.fs, &reason) == 0) {
         core_database_intact(m->core);
         core_compare_hash(m->core);
     } else {

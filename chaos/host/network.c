@@ -5,7 +5,6 @@
 #include "base/check.h"
 #include "core/fence.h"
 #include "raft/message.h"
-#include "tests/support/core_fixture.h"
 #include <stdlib.h>
 
 enum { DIAL_MS = 500, ROUNDS_MAX = 100 };
@@ -131,7 +130,7 @@ static void send_messages(struct core_env *env, const struct raft_message *messa
 
 static void send_snapshot(struct core_env *env, const struct raft_message *message, struct core_view *view)
 {
-    core_fixture_export(view->read, &enqueue(machine_of_env(env), message)->snapshot);
+    memory_snapshot_of_view(view->read, &enqueue(machine_of_env(env), message)->snapshot);
     core_view_close(view);
 }
 

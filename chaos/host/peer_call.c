@@ -2,8 +2,6 @@
 #include "chaos/host/host_impl.h"
 
 #include "base/error.h"
-#include "core/restart.h"
-#include "kv/cluster/members_json.h"
 #include <stdlib.h>
 
 struct call {
@@ -53,12 +51,11 @@ static void hashed(struct core_hash *hash, int error)
 
 static void respond_with_hash(struct machine *m, struct core_peer_call *call, struct arena *arena)
 {
-    const char *body = arena_printf(arena, "%.*s", (int)call->body.len, (const char *)call->body.data);
     struct core_hash *hash = mem_zalloc(sizeof *hash);
     int result = 0;
     hash->done = hashed;
     hash->owner = &result;
-    result = core_hash(m->core, hash, KV_HASH_KV, strtoll(strchr(body, ':') + 1, NULL, 10));
+    result = core_hash(m->core, hash, KV_HASH_KV, memory_peer_hash_revision(call->body, arena));
     if (result == 0) {
         machine_turn(m);
     }
@@ -72,27 +69,13 @@ static void respond_with_hash(struct machine *m, struct core_peer_call *call, st
     free(hash);
 }
 
-static void respond_with_members(struct machine *m, struct core_peer_call *call, struct arena *arena)
-{
-    struct buffer json = {0};
-    size_t count;
-    const struct kv_member *members = kv_members(core_kv(m->core), &count);
-    members_json_list(&json, members, count);
-    call->status = 200;
-    call->response = arena_copy(arena, buffer_bytes(&json));
-    buffer_free(&json);
-}
-
-/* The first three paths are open to members of any history. */
+/* The member list and the version are open to any caller, and the repair status to any history of the cluster. */
 static void serve(struct machine *m, enum link link, struct core_peer_call *call, struct arena *arena)
 {
     const struct network_hooks *hooks = m->network->hooks;
-    if (strcmp(call->path, "/members") == 0) {
-        respond_with_members(m, call, arena);
-    } else if (strcmp(call->path, "/version") == 0) {
-        respond(call, 200, "{\"etcdserver\":\"3.7.1\",\"etcdcluster\":\"3.7.0\",\"storage\":\"3.7.0\"}");
-    } else if (strcmp(call->path, "/kedge/repair/status") == 0 && link != LINK_OTHER_CLUSTER) {
-        respond(call, 200, core_restart_state(m->core));
+    const char *body = memory_peer_get(m->core, call->path, arena);
+    if (body != NULL && (link != LINK_OTHER_CLUSTER || strcmp(call->path, "/kedge/repair/status") != 0)) {
+        respond(call, 200, body);
     } else if (link != LINK_UP) {
         respond(call, link == LINK_REMOVED ? 410 : 412,
                 link == LINK_REMOVED ? "removed member" : "cluster ID mismatch");

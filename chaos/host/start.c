@@ -43,7 +43,7 @@ static int convert(struct start *start, char **reason)
     const int error = reach_disk(m);
     (void)reason;
     if (error == 0) {
-        m->volume.backend = backend_from_snapshot(&m->volume.spare, (struct raft_position){0});
+        m->volume.backend = volume_open_spare(&m->volume);
     }
     return error;
 }
@@ -66,7 +66,7 @@ static int place(struct start *start, struct raft_position at, char **reason)
     int error = reach_disk(m);
     error = error != 0 ? error : m->memory_host.place(start, at, reason);
     if (error == 0 && m->network->settings.keeps_spare) {
-        volume_backend_export(m->volume.backend, &m->volume.spare);
+        memory_snapshot_of(m->volume.backend, &m->volume.spare);
     }
     return error;
 }
@@ -136,7 +136,7 @@ static int download(struct start *start, const struct survey_peer *from, uint64_
         return refuse(ERR_AGAIN, obstacle != NULL ? obstacle : "it cannot read its database", reason);
     }
     machine_note(m, "downloads the database of m%u at %" PRIu64, peer->slot, at->index);
-    CHECK(m->starting.downloaded == NULL && kv_open(&settings, backend_from_snapshot(&snapshot, *at), kv, NULL) == 0);
+    CHECK(m->starting.downloaded == NULL && memory_snapshot_open(&snapshot, *at, &settings, kv, NULL) == 0);
     m->starting.downloaded = *kv;
     buffer_free(&snapshot);
     return 0;

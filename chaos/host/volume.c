@@ -2,79 +2,6 @@
 #include "chaos/host/host_impl.h"
 
 #include "base/check.h"
-#include "kv/cluster/provenance.h"
-#include "snapshot/install.h"
-#include "tests/support/core_fixture.h"
-
-/* --- databases ---------------------------------------------------------------------------------------------------- */
-
-struct copying {
-    enum backend_table table;
-    struct buffer ops;
-};
-
-static bool copy_row(void *arg, struct bytes key, struct bytes value)
-{
-    struct copying *c = arg;
-    const struct backend_op op = {BACKEND_PUT, (uint8_t)c->table, key, value};
-    buffer_append(&c->ops, &op, sizeof op);
-    return true;
-}
-
-struct backend *volume_backend_copy(struct backend *backend)
-{
-    struct backend *copy = backend_open_memory();
-    struct copying c = {0};
-    struct backend_read *read;
-    CHECK(backend_read_begin(backend, &read) == 0);
-    for (c.table = 0; c.table < BACKEND_TABLES; c.table++) {
-        CHECK(backend_scan(read, c.table, (struct bytes){0}, copy_row, &c) == 0);
-    }
-    const struct backend_batch batch = {.ops = (void *)c.ops.data, .count = c.ops.len / sizeof *batch.ops};
-    CHECK(backend_commit(copy, &batch) == 0);
-    backend_read_end(read);
-    buffer_free(&c.ops);
-    return copy;
-}
-
-void volume_backend_export(struct backend *backend, struct buffer *out)
-{
-    struct backend_read *read;
-    CHECK(backend_read_begin(backend, &read) == 0);
-    core_fixture_export(read, out);
-    backend_read_end(read);
-}
-
-int volume_backend_install(struct snapshot_source *source, struct raft_position at, struct backend *into)
-{
-    const struct backend_op copied = kv_provenance_row(KV_COPIED);
-    const struct snapshot_install_config config = {.snapshot = "snapshot",
-                                                   .backend = "store",
-                                                   .source = source,
-                                                   .into = into,
-                                                   .verify = true,
-                                                   .index = at.index,
-                                                   .term = at.term,
-                                                   .rows = &copied,
-                                                   .row_count = at.index != 0};
-    struct snapshot_install *install = snapshot_install_new(&config);
-    int progress;
-    while ((progress = snapshot_install_step(install, 1000)) == SNAPSHOT_MORE) {
-    }
-    snapshot_install_free(install);
-    return progress;
-}
-
-struct backend *backend_from_snapshot(const struct buffer *snapshot, struct raft_position at)
-{
-    struct backend *backend = backend_open_memory();
-    struct snapshot_memory memory;
-    snapshot_memory_init(&memory, buffer_bytes(snapshot));
-    CHECK(volume_backend_install(&memory.source, at, backend) == SNAPSHOT_DONE);
-    return backend;
-}
-
-/* --- volumes ------------------------------------------------------------------------------------------------------ */
 
 struct volume volume_new(void)
 {
@@ -84,7 +11,8 @@ struct volume volume_new(void)
 struct volume volume_copy(const struct volume *from)
 {
     struct volume copy = {.disk = memory_fs_copy(from->disk),
-                          .backend = from->backend != NULL ? volume_backend_copy(from->backend) : NULL,
+                          .backend =
+                              from->backend != NULL ? memory_backend_copy(from->backend, backend_open_memory()) : NULL,
                           .fault = from->fault};
     if (from->spare.len > 0) {
         buffer_append(&copy.spare, from->spare.data, from->spare.len);
@@ -94,9 +22,7 @@ struct volume volume_copy(const struct volume *from)
 
 void volume_drop_backend(struct volume *volume)
 {
-    if (volume->backend != NULL) {
-        backend_close(volume->backend);
-    }
+    backend_close(volume->backend);
     volume->backend = NULL;
     volume->fault = BACKEND_SOUND;
 }
@@ -126,6 +52,15 @@ uint64_t volume_applied_index(const struct volume *volume)
     const uint64_t index = kv_applied_index(kv);
     kv_close(kv);
     return index;
+}
+
+struct backend *volume_open_spare(const struct volume *volume)
+{
+    struct backend *backend;
+    struct snapshot_memory memory;
+    snapshot_memory_init(&memory, buffer_bytes(&volume->spare));
+    CHECK(memory_snapshot_install(&memory.source, (struct raft_position){0}, &backend, NULL) == 0);
+    return backend;
 }
 
 struct wal_config machine_wal(const struct machine *m, const struct volume *volume)

@@ -30,7 +30,7 @@ static void aborted(int number)
 static void run_cell(const struct cell *cell, uint64_t seed, bool verbose, struct totals *totals)
 {
     char name[CELL_NAME_BYTES];
-    struct cell_result result, again;
+    struct sim_result result, again;
     cell_name(cell, name);
     snprintf(command, sizeof command, "    again: build/kedge-sim --matrix --seed %" PRIu64 " --cell %s --verbose\n",
              seed, name);
@@ -80,17 +80,11 @@ static void run_all(const struct matrix_request *request, struct totals *totals)
 
 static void print_totals(const struct totals *totals)
 {
-#define MATRIX_TEXTS(identifier, heading, text) {heading, text},
-    static const struct {
-        const char *heading, *text;
-    } texts[] = {MATRIX_COUNTERS(MATRIX_TEXTS)};
-    printf("matrix: %" PRIu64 " cells, %" PRIu64 " failed, %" PRIu64 " simulated seconds, %.1f s of CPU", totals->cells,
-           totals->failures, totals->simulated_ms / 1000, cpu_seconds());
-    for (size_t i = 0; i < MATRIX_COUNTS; i++) {
-        printf(texts[i].heading != NULL ? "\nmatrix: %s:" : ",%s", texts[i].heading != NULL ? texts[i].heading : "");
-        printf(" %" PRIu64 " %s", totals->counts[i], texts[i].text);
-    }
-    printf("\n");
+    static const struct sim_counter counters[] = {MATRIX_COUNTERS(SIM_COUNTER)};
+    _Static_assert((int)MATRIX_COUNTS <= SIM_COUNTS_MAX, "the counters fit into a result");
+    printf("matrix: %" PRIu64 " cells, %" PRIu64 " failed, %" PRIu64 " simulated seconds, %.1f s of CPU\n",
+           totals->cells, totals->failures, totals->simulated_ms / 1000, cpu_seconds());
+    sim_counters_print("matrix", counters, MATRIX_COUNTS, totals->counts);
 }
 
 int matrix_run(const struct matrix_request *request)
@@ -122,13 +116,13 @@ int matrix_run(const struct matrix_request *request)
     return totals.failures > 0;
 }
 
-bool matrix_seed_fails(unsigned members, uint64_t seed, char *message, size_t size)
+void matrix_run_seed(const struct sim_config *config, struct sim_result *result)
 {
-    const struct cell cell = cell_sample(members, seed);
+    const struct cell cell = cell_sample(config->members, config->seed);
     char name[CELL_NAME_BYTES];
-    struct cell_result result;
+    struct sim_result run;
     cell_name(&cell, name);
-    trial_run(&cell, seed, false, &result);
-    snprintf(message, size, "%s: %.300s", name, result.message);
-    return result.failed;
+    trial_run(&cell, config->seed, false, &run);
+    *result = run;
+    snprintf(result->message, sizeof result->message, "%s: %.300s", name, run.message);
 }

@@ -3,9 +3,7 @@
 #ifndef CHAOS_MATRIX_MATRIX_H
 #define CHAOS_MATRIX_MATRIX_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "chaos/sim/sim.h"
 
 /* With neither `cell`, `seeds` nor `seconds`, every cell runs. */
 struct matrix_request {
@@ -20,7 +18,7 @@ struct matrix_request {
 /* Prints each failure with the command that reproduces it, and then the totals. Returns the exit status. */
 int matrix_run(const struct matrix_request *request);
 
-/* Runs the sample's cell for this seed. Returns true, and the cell's name and failure in `message`, if it fails. */
-bool matrix_seed_fails(unsigned members, uint64_t seed, char *message, size_t size);
+/* Runs the sample's cell for the seed. The message of a failure starts with the cell's name. */
+void matrix_run_seed(const struct sim_config *config, struct sim_result *result);
 
 #endif

@@ -3,6 +3,7 @@
 #define CHAOS_MATRIX_MATRIX_IMPL_H
 
 #include "chaos/host/host.h"
+#include "chaos/sim/sim.h"
 #include "core/health/diagnosis.h"
 #include "core/health/finding_kinds.h"
 
@@ -63,7 +64,7 @@ struct cell_options cell_options(const struct cell *cell, struct random *random)
 
 /* --- results ------------------------------------------------------------------------------------------------------ */
 
-/* X(identifier, heading or NULL, text). A cell counts at most once for each. */
+/* A cell counts at most once for each. */
 #define MATRIX_COUNTERS(X)                                                                                             \
     X(NO_OPERATOR, "cells", "needed no operator")                                                                      \
     X(NO_LOSS, NULL, "lost no write that a file held")                                                                 \
@@ -93,13 +94,6 @@ struct cell_options cell_options(const struct cell *cell, struct random *random)
 #define MATRIX_IDENTIFIER(identifier, heading, text) COUNT_##identifier,
 enum matrix_count { MATRIX_COUNTERS(MATRIX_IDENTIFIER) MATRIX_COUNTS };
 #undef MATRIX_IDENTIFIER
-
-struct cell_result {
-    bool failed;
-    char message[1000];
-    bool counts[MATRIX_COUNTS];
-    uint64_t simulated_ms, trace;
-};
 
 /* --- a run -------------------------------------------------------------------------------------------------------- */
 
@@ -152,7 +146,7 @@ struct trial {
     struct cell cell;
     struct cell_options options;
     const struct origin *origin; /* NULL while it is made */
-    struct cell_result *result;
+    struct sim_result *result;
     struct random random;
     uint64_t now_ms, second_ms;
     struct network network;
@@ -198,16 +192,22 @@ static inline unsigned trial_slots(const struct trial *t)
 
 static inline void trial_count(struct trial *t, enum matrix_count count)
 {
-    t->result->counts[count] = true;
+    t->result->counts[count] = 1;
 }
 
 /* trial.c */
 struct trial *trial_new(const struct cell *cell, const struct cell_options *options, uint64_t seed, bool verbose,
-                        struct cell_result *result);
+                        struct sim_result *result);
 void trial_free(struct trial *t);
-void trial_run(const struct cell *cell, uint64_t seed, bool verbose, struct cell_result *result);
-__attribute__((format(printf, 2, 3))) void trial_note(struct trial *t, const char *format, ...);
-__attribute__((format(printf, 2, 3))) void trial_fail(struct trial *t, const char *format, ...);
+void trial_run(const struct cell *cell, uint64_t seed, bool verbose, struct sim_result *result);
+#define trial_note(t, ...) sim_result_note((t)->result, (t)->now_ms, (t)->network.verbose, __VA_ARGS__)
+#define trial_fail(t, ...)                                                                                             \
+    do {                                                                                                               \
+        if (!(t)->over) {                                                                                              \
+            (t)->over = true;                                                                                          \
+            sim_result_fail((t)->result, (t)->now_ms, __VA_ARGS__);                                                    \
+        }                                                                                                              \
+    } while (0)
 
 /* clock.c */
 void trial_advance(struct trial *t, uint64_t ms);

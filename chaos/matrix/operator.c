@@ -78,7 +78,7 @@ static bool restore_files(struct member *m, unsigned slots)
     }
     trial_count(m->trial, COUNT_RESTORE_FILES);
     announce(m->trial, ~member_holds(m));
-    volume_backend_export(backend, &snapshot);
+    memory_snapshot_of(backend, &snapshot);
     m->trial->kept = m->trial->incarnations;
     command_restore(m->trial, &snapshot, slots);
     backend_close(backend);

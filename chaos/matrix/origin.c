@@ -94,7 +94,7 @@ static struct origin *make_origin(const struct origin_options *options)
 {
     const struct cell cell = {.members = options->members, .grown = options->grown, .self_heal = SELF_HEAL_REPAIR};
     struct origin *origin = mem_zalloc(sizeof *origin);
-    struct cell_result result;
+    struct sim_result result;
     struct trial *t = trial_new(&cell, &(struct cell_options){.origin = *options}, number_of(options), false, &result);
     start_cluster(t);
     live(t, origin);

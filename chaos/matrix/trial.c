@@ -3,36 +3,9 @@
 
 #include "base/crc32c.h"
 #include <inttypes.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 enum { HEARTBEAT_MS = 300, RESTART_MS = 2000, FIRST_SCRUB_MS = 2000, FAULTS_AT_START = 4 };
-
-void trial_note(struct trial *t, const char *format, ...)
-{
-    char line[1200];
-    va_list args;
-    va_start(args, format);
-    vsnprintf(line, sizeof line, format, args);
-    va_end(args);
-    t->result->trace = (t->result->trace + t->now_ms) * UINT64_C(0x100000001b3) ^ crc32c(0, line, strlen(line));
-    if (t->network.verbose) {
-        fprintf(stderr, "%8.2f %s\n", (double)t->now_ms / 1000, line);
-    }
-}
-
-void trial_fail(struct trial *t, const char *format, ...)
-{
-    va_list args;
-    if (!t->over) {
-        t->over = t->result->failed = true;
-        va_start(args, format);
-        vsnprintf(t->result->message, sizeof t->result->message, format, args);
-        va_end(args);
-        trial_note(t, "FAILED: %s", t->result->message);
-    }
-}
 
 /* --- what the members do ------------------------------------------------------------------------------------------ */
 
@@ -101,10 +74,10 @@ static const struct network_hooks hooks = {
 /* --- a run -------------------------------------------------------------------------------------------------------- */
 
 struct trial *trial_new(const struct cell *cell, const struct cell_options *options, uint64_t seed, bool verbose,
-                        struct cell_result *result)
+                        struct sim_result *result)
 {
     struct trial *t = mem_zalloc(sizeof *t);
-    *result = (struct cell_result){0};
+    *result = (struct sim_result){0};
     t->cell = *cell;
     t->options = *options;
     t->result = result;
@@ -191,7 +164,7 @@ static void start_in_order(struct trial *t)
     }
 }
 
-void trial_run(const struct cell *cell, uint64_t seed, bool verbose, struct cell_result *result)
+void trial_run(const struct cell *cell, uint64_t seed, bool verbose, struct sim_result *result)
 {
     char name[CELL_NAME_BYTES];
     struct random random;

@@ -141,8 +141,8 @@ struct backend *member_recover(struct member *m)
     const struct volume *volume = &m->machine.volume;
     const struct wal_config wal = machine_wal(&m->machine, volume);
     const bool is_sound = volume->backend != NULL && volume->fault == BACKEND_SOUND, has_spare = volume->spare.len > 0;
-    struct backend *backend = is_sound    ? volume_backend_copy(volume->backend)
-                              : has_spare ? backend_from_snapshot(&volume->spare, (struct raft_position){0})
+    struct backend *backend = is_sound    ? memory_backend_copy(volume->backend, backend_open_memory())
+                              : has_spare ? volume_open_spare(volume)
                                           : backend_open_memory();
     memory_fs_quiet(volume->disk, true);
     const bool applied = apply_wal(&wal, backend);
@@ -163,7 +163,6 @@ uint64_t member_holds(struct member *m)
     }
     CHECK(kv_open(&(struct kv_config){.member_id = 1}, backend, &kv, NULL) == 0);
     const uint64_t right = holdings_of(kv).right;
-    kv_close(kv);
-    backend_close(backend);
+    memory_kv_close(kv);
     return right;
 }

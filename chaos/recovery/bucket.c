@@ -203,10 +203,10 @@ const char *bucket_url(struct arena *arena, const char *path)
     return arena_printf(arena, "s3://backups/%s?endpoint=http://bucket.test&region=test", path);
 }
 
-struct backup_target *bucket_target(unsigned folder)
+struct backup_target *bucket_target(unsigned prefix)
 {
     struct arena arena = {0};
-    struct backup_target *target = backup_bucket_new(bucket_url(&arena, arena_printf(&arena, "%u", folder)), "");
+    struct backup_target *target = backup_bucket_new(bucket_url(&arena, arena_printf(&arena, "%u", prefix)), "");
     arena_free(&arena);
     return target;
 }

@@ -20,9 +20,9 @@ static bool is_segment(const struct object *o)
 }
 
 /* A snapshot counts through its manifest. */
-static bool counts_in(const struct object *o, unsigned folder)
+static bool counts_in(const struct object *o, unsigned prefix)
 {
-    return o->key[0] == (char)('0' + folder) && (is_manifest(o) || is_segment(o));
+    return o->key[0] == (char)('0' + prefix) && (is_manifest(o) || is_segment(o));
 }
 
 static int64_t revision_of(const struct object *o)
@@ -49,11 +49,11 @@ static bool has_other_half(const struct world *w, const struct object *o)
 }
 
 /* Its first manifest that is still there; may be NULL. */
-static const struct object *first_backup(const struct world *w, unsigned folder, const struct incarnation *writer)
+static const struct object *first_backup(const struct world *w, unsigned prefix, const struct incarnation *writer)
 {
     const struct object *first = NULL;
     for (const struct object *o = w->bucket.objects; o < w->bucket.objects + w->bucket.count; o++) {
-        if (counts_in(o, folder) && is_manifest(o) && o->writer == writer &&
+        if (counts_in(o, prefix) && is_manifest(o) && o->writer == writer &&
             (first == NULL || o->serial < first->serial)) {
             first = o;
         }
@@ -107,7 +107,7 @@ void check_removal(struct world *w, const struct object *o)
         if (has_other_half(w, o)) {
             world_fail(w, "%s was removed although it has a manifest", o->key);
         } else if (!are_copies(o->writer, remover) &&
-                   first_backup(w, node_folder(w->bucket.caller), o->writer) != NULL) {
+                   first_backup(w, node_prefix(w->bucket.caller), o->writer) != NULL) {
             world_fail(w, "incarnation %u removed %s, which is of incarnation %u", remover->number, o->key,
                        o->writer->number);
         }
@@ -157,7 +157,7 @@ static struct incarnation *find_source(struct world *w, const struct restore *r,
 static bool was_given_up(const struct world *w, const struct restore *r, const struct object *o)
 {
     for (const struct incarnation *i = r->source; i->parent != NULL; i = i->parent) {
-        const struct object *first = first_backup(w, r->folder, i);
+        const struct object *first = first_backup(w, r->prefix, i);
         if (i->birth == BIRTH_FORCE_NEW && are_copies(i->parent, o->writer) &&
             (first == NULL || o->serial < first->serial)) {
             return true;
@@ -183,7 +183,7 @@ static bool is_of_unnoticed_copy(const struct restore *r, const struct object *o
 static void check_latest(struct world *w, const struct restore *r)
 {
     for (const struct object *o = w->bucket.objects; o < w->bucket.objects + w->bucket.count; o++) {
-        if (!counts_in(o, r->folder) || (r->request.lineage != 0 && o->writer != r->source)) {
+        if (!counts_in(o, r->prefix) || (r->request.lineage != 0 && o->writer != r->source)) {
             continue;
         }
         bool included = revision_of(o) <= r->result.source_revision && history_has(r->source, state_of(o));
@@ -204,7 +204,7 @@ static void check_revision(struct world *w, const struct restore *r)
         world_fail(w, "a restore to revision %" PRId64 " gave %" PRId64, revision, r->result.source_revision);
     }
     for (const struct object *o = w->bucket.objects; o < w->bucket.objects + w->bucket.count; o++) {
-        if (r->request.lineage != 0 || r->request.backup != NULL || r->warned || !counts_in(o, r->folder)) {
+        if (r->request.lineage != 0 || r->request.backup != NULL || r->warned || !counts_in(o, r->prefix)) {
             continue;
         }
         const struct state *theirs = revision_of(o) >= revision ? history_at(o->writer, revision) : NULL;
@@ -281,20 +281,20 @@ static bool took_parents_place(const struct incarnation *i)
            (i->cluster_id == i->parent->cluster_id || (!i->lost_members && !i->parent->lost_members));
 }
 
-static bool is_plain_ancestor(const struct world *w, unsigned folder, const struct incarnation *ancestor,
+static bool is_plain_ancestor(const struct world *w, unsigned prefix, const struct incarnation *ancestor,
                               const struct incarnation *i)
 {
-    while (i != ancestor && took_parents_place(i) && first_backup(w, folder, i) != NULL) {
+    while (i != ancestor && took_parents_place(i) && first_backup(w, prefix, i) != NULL) {
         i = i->parent;
     }
-    return i == ancestor && i->birth != BIRTH_COPY && first_backup(w, folder, i) != NULL;
+    return i == ancestor && i->birth != BIRTH_COPY && first_backup(w, prefix, i) != NULL;
 }
 
-bool check_is_unambiguous(struct world *w, unsigned folder, const struct incarnation *incarnation)
+bool check_is_unambiguous(struct world *w, unsigned prefix, const struct incarnation *incarnation)
 {
     for (const struct object *o = w->bucket.objects; o < w->bucket.objects + w->bucket.count; o++) {
-        if (counts_in(o, folder) &&
-            (!is_plain_ancestor(w, folder, o->writer, incarnation) || !history_has(incarnation, state_of(o)))) {
+        if (counts_in(o, prefix) &&
+            (!is_plain_ancestor(w, prefix, o->writer, incarnation) || !history_has(incarnation, state_of(o)))) {
             return false;
         }
     }
@@ -323,9 +323,9 @@ static void check_span(struct world *w, const struct backup_lineage *lineage, st
     arena_free(&arena);
 }
 
-void check_spans(struct world *w, unsigned folder)
+void check_spans(struct world *w, unsigned prefix)
 {
-    struct backup_store store = {.target = bucket_target(folder)};
+    struct backup_store store = {.target = bucket_target(prefix)};
     struct backup_catalog catalog;
     size_t lineages = backup_catalog_read(&store, &catalog) == 0 ? catalog.count : 0;
     for (size_t i = 0; i < lineages; i++) {

@@ -9,7 +9,7 @@ static uint64_t strike_for(struct node *n, enum recovery_count kind, uint64_t mo
     uint64_t ms = world_between(w, 200, most_ms);
     world_count(w, kind);
     world_note(w, "m%u of incarnation %u: %s, %" PRIu64 " ms", n->machine.slot, n->incarnation->number,
-               recovery_count_name(kind), ms);
+               recovery_counters[kind].text, ms);
     return w->now_ms + ms;
 }
 
@@ -40,7 +40,7 @@ static void break_file(struct world *w)
     size_t at = world_between(w, 0, o->data.len - 1);
     w->files_broken = true;
     world_count(w, count);
-    world_note(w, "%s: %s, at %zu", recovery_count_name(count), o->key, at);
+    world_note(w, "%s: %s, at %zu", recovery_counters[count].text, o->key, at);
     if (kind < 2) {
         bucket_remove(w, o);
     } else if (kind == 2) {

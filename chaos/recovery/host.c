@@ -53,7 +53,7 @@ void host_start(struct node *n)
     config.name = "member";
     config.destination = "the bucket";
     for (size_t i = 0; i < BACKUP_LANES; i++) {
-        config.targets[i] = n->targets[i] = bucket_target(node_folder(n));
+        config.targets[i] = n->targets[i] = bucket_target(node_prefix(n));
         n->lanes[i].ran = false;
         list_init(&n->lanes[i].jobs);
     }

@@ -2,20 +2,8 @@
 
 #include <stdlib.h>
 
-#define RECOVERY_TEXTS(name, heading, text) {heading, text},
-static const struct {
-    const char *heading, *name;
-} texts[] = {RECOVERY_COUNTERS(RECOVERY_TEXTS)};
-
-const char *recovery_count_name(enum recovery_count count)
-{
-    return texts[count].name;
-}
-
-const char *recovery_count_heading(enum recovery_count count)
-{
-    return texts[count].heading;
-}
+const struct sim_counter recovery_counters[] = {RECOVERY_COUNTERS(SIM_COUNTER)};
+_Static_assert((int)RECOVERY_COUNTS <= SIM_COUNTS_MAX, "the counters fit into a result");
 
 static void choose_settings(struct world *w)
 {
@@ -35,10 +23,10 @@ static void choose_settings(struct world *w)
                w->short_wal);
 }
 
-void recovery_run(uint64_t seed, bool verbose, struct recovery_result *result)
+void recovery_run(uint64_t seed, bool verbose, struct sim_result *result)
 {
     struct world *w = mem_alloc(sizeof *w);
-    *result = (struct recovery_result){0};
+    *result = (struct sim_result){0};
     *w = (struct world){.result = result, .verbose = verbose, .now_ms = 1000};
     random_seed(&w->random, seed);
     choose_settings(w);

@@ -11,10 +11,8 @@
 #ifndef CHAOS_RECOVERY_RECOVERY_H
 #define CHAOS_RECOVERY_RECOVERY_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "chaos/sim/sim.h"
 
-/* X(name, heading of the line that it starts, text) */
 #define RECOVERY_COUNTERS(X)                                                                                           \
     X(BOOTSTRAPPED, "generations", "bootstrapped")                                                                     \
     X(SAME_TOKEN, NULL, "restored with the same token")                                                                \
@@ -51,18 +49,9 @@
 #define RECOVERY_NUMBER(name, heading, text) RECOVERY_##name,
 enum recovery_count { RECOVERY_COUNTERS(RECOVERY_NUMBER) RECOVERY_COUNTS };
 #undef RECOVERY_NUMBER
-
-const char *recovery_count_name(enum recovery_count count);
-const char *recovery_count_heading(enum recovery_count count); /* NULL = it continues the line */
-
-struct recovery_result {
-    bool failed;
-    char message[480];
-    uint64_t trace, simulated_ms;
-    uint64_t counts[RECOVERY_COUNTS];
-};
+extern const struct sim_counter recovery_counters[RECOVERY_COUNTS];
 
 /* verbose: tells the story on stderr. */
-void recovery_run(uint64_t seed, bool verbose, struct recovery_result *result);
+void recovery_run(uint64_t seed, bool verbose, struct sim_result *result);
 
 #endif

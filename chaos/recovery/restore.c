@@ -32,17 +32,17 @@ static const char *from_save(struct world *w, struct restore *r, struct arena *a
 static const char *replay(struct world *w, struct restore *r, struct backup_rebuild *rebuild,
                           const struct buffer *backup, struct arena *arena)
 {
-    struct backend *backend = backend_open_memory();
+    struct backend *backend = NULL;
     struct snapshot_memory memory;
     struct snapshot_wrapping wrapping;
     struct buffer rebuilt = {0};
     snapshot_memory_init(&memory, buffer_bytes(backup));
     bool readable = snapshot_wrapping_open(&wrapping, &memory.source, NULL) == 0 &&
-                    volume_backend_install(wrapping.inside, (struct raft_position){0}, backend) == SNAPSHOT_DONE;
+                    memory_snapshot_install(wrapping.inside, (struct raft_position){0}, &backend, NULL) == 0;
     snapshot_wrapping_close(&wrapping);
     const char *error = readable ? backup_rebuild(rebuild, backend, arena) : "the backup is corrupt";
     if (error == NULL) {
-        volume_backend_export(backend, &rebuilt);
+        memory_snapshot_of(backend, &rebuilt);
         error = from_bytes(r, &rebuilt, arena);
         world_count(w, RECOVERY_REPLAYED);
     }
@@ -53,7 +53,7 @@ static const char *replay(struct world *w, struct restore *r, struct backup_rebu
 
 static const struct object *file_of(struct world *w, const struct restore *r, const char *name, struct arena *arena)
 {
-    return bucket_find(w, arena_printf(arena, "%u/%s", r->folder, name));
+    return bucket_find(w, arena_printf(arena, "%u/%s", r->prefix, name));
 }
 
 static const char *follow_plan(struct world *w, struct restore *r, struct backup_store *store,
@@ -85,7 +85,7 @@ static const char *follow_plan(struct world *w, struct restore *r, struct backup
 
 static const char *from_destination(struct world *w, struct restore *r, struct arena *arena)
 {
-    struct backup_store store = {.target = bucket_target(r->folder)};
+    struct backup_store store = {.target = bucket_target(r->prefix)};
     struct backup_catalog catalog;
     struct backup_plan plan;
     const char *error = store.reason;
@@ -107,7 +107,7 @@ bool restore_run(struct world *w, struct restore *r)
     snprintf(r->error, sizeof r->error, "%s", error != NULL ? error : "");
     world_note(
         w, "restore from %s %u: lineage %" PRIx64 ", revision %" PRId64 ", time %" PRId64 ", index %" PRIu64 "%s: %s",
-        r->from_save ? "the save" : "folder", r->folder, q->lineage, q->aim.revision,
+        r->from_save ? "the save" : "folder", r->prefix, q->lineage, q->aim.revision,
         q->aim.time_s != 0 ? q->aim.time_s - HOST_EPOCH_MS / 1000 : 0, q->aim.index,
         q->allow_incomplete ? ", incomplete" : "",
         error != NULL ? error
@@ -134,7 +134,7 @@ void restore_choose_request(struct world *w, struct restore *r)
     }
     const struct state *state = &i->states[world_between(w, world_one_in(w, 2) ? i->count / 2 : 0, i->count - 1)];
     uint64_t kind = world_between(w, 0, 3);
-    r->folder = w->per_member ? (unsigned)world_between(w, 0, NODES - 1) : 0;
+    r->prefix = w->per_member ? (unsigned)world_between(w, 0, NODES - 1) : 0;
     r->request = (struct backup_request){.allow_incomplete = world_one_in(w, 5)};
     r->request.aim.revision = kind == 0 ? state->revision : 0;
     r->request.aim.time_s = kind == 1 ? (HOST_EPOCH_MS + (int64_t)state->time_ms) / 1000 + 1 : 0;

@@ -39,7 +39,7 @@ void save_snapshot(struct node *n)
     if (object != NULL) {
         buffer_append(&previous, object->data.data, object->data.len);
     }
-    volume_backend_export(n->machine.volume.backend, &snapshot);
+    memory_snapshot_of(n->machine.volume.backend, &snapshot);
     w->bucket.saver = n->incarnation;
     w->bucket.denies_temporary = world_one_in(w, 3);
     w->bucket.failure_percent = world_one_in(w, 2) ? 15 : 0;

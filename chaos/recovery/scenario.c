@@ -17,7 +17,7 @@ static void announce(struct cluster *c, enum recovery_count kind, const struct i
 {
     world_count(c->world, kind);
     world_note(c->world, "=== %s: incarnation %u, %s, parent %u, revision %" PRId64,
-               c->is_drill ? "drill" : "production", i->number, recovery_count_name(kind),
+               c->is_drill ? "drill" : "production", i->number, recovery_counters[kind].text,
                i->parent != NULL ? i->parent->number : 0, history_last(i)->revision);
 }
 
@@ -48,7 +48,7 @@ static bool restore_other(struct cluster *c, const struct restore *first, unsign
 {
     struct restore r = {.cluster = c,
                         .slot = slot,
-                        .folder = first->folder,
+                        .prefix = first->prefix,
                         .from_save = first->from_save,
                         .request = {.aim = first->pinned, .backup = first->backup},
                         .bump = first->bump};
@@ -237,7 +237,7 @@ static void try_restore(struct world *w)
     restore_run(w, &r);
     volume_free(&r.volume);
     if (world_one_in(w, 4)) {
-        check_spans(w, r.folder);
+        check_spans(w, r.prefix);
     }
 }
 
@@ -281,7 +281,7 @@ static const char *find_unsettled(struct world *w, struct restore *r)
         host_backup_now(leader);
     }
     *r = (struct restore){.cluster = c,
-                          .folder = node_folder(leader),
+                          .prefix = node_prefix(leader),
                           .request = {.lineage = lineage, .allow_incomplete = w->files_broken}};
     bool restored = restore_run(w, r);
     volume_free(&r->volume);
@@ -297,7 +297,7 @@ static const char *find_unsettled(struct world *w, struct restore *r)
 /* A backup makes the leader compare the destination with its WAL. */
 static void restore_without_flags(struct world *w, struct node *leader)
 {
-    struct restore r = {.cluster = leader->cluster, .folder = node_folder(leader)};
+    struct restore r = {.cluster = leader->cluster, .prefix = node_prefix(leader)};
     const struct incarnation *i = leader->incarnation;
     uint64_t backups = backup_agent_stats(leader->agent)->successes;
     if (i->birth == BIRTH_COPY && !w->short_wal && !w->files_broken) {
@@ -308,7 +308,7 @@ static void restore_without_flags(struct world *w, struct node *leader)
                 leader->machine.core != NULL && backup_agent_stats(leader->agent)->successes > backups + 1;
         }
     }
-    bool required = !w->files_broken && check_is_unambiguous(w, r.folder, i);
+    bool required = !w->files_broken && check_is_unambiguous(w, r.prefix, i);
     w->result->counts[RECOVERY_REQUIRED] += required;
     if (!restore_run(w, &r) && required) {
         world_fail(w, "an unambiguous and undamaged destination was refused: %s", r.error);

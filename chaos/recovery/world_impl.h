@@ -78,7 +78,7 @@ struct bucket_server {
 
 struct world {
     struct random random;
-    struct recovery_result *result;
+    struct sim_result *result;
     bool verbose;
     uint64_t now_ms;
     struct cluster clusters[CLUSTERS]; /* production, and a drill */
@@ -95,9 +95,8 @@ struct world {
     bool files_broken, clocks_broken; /* at some time */
 };
 
-/* world.c */
-__attribute__((format(printf, 2, 3))) void world_fail(struct world *w, const char *format, ...);
-__attribute__((format(printf, 2, 3))) void world_note(struct world *w, const char *format, ...); /* into the trace */
+#define world_fail(w, ...) sim_result_fail((w)->result, (w)->now_ms, __VA_ARGS__)
+#define world_note(w, ...) sim_result_note((w)->result, (w)->now_ms, (w)->verbose, __VA_ARGS__)
 
 static inline void world_count(struct world *w, enum recovery_count count)
 {
@@ -120,7 +119,7 @@ static inline unsigned cluster_slots(const struct cluster *c)
 }
 
 /* Each member's own directory, or the one that all share. */
-static inline unsigned node_folder(const struct node *n)
+static inline unsigned node_prefix(const struct node *n)
 {
     return n->world->per_member ? n->machine.slot : 0;
 }
@@ -139,7 +138,7 @@ void host_verify(struct node *n);
 /* bucket.c */
 void bucket_open(struct world *w);
 void bucket_close(struct world *w);
-struct backup_target *bucket_target(unsigned folder);
+struct backup_target *bucket_target(unsigned prefix);
 const char *bucket_url(struct arena *arena, const char *path);
 struct object *bucket_find(struct world *w, const char *key); /* may be NULL */
 void bucket_remove(struct world *w, struct object *object);
@@ -163,7 +162,7 @@ void faults_heal(struct world *w);
 struct restore {
     /* Which member of which cluster it is for, and what it is made from. */
     const struct cluster *cluster;
-    unsigned slot, folder;
+    unsigned slot, prefix;
     bool from_save;
     struct backup_request request;
     uint64_t bump;
@@ -193,9 +192,9 @@ void check_contact(struct node *from, struct node *to);
 void check_written(struct world *w, const struct object *object);
 void check_removal(struct world *w, const struct object *object);
 void check_restore(struct world *w, struct restore *r);
-void check_spans(struct world *w, unsigned folder);
-/* True if the folder holds nothing but this incarnation and the ancestors that it has plainly replaced. */
-bool check_is_unambiguous(struct world *w, unsigned folder, const struct incarnation *incarnation);
+void check_spans(struct world *w, unsigned prefix);
+/* True if the prefix holds nothing but this incarnation and the ancestors that it has plainly replaced. */
+bool check_is_unambiguous(struct world *w, unsigned prefix, const struct incarnation *incarnation);
 
 /* scenario.c */
 void scenario_run(struct world *w);

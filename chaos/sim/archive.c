@@ -141,43 +141,6 @@ void sim_archive_free(struct sim_archive *a)
 
 /* --- full backups ------------------------------------------------------------------------------------------------- */
 
-struct copying {
-    struct arena arena;
-    struct backend_op *ops;
-    size_t count, capacity;
-    enum backend_table table;
-};
-
-static bool copy_row(void *arg, struct bytes key, struct bytes value)
-{
-    struct copying *c = arg;
-    if (c->count == c->capacity) {
-        c->capacity = c->capacity * 2 + 64;
-        c->ops = mem_realloc(c->ops, c->capacity * sizeof *c->ops);
-    }
-    c->ops[c->count++] =
-        (struct backend_op){BACKEND_PUT, (uint8_t)c->table, arena_copy(&c->arena, key), arena_copy(&c->arena, value)};
-    return true;
-}
-
-struct backend *sim_backend_copy(struct backend *backend)
-{
-    struct copying c = {0};
-    struct backend_read *read;
-    CHECK(backend_read_begin(backend, &read) == 0);
-    for (int table = 0; table < BACKEND_TABLES; table++) {
-        c.table = (enum backend_table)table;
-        CHECK(backend_scan(read, c.table, (struct bytes){0}, copy_row, &c) == 0);
-    }
-    backend_read_end(read);
-    struct backend *copy = backend_open_memory();
-    const struct backend_batch batch = {.ops = c.ops, .count = c.count};
-    CHECK(backend_commit(copy, &batch) == 0);
-    free(c.ops);
-    arena_free(&c.arena);
-    return copy;
-}
-
 static int64_t wall_s(const struct sim *s)
 {
     return EPOCH_S + (int64_t)(s->now_ms / 1000);
@@ -185,7 +148,7 @@ static int64_t wall_s(const struct sim *s)
 
 static void take_full(struct sim *s, struct sim_archive *a, struct sim_member *m)
 {
-    struct full full = {.backend = sim_backend_copy(m->backend)};
+    struct full full = {.backend = memory_backend_copy(m->backend, backend_open_memory())};
     struct replay *replay;
     CHECK(replay_open(full.backend, &replay, NULL) == 0);
     full.index = replay_at(replay).index;
@@ -272,7 +235,7 @@ static struct backend *backend_of(const struct sim_archive *a, uint64_t index)
 {
     for (size_t i = 0; i < a->full_count; i++) {
         if (a->fulls[i].index == index) {
-            return sim_backend_copy(a->fulls[i].backend);
+            return memory_backend_copy(a->fulls[i].backend, backend_open_memory());
         }
     }
     return NULL;

@@ -7,7 +7,6 @@
 #ifndef CHAOS_SIM_ARCHIVE_H
 #define CHAOS_SIM_ARCHIVE_H
 
-struct backend;
 struct sim;
 struct sim_archive;
 
@@ -15,7 +14,5 @@ struct sim_archive *sim_archive_new(struct sim *s);
 void sim_archive_run(struct sim *s);   /* after each moment */
 void sim_archive_check(struct sim *s); /* at the end */
 void sim_archive_free(struct sim_archive *a);
-
-struct backend *sim_backend_copy(struct backend *backend); /* of its last commit */
 
 #endif

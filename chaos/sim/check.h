@@ -138,13 +138,13 @@ void sim_check_progress(struct sim *s, struct sim_watch *w, int64_t rev);
 void sim_check_cancelled(struct sim *s, struct sim_watch *w, int64_t compact_revision);
 void sim_check_watches_complete(struct sim *s); /* nothing may be missing */
 
-/* --- healing ------------------------------------------------------------------------------------------------------ */
+/* --- liveness ----------------------------------------------------------------------------------------------------- */
 
 /* Calm begins. room_ms: some disks stay full, a majority's are not, and so long it may take until something is stored
  * for a client; 0 = none is full. */
-void sim_check_healed(struct sim *s, uint64_t within_ms, uint64_t room_ms);
-void sim_check_repair_over(struct sim *s); /* the next storm begins */
-void sim_check_repairs(struct sim *s);     /* after each moment */
+void sim_check_liveness_expect(struct sim *s, uint64_t within_ms, uint64_t room_ms);
+void sim_check_liveness_cancel(struct sim *s); /* the next storm begins */
+void sim_check_liveness(struct sim *s);        /* after each moment */
 
 struct sim_check {
     struct model model;

@@ -13,26 +13,12 @@
 #define MOST_STORMS 3
 #define MOST_EPISODES 6
 
+const struct sim_counter sim_damage_counters[] = {SIM_DAMAGE_COUNTS_OF(SIM_COUNTER)};
+
 void sim_damage_count(struct sim_member *m, enum sim_damage_count what)
 {
-    m->sim->result->damage[what]++;
-    sim_trace(m->sim, sim_damage_name(what), m->slot, 0);
-}
-
-const char *sim_damage_name(enum sim_damage_count what)
-{
-#define NAME(name, heading, text) text,
-    static const char *const names[] = {SIM_DAMAGE_COUNTS_OF(NAME)};
-#undef NAME
-    return names[what];
-}
-
-const char *sim_damage_heading(enum sim_damage_count what)
-{
-#define HEADING(name, heading, text) heading,
-    static const char *const headings[] = {SIM_DAMAGE_COUNTS_OF(HEADING)};
-#undef HEADING
-    return headings[what];
+    m->sim->result->counts[what]++;
+    sim_trace(m->sim, sim_damage_counters[what].text, m->slot, 0);
 }
 
 /* --- outcomes ----------------------------------------------------------------------------------------------------- */

@@ -141,7 +141,7 @@ static void drop_backend(struct sim_member *m)
 static void roll_backend_back(struct sim_member *m)
 {
     drop_backend(m);
-    m->backend = sim_backend_copy(m->damage.old_backend);
+    m->backend = memory_backend_copy(m->damage.old_backend, backend_open_memory());
     m->commits_told = backend_memory_commits(m->backend);
 }
 
@@ -363,7 +363,7 @@ void sim_damage_keep_copy(struct sim_member *m)
     if (!has_old_copy(m) || sim_chance(m->sim, 2)) {
         free_copy(d);
         d->old_disk = memory_fs_copy(m->disk);
-        d->old_backend = sim_backend_copy(m->backend);
+        d->old_backend = memory_backend_copy(m->backend, backend_open_memory());
         d->old_id = m->id;
     }
 }

@@ -3,7 +3,6 @@
 #include "chaos/sim/hunt.h"
 
 #include "chaos/matrix/matrix.h"
-#include "chaos/recovery/recovery.h"
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,20 +14,13 @@
 
 static void run_here(const struct sim_config *config)
 {
-    struct sim_result result = {0};
-    struct recovery_result recovery = {0};
+    struct sim_result result;
     alarm(SEED_SECONDS);
-    if (config->matrix) {
-        result.failed = matrix_seed_fails(config->members, config->seed, result.message, sizeof result.message);
-    } else if (config->recovery) {
-        recovery_run(config->seed, config->verbose, &recovery);
-    } else {
-        sim_run(config, &result);
+    (config->matrix ? matrix_run_seed : sim_run)(config, &result);
+    if (result.failed) {
+        dprintf(STDERR_FILENO, "%s\n", result.message);
     }
-    if (result.failed || recovery.failed) {
-        dprintf(STDERR_FILENO, "%s\n", result.failed ? result.message : recovery.message);
-    }
-    _exit(result.failed || recovery.failed ? 1 : 0);
+    _exit(result.failed);
 }
 
 /* What the child says last before it ends. */

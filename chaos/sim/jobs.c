@@ -63,7 +63,7 @@ static void log_trouble(struct log_jobs *log, const char *what, const char *reas
     }
     if (of_repair && m->damage.hits_today > REPAIR_LIMIT && strstr(reason, "24 hours") != NULL) {
         sim_damage_count(m, SIM_REPAIR_LIMITED);
-        sim_check_repair_over(m->sim);
+        sim_check_liveness_cancel(m->sim);
     } else if (of_repair && sim_disk_dead(m)) {
         sim_damage_count(m, SIM_REPAIR_INTERRUPTED);
     } else if (!sim_disk_dead(m)) {

@@ -28,7 +28,6 @@ struct options {
 
 struct totals {
     struct sim_result sum;
-    struct recovery_result recovery;
     uint64_t seeds;
     double cpu_seconds;
 };
@@ -154,13 +153,19 @@ static bool read_option(struct options *o, const char *name, const char *value)
 
 static void tell(const struct sim_config *config, const struct sim_result *r)
 {
+    if (config->recovery) {
+        printf("seed %" PRIu64 ", recovery: %" PRIu64 " s, %" PRIu64 " restores matched, %" PRIu64
+               " refused, trace %016" PRIx64 "\n",
+               config->seed, r->simulated_ms / 1000, r->counts[RECOVERY_MATCHED], r->counts[RECOVERY_REFUSED],
+               r->trace);
+        return;
+    }
     printf("seed %" PRIu64 ", %u member%s: %.0f s, %u crashes (%u power losses), %" PRIu64 " terms led, %" PRIu64
            " entries, %" PRIu64 " answers, %" PRIu64 " reads, %" PRIu64 " events, %" PRIu64
            " leases expired, revision %" PRIu64 ", trace %016" PRIx64 "\n",
            config->seed, config->members, config->members == 1 ? "" : "s", (double)r->simulated_ms / 1000, r->crashes,
            r->power_losses, r->elections, r->entries, r->acknowledged, r->reads, r->events, r->expired, r->revision,
            r->trace);
-    fflush(stdout);
 }
 
 static void add(struct totals *t, const struct sim_result *r)
@@ -185,8 +190,8 @@ static void add(struct totals *t, const struct sim_result *r)
     for (int i = 0; i < SIM_FAULTS; i++) {
         sum->faults[i] += r->faults[i];
     }
-    for (int i = 0; i < SIM_DAMAGE_COUNTS; i++) {
-        sum->damage[i] += r->damage[i];
+    for (int i = 0; i < SIM_COUNTS_MAX; i++) {
+        sum->counts[i] += r->counts[i];
     }
     for (int i = 0; i < SIM_HEAL_BUCKETS; i++) {
         sum->heals[i] += r->heals[i];
@@ -210,7 +215,7 @@ static double heal_percentile(const struct sim_result *sum, double part)
     return 0;
 }
 
-static void tell_totals(const struct totals *t)
+static void tell_cluster_totals(const struct totals *t)
 {
     const struct sim_result *sum = &t->sum;
     double simulated = (double)sum->simulated_ms / 1000, busy = (double)sum->busy_ms / 1000;
@@ -240,30 +245,16 @@ static void tell_totals(const struct totals *t)
     }
 }
 
-static void tell_damage_totals(const struct totals *t)
+static void tell_totals(const struct sim_config *config, const struct totals *t)
 {
-    tell_totals(t);
-    for (int i = 0; i < SIM_DAMAGE_COUNTS; i++) {
-        const char *heading = sim_damage_heading((enum sim_damage_count)i);
-        if (heading != NULL) {
-            printf("%ssim: %s:", i == 0 ? "" : "\n", heading);
-        }
-        printf("%s %" PRIu64 " %s", heading != NULL ? "" : ",", t->sum.damage[i],
-               sim_damage_name((enum sim_damage_count)i));
+    if (config->recovery) {
+        printf("sim: %" PRIu64 " seeds, %" PRIu64 " simulated seconds, %.1f s of CPU\n", t->seeds,
+               t->sum.simulated_ms / 1000, t->cpu_seconds);
+        sim_counters_print("sim", recovery_counters, RECOVERY_COUNTS, t->sum.counts);
+    } else {
+        tell_cluster_totals(t);
+        sim_counters_print("sim", sim_damage_counters, config->damage ? SIM_DAMAGE_COUNTS : 0, t->sum.counts);
     }
-    printf("\n");
-}
-
-static void tell_recovery_totals(const struct totals *t)
-{
-    printf("sim: %" PRIu64 " seeds, %" PRIu64 " simulated seconds, %.1f s of CPU", t->seeds,
-           t->recovery.simulated_ms / 1000, t->cpu_seconds);
-    for (int i = 0; i < RECOVERY_COUNTS; i++) {
-        const char *heading = recovery_count_heading((enum recovery_count)i);
-        printf(heading != NULL ? "\nsim: %s:" : ",%s", heading != NULL ? heading : "");
-        printf(" %" PRIu64 " %s", t->recovery.counts[i], recovery_count_name((enum recovery_count)i));
-    }
-    printf("\n");
 }
 
 /* --- running ------------------------------------------------------------------------------------------------------ */
@@ -303,6 +294,7 @@ static int run_seed(const struct options *o, struct totals *total)
         return 1;
     }
     tell(&o->config, &first);
+    fflush(stdout);
     add(total, &first);
     if (o->once) {
         return 0;
@@ -311,40 +303,10 @@ static int run_seed(const struct options *o, struct totals *total)
     quiet.verbose = false;
     sim_run(&quiet, &second);
     if (second.failed || second.trace != first.trace) {
-        printf("seed %" PRIu64 ": FAILED: the second run went another way (trace %016" PRIx64 ") %s\n", o->config.seed,
-               second.trace, second.message);
+        printf("seed %" PRIu64 ", %s: FAILED: the second run went another way (trace %016" PRIx64 ") %s\n",
+               o->config.seed, world_of(&o->config), second.trace, second.message);
         return 1;
     }
-    return 0;
-}
-
-static int run_recovery_seed(const struct options *o, struct totals *total)
-{
-    struct recovery_result first, second;
-    uint64_t seed = o->config.seed;
-    snprintf(last_words, sizeof last_words, "seed %" PRIu64 ", recovery: FAILED: a check ended it\n", seed);
-    clock_t from = clock();
-    recovery_run(seed, o->config.verbose, &first);
-    total->cpu_seconds += (double)(clock() - from) / CLOCKS_PER_SEC;
-    if (!first.failed && !o->once) {
-        recovery_run(seed, false, &second);
-        first.failed = second.failed || second.trace != first.trace;
-        snprintf(first.message, sizeof first.message, "the second run had another trace");
-    }
-    if (first.failed) {
-        printf("seed %" PRIu64 ", recovery: FAILED: %s\n", seed, first.message);
-        return 1;
-    }
-    printf("seed %" PRIu64 ", recovery: %" PRIu64 " s, %" PRIu64 " restores matched, %" PRIu64
-           " refused, trace %016" PRIx64 "\n",
-           seed, first.simulated_ms / 1000, first.counts[RECOVERY_MATCHED], first.counts[RECOVERY_REFUSED],
-           first.trace);
-    fflush(stdout);
-    for (int i = 0; i < RECOVERY_COUNTS; i++) {
-        total->recovery.counts[i] += first.counts[i];
-    }
-    total->recovery.simulated_ms += first.simulated_ms;
-    total->seeds++;
     return 0;
 }
 
@@ -453,7 +415,7 @@ int main(int argc, char **argv)
         if (o.seconds > 0) {
             o.config.seed = random_entropy() >> 16;
         }
-        if ((o.config.recovery ? run_recovery_seed : run_seed)(&o, &total) != 0) {
+        if (run_seed(&o, &total) != 0) {
             return 1;
         }
         o.config.seed++;
@@ -462,7 +424,7 @@ int main(int argc, char **argv)
                                : total.seeds < o.seeds;
     }
     if (total.seeds > 1 || o.seconds > 0) {
-        (o.config.recovery ? tell_recovery_totals : o.config.damage ? tell_damage_totals : tell_totals)(&total);
+        tell_totals(&o.config, &total);
     }
     return 0;
 }

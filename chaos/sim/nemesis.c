@@ -290,13 +290,13 @@ static void change_over(struct sim *s)
     s->nemesis.storm = !s->nemesis.storm;
     sim_trace(s, "weather", s->nemesis.storm, 0);
     if (s->nemesis.storm) {
-        sim_check_repair_over(s);
+        sim_check_liveness_cancel(s);
         s->nemesis.next_ms = s->now_ms;
         s->nemesis.turn_ms = s->now_ms + sim_between(s, 2000, 20000);
     } else {
         mend(s);
         uint64_t room = leave_some_full(s) ? ROOM_WITHIN_MS : 0;
-        sim_check_healed(s, HEAL_WITHIN_MS, room);
+        sim_check_liveness_expect(s, HEAL_WITHIN_MS, room);
         s->nemesis.turn_ms = s->now_ms + HEAL_WITHIN_MS + room + 500; /* sooner once it has healed */
     }
 }
@@ -353,5 +353,5 @@ void sim_nemesis_end(struct sim *s)
     s->nemesis.storm = false;
     s->nemesis.turn_ms = SIM_NEVER;
     mend(s);
-    sim_check_healed(s, HEAL_WITHIN_MS, 0);
+    sim_check_liveness_expect(s, HEAL_WITHIN_MS, 0);
 }

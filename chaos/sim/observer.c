@@ -15,8 +15,8 @@ void observer_fail(struct observer *o, const char *expected)
 {
     if (!o->out->failed) {
         o->out->failed = true;
-        snprintf(o->out->message, sizeof o->out->message, "%s, seed %llu, at %llu ms: %s: \"%s\"%s", o->out->trouble,
-                 (unsigned long long)o->sim->config.seed, (unsigned long long)o->sim->now_ms, expected,
+        snprintf(o->out->message, sizeof o->out->message, "%s, seed %llu, at %llu ms: %s: \"%s\"%.400s",
+                 o->out->trouble, (unsigned long long)o->sim->config.seed, (unsigned long long)o->sim->now_ms, expected,
                  o->diagnosis.sentence, o->result.failed ? o->result.message : "");
     }
 }

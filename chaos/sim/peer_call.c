@@ -5,8 +5,6 @@
 #include "base/pb/pb.h"
 #include "chaos/sim/sim_impl.h"
 #include "core/repair_service.h"
-#include "core/restart.h"
-#include "kv/cluster/members_json.h"
 #include "kv/lease.pb-c.h"
 #include <stdlib.h>
 
@@ -114,24 +112,13 @@ static void hashed(struct core_hash *hash, int error)
 
 static void answer_hash(struct sim_call *c, struct sim_member *m)
 {
-    const char *text = arena_printf(&c->arena, "%.*s", (int)c->body.len, (const char *)c->body.data);
     c->hash = mem_zalloc(sizeof *c->hash);
     c->hash->done = hashed;
     c->hash->owner = c;
-    int error = core_hash(m->core, c->hash, KV_HASH_KV, strtoll(strchr(text, ':') + 1, NULL, 10));
+    int error = core_hash(m->core, c->hash, KV_HASH_KV, memory_peer_hash_revision(c->body, &c->arena));
     if (error != 0) {
         back_hash(c, error == CORE_READY ? 0 : error);
     }
-}
-
-static void answer_members(struct sim_call *c, struct sim_member *m)
-{
-    struct buffer json = {0};
-    size_t count;
-    const struct kv_member *members = kv_members(m->kv, &count);
-    members_json_list(&json, members, count);
-    back(c, 200, arena_copy(&c->arena, buffer_bytes(&json)));
-    buffer_free(&json);
 }
 
 static void arrive(struct sim_call *c, struct sim_member *m)
@@ -145,14 +132,9 @@ static void arrive(struct sim_call *c, struct sim_member *m)
         answer_promotion(c, m);
     } else if (strcmp(c->path, "/members/hashkv") == 0) {
         answer_hash(c, m);
-    } else if (strcmp(c->path, "/members") == 0) {
-        answer_members(c, m);
-    } else if (strcmp(c->path, "/kedge/repair/status") == 0) {
-        back_text(c, 200, core_restart_state(m->core));
-    } else if (strcmp(c->path, "/version") == 0) {
-        back_text(c, 200, "{\"etcdserver\":\"3.7.1\",\"etcdcluster\":\"3.7.0\",\"storage\":\"3.7.0\"}");
     } else {
-        back_text(c, 404, "404 page not found\n");
+        const char *body = memory_peer_get(m->core, c->path, &c->arena);
+        back_text(c, body != NULL ? 200 : 404, body != NULL ? body : "404 page not found\n");
     }
 }
 

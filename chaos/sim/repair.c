@@ -5,7 +5,6 @@
 #include "chaos/sim/snapshot.h"
 #include "core/restart.h"
 #include "core/wal_repair.h"
-#include "raft/wal/wal_salvage.h"
 #include "tests/support/memory_fs.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -182,7 +181,7 @@ bool sim_repair_plan_crash(struct sim_member *m, uint64_t calls)
     }
     m->damage.interruptions--;
     memory_fs_fail(m->disk, sim_between(m->sim, 1, calls), -EIO, true);
-    sim_check_repair_over(m->sim); /* this calm period has a fault after all */
+    sim_check_liveness_cancel(m->sim); /* this calm period has a fault after all */
     return true;
 }
 
@@ -322,7 +321,7 @@ static void restart(struct sim_member *m, enum repair_kind kind, const char *rea
     sim_trace(m->sim, reason, m->slot, kind);
     bool marked = repair_log_need(&log, kind, m->id, sim_member_wall(m), reason) == 0 && kind != REPAIR_WAL;
     sim_damage_count(m, SIM_REPAIR_RESTART);
-    sim_check_repair_over(m->sim);
+    sim_check_liveness_cancel(m->sim);
     m->sim->episodes.milestone |= marked;
     m->crashed = true;
 }
@@ -363,16 +362,9 @@ void sim_repair_attach(struct sim_member *m)
 
 static int scrub_wal(struct sim_member *m, char **reason)
 {
-    struct wal_segment_file *segments = NULL;
-    size_t count = 0;
-    uint32_t crc = 0;
     memory_fs_quiet(m->disk, true);
-    int error = wal_list_segments(m->wal, &segments, &count, reason);
-    for (size_t i = 0; error == 0 && i < count; i++) {
-        error = wal_check_segment(memory_fs_vtable(m->disk), &segments[i], &crc, reason);
-    }
+    const int error = memory_scrub_wal(m->wal, memory_fs_vtable(m->disk), reason);
     memory_fs_quiet(m->disk, false);
-    wal_segment_files_free(segments, count);
     return error;
 }
 

@@ -4,11 +4,11 @@
 #include "base/budget.h"
 #include "base/check.h"
 #include "base/error.h"
+#include "chaos/recovery/recovery.h"
 #include "chaos/sim/sim_impl.h"
 #include "chaos/sim/snapshot.h"
 #include "raft/ids.h"
 #include "tests/support/memory_fs.h"
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -52,21 +52,6 @@ const char *sim_fault_name(enum sim_fault fault)
         "removals",
     };
     return names[fault];
-}
-
-void sim_fail(struct sim *s, const char *format, ...)
-{
-    if (s->result->failed) {
-        return;
-    }
-    s->result->failed = true;
-    char *out = s->result->message;
-    size_t size = sizeof s->result->message;
-    int n = snprintf(out, size, "at %llu ms: ", (unsigned long long)s->now_ms);
-    va_list args;
-    va_start(args, format);
-    vsnprintf(out + n, size - (size_t)n, format, args);
-    va_end(args);
 }
 
 void sim_trace(struct sim *s, const char *what, uint64_t a, uint64_t b)
@@ -174,7 +159,7 @@ static void moment(struct sim *s)
     for (unsigned i = 0; i < s->member_count && !s->result->failed; i++) {
         sim_member_run(&s->members[i]);
     }
-    sim_check_repairs(s);
+    sim_check_liveness(s);
     sim_archive_run(s);
 }
 
@@ -437,6 +422,10 @@ void sim_free(struct sim *s)
 
 void sim_run(const struct sim_config *config, struct sim_result *result)
 {
+    if (config->recovery) {
+        recovery_run(config->seed, config->verbose, result);
+        return;
+    }
     struct sim *s = sim_new(config, result);
     bool whole = busy(s);
     if (whole) {

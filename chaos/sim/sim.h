@@ -19,7 +19,7 @@
  *   check_watch.c     each event once, in order, no progress before its events
  *   check_lease.c     no lease ends sooner than its holder was told
  *   archive.c         a backup and the archived log behind it give the model's hash at any revision
- *   check_repair.c      a majority that is well commits something soon
+ *   check_liveness.c    a majority that is well commits something soon
  *   check_damage.c    a damaged member repairs itself where that is safe, and stops where it is not
  *
  * The same seed gives the same run: the trace is a hash over all that happened. A canary is a planted fault that the
@@ -29,6 +29,7 @@
 #define CHAOS_SIM_SIM_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 enum { SIM_MEMBERS_MAX = 7 };
@@ -74,7 +75,13 @@ enum sim_fault {
 };
 const char *sim_fault_name(enum sim_fault fault);
 
-/* What damage mode counts: X(name, the heading of a new group or NULL, text). */
+/* Damage mode, the recovery world and the matrix each list their counters as X(name, heading, text). */
+struct sim_counter {
+    const char *heading, *text; /* a heading starts a new line of the totals; NULL continues the line */
+};
+#define SIM_COUNTER(name, heading, text) {heading, text},
+void sim_counters_print(const char *prefix, const struct sim_counter *counters, size_t count, const uint64_t *values);
+
 #define SIM_DAMAGE_COUNTS_OF(X)                                                                                        \
     X(SIM_HIT_WAL, "damage to", "WAL segments")                                                                        \
     X(SIM_HIT_WAL_END, NULL, "last writes of a WAL")                                                                   \
@@ -119,8 +126,7 @@ const char *sim_fault_name(enum sim_fault fault);
 #define SIM_DAMAGE_NUMBER(name, heading, text) name,
 enum sim_damage_count { SIM_DAMAGE_COUNTS_OF(SIM_DAMAGE_NUMBER) SIM_DAMAGE_COUNTS };
 #undef SIM_DAMAGE_NUMBER
-const char *sim_damage_name(enum sim_damage_count what);
-const char *sim_damage_heading(enum sim_damage_count what);
+extern const struct sim_counter sim_damage_counters[SIM_DAMAGE_COUNTS];
 
 /* When a member commits small batches to its store, and when it sends watch progress. */
 enum sim_timing {
@@ -144,23 +150,32 @@ struct sim_config {
     bool verbose;  /* tells the story on stderr */
 };
 
-enum { SIM_HEAL_BUCKETS = 100, SIM_HEAL_BUCKET_MS = 100 };
+enum { SIM_HEAL_BUCKETS = 100, SIM_HEAL_BUCKET_MS = 100, SIM_COUNTS_MAX = SIM_DAMAGE_COUNTS };
 
+/* Of a run of any simulator. The fields after `counts` are the cluster simulator's. */
 struct sim_result {
     bool failed;
-    char message[400];
-    uint64_t trace;
+    char message[1000];
+    uint64_t trace, simulated_ms;
+    uint64_t counts[SIM_COUNTS_MAX];
     unsigned crashes, power_losses; /* crashes in all; those that were power losses */
     uint64_t acknowledged, reads, events, expired, entries, revision;
     uint64_t messages, elections, turns, hashes;
     uint64_t restores;              /* of an archived log, up to a random revision */
     uint64_t indexes, indexes_used; /* that an earlier life had left at a start */
-    uint64_t busy_ms, simulated_ms; /* with clients at work; in all */
+    uint64_t busy_ms;               /* with clients at work */
     uint64_t faults[SIM_FAULTS];
-    uint64_t damage[SIM_DAMAGE_COUNTS];
     uint32_t heals[SIM_HEAL_BUCKETS]; /* how long it took from calm to the first commit; the last one: longer */
 };
 
+/* Only the first failure of a run is kept. */
+__attribute__((format(printf, 3, 4))) void sim_result_fail(struct sim_result *result, uint64_t now_ms,
+                                                           const char *format, ...);
+/* Adds a line to the trace, and prints it if `verbose`. */
+__attribute__((format(printf, 4, 5))) void sim_result_note(struct sim_result *result, uint64_t now_ms, bool verbose,
+                                                           const char *format, ...);
+
+/* Runs the cluster simulator, or the recovery world if the config selects it. */
 void sim_run(const struct sim_config *config, struct sim_result *result);
 
 #endif

@@ -6,7 +6,7 @@
  *   member.c       a member's clock, its turn, who is there
  *   jobs.c         the core's world: jobs carried out as the server does it, each late by a random while
  *   net.c          messages on their way, links that are cut
- *   image.c        images on their way, and generations built from them
+ *   snapshot.c     snapshots on their way, and generations built from them
  *   peer_call.c    requests to another member's peer port
  *   nemesis.c      faults
  *   damage*.c, repair*.c   damage mode: see damage.h
@@ -32,6 +32,7 @@
 #include "kv/watch/watch.h"
 #include "raft/raft.h"
 #include "raft/wal/wal.h"
+#include "tests/support/memory_member.h"
 
 enum { SIM_CLIENTS = 6, SIM_CROWD = 40, SIM_WATCHERS = 3, SIM_WATCHES = 4 };
 #define SIM_NEVER UINT64_MAX
@@ -235,7 +236,7 @@ struct sim {
 };
 
 /* The first failure wins; everything stops then. */
-void sim_fail(struct sim *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
+#define sim_fail(s, ...) sim_result_fail((s)->result, (s)->now_ms, __VA_ARGS__)
 void sim_trace(struct sim *s, const char *what, uint64_t a, uint64_t b);
 void sim_fault(struct sim *s, enum sim_fault fault, uint64_t a, uint64_t b);
 bool sim_chance(struct sim *s, uint64_t of);                     /* one in `of` */

@@ -8,9 +8,7 @@
 #include "base/error.h"
 #include "chaos/sim/sim_impl.h"
 #include "core/member/snapshot_stream.h"
-#include "kv/cluster/provenance.h"
 #include "raft/message.h"
-#include "snapshot/install.h"
 #include <stdlib.h>
 
 struct sim_snapshot {
@@ -287,32 +285,6 @@ void sim_snapshots_free(struct sim *s)
 
 /* --- generations -------------------------------------------------------------------------------------------------- */
 
-static int read_snapshot(struct sim_member *m, const struct sim_snapshot_file *file, struct backend *into)
-{
-    const struct raft_position at = file->at;
-    struct snapshot_memory memory;
-    snapshot_memory_init(&memory, buffer_bytes(&file->bytes));
-    const struct backend_op copied = kv_provenance_row(KV_COPIED);
-    const struct snapshot_install_config settings = {.snapshot = "image",
-                                                     .backend = "store",
-                                                     .source = &memory.source,
-                                                     .into = into,
-                                                     .verify = true,
-                                                     .index = at.index,
-                                                     .term = at.term,
-                                                     .rows = &copied,
-                                                     .row_count = 1};
-    struct snapshot_install *install = snapshot_install_new(&settings);
-    int progress;
-    while ((progress = snapshot_install_step(install, 100)) == SNAPSHOT_MORE) {
-    }
-    if (progress != SNAPSHOT_DONE && !file->damaged) {
-        sim_fail(m->sim, "member %u cannot install an image: %s", m->slot, snapshot_install_reason(install));
-    }
-    snapshot_install_free(install);
-    return progress;
-}
-
 int sim_snapshot_build(struct sim_member *m, struct raft_position at, struct kv **kv)
 {
     struct sim_snapshot_file *file = file_of(m, at.index);
@@ -324,19 +296,12 @@ int sim_snapshot_build(struct sim_member *m, struct raft_position at, struct kv 
     }
     file->damaged |= sim_damage_snapshot(m, &file->bytes, file->has_checksum);
     const struct kv_config settings = sim_kv_config(m);
-    struct backend *backend = backend_open_memory();
     char *reason = NULL;
-    int error = read_snapshot(m, file, backend);
+    const int error = memory_snapshot_open(&file->bytes, at, &settings, kv, &reason);
     if (error == 0) {
-        error = kv_open(&settings, backend, kv, &reason);
-    }
-    if (error != 0 && !file->damaged) {
-        sim_fail(m->sim, "member %u cannot use an image: %s", m->slot, reason == NULL ? error_name(error) : reason);
-    }
-    if (error != 0) {
-        backend_close(backend);
-    } else {
-        m->built = backend;
+        m->built = kv_backend(*kv);
+    } else if (!file->damaged) {
+        sim_fail(m->sim, "member %u cannot use a snapshot: %s", m->slot, reason == NULL ? error_name(error) : reason);
     }
     free(reason);
     return error;

@@ -67,7 +67,7 @@ static void send_snapshot(struct core_env *env, const struct raft_message *messa
         struct flying *flying = calloc(1, sizeof *flying);
         flying->due_ms = c->now_ms + delay(c);
         raft_message_copy(&flying->message, &flying->owner, message);
-        core_fixture_export(view->read, &c->beds[to].snapshot);
+        memory_snapshot_of_view(view->read, &c->beds[to].snapshot);
         if (c->damage != NULL) {
             c->damage(&c->beds[to].snapshot);
         }
@@ -162,9 +162,10 @@ static void answer_call(struct core_fixture *bed, struct flying_call *flying)
     if (bed->cluster->page != NULL && bed->cluster->page(bed, call)) {
         return;
     }
-    CHECK(strcmp(call->path, "/version") == 0);
+    const char *body = memory_peer_get(bed->core, call->path, &flying->arena);
+    CHECK(body != NULL, "no endpoint for %s", call->path);
     call->status = 200;
-    call->response = bytes_str("{\"etcdserver\":\"3.7.1\",\"etcdcluster\":\"3.7.0\",\"storage\":\"3.7.0\"}");
+    call->response = bytes_str(body);
 }
 
 static void deliver_call(struct cluster_fixture *c, struct flying_call *flying)

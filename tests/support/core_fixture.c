@@ -5,7 +5,6 @@
 #include "core/member/backend_jobs.h"
 #include "core/member/checkpoint.h"
 #include "core/member/history.h"
-#include "kv/watch/watch.h"
 #include "tests/support/memory_fs.h"
 #include <stdlib.h>
 
@@ -15,6 +14,20 @@
 #define WALL_MS INT64_C(1700000000000)
 
 /* --- the environment ---------------------------------------------------------------------------------------------- */
+
+static uint64_t own_id(const struct core_fixture *bed)
+{
+    return bed->id == 0 ? MEMBER : bed->id;
+}
+
+static struct kv_config kv_settings(const struct core_fixture *bed)
+{
+    return (struct kv_config){
+        .member_id = own_id(bed),
+        .quota_bytes = bed->quota_bytes,
+        .index_cache_changes = bed->index_cache_changes,
+        .lease = {.min_ttl_s = 2, .retry_ms = 7000, .checkpoint_interval_ms = bed->lease_checkpoint_ms}};
+}
 
 static struct list *queue_of(struct core_fixture *bed, enum core_job_kind kind)
 {
@@ -92,6 +105,22 @@ static int carry_out_backend_job(struct core_fixture *bed, struct core_job *job)
     return volume_backend_job(&bed->backend, job);
 }
 
+static int install(struct core_fixture *bed, struct core_install *job)
+{
+    const struct kv_config settings = kv_settings(bed);
+    const int error =
+        bed->installs_full ? ERR_DISK_FULL : memory_snapshot_open(&bed->snapshot, job->at, &settings, &job->kv, NULL);
+    bed->installed += error == 0;
+    bed->refused += error != 0;
+    return error;
+}
+
+static void retire(struct core_env *env, struct kv *kv)
+{
+    container_of(env, struct core_fixture, env)->retired++;
+    memory_kv_close(kv);
+}
+
 static bool waits(const struct core_fixture *bed, const struct core_job *job)
 {
     return (job->kind == CORE_SAVE && bed->log_full && !bed->giving_up) ||
@@ -113,7 +142,7 @@ void core_fixture_one(struct core_fixture *bed, struct list *queue)
     if (queue == &bed->backend_jobs) {
         job->error = carry_out_backend_job(bed, job);
     } else if (job->kind == CORE_INSTALL) {
-        job->error = core_fixture_install(bed, &job->install);
+        job->error = install(bed, &job->install);
     } else {
         job->error = job->work.run(job->work.arg);
     }
@@ -141,18 +170,6 @@ static bool carry_out(struct core_fixture *bed, struct list *queue, bool held)
 
 /* --- life --------------------------------------------------------------------------------------------------------- */
 
-static uint64_t own_id(const struct core_fixture *bed)
-{
-    return bed->id == 0 ? MEMBER : bed->id;
-}
-
-/* Tests pull when they like. */
-static void watch_ready(struct watch_stream *stream, void *arg)
-{
-    (void)stream;
-    (void)arg;
-}
-
 /* Each sync ends a segment if old ones are to go with each checkpoint. */
 static struct wal_config wal_settings(struct core_fixture *bed)
 {
@@ -175,11 +192,7 @@ static void open_log(struct core_fixture *bed, struct wal_contents *contents)
 static void put_together(struct core_fixture *bed)
 {
     static const char *const urls[] = {"http://127.0.0.1:2379"};
-    const struct kv_config settings = {
-        .member_id = own_id(bed),
-        .quota_bytes = bed->quota_bytes,
-        .index_cache_changes = bed->index_cache_changes,
-        .lease = {.min_ttl_s = 2, .retry_ms = 7000, .checkpoint_interval_ms = bed->lease_checkpoint_ms}};
+    const struct kv_config settings = kv_settings(bed);
     struct wal_contents contents;
     struct assembled parts;
     open_log(bed, &contents);
@@ -191,7 +204,7 @@ static void put_together(struct core_fixture *bed)
     bed->config.whole_check_turns = 4;
     bed->config.client_urls = urls;
     bed->config.client_url_count = 1;
-    bed->env = (struct core_env){.start = start, .space = space, .retire = core_fixture_retire};
+    bed->env = (struct core_env){.start = start, .space = space, .retire = retire};
     if (bed->attach != NULL) {
         bed->attach(bed);
     }
@@ -204,7 +217,7 @@ static void put_together(struct core_fixture *bed)
         .wall_ms = WALL_MS,
         .core = bed->config,
         .raft = {.seed = own_id(bed), .pre_vote = true, .log_bytes = bed->raft_log_bytes},
-        .watch = {.ready = watch_ready},
+        .watch = {.ready = memory_watch_ignore},
     };
     CHECK(assemble(&assembly, &parts, NULL) == 0);
     wal_contents_free(&contents);
@@ -257,6 +270,9 @@ void core_fixture_ready(struct core_fixture *bed)
 
 static void take_apart(struct core_fixture *bed)
 {
+    bed->log_held = bed->backend_held = bed->work_held = false;
+    core_fixture_stop(bed);
+    CHECK(core_stopped(bed->core), "it does not stop");
     core_free(bed->core);
     watch_hub_free(bed->hub);
     wal_abandon(bed->log.wal);
@@ -272,9 +288,6 @@ void core_fixture_stop(struct core_fixture *bed)
 
 void core_fixture_close(struct core_fixture *bed)
 {
-    bed->log_held = bed->backend_held = bed->work_held = false;
-    core_fixture_stop(bed);
-    CHECK(core_stopped(bed->core), "it does not stop");
     take_apart(bed);
     backend_close(bed->backend);
     memory_fs_free(bed->disk);
@@ -287,9 +300,6 @@ void core_fixture_close(struct core_fixture *bed)
 void core_fixture_crash(struct core_fixture *bed)
 {
     bed->log_full = bed->commits_full = true;
-    bed->log_held = bed->backend_held = bed->work_held = false;
-    core_fixture_stop(bed);
-    CHECK(core_stopped(bed->core), "it does not stop");
     take_apart(bed);
     bed->log_full = bed->commits_full = bed->giving_up = false;
     bed->backend = backend_memory_crash(bed->backend, backend_memory_commits(bed->backend));
@@ -352,12 +362,16 @@ static void ended(struct core_request *core_request, int error, ProtobufCMessage
     }
 }
 
+static struct core_request *prepare(struct core_fixture *bed, struct bed_request *request)
+{
+    *request = (struct bed_request){.bed = bed, .request = {.done = ended, .owner = request}};
+    return &request->request;
+}
+
 int core_fixture_propose(struct core_fixture *bed, struct bed_request *request,
                          Etcdserverpb__InternalRaftRequest *internal)
 {
-    *request = (struct bed_request){.bed = bed, .request = {.done = ended}};
-    request->request.owner = request;
-    return core_propose(bed->core, &request->request, internal);
+    return core_propose(bed->core, prepare(bed, request), internal);
 }
 
 static ProtobufCBinaryData text(const char *t)
@@ -419,9 +433,7 @@ int core_fixture_compact(struct core_fixture *bed, struct bed_request *request, 
 
 int core_fixture_defragment(struct core_fixture *bed, struct bed_request *request)
 {
-    *request = (struct bed_request){.bed = bed, .request = {.done = ended}};
-    request->request.owner = request;
-    return core_defragment(bed->core, &request->request);
+    return core_defragment(bed->core, prepare(bed, request));
 }
 
 int core_fixture_alarm(struct core_fixture *bed, struct bed_request *request, int action, int type)
@@ -437,23 +449,17 @@ int core_fixture_alarm(struct core_fixture *bed, struct bed_request *request, in
 
 int core_fixture_barrier(struct core_fixture *bed, struct bed_request *request)
 {
-    *request = (struct bed_request){.bed = bed, .request = {.done = ended}};
-    request->request.owner = request;
-    return core_barrier(bed->core, &request->request);
+    return core_barrier(bed->core, prepare(bed, request));
 }
 
 int core_fixture_remove(struct core_fixture *bed, struct bed_request *request, uint64_t id)
 {
-    *request = (struct bed_request){.bed = bed, .request = {.done = ended}};
-    request->request.owner = request;
-    return core_member_remove(bed->core, &request->request, id);
+    return core_member_remove(bed->core, prepare(bed, request), id);
 }
 
 int core_fixture_transfer(struct core_fixture *bed, struct bed_request *request, uint64_t to)
 {
-    *request = (struct bed_request){.bed = bed, .request = {.done = ended}};
-    request->request.owner = request;
-    return core_transfer(bed->core, &request->request, to);
+    return core_transfer(bed->core, prepare(bed, request), to);
 }
 
 static void range_ended(struct core_range *core_range, int error)

@@ -5,8 +5,8 @@
 
 #include "core/core.h"
 #include "core/member/log_jobs.h"
+#include "tests/support/memory_member.h"
 
-struct watch_hub;
 struct cluster_fixture; /* tests/support/cluster_fixture.h */
 
 struct core_fixture {
@@ -47,16 +47,16 @@ struct core_fixture {
     uint64_t last_saved; /* entry; durable, as the state is */
     struct raft_hard_state hard_state;
 
-    /* Images (core_fixture_snapshot.c) */
+    /* Snapshots */
     struct buffer snapshot;             /* the last one that arrived: what CORE_INSTALL installs */
     size_t installed, refused, retired; /* how many */
     struct arena arena;
 };
 
-int core_fixture_install(struct core_fixture *bed, struct core_install *install);
-void core_fixture_retire(struct core_env *env, struct kv *kv);
-/* Exports a view as members get it. */
-void core_fixture_export(struct backend_read *view, struct buffer *out);
+static inline void core_fixture_export(struct backend_read *view, struct buffer *out)
+{
+    memory_snapshot_of_view(view, out);
+}
 
 /* A new member, alone, that has not had a turn yet; core_fixture_ready then brings it to where clients are served. Fields
  * that are to differ from their defaults are set in the zeroed bed before. */

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/error.h"
 #include "kv/cluster/members_json.h"
+#include "tests/support/memory_member.h"
 
 static struct memory_start *of_start(struct start *start)
 {
@@ -86,9 +87,7 @@ void memory_start_free(struct memory_start *m)
         kv_close(m->start.kv);
     }
     if (m->downloaded != NULL) {
-        struct backend *backend = kv_backend(m->downloaded);
-        kv_close(m->downloaded);
-        backend_close(backend);
+        memory_kv_close(m->downloaded);
     }
     if (m->set_aside != NULL) {
         backend_close(m->set_aside);
@@ -106,13 +105,9 @@ struct start_member memory_start_member(struct arena *arena, const char *name, c
 void memory_start_reply(struct core *peer, uint64_t cluster_id, uint64_t from, struct arena *arena,
                         struct survey_reply *reply)
 {
-    struct buffer json = {0};
     struct kv_member *copy;
-    size_t count;
-    const struct kv_member *members = kv_members(core_kv(peer), &count);
-    members_json_list(&json, members, count);
-    CHECK(members_json_read_list(buffer_bytes(&json), arena, &copy, &reply->member_count) == 0);
-    buffer_free(&json);
+    const struct bytes json = bytes_str(memory_peer_get(peer, "/members", arena));
+    CHECK(members_json_read_list(json, arena, &copy, &reply->member_count) == 0);
     reply->cluster_id = cluster_id;
     reply->members = copy;
     reply->has_status = true;

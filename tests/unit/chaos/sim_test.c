@@ -61,8 +61,8 @@ static void test_damaged_members_repair_themselves(void **state)
             print_error("%u members, seed %llu: %s\n", config.members, (unsigned long long)seed, r.message);
         }
         assert_false(r.failed);
-        whole += r.damage[SIM_ENDED_WHOLE];
-        fetched += r.damage[SIM_REPAIR_FETCHED];
+        whole += r.counts[SIM_ENDED_WHOLE];
+        fetched += r.counts[SIM_REPAIR_FETCHED];
     }
     assert_true(whole > 0 && fetched > 0);
 }

@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "base/random.h"
 #include "tests/support/lmdb_sample.h"
+#include "tests/support/memory_member.h"
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -54,29 +55,6 @@ static uint64_t sum_of(struct backend *b)
     return sum;
 }
 
-struct row_copy {
-    struct backend *to;
-    enum backend_table table;
-};
-
-static bool copy_row(void *arg, struct bytes key, struct bytes value)
-{
-    const struct row_copy *c = arg;
-    struct backend_op op = {.table = (uint8_t)c->table, .key = key, .value = value};
-    return backend_commit(c->to, &(struct backend_batch){.ops = &op, .count = 1}) == 0;
-}
-
-static void copy_now(struct life *l)
-{
-    struct backend_read *read;
-    assert_int_equal(backend_read_begin(l->backend, &read), 0);
-    for (int table = 0; table < BACKEND_TABLES; table++) {
-        struct row_copy c = {.to = l->copy, .table = (enum backend_table)table};
-        assert_int_equal(backend_scan(read, c.table, (struct bytes){0}, copy_row, &c), 0);
-    }
-    backend_read_end(read);
-}
-
 static void test_a_copy_catches_up_with_a_backend_that_goes_on(void **state)
 {
     (void)state;
@@ -90,7 +68,7 @@ static void test_a_copy_catches_up_with_a_backend_that_goes_on(void **state)
         for (uint64_t i = random_below(&l.random, 3); i > 0; i--) {
             change(&l, true); /* before the copy's moment, and noted all the same */
         }
-        copy_now(&l);
+        memory_backend_copy(l.backend, l.copy);
         for (uint64_t i = random_below(&l.random, 20); i > 0; i--) {
             change(&l, true);
         }
@@ -150,11 +128,11 @@ static struct backend *must_open(const char *path)
 static void test_a_backend_on_disk_is_written_to_while_it_is_copied(void **state)
 {
     (void)state;
-    char folder[] = "/tmp/kedge-follow-XXXXXX", path[64], copy[64], lock[72];
+    char directory[] = "/tmp/kedge-follow-XXXXXX", path[64], copy[64], lock[72];
     atomic_bool give_up = false;
-    assert_non_null(mkdtemp(folder));
-    snprintf(path, sizeof path, "%s/db", folder);
-    snprintf(copy, sizeof copy, "%s/copy", folder);
+    assert_non_null(mkdtemp(directory));
+    snprintf(path, sizeof path, "%s/db", directory);
+    snprintf(copy, sizeof copy, "%s/copy", directory);
     struct life l = {.backend = must_open(path)};
     random_seed(&l.random, 7);
     for (int i = 0; i < 200; i++) {
@@ -190,7 +168,7 @@ static void test_a_backend_on_disk_is_written_to_while_it_is_copied(void **state
         unlink(name);
         unlink(lock);
     }
-    assert_int_equal(rmdir(folder), 0);
+    assert_int_equal(rmdir(directory), 0);
 }
 
 int main(void)

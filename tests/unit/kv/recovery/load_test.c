@@ -5,6 +5,7 @@
 #include "kv/kv.h"
 #include "kv/lease/lease.h"
 #include "tests/support/kv_fixture.h"
+#include "tests/support/memory_member.h"
 #include <limits.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -438,33 +439,13 @@ static void test_a_compaction_that_was_deleting_goes_on_with_the_index(void **st
     }
 }
 
-struct copying {
-    struct backend *to;
-    uint8_t table;
-};
-
-static bool copy_row(void *arg, struct bytes key, struct bytes value)
-{
-    const struct copying *c = arg;
-    struct backend_op op = {BACKEND_PUT, c->table, key, value};
-    assert_int_equal(backend_commit(c->to, &(struct backend_batch){.ops = &op, .count = 1}), 0);
-    return true;
-}
-
 /* The same tables in a file. */
 static void copy_to_file(struct backend *from, const char *path)
 {
     const struct backend_lmdb_config config = {.path = path, .map_bytes = 16 << 20};
     struct backend *to;
-    struct backend_read *read;
     assert_int_equal(backend_open_lmdb(&config, &to, NULL), 0);
-    assert_int_equal(backend_read_begin(from, &read), 0);
-    for (unsigned table = 0; table < BACKEND_TABLES; table++) {
-        struct copying c = {.to = to, .table = (uint8_t)table};
-        assert_int_equal(backend_scan(read, (enum backend_table)table, (struct bytes){0}, copy_row, &c), 0);
-    }
-    backend_read_end(read);
-    backend_close(to);
+    backend_close(memory_backend_copy(from, to));
 }
 
 /* A large store is to be served before it was checked, and then its index is of no use: it is read whole, once. */
@@ -472,12 +453,12 @@ static void test_without_a_use_for_the_index_a_backend_is_checked_at_once(void *
 {
     (void)state;
     struct kv_fixture bed;
-    char folder[] = "/tmp/kedge-load.XXXXXX";
+    char directory[] = "/tmp/kedge-load.XXXXXX";
     struct backend *file;
     struct kv *kv;
     fill_with_leases(&bed);
-    assert_non_null(mkdtemp(folder));
-    char *path = arena_printf(&bed.arena, "%s/db", folder);
+    assert_non_null(mkdtemp(directory));
+    char *path = arena_printf(&bed.arena, "%s/db", directory);
     copy_to_file(bed.backend, path);
     struct kv_config config = bed.config;
     config.rows = kv_rows_count();
@@ -494,7 +475,7 @@ static void test_without_a_use_for_the_index_a_backend_is_checked_at_once(void *
     backend_close(file);
     unlink(path);
     unlink(arena_printf(&bed.arena, "%s-lock", path));
-    rmdir(folder);
+    rmdir(directory);
     kv_fixture_close(&bed);
 }
 

@@ -3,7 +3,7 @@
  * disks have stayed full it must also have stored something for a client: the others are a quorum. */
 #include "chaos/sim/sim_impl.h"
 
-void sim_check_healed(struct sim *s, uint64_t within_ms, uint64_t room_ms)
+void sim_check_liveness_expect(struct sim *s, uint64_t within_ms, uint64_t room_ms)
 {
     struct sim_check *c = &s->check;
     c->heal_from_ms = s->now_ms;
@@ -13,7 +13,7 @@ void sim_check_healed(struct sim *s, uint64_t within_ms, uint64_t room_ms)
     c->room_stored = c->model.stored;
 }
 
-void sim_check_repair_over(struct sim *s)
+void sim_check_liveness_cancel(struct sim *s)
 {
     s->check.heal_until_ms = s->check.room_until_ms = 0;
 }
@@ -75,10 +75,10 @@ static bool stored(struct sim *s)
     return true;
 }
 
-void sim_check_repairs(struct sim *s)
+void sim_check_liveness(struct sim *s)
 {
     if (s->episodes.quorum_at_risk) {
-        sim_check_repair_over(s);
+        sim_check_liveness_cancel(s);
     }
     if ((s->check.heal_until_ms != 0 || s->check.room_until_ms != 0) && committed(s) && stored(s)) {
         sim_nemesis_healed(s);
