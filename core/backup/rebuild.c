@@ -123,7 +123,9 @@ static const char *replay_segments(struct backup_rebuild *rebuild, struct backen
         text = r.chain.at.index == plan->backup->index
                    ? apply_segments(&r, arena)
                    : arena_printf(arena, "%s is not the snapshot that its manifest describes", plan->backup->name);
-        error = text == NULL ? replay_end(r.replay) : 0;
+        /* replay_end finishes a compaction. A restore to the backup's own index replays nothing and so leaves it unfinished,
+         * and two restores that reach one index must have one fingerprint. */
+        error = text == NULL && replay_at(r.replay).index > plan->backup->index ? replay_end(r.replay) : 0;
         rebuild->reached.index = replay_at(r.replay).index;
         rebuild->reached.revision = replay_revision(r.replay);
     }
