@@ -229,10 +229,21 @@ static void check_time(struct world *w, const struct restore *r, const struct st
     }
 }
 
+/* A known limit: an ancestor shared the restored lineage with a copy of its data directory, and the files are the copy's. */
+static bool is_from_ancestors_copy(const struct restore *r, const struct incarnation *i)
+{
+    for (const struct incarnation *ancestor = i->parent; ancestor != NULL; ancestor = ancestor->parent) {
+        if (ancestor != r->source && are_copies(ancestor, r->source) && history_had_lineage(ancestor, r->lineage)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void check_named_lineage(struct world *w, const struct restore *r, const struct state *restored)
 {
     for (const struct incarnation *i = w->oracle.newest; i != NULL; i = i->older) {
-        if (history_had_lineage(i, r->request.lineage) && history_has(i, restored)) {
+        if (history_had_lineage(i, r->request.lineage) && (history_has(i, restored) || is_from_ancestors_copy(r, i))) {
             return;
         }
     }

@@ -107,7 +107,7 @@ bool restore_run(struct world *w, struct restore *r)
     snprintf(r->error, sizeof r->error, "%s", error != NULL ? error : "");
     world_note(
         w, "restore from %s %u: lineage %" PRIx64 ", revision %" PRId64 ", time %" PRId64 ", index %" PRIu64 "%s: %s",
-        r->from_save ? "the save" : "folder", r->prefix, q->lineage, q->aim.revision,
+        r->from_save ? "the save" : "prefix", r->prefix, q->lineage, q->aim.revision,
         q->aim.time_s != 0 ? q->aim.time_s - HOST_EPOCH_MS / 1000 : 0, q->aim.index,
         q->allow_incomplete ? ", incomplete" : "",
         error != NULL ? error

@@ -140,7 +140,9 @@ static void take_copy(struct cluster *c, struct copy *copy)
     struct node *leader = cluster_leader(c);
     free_copy(copy);
     for (struct node *n = c->nodes; n < c->nodes + NODES; n++) {
-        if (leader == NULL || (n->machine.volume.disk != NULL && n->incarnation != leader->incarnation)) {
+        const struct volume *volume = &n->machine.volume;
+        if (leader == NULL ||
+            (volume->disk != NULL && (volume->backend == NULL || n->incarnation != leader->incarnation))) {
             return;
         }
     }

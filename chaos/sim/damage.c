@@ -3,6 +3,7 @@
  * more than can be repaired. */
 #include "chaos/sim/sim_impl.h"
 #include "core/restart.h"
+#include "kv/cluster/provenance.h"
 #include "tests/support/memory_fs.h"
 
 #define REPAIR_WITHIN_MS 150000 /* a replacement needs 30 election timeouts of silence, and 10 as a learner */
@@ -42,6 +43,32 @@ static bool whole(struct sim *s)
         }
     }
     return s->check.model.alarm_count == 0 && s->check.model.corrupt_count == 0 && sim_leader(s) != NULL;
+}
+
+static unsigned independent_copies(struct sim *s)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < s->member_count; i++) {
+        struct sim_member *m = &s->members[i];
+        count += m->state == SIM_UP && kv_provenance(m->kv) == KV_INDEPENDENT && !sim_damage_has_row(m);
+    }
+    return count;
+}
+
+static bool all_confirmed(struct sim *s)
+{
+    return independent_copies(s) == s->member_count;
+}
+
+/* Law 9: if too many of the right databases are unconfirmed copies, the member with the altered row must keep its own. */
+static bool lacks_evidence(struct sim *s)
+{
+    bool altered = false, all_up = true;
+    for (unsigned i = 0; i < s->member_count; i++) {
+        altered |= sim_damage_has_row(&s->members[i]);
+        all_up &= s->members[i].state == SIM_UP;
+    }
+    return altered && all_up && independent_copies(s) <= s->member_count / 2;
 }
 
 static bool is_over(struct sim *s)
@@ -153,7 +180,11 @@ static void await_repair(struct sim *s, unsigned storms)
         }
         s->episodes.milestone = false;
     }
-    if (!await_whole(s, REPAIR_WITHIN_MS, is_over) && !s->result->failed) {
+    if (await_whole(s, REPAIR_WITHIN_MS, is_over) || s->result->failed) {
+        return;
+    }
+    s->episodes.left_model = lacks_evidence(s);
+    if (!s->episodes.left_model) {
         sim_tell(s);
         sim_fail(s, "the cluster does not become whole");
     }
@@ -340,6 +371,9 @@ bool sim_damage_run(struct sim *s)
             return false;
         }
         check_whole(s);
+    }
+    if (s->member_count >= 3 && !all_confirmed(s)) {
+        sim_must(s, all_confirmed, REPAIR_WITHIN_MS, "a copied database is never confirmed as independent");
     }
     return !s->result->failed;
 }
