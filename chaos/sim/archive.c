@@ -216,14 +216,8 @@ void sim_archive_run(struct sim *s)
 static void check_hash(struct sim *s, struct backend *backend, int64_t revision)
 {
     const struct model *model = &s->check.model;
-    struct backend_read *view;
-    CHECK(backend_view_open(backend, &view) == 0);
-    struct kv_hash *hash = kv_hash_new(KV_HASH_KV, 0, view);
-    while (kv_hash_step(hash, 1000) == KV_MORE) {
-    }
-    struct kv_hash_result is = kv_hash_result(hash);
-    kv_hash_free(hash);
-    backend_view_close(view);
+    struct kv_hash_result is;
+    CHECK(memory_backend_hash(backend, 0, &is) == 0);
     s->result->restores++;
     if (is.current_revision != revision || is.hash != model_hash_kv(model, is.compact_revision, is.hash_revision)) {
         sim_fail(s, "restored to revision %" PRId64 ": it is %" PRId64 " with HashKV %08x, the model has %08x",

@@ -230,14 +230,7 @@ static void tell_cluster_totals(const struct totals *t)
            " entries synced; starts had %" PRIu64 " indexes of earlier lives, of use were %" PRIu64 "\n",
            sum->crashes, sum->power_losses, sum->elections, sum->messages, sum->entries, sum->indexes,
            sum->indexes_used);
-    const char *separator = "sim: faults:";
-    for (int i = 0; i < SIM_FAULTS; i++) {
-        if (sum->faults[i] > 0) {
-            printf("%s %" PRIu64 " %s", separator, sum->faults[i], sim_fault_name((enum sim_fault)i));
-            separator = ",";
-        }
-    }
-    printf("\n");
+    sim_counters_print("sim", sim_fault_counters, SIM_FAULTS, sum->faults);
     if (heal_percentile(sum, 0.5) > 0) {
         printf("sim: from calm to the next commit: median below %.1f s, 95th percentile below %.1f s, all below %.1f "
                "s\n",

@@ -22,37 +22,7 @@ const char *sim_canary_name(enum sim_canary canary)
     return names[canary];
 }
 
-const char *sim_fault_name(enum sim_fault fault)
-{
-    static const char *const names[SIM_FAULTS] = {
-        "kills",
-        "power losses",
-        "dead disks",
-        "all down",
-        "pauses",
-        "disk stalls",
-        "full disks",
-        "refusals",
-        "clock drifts",
-        "wall clock steps",
-        "isolations",
-        "splits",
-        "one-way cuts",
-        "link cuts",
-        "messages lost",
-        "messages late",
-        "messages doubled",
-        "messages overtaken",
-        "images cut",
-        "images",
-        "leader transfers",
-        "voters added",
-        "learners added",
-        "promotions",
-        "removals",
-    };
-    return names[fault];
-}
+const struct sim_counter sim_fault_counters[] = {SIM_FAULTS_OF(SIM_COUNTER)};
 
 void sim_trace(struct sim *s, const char *what, uint64_t a, uint64_t b)
 {
@@ -99,7 +69,7 @@ void sim_tell(struct sim *s)
 void sim_fault(struct sim *s, enum sim_fault fault, uint64_t a, uint64_t b)
 {
     s->result->faults[fault]++;
-    sim_trace(s, sim_fault_name(fault), a, b);
+    sim_trace(s, sim_fault_counters[fault].text, a, b);
 }
 
 bool sim_chance(struct sim *s, uint64_t of)

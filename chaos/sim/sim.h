@@ -44,43 +44,43 @@ enum sim_canary {
 };
 const char *sim_canary_name(enum sim_canary canary);
 
-/* What was done to the cluster, for the figures. */
-enum sim_fault {
-    SIM_KILL,         /* a process was killed */
-    SIM_POWER_LOSS,   /* a machine lost power: unsynced writes lost or torn */
-    SIM_DISK_DEAD,    /* a process or a machine ended inside a call to the disk (counted above as well) */
-    SIM_ALL_DOWN,     /* all members at once */
-    SIM_PAUSE,        /* a member stood still */
-    SIM_STALL,        /* a disk took its time */
-    SIM_FULL,         /* a disk was full */
-    SIM_REFUSED,      /* changes that were answered with NOSPACE, for a full disk */
-    SIM_DRIFT,        /* a clock changed its speed */
-    SIM_STEP,         /* a wall clock jumped, up to an hour either way */
-    SIM_ISOLATE,      /* one member cut off */
-    SIM_SPLIT,        /* the members in two halves */
-    SIM_ONE_WAY,      /* a member heard and not hearing, or the other way round */
-    SIM_LINK,         /* two members that don't reach each other */
-    SIM_LOST,         /* messages */
-    SIM_LATE,         /* messages, by more than a heartbeat */
-    SIM_DOUBLED,      /* messages */
-    SIM_OVERTAKEN,    /* messages that came after a later one of the same link */
-    SIM_CUT_SNAPSHOT, /* images cut off midway */
-    SIM_SNAPSHOT,     /* images that arrived */
-    SIM_TRANSFER,     /* leadership handed over */
-    SIM_ADD_VOTER,    /* voters added */
-    SIM_ADD_LEARNER,  /* learners added */
-    SIM_PROMOTE,      /* learners promoted */
-    SIM_REMOVE,       /* members removed */
-    SIM_FAULTS,
-};
-const char *sim_fault_name(enum sim_fault fault);
-
-/* Damage mode, the recovery world and the matrix each list their counters as X(name, heading, text). */
+/* Each simulator lists its counters as X(name, heading, text). */
 struct sim_counter {
     const char *heading, *text; /* a heading starts a new line of the totals; NULL continues the line */
 };
 #define SIM_COUNTER(name, heading, text) {heading, text},
+#define SIM_COUNTER_NAME(name, heading, text) name,
 void sim_counters_print(const char *prefix, const struct sim_counter *counters, size_t count, const uint64_t *values);
+
+#define SIM_FAULTS_OF(X)                                                                                               \
+    X(SIM_KILL, "faults", "kills")                                                                                     \
+    X(SIM_POWER_LOSS, NULL, "power losses")                                                                            \
+    X(SIM_DISK_DEAD, NULL, "of those two at a disk call")                                                              \
+    X(SIM_ALL_DOWN, NULL, "crashes of all members")                                                                    \
+    X(SIM_PAUSE, NULL, "pauses")                                                                                       \
+    X(SIM_STALL, NULL, "disk stalls")                                                                                  \
+    X(SIM_FULL, NULL, "full disks")                                                                                    \
+    X(SIM_REFUSED, NULL, "writes refused for those")                                                                   \
+    X(SIM_DRIFT, NULL, "clock drifts")                                                                                 \
+    X(SIM_STEP, NULL, "wall clock steps")                                                                              \
+    X(SIM_ISOLATE, NULL, "isolations")                                                                                 \
+    X(SIM_SPLIT, NULL, "splits")                                                                                       \
+    X(SIM_ONE_WAY, NULL, "one-way cuts")                                                                               \
+    X(SIM_LINK, NULL, "link cuts")                                                                                     \
+    X(SIM_LOST, NULL, "messages lost")                                                                                 \
+    X(SIM_LATE, NULL, "messages later than a heartbeat")                                                               \
+    X(SIM_DOUBLED, NULL, "messages duplicated")                                                                        \
+    X(SIM_OVERTAKEN, NULL, "messages reordered")                                                                       \
+    X(SIM_CUT_SNAPSHOT, NULL, "snapshots interrupted")                                                                 \
+    X(SIM_SNAPSHOT, NULL, "snapshots received")                                                                        \
+    X(SIM_TRANSFER, NULL, "leader transfers")                                                                          \
+    X(SIM_ADD_VOTER, NULL, "voters added")                                                                             \
+    X(SIM_ADD_LEARNER, NULL, "learners added")                                                                         \
+    X(SIM_PROMOTE, NULL, "promotions")                                                                                 \
+    X(SIM_REMOVE, NULL, "removals")
+
+enum sim_fault { SIM_FAULTS_OF(SIM_COUNTER_NAME) SIM_FAULTS };
+extern const struct sim_counter sim_fault_counters[SIM_FAULTS];
 
 #define SIM_DAMAGE_COUNTS_OF(X)                                                                                        \
     X(SIM_HIT_WAL, "damage to", "WAL segments")                                                                        \
@@ -123,9 +123,7 @@ void sim_counters_print(const char *prefix, const struct sim_counter *counters, 
     X(SIM_ENDED_STOPPED, NULL, "ended with stopped members")                                                           \
     X(SIM_ENDED_OUTSIDE, NULL, "left the fault model")
 
-#define SIM_DAMAGE_NUMBER(name, heading, text) name,
-enum sim_damage_count { SIM_DAMAGE_COUNTS_OF(SIM_DAMAGE_NUMBER) SIM_DAMAGE_COUNTS };
-#undef SIM_DAMAGE_NUMBER
+enum sim_damage_count { SIM_DAMAGE_COUNTS_OF(SIM_COUNTER_NAME) SIM_DAMAGE_COUNTS };
 extern const struct sim_counter sim_damage_counters[SIM_DAMAGE_COUNTS];
 
 /* When a member commits small batches to its store, and when it sends watch progress. */

@@ -14,12 +14,14 @@
 struct copying {
     enum backend_table table;
     struct buffer ops;
+    struct arena arena; /* a long name is valid only during the visit */
 };
 
 static bool copy_row(void *arg, struct bytes key, struct bytes value)
 {
     struct copying *c = arg;
-    const struct backend_op op = {BACKEND_PUT, (uint8_t)c->table, key, value};
+    const struct backend_op op = {BACKEND_PUT, (uint8_t)c->table, arena_copy(&c->arena, key),
+                                  arena_copy(&c->arena, value)};
     buffer_append(&c->ops, &op, sizeof op);
     return true;
 }
@@ -36,7 +38,22 @@ struct backend *memory_backend_copy(struct backend *from, struct backend *into)
     CHECK(backend_commit(into, &batch) == 0);
     backend_read_end(read);
     buffer_free(&c.ops);
+    arena_free(&c.arena);
     return into;
+}
+
+int memory_backend_hash(struct backend *backend, int64_t revision, struct kv_hash_result *out)
+{
+    struct backend_read *view;
+    int progress;
+    CHECK(backend_view_open(backend, &view) == 0);
+    struct kv_hash *hash = kv_hash_new(KV_HASH_KV, revision, view);
+    while ((progress = kv_hash_step(hash, 100)) == KV_MORE) {
+    }
+    *out = kv_hash_result(hash);
+    kv_hash_free(hash);
+    backend_view_close(view);
+    return progress;
 }
 
 void memory_kv_close(struct kv *kv)

@@ -10,6 +10,8 @@
 
 /* Copies the last commit into an empty backend of any kind, and returns that. */
 struct backend *memory_backend_copy(struct backend *from, struct backend *into);
+/* HashKV of the last commit, at a revision (0 = the latest). Returns 0, or the error of kv_hash_step. */
+int memory_backend_hash(struct backend *backend, int64_t revision, struct kv_hash_result *out);
 void memory_kv_close(struct kv *kv); /* and its backend */
 
 /* Each replaces the content of `out` with a snapshot without a checksum, as a leader sends it. */

@@ -83,7 +83,7 @@ static void test_faults_of_every_kind_happen(void **state)
     }
     for (int i = 0; i < SIM_FAULTS; i++) {
         if (faults[i] == 0) {
-            print_error("never: %s\n", sim_fault_name((enum sim_fault)i));
+            print_error("never: %s\n", sim_fault_counters[i].text);
         }
         assert_true(faults[i] > 0);
     }

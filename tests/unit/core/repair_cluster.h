@@ -37,17 +37,8 @@ static void (*attach_network)(struct core_fixture *bed);
 static inline struct kv_hash_result hash_of(struct core_fixture *bed, int64_t revision, int *error)
 {
     struct kv_hash_result result = {0};
-    struct backend_read *view;
     *error = kv_hash_cached(bed->kv, revision, &result);
-    if (*error == ERR_ABSENT) {
-        assert_int_equal(backend_view_open(bed->backend, &view), 0);
-        struct kv_hash *hash = kv_hash_new(KV_HASH_KV, revision, view);
-        while ((*error = kv_hash_step(hash, 1000)) == KV_MORE) {
-        }
-        result = kv_hash_result(hash);
-        kv_hash_free(hash);
-        backend_view_close(view);
-    }
+    *error = *error == ERR_ABSENT ? memory_backend_hash(bed->backend, revision, &result) : *error;
     return result;
 }
 
@@ -65,25 +56,15 @@ static inline const char *hash_response(struct core_fixture *bed, const struct k
 
 static inline bool page(struct core_fixture *bed, struct core_peer_call *call)
 {
-    struct buffer text = {0};
-    int error = 0;
-    if (strcmp(call->path, "/members") == 0) {
-        size_t count;
-        const struct kv_member *members = kv_members(bed->kv, &count);
-        members_json_list(&text, members, count);
-        member_lists++;
-    } else if (strcmp(call->path, "/members/hashkv") == 0) {
-        int64_t revision = strtoll(strchr((const char *)call->body.data, ':') + 1, NULL, 10);
-        struct kv_hash_result r = hash_of(bed, revision, &error);
-        buffer_printf(&text, "%s", hash_response(bed, &r));
-        error = refuse_hashes ? ERR_TIMEOUT : error;
-        hash_requests++;
-    } else {
+    int error;
+    member_lists += strcmp(call->path, "/members") == 0;
+    if (strcmp(call->path, "/members/hashkv") != 0) {
         return false;
     }
-    call->status = error == 0 ? 200 : 400;
-    call->response = arena_copy(&bed->arena, buffer_bytes(&text));
-    buffer_free(&text);
+    const struct kv_hash_result r = hash_of(bed, memory_peer_hash_revision(call->body, &bed->arena), &error);
+    hash_requests++;
+    call->status = error == 0 && !refuse_hashes ? 200 : 400;
+    call->response = bytes_str(hash_response(bed, &r));
     return true;
 }
 

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "core/member/replay.h"
 #include "tests/support/kv_run.h"
+#include "tests/support/memory_member.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -68,19 +69,6 @@ static int feed(const struct kv_fixture *bed, struct replay *replay, uint64_t fr
     return error;
 }
 
-static struct kv_hash_result hash_of(struct backend *backend)
-{
-    struct backend_read *view;
-    assert_int_equal(backend_view_open(backend, &view), 0);
-    struct kv_hash *hash = kv_hash_new(KV_HASH_KV, 0, view);
-    while (kv_hash_step(hash, 100) == KV_MORE) {
-    }
-    struct kv_hash_result result = kv_hash_result(hash);
-    kv_hash_free(hash);
-    backend_view_close(view);
-    return result;
-}
-
 /* From a backup at one entry to the moment, in one go or in two, with pieces of the log that overlap. */
 static void restore(struct kv_run *r, const struct moment_was *moment)
 {
@@ -99,7 +87,8 @@ static void restore(struct kv_run *r, const struct moment_was *moment)
     assert_int_equal(feed(&r->bed, replay, 1 + kv_run_below(r, full), moment->index), 0);
     assert_int_equal(replay_end(replay), 0);
     assert_int_equal(replay_revision(replay), moment->hash.current_revision);
-    struct kv_hash_result hash = hash_of(backend);
+    struct kv_hash_result hash;
+    assert_int_equal(memory_backend_hash(backend, 0, &hash), 0);
     if (hash.hash != moment->hash.hash || hash.compact_revision != moment->hash.compact_revision) {
         fail_msg("seed %llu, entry %llu: expected %u at compact revision %lld, got %u at %lld",
                  (unsigned long long)r->seed, (unsigned long long)moment->index, moment->hash.hash,
@@ -125,7 +114,7 @@ static void test_any_moment_has_the_hash_that_the_live_backend_had(void **state)
             if (kv_run_below(&r, 15) == 0 && count < sizeof moments / sizeof moments[0] && r.bed.index > 0) {
                 moments[count].index = r.bed.index;
                 kv_fixture_commit(&r.bed);
-                moments[count].hash = hash_of(r.bed.backend);
+                assert_int_equal(memory_backend_hash(r.bed.backend, 0, &moments[count].hash), 0);
                 count++;
             }
             kv_fixture_forget(&r.bed);
