@@ -5,6 +5,7 @@ import collections
 import ctypes
 import http.client
 import json
+import math
 import os
 import signal
 import subprocess
@@ -14,6 +15,7 @@ import time
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, "tests/e2e"))
 import certificates
+from member import Member
 from ports import free_port
 
 BIN = os.path.join(ROOT, os.environ.get("KEDGE_BIN", "build"))
@@ -38,29 +40,21 @@ def tool(kind, name):
     return os.path.join(os.path.dirname(PROGRAMS[kind]), kind + name)
 
 
-class Server:
+class Server(Member):
     """A member on loopback: of its own cluster, or of one of several (`initial`). Its process runs when constructed;
     wait_ready: it serves."""
 
     def __init__(self, kind, folder, name="m", ports=None, initial=None, flags=(), authority=None, program=None):
-        """program: another one than PROGRAMS has, with its first arguments.
-        authority: it speaks TLS, with certificates of it on both sides; pages are at a port of their own then."""
-        client, peer = ports or (free_port(), free_port())
-        scheme = "https" if authority else "http"
-        self.kind, self.port, self.endpoint, self.authority = kind, client, "127.0.0.1:%d" % client, authority
-        client_url, peer_url = "%s://127.0.0.1:%d" % (scheme, client), "%s://127.0.0.1:%d" % (scheme, peer)
-        if authority:
-            self.port = free_port()
-            flags = [*flags, *certificates.server_flags(authority), "--listen-metrics-urls=http://127.0.0.1:%d" % self.port]
-        self.log_path = folder + ".log"
+        """program: another one than PROGRAMS has, after the command that starts it.
+        authority: it speaks TLS, with certificates of it on both sides."""
+        *under, program = program or [PROGRAMS[kind]]
+        super().__init__("--log-level=" + ("info" if kind == "kedge" else "warn"), *flags,
+                         *(certificates.server_flags(authority) if authority else ()),
+                         program=program, name=name, scheme="https" if authority else "http", data=folder, ports=ports)
+        self.kind, self.authority, self.initial = kind, authority, initial or self.initial
+        self.under = ["setpriv", "--pdeathsig=KILL", *under]  # as end_with_parent
         self.begun = time.monotonic()
-        with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen(
-                [*(program or [PROGRAMS[kind]]), "--name=" + name, "--data-dir=" + folder, "--listen-client-urls=" + client_url,
-                 "--advertise-client-urls=" + client_url, "--listen-peer-urls=" + peer_url,
-                 "--initial-advertise-peer-urls=" + peer_url, "--initial-cluster=" + (initial or "%s=%s" % (name, peer_url)),
-                 "--log-level=" + ("info" if kind == "kedge" else "warn"), *flags], stdout=log, stderr=log,
-                preexec_fn=end_with_parent)
+        self.begin()
         if initial is None:
             self.wait_ready()
 
@@ -69,22 +63,11 @@ class Server:
         return [self]
 
     def wait_ready(self):
-        while not self.get_ready():
-            if self.process.poll() is not None:
-                fail("%s ended: %s" % (self.kind, open(self.log_path, errors="replace").read()[-2000:]))
-            time.sleep(0.002)
+        super().wait_ready(math.inf, pause=0.002)
         self.start_s = time.monotonic() - self.begun
 
-    def get_ready(self):
-        try:
-            connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=5)
-            connection.request("GET", "/readyz")
-            return connection.getresponse().status == 200
-        except OSError:
-            return False
-
     def post(self, path, body):
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=600)
+        connection = http.client.HTTPConnection((self.pages or self.endpoint).removeprefix("http://"), timeout=600)
         connection.request("POST", path, json.dumps(body))
         return json.loads(connection.getresponse().read())
 
@@ -103,24 +86,8 @@ class Server:
                 sizes[line.split(":")[0]] = int(line.split()[1]) / 1000
         return sizes["Rss"], sizes["Anonymous"]
 
-    def turns(self):
-        """kedge's own figures of its loop since the last call (SIGUSR1)."""
-        with open(self.log_path) as log:
-            log.seek(0, 2)
-            self.process.send_signal(signal.SIGUSR1)
-            while True:
-                line = log.readline()
-                if "event loop statistics" in line:
-                    return json.loads(line)
-                time.sleep(0.01)
-
     def stop(self):
-        self.process.terminate()
-        self.process.wait()
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
+        super().stop(wait=None)  # a large member takes long to save its index cache
 
 
 class Cluster:

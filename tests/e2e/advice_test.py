@@ -11,13 +11,9 @@ import subprocess
 import programs
 import tally
 from cluster import Cluster
-from gateway import b64, post
+from gateway import b64, post, put
 from member import Member
 from tally import check, until
-
-
-def put(member, key, value="x"):
-    post(member, "kv/put", {"key": b64(key), "value": b64(value)})
 
 
 def get(member, key):
@@ -251,8 +247,7 @@ def test_one_file_of_another_user():
 
 
 def test_a_folder_that_cannot_be_made():
-    member = Member()
-    try:
+    with Member() as member:
         as_somebody(member)
         member.data = os.path.join(member.folder, "a/b/data")
         permitted(member, member.folder)
@@ -260,8 +255,6 @@ def test_a_folder_that_cannot_be_made():
         member.flags = [f"--wal-dir={member.folder}/wal/x"]
         said = refusal(member, f"{member.folder} is owned by user 0", "choose another directory with --wal-dir")
         check(f"{member.folder}/wal/x" in said["advice"], said)
-    finally:
-        member.close()
 
 
 def test_a_folder_above_that_lets_nobody_through():
@@ -446,12 +439,9 @@ def main():
     alone = [test for test in tests if test.__code__.co_argcount == 0]
     for test in alone:
         tally.scenario(test)
-    cluster = Cluster(3, "--self-heal=off")
-    try:
+    with Cluster(3, "--self-heal=off") as cluster:
         cluster.start()
         tally.in_turn([test for test in tests if test not in alone], cluster, state=cluster.last_words)
-    finally:
-        cluster.close()
     tally.end()
 
 

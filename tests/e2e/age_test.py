@@ -10,8 +10,9 @@ import threading
 import time
 
 import tally
-from backup import backups, metric, wait_for_first_backup
+from backup import backups, wait_for_first_backup
 from member import Member
+from metrics_page import metric
 from programs import KEDGE, kedgeutl, run, said
 from tally import equal, expect, wait
 

@@ -8,17 +8,16 @@ import time
 
 import tally
 from archive import live_hash, restored, revision_of, write
-from backup import metric
 from cluster import Cluster
 from member import Member
+from metrics_page import metric
 from programs import kedgectl, kedgeutl, said
 from tally import equal, expect, wait
 
 
 def the_drill(place):
     """A cluster of three, on machines that have nothing but the folder: one command a member."""
-    cluster = Cluster(3)
-    try:
+    with Cluster(3) as cluster:
         for member in cluster.members:
             result = kedgeutl("snapshot", "restore", place, f"--data-dir={member.data}",
                               "--bump-revision=auto", "--mark-compacted", "--initial-cluster-token=drill", f"--name={member.name}",
@@ -28,8 +27,6 @@ def the_drill(place):
         expect("all members have the same", cluster.same_hash())
         equal("it has its keys", said(cluster.members[2], "get", "a", "--print-value-only"), "b\n")
         equal("and takes more", kedgectl("put", "a", "b", endpoints=cluster.members[1].endpoint).status, 0)
-    finally:
-        cluster.close()
 
 
 def a_target_that_is_away(folder):
@@ -61,8 +58,7 @@ def who_goes_on(folder):
     """Another leader goes on where the one before it ended."""
     place = os.path.join(folder, "shared")
     os.mkdir(place)
-    cluster = Cluster(3, f"--backup-dir={place}", "--backup-log=1s")
-    try:
+    with Cluster(3, f"--backup-dir={place}", "--backup-log=1s") as cluster:
         cluster.start()
         order = random.Random(3)
         wait("a backup", lambda: [n for n in os.listdir(place) if n.endswith(".json")])
@@ -78,8 +74,6 @@ def who_goes_on(folder):
         last = revision_of(cluster.members[0])
         wanted = live_hash(cluster.members[0], last)
         wait("the log is in the target", lambda: any(f"-r{last}-" in n and not n.endswith(".part") for n in os.listdir(place)))
-    finally:
-        cluster.close()
     equal("all of it comes back", restored(place, folder), (wanted, last))
     the_drill(place)
 

@@ -15,8 +15,8 @@ import time
 import buckets
 import tally
 from archive import PUBLIC, live_hash, restored, revision_of, with_key, write
-from backup import metric
 from member import Member
+from metrics_page import metric
 from programs import KEDGEUTL, environment, kedgeutl, said
 from tally import equal, expect, wait
 
@@ -25,8 +25,7 @@ def each_revision_and_second(folder):
     place, identity = os.path.join(folder, "backups"), with_key(folder)
     os.mkdir(place)
     order, seconds = random.Random(7), []
-    member = Member(f"--backup-dir={place}", "--backup-log=1s", f"--backup-encrypt={PUBLIC}")
-    try:
+    with Member(f"--backup-dir={place}", "--backup-log=1s", f"--backup-encrypt={PUBLIC}") as member:
         member.start()
         wait("a backup for the log to follow", lambda: metric(member, "kedge_backup_successes_total") == 1)
         first = revision_of(member)
@@ -43,8 +42,6 @@ def each_revision_and_second(folder):
         equal("no hole", metric(member, "kedge_backup_log_holes_total"), 0)
         listed = json.loads(said(member, "backup", "list", "-w", "json"))["spans"]
         expect("any second can be had", len(listed) == 1 and listed[0]["until"] >= seconds[-1][0].timestamp() >= listed[0]["from"], listed)
-    finally:
-        member.close()
     equal("one full backup is enough", len([n for n in os.listdir(place) if n.endswith(".json")]), 1)
     for revision, wanted in hashes.items():
         found = restored(place, folder, f"--revision={revision}", f"--identity={identity}")

@@ -57,8 +57,7 @@ def write(member, answered, over, at_once=100, key=b"/load/%d"):
 
 def test_what_was_answered_is_there_after_a_kill(folder):
     path = os.path.join(folder, "audit.log")
-    member = Member(f"--audit-log={path}", "--audit-strict").start()
-    try:
+    with Member(f"--audit-log={path}", "--audit-strict").start() as member:
         for _ in range(2):
             answered, over = [], threading.Event()
             load = threading.Thread(target=write, args=(member, answered, over))
@@ -70,8 +69,6 @@ def test_what_was_answered_is_there_after_a_kill(folder):
             check_equal("answered without a line", sorted(set(answered) - set(there)), [])
             check_equal("lines that stand there twice", len(there) - len(set(there)), 0)
             member.start()
-    finally:
-        member.close()
 
 
 def test_whatever_changes_something_has_its_line_when_it_is_answered(folder):
@@ -138,15 +135,12 @@ def test_its_folder_is_away(folder):
     home = os.path.join(folder, "log")
     os.mkdir(home)
     path = os.path.join(home, "audit.log")
-    member = Member(f"--audit-log={path}", "--audit-strict").start()
-    try:
+    with Member(f"--audit-log={path}", "--audit-strict").start() as member:
         check(isinstance(put(member, "first"), int), "a put")
         shutil.rmtree(home)
         said = put(member, "made")
         check("UNAVAILABLE: the change was applied, but it is not recorded in the audit log yet" in str(said), said)
         refuses(member, path, lambda: os.mkdir(home), "no such file or directory")
-    finally:
-        member.close()
 
 
 def test_its_disk_is_full(folder):
@@ -175,8 +169,7 @@ def size_of(path):
 
 def test_it_is_bounded(folder):
     path = os.path.join(folder, "audit.log")
-    member = Member(f"--audit-log={path}", "--audit-log-max=1MiB").start()
-    try:
+    with Member(f"--audit-log={path}", "--audit-log-max=1MiB").start() as member:
         answered, over = [], threading.Event()
         load = threading.Thread(target=write, args=(member, answered, over, 100, b"/load/%0400d"))
         load.start()
@@ -192,8 +185,6 @@ def test_it_is_bounded(folder):
         oldest = min(there) + 200  # lines of calls that ended together are in no order
         check_equal("gaps among the newest", [r for r in answered if r > oldest and r not in there], [])
         check(202 < oldest < len(answered) - 500, f"there are lines from revision {oldest} on")
-    finally:
-        member.close()
 
 
 def test_flags_that_make_no_sense(folder):

@@ -6,8 +6,6 @@ import os
 import signal
 import socket
 import threading
-import time
-import urllib.request
 
 from etcd3.etcdrpc import rpc_pb2 as pb
 
@@ -15,6 +13,8 @@ import programs
 import tally
 from cluster import Stubs
 from member import Member
+from metrics_page import metric
+from programs import ctl
 from tally import equal, expect, wait
 
 MARK = "a-secret-that-nobody-may-read"
@@ -26,10 +26,6 @@ def lines(path):
         text = f.read()
     whole, _, rest = text.rpartition("\n")
     return [json.loads(line) for line in whole.split("\n") if line.strip()], rest.strip()
-
-
-def ctl(member, *args, **how):
-    return programs.kedgectl(*args, endpoints=member.endpoint, **how)
 
 
 def found(path, **fields):
@@ -89,20 +85,12 @@ def test_kills(member, path):
     equal("only whole lines", broken, [])
 
 
-def metric(member, name):
-    with urllib.request.urlopen(f"http://{member.endpoint}/metrics", timeout=5) as page:
-        return next(float(line.split()[1]) for line in page.read().decode().splitlines() if line.startswith(name + " "))
-
-
 def test_a_file_that_takes_nothing():
-    member = Member("--audit-log=/dev/full").start()
-    try:
+    with Member("--audit-log=/dev/full").start() as member:
         equal("writes go on", ctl(member, "put", "a", "1").status, 0)
         wait("what is lost is counted", lambda: metric(member, "kedge_audit_lost_lines_total") > 0)
         ctl(member, "put", "a", "2")
         wait("and told", lambda: "audit log lines were dropped" in member.output(100))
-    finally:
-        member.close()
 
 
 def test_a_socket(kind):
@@ -133,13 +121,10 @@ def test_a_socket(kind):
 
 folder = Member()
 audit = os.path.join(folder.folder, "audit.log")
-server = Member(f"--audit-log={audit}").start()
-try:
+with Member(f"--audit-log={audit}").start() as server:
     test_lines(server, audit)
     test_rotation(server, audit)
     test_kills(server, audit)
-finally:
-    server.close()
 test_a_file_that_takes_nothing()
 test_a_socket(socket.SOCK_DGRAM)
 test_a_socket(socket.SOCK_STREAM)

@@ -2,18 +2,15 @@
 """Users in a cluster: what one member has decided holds at the others from that moment on. And users whom the common
 name of a certificate tells."""
 
-import base64
-import json
 import shutil
 import ssl
 import tempfile
-import urllib.error
-import urllib.request
 
 import certificates
 import programs
 import tally
 from cluster import Cluster
+from gateway import b64, call, token_of
 from member import Member
 
 ROUNDS = 15
@@ -21,27 +18,6 @@ USERS = ["user add root:r", "user grant-role root root", "user add alice:a", "ro
          "role grant-permission r readwrite /a/ --prefix", "auth enable"]  # fmt: skip
 DENIED = (403, "etcdserver: permission denied")
 DENIED_AT_A_LOCK = (500, "etcdserver: permission denied")  # locks are clients of their own: the code goes
-
-
-def text(word):
-    return base64.b64encode(word.encode()).decode()
-
-
-def call(member, path, body, token=None, **how):
-    """The status, and the answer or its message."""
-    request = urllib.request.Request(f"{member.scheme}://{member.endpoint}/v3/{path}", json.dumps(body).encode())
-    if token:
-        request.add_header("Authorization", token)
-    try:
-        with urllib.request.urlopen(request, timeout=20, **how) as answer:
-            return answer.status, json.load(answer)
-    except urllib.error.HTTPError as error:
-        content = error.read().decode()
-        return error.code, json.loads(content)["message"] if content.startswith("{") else content
-
-
-def token_of(member, name, password):
-    return call(member, "auth/authenticate", {"name": name, "password": password})[1]["token"]
 
 
 def say(member, *arguments):
@@ -59,14 +35,14 @@ def test_tokens_hold_everywhere_at_once(members):
     for i in range(ROUNDS):
         at, other = members[i % 3], members[(i + 1) % 3]
         token = token_of(at, "alice", "a")
-        tally.equal("a new token", call(other, "kv/put", {"key": text("/a/1"), "value": text("x")}, token)[0], 200)
-        grant = {"name": "r", "perm": {"key": text("/b"), "permType": "READ"}}
+        tally.equal("a new token", call(other, "kv/put", {"key": b64("/a/1"), "value": b64("x")}, token)[0], 200)
+        grant = {"name": "r", "perm": {"key": b64("/b"), "permType": "READ"}}
         call(at, "auth/role/grant", grant, root)
-        tally.equal("a new permission", call(other, "kv/range", {"key": text("/b")}, token)[0], 200)
-        call(at, "auth/role/revoke", {"role": "r", "key": text("/b")}, root)
-        tally.equal("a revoked one", call(other, "kv/range", {"key": text("/b")}, token), DENIED)
+        tally.equal("a new permission", call(other, "kv/range", {"key": b64("/b")}, token)[0], 200)
+        call(at, "auth/role/revoke", {"role": "r", "key": b64("/b")}, root)
+        tally.equal("a revoked one", call(other, "kv/range", {"key": b64("/b")}, token), DENIED)
     call(members[0], "auth/user/changepw", {"name": "alice", "password": "b"}, root)
-    answer = call(members[1], "kv/put", {"key": text("/a/1"), "value": text("x")}, token)
+    answer = call(members[1], "kv/put", {"key": b64("/a/1"), "value": b64("x")}, token)
     refusals = [(401, "etcdserver: invalid auth token"), (400, "etcdserver: revision of auth store is old")]  # or it hears later
     tally.expect("a token of the old password", answer in refusals, answer)
 
@@ -84,12 +60,12 @@ def test_changes_are_told(members):
 
 def test_locks_are_their_keys(members):
     token = token_of(members[1], "alice", "b")
-    status, answer = call(members[1], "lock/lock", {"name": text("/a/lock")}, token)
+    status, answer = call(members[1], "lock/lock", {"name": b64("/a/lock")}, token)
     tally.equal("a lock of one's own", status, 200)
     tally.equal("its end", call(members[2], "lock/unlock", {"key": answer["key"]}, token)[0], 200)
-    tally.equal("somebody else's", call(members[1], "lock/lock", {"name": text("/x/lock")}, token), DENIED_AT_A_LOCK)
-    tally.equal("nobody's", call(members[1], "lock/lock", {"name": text("/a/lock")})[0], 500)
-    campaign = {"name": text("/x/e"), "value": text("me")}
+    tally.equal("somebody else's", call(members[1], "lock/lock", {"name": b64("/x/lock")}, token), DENIED_AT_A_LOCK)
+    tally.equal("nobody's", call(members[1], "lock/lock", {"name": b64("/a/lock")})[0], 500)
+    campaign = {"name": b64("/x/e"), "value": b64("me")}
     tally.equal("an election", call(members[1], "election/campaign", campaign, token), DENIED_AT_A_LOCK)
 
 
@@ -98,7 +74,7 @@ def test_certificates_name_users(program):
     authority = certificates.Authority(folder)
     for name in ("server", "root", "alice", "nobody"):
         authority.sign(name)
-    member = Member(*certificates.server_flags(authority), program=program, scheme="https")
+    member = Member(*certificates.server_flags(authority), "--bcrypt-cost=4", program=program, scheme="https")
     try:
         member.start()
         answers = []
@@ -112,7 +88,7 @@ def test_certificates_name_users(program):
         answers[-1] = answers[-1].split(",")[1:3]
         context = ssl.create_default_context(cafile=authority.certificate)
         context.load_cert_chain(*authority.pair("alice"))
-        answers.append(call(member, "kv/range", {"key": text("/a/1")}, context=context))
+        answers.append(call(member, "kv/range", {"key": b64("/a/1")}, context=context))
         return answers
     finally:
         member.close()
@@ -122,15 +98,12 @@ def test_certificates_name_users(program):
 def main():
     if not programs.is_there(programs.ETCDCTL) or not programs.is_there(programs.ETCD):
         tally.skip_all("the official programs have not been built")
-    cluster = Cluster(3)
-    try:
+    with Cluster(3, "--bcrypt-cost=4") as cluster:
         members = cluster.start().members
         prepare(members[0])
         test_tokens_hold_everywhere_at_once(members)
         test_changes_are_told(members)
         test_locks_are_their_keys(members)
-    finally:
-        cluster.close()
     own, official = (test_certificates_name_users(program) for program in (programs.KEDGE, programs.ETCD))
     for mine, theirs in zip(own, official):
         tally.equal("by certificates", mine, theirs)

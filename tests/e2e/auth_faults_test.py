@@ -181,16 +181,13 @@ def test_leases_of_a_restored_cluster_run_out(member):
             c.stubs.kv.Put(pb.PutRequest(key=b"short", value=b"v", lease=9), timeout=5, metadata=c.metadata)
         image = os.path.join(folder, "image.db")
         check_equal("snapshot save", kedgectl(ROOT, "snapshot", "save", image, endpoints=member.endpoint).status, 0)
-        copy = Member("--bcrypt-cost=4")
-        try:
+        with Member("--bcrypt-cost=4") as copy:
             done = kedgeutl("snapshot", "restore", image, f"--data-dir={copy.data}", "--name=m1", f"--initial-cluster={copy.initial}",
                             f"--initial-advertise-peer-urls={copy.peer_url}")  # fmt: skip
             check_equal("snapshot restore", done.status, 0)
             copy.start()
             check_equal("a key that stays", said(copy, ROOT, "get", "k"), "k\nv\n")
             wait_for("the end of a lease", lambda: said(copy, ROOT, "get", "short") == "")
-        finally:
-            copy.close()
 
 
 def test_a_member_is_not_taken_for_its_certificate():
@@ -198,8 +195,7 @@ def test_a_member_is_not_taken_for_its_certificate():
     with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
         authority = Authority(folder)
         cert, key = authority.sign("root")
-        member = Member(*server_flags(authority, "root"), "--bcrypt-cost=4", scheme="https")
-        try:
+        with Member(*server_flags(authority, "root"), "--bcrypt-cost=4", scheme="https") as member:
             member.start()
             flags = [f"--cacert={authority.certificate}", f"--cert={cert}", f"--key={key}"]
             for line in ("user add root:r", "user grant-role root root", "auth enable"):
@@ -212,8 +208,6 @@ def test_a_member_is_not_taken_for_its_certificate():
             answer = page.getresponse()
             text = answer.read().decode()
             check(answer.status == 400 and "CommonName of client" in text, f"by the gateway: {answer.status} {text}")
-        finally:
-            member.close()
 
 
 def signed(secret, claims):
@@ -230,8 +224,7 @@ def test_signed_tokens_must_say_who_and_when():
         secret, path = b"a secret of the members", os.path.join(folder, "key")
         with open(path, "wb") as file:
             file.write(secret)
-        member = Member(f"--auth-token=jwt,sign-method=HS256,priv-key={path},ttl=1m", "--bcrypt-cost=4", "--log-level=debug")
-        try:
+        with Member(f"--auth-token=jwt,sign-method=HS256,priv-key={path},ttl=1m", "--bcrypt-cost=4", "--log-level=debug") as member:
             prepare(member.start())
             with Caller(member) as c:
                 whole = {"username": "reader", "revision": revision(member), "exp": int(time.time()) + 60}
@@ -242,8 +235,6 @@ def test_signed_tokens_must_say_who_and_when():
                     refusal = c.refusal(c.stubs.kv.Range, pb.RangeRequest(key=b"k"))
                     check_equal(token, refusal and refusal[0], wanted and grpc.StatusCode.UNAUTHENTICATED)
                     check(token not in member.output(100000), "the log has the token")
-        finally:
-            member.close()
 
 
 def test_members_are_not_followed_elsewhere():
@@ -315,16 +306,13 @@ def test_a_websocket_bears_a_token(member):
 
 def test_the_data_is_for_its_owner():
     """CVE-2020-15113: a folder that was there already was used as it was, and nobody told."""
-    member = Member()
-    try:
+    with Member() as member:
         member.start()
         check_equal("a new folder", os.stat(member.data).st_mode & 0o777, 0o700)
         member.stop()
         os.chmod(member.data, 0o755)
         member.start()
         check("0700 is recommended" in member.output(1000), "nobody is told")
-    finally:
-        member.close()
 
 
 ON_ONE = [
@@ -335,14 +323,11 @@ ON_ONE = [
 
 
 def main():
-    member = Member("--bcrypt-cost=4", "--log-level=debug", "--warning-unary-request-duration=1ns")
-    try:
+    with Member("--bcrypt-cost=4", "--log-level=debug", "--warning-unary-request-duration=1ns") as member:
         prepare(member.start())
         for test in ON_ONE:
             if not tally.scenario(test, member, state=member.output) and not member.running():
                 member.start()
-    finally:
-        member.close()
     for test in (test_a_member_is_not_taken_for_its_certificate, test_signed_tokens_must_say_who_and_when,
                  test_members_are_not_followed_elsewhere, test_a_page_for_everybody_has_no_names_of_keys,
                  test_the_data_is_for_its_owner):  # fmt: skip

@@ -68,13 +68,10 @@ def test_a_follower_passes_a_promotion_on_with_its_caller(cluster):
 
 
 def main():
-    cluster = Cluster(3, "--bcrypt-cost=4", *SHORT_LOGS)
-    try:
+    with Cluster(3, "--bcrypt-cost=4", *SHORT_LOGS) as cluster:
         cluster.start()
         tally.in_turn([test_who_gets_an_image_gets_its_users, test_a_follower_passes_a_promotion_on_with_its_caller], cluster,
                       state=cluster.last_words)  # fmt: skip
-    finally:
-        cluster.close()
     tally.end()
 
 

@@ -161,7 +161,7 @@ def test_a_watch_ends_with_its_permission(member):
 def main():
     if not programs.is_there(programs.ETCDCTL) or not programs.is_there(programs.ETCD):
         tally.skip_all("the official programs have not been built")
-    members = [Member(), Member(program=programs.ETCD)]
+    members = [Member("--bcrypt-cost=4", program=program) for program in (programs.KEDGE, programs.ETCD)]
     try:
         for member in members:
             member.start()

@@ -112,10 +112,7 @@ def test_each_change_is_its_author_s(cluster):
                 [c for c in others if changes[c].get("agent", "").split(" ")[0] not in agents][:5], [])
 
 
-cluster = Cluster(3)
-try:
+with Cluster(3) as cluster:
     cluster.start()
     tally.in_turn(tally.scenarios(globals()), cluster, state=cluster.last_words)
-finally:
-    cluster.close()
 tally.end()

@@ -7,8 +7,8 @@ import random
 import re
 import shutil
 import subprocess
-import urllib.request
 
+from metrics_page import metric
 from programs import kedgectl, kedgeutl
 from tally import end, expect, wait, wait_for  # noqa: F401  tests take them from here
 
@@ -25,12 +25,6 @@ def backups(target):
             if os.path.exists(os.path.join(target, note["name"])):
                 notes.append(note)
     return notes
-
-
-def metric(member, name):
-    with urllib.request.urlopen(f"http://{member.endpoint}/metrics", timeout=5) as page:
-        text = page.read().decode()
-    return float(re.search(rf"^{name} (\S+)$", text, re.MULTILINE).group(1))
 
 
 def wait_for_first_backup(member):

@@ -15,8 +15,7 @@ from cluster import Cluster, kedgectl
 def three_members(folder):
     target = os.path.join(folder, "three")
     os.mkdir(target)
-    cluster = Cluster(3, f"--backup-dir={target}", "--backup-schedule=1s", "--backup-keep=all")
-    try:
+    with Cluster(3, f"--backup-dir={target}", "--backup-schedule=1s", "--backup-keep=all") as cluster:
         cluster.start()
         leader = cluster.leader()
         wait("backups come", lambda: len(backups(target)) >= 2)
@@ -45,8 +44,6 @@ def three_members(folder):
         for note in notes[:1] + notes[-1:]:
             check_file(target, note)
         expect("no leftover", not [f for f in os.listdir(target) if f.endswith(".part")], os.listdir(target))
-    finally:
-        cluster.close()
 
 
 with tempfile.TemporaryDirectory(prefix="kedge-backup.") as place:

@@ -5,9 +5,9 @@ import os
 
 import tally
 from archive import restored
-from backup import metric
 from lineages import ARCHIVE, archived, put, run_scenarios, start_archiving
 from member import Member
+from metrics_page import metric
 from programs import kedgectl
 from tally import check_equal, wait_for
 

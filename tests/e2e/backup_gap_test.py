@@ -6,7 +6,6 @@ import os
 
 import tally
 from archive import PUBLIC, with_key
-from backup import metric
 from lineages import (
     ARCHIVE,
     archived,
@@ -16,6 +15,7 @@ from lineages import (
     run_scenarios,
     start_archiving,
 )
+from metrics_page import metric
 from programs import kedgectl, kedgeutl, said
 from tally import check, check_equal, wait_for
 

@@ -8,8 +8,9 @@ import tempfile
 import time
 
 import tally
-from backup import NAME, backups, check_file, metric, put_some
+from backup import NAME, backups, check_file, put_some
 from member import Member
+from metrics_page import metric
 from programs import has_failpoints, kedgeutl
 from tally import expect, until, wait
 
@@ -33,8 +34,7 @@ def stepped(folder):
     """It ends at each step of a backup, in a build with failpoints."""
     target = os.path.join(folder, "stepped")
     os.mkdir(target)
-    member = Member(f"--backup-dir={target}", "--backup-schedule=1s", "--backup-keep=2")
-    try:
+    with Member(f"--backup-dir={target}", "--backup-schedule=1s", "--backup-keep=2") as member:
         if not has_failpoints():
             tally.skip("each step of a backup: a build without failpoints")
             return
@@ -54,16 +54,13 @@ def stepped(folder):
             member.stop()  # or retention removes backups while they are checked
             check_all(target)
         expect("leftovers are gone", not [f for f in os.listdir(target) if f.endswith(".part")], os.listdir(target))
-    finally:
-        member.close()
 
 
 def killed(folder):
     """SIGKILL at a random moment of a backup, again and again."""
     target = os.path.join(folder, "killed")
     os.mkdir(target)
-    member = Member(f"--backup-dir={target}", "--backup-schedule=1s", "--backup-keep=4")
-    try:
+    with Member(f"--backup-dir={target}", "--backup-schedule=1s", "--backup-keep=4") as member:
         member.start()
         put_some(member)
         for _ in range(KILLS):
@@ -77,8 +74,6 @@ def killed(folder):
         member.stop()
         expect("leftovers are gone", not [f for f in os.listdir(target) if f.endswith(".part")], os.listdir(target))
         check_file(target, backups(target)[-1])
-    finally:
-        member.close()
 
 
 with tempfile.TemporaryDirectory(prefix="kedge-backup.") as place:

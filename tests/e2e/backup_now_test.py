@@ -16,8 +16,7 @@ from tally import expect, wait
 
 
 def each_in_its_own_folder(folder):
-    cluster = Cluster(3)
-    try:
+    with Cluster(3) as cluster:
         for member in cluster.members:
             os.mkdir(os.path.join(folder, member.name))
             member.flags = [f"--backup-dir={os.path.join(folder, member.name)}", "--backup-compress=zstd"]
@@ -56,8 +55,6 @@ def each_in_its_own_folder(folder):
         expect("never two at a time", most == 1 and at_work == 0, lines)
         code, out, errors = kedgectl("backup", "list", endpoints=cluster.members[1].endpoint)
         expect("each lists its own", code == 0 and "m2" in out and "m1" not in out, out + errors)
-    finally:
-        cluster.close()
 
 
 def last_backup(member):
@@ -67,8 +64,7 @@ def last_backup(member):
 
 def interrupted(folder):
     """The server goes on with what a client no longer waits for."""
-    cluster = Cluster(1, f"--backup-dir={folder}")
-    try:
+    with Cluster(1, f"--backup-dir={folder}") as cluster:
         cluster.start()
         client = begin(KEDGECTL, f"--endpoints={cluster.endpoints}", "backup", "now", stdout=None, stderr=None)
         wait("it is there", lambda: len(os.listdir(folder)) > 0 or client.poll() is not None)
@@ -77,8 +73,6 @@ def interrupted(folder):
         wait("it is finished", lambda: len(backups(folder)) == 1)
         # The note is there before its folder is synced, and only then the backup counts.
         wait("the status page knows of it", lambda: abs(last_backup(cluster.members[0]) - time.time()) < 60)
-    finally:
-        cluster.close()
 
 
 with tempfile.TemporaryDirectory(prefix="kedge-backup.") as place:

@@ -8,8 +8,9 @@ import subprocess
 import tempfile
 
 import tally
-from backup import backups, check_file, metric, put_some
+from backup import backups, check_file, put_some
 from member import Member
+from metrics_page import metric
 from programs import KEDGE, kedgectl, kedgeutl, run
 from tally import expect, wait
 
@@ -17,8 +18,7 @@ from tally import expect, wait
 def one_member(folder):
     target = os.path.join(folder, "one")
     os.mkdir(target)
-    member = Member(f"--backup-dir={target}", "--backup-schedule=1s", "--backup-keep=3", "--backup-compress=zstd")
-    try:
+    with Member(f"--backup-dir={target}", "--backup-schedule=1s", "--backup-keep=3", "--backup-compress=zstd") as member:
         member.start()
         kedgectl("put", "a", "1", endpoints=member.endpoint)
         wait("backups come", lambda: metric(member, "kedge_backup_successes_total") >= 5)
@@ -28,16 +28,13 @@ def one_member(folder):
         expect("nothing else is there", len(os.listdir(target)) == 2 * len(notes), os.listdir(target))
         expect("slots follow each other", all(a["slot"] < b["slot"] for a, b in zip(notes, notes[1:])), notes)
         check_file(target, notes[-1])
-    finally:
-        member.close()
     return notes
 
 
 def asked_for(folder):
     target = os.path.join(folder, "asked")
     os.mkdir(target)
-    member = Member(f"--backup-dir={target}")
-    try:
+    with Member(f"--backup-dir={target}") as member:
         member.start()
         kedgectl("put", "a", "1", endpoints=member.endpoint)
         code, out, errors = kedgectl("backup", "now", endpoints=member.endpoint)
@@ -69,8 +66,6 @@ def asked_for(folder):
         expect("only backups are verified", code == 1 and "not the name of a backup" in errors, errors)
         a_time_in_a_file(target, backups(target)[-1])
         expect("last success", metric(member, "kedge_backup_last_success_revision") == 3)
-    finally:
-        member.close()
 
 
 def a_time_in_a_file(target, note):
@@ -88,21 +83,17 @@ def a_time_in_a_file(target, note):
 
 
 def no_target():
-    member = Member()
-    try:
+    with Member() as member:
         member.start()
         code, _, errors = kedgectl("backup", "now", endpoints=member.endpoint)
         expect("without a target", code == 1 and "--backup-dir" in errors, errors)
         code, out, _ = kedgectl("backup", "status", endpoints=member.endpoint)
         expect("status without a target", code == 0 and "no target" in out, out)
-    finally:
-        member.close()
 
 
 def missing(folder):
     target = os.path.join(folder, "missing")
-    member = Member(f"--backup-dir={target}", "--backup-schedule=1s")
-    try:
+    with Member(f"--backup-dir={target}", "--backup-schedule=1s") as member:
         member.start()
         wait("failures are counted", lambda: metric(member, "kedge_backup_failures_total") >= 3)
         expect("and logged", "No such file or directory" in member.output(100), member.output())
@@ -113,8 +104,6 @@ def missing(folder):
                                            or "at a backup" in errors), out + errors)
         os.mkdir(target)
         wait("it recovers", lambda: len(backups(target)) > 0)
-    finally:
-        member.close()
 
 
 def full(folder):

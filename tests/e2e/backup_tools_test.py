@@ -8,8 +8,8 @@ import time
 
 import programs
 import tally
-from backup import metric
 from lineages import back_up, check_fails, corrupt, put, run_scenarios
+from metrics_page import metric
 from programs import kedgectl, kedgeutl, said
 from tally import check, check_equal, wait_for
 

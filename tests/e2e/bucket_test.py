@@ -86,9 +86,8 @@ def test_tools_take_urls(member, store, folder):
 
 
 def test_a_folder_is_as_late_as_its_log(store):
-    member = Member(f"--backup-dir={store.url('logged')}", "--backup-log=1s")
-    member.environment = buckets.keys()
-    try:
+    with Member(f"--backup-dir={store.url('logged')}", "--backup-log=1s") as member:
+        member.environment = buckets.keys()
         member.start()
         said(member, "put", "a", "1")
         wait_for_first_backup(member)
@@ -103,8 +102,6 @@ def test_a_folder_is_as_late_as_its_log(store):
             return json.loads(result.out)["revision"]
 
         wait_for("the log is there", lambda: revision() == 5, 20)
-    finally:
-        member.close()
 
 
 def test_a_store_that_hangs_does_not_hold_up_a_stop(store):

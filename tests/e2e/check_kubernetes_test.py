@@ -8,15 +8,11 @@ import signal
 
 import tally
 from member import Member, on_one_member
-from programs import KEDGECTL, begin, ended, kedgectl
+from programs import KEDGECTL, begin, ctl, ended
 from tally import check, check_equal, wait_for
 
 PREFIX = "/kedgectl-check-kubernetes/"
 SMALL = ["check", "kubernetes", "--nodes=100", "--pods-per-node=1", "-w", "json"]
-
-
-def ctl(member, *arguments):
-    return kedgectl(*arguments, endpoints=member.endpoint, timeout=180)
 
 
 def expect_nothing_left(member):
@@ -68,14 +64,11 @@ def test_an_interrupted_search_cleans_up(member):
 
 
 def test_it_stops_before_the_quota(_):
-    member = Member(f"--quota-backend-bytes={16 << 20}")
-    try:
+    with Member(f"--quota-backend-bytes={16 << 20}") as member:
         result = ctl(member.start(), "check", "kubernetes", "--nodes=100")
         check(result.status == 1 and "close to its quota" in result.out, str(result))
         check_equal("alarms", ctl(member, "alarm", "list").out, "")
         expect_nothing_left(member)
-    finally:
-        member.close()
 
 
 def test_a_prefix_with_keys_is_refused(member):

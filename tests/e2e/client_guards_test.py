@@ -39,7 +39,7 @@ class Refusing(grpc.GenericRpcHandler):
 
 
 def test_a_learner_among_the_endpoints():
-    with contextlib.closing(Cluster(1)) as cluster:
+    with Cluster(1) as cluster:
         voter, learner = cluster.start().members[0], cluster.joining()
         cluster.change("add", learner.name, "--learner", f"--peer-urls={learner.peer_url}")
         cluster.members.append(learner)

@@ -8,6 +8,7 @@ from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 
 from member import Member
 from programs import kedgectl
+from tally import wait_for
 
 # A membership change that fails with one of these errors may still be applied. The next attempt is then refused.
 IN_DOUBT = ("timed out", "deadline exceeded", "leader changed")
@@ -22,6 +23,12 @@ class Cluster:
         initial = self.initial()
         for member in self.members:
             member.initial = initial
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.close()
 
     def initial(self, *more):
         return ",".join(f"{m.name}={m.peer_url}" for m in [*self.members, *more])
@@ -69,6 +76,14 @@ class Cluster:
     def followers(self):
         leader = self.leader()
         return [m for m in self.running() if m is not leader]
+
+    def wait_connected(self, wait=60):
+        """Until membership changes are no longer refused as unhealthy, which takes five seconds of connection to all others."""
+        taken = pb.MemberAddRequest(peerURLs=[self.members[0].peer_url])
+        for member in self.members:
+            with Stubs(member, self.identity) as s:
+                wait_for(f"the connections of {member.name}",
+                         lambda s=s: ALREADY_DONE["add"] in s.cluster.MemberAdd.future(taken, timeout=wait).details(), wait, 0.1)
 
     def change(self, *arguments, wait=60):
         """kedgectl member …, tried until it is taken: all members must have been there for five seconds."""
@@ -140,3 +155,13 @@ class Stubs:
 
     def close(self):
         self.channel.close()
+
+    def put(self, key, value=b"v", timeout=60):
+        """Returns the revision."""
+        return self.kv.Put(pb.PutRequest(key=key, value=value), timeout=timeout).header.revision
+
+
+def put(member, key, value=b"v", timeout=60):
+    """Stubs.put on a connection of its own."""
+    with Stubs(member) as s:
+        return s.put(key, value, timeout)

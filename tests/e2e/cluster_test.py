@@ -253,12 +253,9 @@ def test_a_lost_disk_is_replaced_through_a_learner(cluster):
 
 
 def main():
-    cluster = Cluster(3, "--snapshot-count=200", program=PROGRAM)
-    try:
+    with Cluster(3, "--snapshot-count=200", program=PROGRAM) as cluster:
         cluster.start()
         tally.in_turn(tally.scenarios(globals()), cluster, state=cluster.last_words)
-    finally:
-        cluster.close()
     tally.end()
 
 

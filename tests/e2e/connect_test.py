@@ -94,13 +94,10 @@ def test_a_stranger_is_told_at_once():
 
 
 def test_a_port_for_members_is_told_to_be_one():
-    member = Member()
-    try:
+    with Member() as member:
         peer = member.start().peer_url
         result, took = timed(f"--endpoints={peer}", "--command-timeout=20s", "get", "a")
         check(result.status != 0 and "is it a peer URL?" in result.errors and took < 5, f"{result} after {took:.1f} s")
-    finally:
-        member.close()
 
 
 def test_what_may_pass_is_waited_for_and_then_told():
@@ -132,16 +129,13 @@ def test_one_that_may_come_is_worth_waiting_for():
 
 
 def test_a_server_that_is_starting_is_waited_for():
-    member = Member()
-    try:
+    with Member() as member:
         put = programs.begin(KEDGECTL, f"--endpoints={member.endpoint}", "--command-timeout=30s", "put", "a", "b")
         time.sleep(1.5)
         member.start()
         begun = time.monotonic()
         check_equal("put", programs.ended(put), programs.Result(0, "OK\n", ""))
         check(time.monotonic() - begun < 3, "it was noticed late")
-    finally:
-        member.close()
 
 
 def test_a_terminal_is_told_while_it_waits():
@@ -195,8 +189,7 @@ def test_a_lost_quorum_is_told():
 
 
 def test_dead_endpoints_are_waited_for_together():
-    member = Member().start()
-    try:
+    with Member().start() as member:
         with Stranger(lambda link: None) as silent:
             endpoints = ",".join([silent.endpoint] * 4 + [member.endpoint])
             for command, status, out in [("endpoint status", 1, member.endpoint), ("endpoint hashkv", 1, member.endpoint),
@@ -206,8 +199,6 @@ def test_dead_endpoints_are_waited_for_together():
                 check(result.status == status and took < 5, f"{command}: {result} after {took:.1f} s")
                 check(out is None or out in result.out + result.errors, f"{command}: {result}")
             check("bad leader transferee" in result.errors, f"the dead one hides the leader: {result}")
-    finally:
-        member.close()
 
 
 def test_a_new_member_asks_dead_ones_together():
@@ -277,12 +268,9 @@ def test_a_socket_s_name_may_have_anything():
 
 
 def test_tls_is_refused_where_none_is_spoken():
-    member = Member().start()
-    try:
+    with Member().start() as member:
         result, took = timed(f"--endpoints=https://{member.endpoint}", "--command-timeout=3s", "get", "a")
         check(result.status == 1 and "first record does not look like a TLS handshake" in result.errors, f"{result} after {took:.1f} s")
-    finally:
-        member.close()
 
 
 for scenario in tally.scenarios(globals()):

@@ -134,7 +134,7 @@ def test_etcd_34_is_refused_and_its_snapshot_taken():
     """Folder and snapshot are of Debian's etcd-server and etcd-client, 3.4.23."""
     with closing(Old(db="etcd34.db.gz", wal="etcd34.wal", name="s34")) as old:
         old.refused("it was written by etcd 3.4 or earlier")
-    with closing(Member()) as member:
+    with Member() as member:
         backup = os.path.join(member.folder, "backup.db")
         with open(backup, "wb") as f:
             f.write(gzip.decompress(read(f"{SAMPLES}/etcd34-snapshot.db.gz")))

@@ -12,6 +12,8 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
+from protobuf_wire import field
+
 MESSAGE_BYTES = 2_000_000  # just below the default limits
 BODY_BYTES = 3_700_000
 SOCKET_BYTES = 2_600_000
@@ -22,14 +24,6 @@ TXN, PUT, WATCH = "/etcdserverpb.KV/Txn", "/etcdserverpb.KV/Put", "/etcdserverpb
 
 # Sends one request over a connected socket, and returns the outcome.
 Sender = Callable[[socket.socket], str]
-
-
-def field(number: int, content: bytes) -> bytes:
-    head, size = bytearray([number << 3 | 2]), len(content)
-    while size > 127:
-        head.append(size & 127 | 128)
-        size >>= 7
-    return bytes(head) + bytes([size]) + content
 
 
 def nested_txn(depth: int) -> bytes:

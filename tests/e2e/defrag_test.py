@@ -164,11 +164,8 @@ FLAGS = {
 
 def main():
     for test in tally.scenarios(globals()):
-        member = Member(*FLAGS.get(test, []))
-        try:
+        with Member(*FLAGS.get(test, [])) as member:
             tally.scenario(lambda: test(member.start()), name=test.__name__, state=member.output)
-        finally:
-            member.close()
     tally.end()
 
 

@@ -33,10 +33,9 @@ def silent(port, count):
 
 def others_are_served_and_the_log_tells_who_waits():
     metrics = free_port()
-    member = Member(f"--listen-metrics-urls=http://127.0.0.1:{metrics}", "--snapshot-count=20")
-    member.under = ["prlimit", f"--nofile={LIMIT}:{LIMIT}"]
-    log = Log(member)
-    try:
+    with Member(f"--listen-metrics-urls=http://127.0.0.1:{metrics}", "--snapshot-count=20") as member:
+        member.under = ["prlimit", f"--nofile={LIMIT}:{LIMIT}"]
+        log = Log(member)
         member.start()
         ports = {"peer": member.peer_port, "metrics": metrics, "client": member.port}
         for number, (name, port) in enumerate(ports.items(), 1):
@@ -60,15 +59,12 @@ def others_are_served_and_the_log_tells_who_waits():
               sorted(f"127.0.0.1:{port}" for port in ports.values()))
         expect("for how long", all(re.fullmatch(r"[0-9.]+m?s", line["took"]) for line in over), over)
         equal("lines about those who wait, in the end", len(log.lines(FULL)), len(ports))
-    finally:
-        member.close()
 
 
 def the_soft_limit_is_no_limit():
-    member = Member()
-    member.under = ["prlimit", "--nofile=1024:1400"]
-    log = Log(member)
-    try:
+    with Member() as member:
+        member.under = ["prlimit", "--nofile=1024:1400"]
+        log = Log(member)
         member.start()
         silent_ones = silent(member.port, 1100)
         # soon: those who say nothing are sent away after 10 s
@@ -78,8 +74,6 @@ def the_soft_limit_is_no_limit():
         equal("lines that it comes near", len(log.lines("80% of file descriptors are used")), 1)
         for connection in silent_ones:
             connection.close()
-    finally:
-        member.close()
 
 
 for test in (others_are_served_and_the_log_tells_who_waits, the_soft_limit_is_no_limit):

@@ -42,13 +42,10 @@ def are_one_cluster(members):
 
 def refused(program, *flags):
     """The error in the last line of its log; it has ended by itself."""
-    member = Member(name="a", program=program)
-    try:
+    with Member(name="a", program=program) as member:
         begin(member, *flags)
         check_equal(f"{program}: its status", member.process.wait(20), 1)
         return member.output(20)
-    finally:
-        member.close()
 
 
 def test_by_dns(names):

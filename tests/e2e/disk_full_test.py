@@ -42,8 +42,7 @@ def fill(path):
 
 
 def expect_in_snapshot(member, acknowledged):
-    restored = Member()
-    try:
+    with Member() as restored:
         file = os.path.join(restored.folder, "full.db")
         programs.said(member, "snapshot", "save", file)
         result = programs.kedgeutl("snapshot", "restore", file, "--data-dir", restored.data, "--name", "m1",
@@ -54,8 +53,6 @@ def expect_in_snapshot(member, acknowledged):
             lost = [k for k, v in acknowledged.items()
                     if [r.value for r in kv.Range(pb.RangeRequest(key=k), timeout=10).kvs] != [v]]
         expect("the snapshot has every acknowledged write", not lost, str(lost[:5]))
-    finally:
-        restored.close()
 
 
 member = Member()

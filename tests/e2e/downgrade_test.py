@@ -55,9 +55,6 @@ def test_a_stop_converts_the_directory_until_the_downgrade_is_cancelled(member):
 
 
 for test in tally.scenarios(globals()):
-    one = Member("--heartbeat-interval=10", "--election-timeout=100")
-    try:
+    with Member("--heartbeat-interval=10", "--election-timeout=100") as one:
         tally.scenario(test, one, state=one.output)
-    finally:
-        one.close()
 tally.end()

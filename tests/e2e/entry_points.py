@@ -12,6 +12,7 @@ import ssl
 import threading
 
 import programs
+from protobuf_wire import varint
 
 import grpc
 
@@ -58,10 +59,6 @@ def pages():
 
 
 # A request is a dict such as {"1 key": b"k"}. Each field has its number and its name, so that it has both encodings.
-
-def varint(number):
-    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
-
 
 def protobuf(request):
     out = b""

@@ -17,26 +17,13 @@ from etcd3.etcdrpc import rpc_pb2 as pb
 from log import Log
 from member import Member
 from programs import said
+from protobuf_wire import field
 from tally import check, check_equal, wait_for
 
 FLAGS = ["--snapshot-count=5", "--snapshot-catchup-entries=7", "--heartbeat-interval=50", "--election-timeout=600",
          "--auto-compaction-retention=2h", "--cors=https://b:1,https://a:1", "--feature-gates=LeaseCheckpoint=true",
          "--initial-cluster-token=s3cret"]
 NOT_IN_KEDGE = {"git-sha", "go-version", "go-os", "go-arch", "max-cpu-set", "max-cpu-available", "downgrade-check-interval"}
-
-
-def varint(number):
-    return bytes([number & 127 | 128]) + varint(number >> 7) if number > 127 else bytes([number])
-
-
-def field(number, value):
-    if isinstance(value, bytes):
-        return varint(number << 3 | 2) + varint(len(value)) + value
-    return varint(number << 3) + varint(value)
-
-
-def put(stubs, key, value=b"v"):
-    return stubs.kv.Put(pb.PutRequest(key=key, value=value), timeout=60).header.revision
 
 
 def streamed_keys(stubs, request):
@@ -52,7 +39,7 @@ def test_a_stream_with_a_sort_target_is_sorted(member):
     keys = [b"s/%02d" % i for i in reversed(range(25))]
     with Stubs(member) as stubs:
         for key in keys:
-            put(stubs, key)
+            stubs.put(key)
         request = pb.RangeRequest(key=b"s/20", range_end=b"s0", sort_target=pb.RangeRequest.MOD)
         check_equal("one chunk", streamed_keys(stubs, request), keys[:5])
         if member.program == programs.KEDGE:  # etcd repeats keys after its first chunk
@@ -63,7 +50,7 @@ def test_a_stream_with_a_sort_target_is_sorted(member):
 def test_an_explicit_empty_range_end_means_one_key(member):
     with Stubs(member) as stubs:
         for key in b"e1", b"e2":
-            put(stubs, key)
+            stubs.put(key)
         request = field(1, b"e1") + field(2, b"")
         found = stubs.channel.unary_unary("/etcdserverpb.KV/Range")(request, timeout=60)
         check_equal("keys found", pb.RangeResponse.FromString(found).count, 1)
@@ -77,7 +64,7 @@ def test_a_failed_transaction_has_the_exact_revision(member):
     update = [pb.RequestOp(request_put=pb.PutRequest(key=b"t"))]
     with Stubs(member) as stubs:
         for failure in [], [pb.RequestOp(request_range=pb.RangeRequest(key=b"t"))]:
-            before = put(stubs, b"t")
+            before = stubs.put(b"t")
             conflict = pb.TxnRequest(compare=[compare], success=update, failure=failure)
             response = stubs.kv.Txn(conflict, timeout=60)
             check_equal("result and revision", (response.succeeded, response.header.revision), (False, before))
@@ -116,14 +103,13 @@ def test_kedge_starts_without_snap_files(member):
 
 
 def force_new_cluster_refuses_a_store_ahead_of_the_wal():
-    member = Member()
-    wal = os.path.join(member.data, "member/wal")
-    try:
+    with Member() as member:
+        wal = os.path.join(member.data, "member/wal")
         member.start().stop()
         shutil.copytree(wal, member.data + ".wal")
         with Stubs(member.start()) as stubs:
             for _ in range(10):
-                put(stubs, b"k")
+                stubs.put(b"k")
         member.stop()
         shutil.rmtree(wal)
         os.rename(member.data + ".wal", wal)
@@ -131,14 +117,11 @@ def force_new_cluster_refuses_a_store_ahead_of_the_wal():
         member.begin()
         check_equal("exit status", member.process.wait(60), 1)
         check("log ends before the database's last applied entry" in member.output(1), member.output())
-    finally:
-        member.close()
 
 
 def same_startup_line():
     """The same flags, and the same directory, because it is in the line."""
-    member = Member(*FLAGS)
-    try:
+    with Member(*FLAGS) as member:
         lines = []
         for member.program in programs.KEDGE, programs.ETCD:
             log = Log(member)
@@ -148,8 +131,6 @@ def same_startup_line():
             lines.append(settings(member) | {"initial-cluster-token": None})
             shutil.rmtree(member.data, ignore_errors=True)
         check_equal("the line", *lines)
-    finally:
-        member.close()
 
 
 def committed(member):
@@ -160,9 +141,8 @@ def committed(member):
 
 def snapshot_without_v2_data():
     """The test plays an etcd 3.8 leader, whose Raft snapshot has metadata but no data."""
-    cluster = Cluster(2)
-    leader, late = cluster.members
-    try:
+    with Cluster(2) as cluster:
+        leader, late = cluster.members
         cluster.start()
         late.stop()
         shutil.copytree(late.data, late.data + ".old")
@@ -205,18 +185,13 @@ def snapshot_without_v2_data():
         log.wait_for("applied snapshot", 60)
         leader.start()
         check_equal("the key", said(late.wait_ready(), "get", "key", "--consistency=s"), "key\nvalue\n")
-    finally:
-        cluster.close()
 
 
 for program in [programs.KEDGE] + [programs.ETCD] * programs.is_there(programs.ETCD):
-    server = Member(*FLAGS, program=program)
-    try:
+    with Member(*FLAGS, program=program) as server:
         server.start()
         for test in tally.scenarios(dict(globals())):
             tally.scenario(test, server, name=f"{test.__name__} ({os.path.basename(program)})", state=server.output)
-    finally:
-        server.close()
 if programs.is_there(programs.ETCD):
     tally.scenario(same_startup_line)
 tally.scenario(force_new_cluster_refuses_a_store_ahead_of_the_wal)

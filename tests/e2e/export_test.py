@@ -118,14 +118,11 @@ def test_a_kill_leaves_nothing_under_the_name(member, answers, folder):
 
 
 def main():
-    member = Member()
-    try:
+    with Member() as member:
         answers = fill(member)
         for test in tally.scenarios(globals()):
             with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
                 tally.scenario(test, member, answers, folder)
-    finally:
-        member.close()
     tally.end()
 
 

@@ -2,7 +2,6 @@
 """Files are deleted, moved or replaced under a running member. It stops accepting writes and says why, its clients move to
 another member, and a snapshot can still save the data."""
 
-import contextlib
 import glob
 import os
 import shutil
@@ -35,7 +34,7 @@ def replace_with_a_copy(path):
 
 
 def test_the_only_member_keeps_its_data_for_a_snapshot():
-    with contextlib.closing(Cluster(1)) as cluster:
+    with Cluster(1) as cluster:
         member = cluster.start().members[0]
         programs.said(member, "put", "k", "precious")
         programs.said(member, "user", "add", "root:secret")
@@ -62,7 +61,7 @@ def test_the_only_member_keeps_its_data_for_a_snapshot():
 
 
 def test_the_clients_of_a_leader_without_its_database_move():
-    with contextlib.closing(Cluster(3)) as cluster:
+    with Cluster(3) as cluster:
         leader = cluster.start().leader()
         create = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k"))
         with grpc.insecure_channel(leader.endpoint) as channel, urllib.request.urlopen(
@@ -84,7 +83,7 @@ def test_the_clients_of_a_leader_without_its_database_move():
 
 
 def test_a_password_user_gets_the_cause_and_a_snapshot():
-    with contextlib.closing(Cluster(3)) as cluster:
+    with Cluster(3) as cluster:
         leader = cluster.start().leader()
         programs.said(leader, "put", "k", "precious")
         programs.said(leader, "user", "add", "root:secret")

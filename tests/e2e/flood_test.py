@@ -18,16 +18,11 @@ from etcd3.etcdrpc import rpc_pb2 as pb
 import programs
 import tally
 from cluster import Cluster, Stubs
+from programs import ctl
 from tally import equal, expect, wait
 
 REPORTS = "/registry/kyverno.io/admissionreports/"
 PAGES = {"3": "ANSWERS/S", "4": "ONE OF THEM", "5": "WHAT HAPPENED", "1": "Members", "2": "KEYS THAT BEGIN"}
-
-
-def ctl(member, *args, text=None):
-    done = subprocess.run([programs.KEDGECTL, f"--endpoints={member.endpoint}", *args], input=text, text=True,
-                          capture_output=True, env=programs.environment(), timeout=60, check=False)
-    return done.returncode, done.stdout, done.stderr
 
 
 class Flood(threading.Thread):
@@ -172,9 +167,6 @@ def test(cluster):
     wait("the metrics have the groups", lambda: f'kedge_prefix_keys{{prefix="{REPORTS}"' in rows(), 10)
 
 
-members = Cluster(3).start()
-try:
+with Cluster(3).start() as members:
     test(members)
-finally:
-    members.close()
 tally.end()

@@ -20,8 +20,7 @@ def code(call, request, **options):
         return error.code().name
 
 
-member = Member().start()
-try:
+with Member().start() as member:
     big = os.urandom(500000)
     with grpc.insecure_channel(member.endpoint, options=[("grpc.max_receive_message_length", -1),
                                                          ("grpc.max_send_message_length", -1)]) as channel:
@@ -47,6 +46,4 @@ try:
             c.close()
         equal("the whole of it", sum(len(r.value) for r in kv.Range(everything, timeout=30).kvs), 20 * 500000)
     equal("stop", member.stop() in (0, -15), True)
-finally:
-    member.close()
 end()

@@ -53,8 +53,7 @@ def test_a_password_or_token_decides_and_the_certificate_never_does():
 
 
 def test_a_websocket_takes_the_cookie_only_from_its_own_host():
-    member = Member("--bcrypt-cost=4")
-    try:
+    with Member("--bcrypt-cost=4") as member:
         member.start()
         for line in USERS:
             said(member, *line.split())
@@ -74,8 +73,6 @@ def test_a_websocket_takes_the_cookie_only_from_its_own_host():
             answer = page.receive()
             page.close()
             check_equal(f"{cookie} from {origin}", "result" in answer and "canceled" not in answer["result"], allowed)
-    finally:
-        member.close()
 
 
 for test in tally.scenarios(globals()):

@@ -67,8 +67,7 @@ def test_what_does_not_fit_is_refused(program):
 
 def test_reads_never_go_back(*flags):
     """A member that stood still knows less than the others; serializable reads through the proxy don't show it."""
-    cluster = Cluster().start()
-    try:
+    with Cluster().start() as cluster:
         behind = cluster.followers()[0]
         endpoints = ",".join(member.endpoint for member in cluster.members)
         with Proxy(programs.KEDGE, f"--endpoints={endpoints}", *flags) as proxy, Stubs(proxy) as stubs:
@@ -91,34 +90,26 @@ def test_reads_never_go_back(*flags):
             late = [one for one in asked if not one.done()]
             behind.process.send_signal(signal.SIGCONT)
             check_equal("what the one behind said", {one.result().header.revision for one in late}, {newest})
-    finally:
-        cluster.close()
 
 
 def test_the_members_are_followed():
     """The proxy was told of one, which is lost."""
-    cluster = Cluster().start()
-    first = cluster.members[0]
-    try:
+    with Cluster().start() as cluster:
+        first = cluster.members[0]
         with Proxy(programs.KEDGE, f"--endpoints={first.endpoint}", "--endpoints-auto-sync-interval=200ms") as proxy:
             wait_for("the others", lambda: "cluster membership changed" in proxy.output(), 20)
             first.kill()
             cluster.leader()
             check_equal("put", kedgectl("put", "f", "1", endpoints=proxy.endpoint).out, "OK\n")
-    finally:
-        cluster.close()
 
 
-the_member = Member().start()
-try:
+with Member().start() as the_member:
     for server in SERVERS:
         name = os.path.basename(server)
         tally.scenario(test_proxies_register, server, the_member, name=f"proxies register with {name}")
         tally.scenario(test_a_certificate_of_its_own, server, the_member, name=f"a certificate of its own for {name}")
         tally.scenario(test_calls_in_the_log, server, the_member, name=f"calls in the log of {name}")
         tally.scenario(test_what_does_not_fit_is_refused, server, name=f"what does not fit is refused by {name}")
-finally:
-    the_member.close()
 tally.scenario(test_reads_never_go_back, "--experimental-serializable-ordering")
 tally.scenario(test_the_members_are_followed)
 tally.end()

@@ -132,7 +132,7 @@ def test_a_common_name_is_refused(folder):
 
 def test_a_frozen_member_is_avoided():
     """Two separate clusters are enough: the proxy does not know the difference."""
-    with contextlib.closing(Member()) as frozen, contextlib.closing(Member()) as healthy:
+    with Member() as frozen, Member() as healthy:
         frozen.start()
         healthy.start()
         with Proxy(KEDGE, f"--endpoints={frozen.endpoint},{healthy.endpoint}", "--dial-keepalive-timeout=1s") as proxy, \
@@ -155,7 +155,7 @@ def test_a_frozen_member_is_avoided():
             wait_for("it is used again", lambda: responders(60) == 2)
 
 
-with contextlib.closing(Member("--bcrypt-cost=4")) as the_member:
+with Member("--bcrypt-cost=4") as the_member:
     said(the_member.start(), "put", "neighbour/payroll", "1")
     address = f"127.0.0.1:{free_port()}"
     with Proxy(KEDGE, f"--endpoints={the_member.endpoint}", "--namespace=ns/", f"--advertise-client-url={address}",

@@ -124,8 +124,7 @@ def test_openshift(program):
         shutil.rmtree(folder)
 
 
-the_member = Member().start()
-try:
+with Member().start() as the_member:
     for server in SERVERS:
         name = server.rsplit("/", 1)[1]
         tally.scenario(test_calls_go_through, server, the_member, name=f"calls go through {name}")
@@ -133,6 +132,4 @@ try:
     tally.scenario(test_large_answers, the_member)
     tally.scenario(test_a_members_refusal_is_passed_on)
     tally.scenario(test_openshift, programs.KEDGE)  # etcd's own wants a certificate without a common name
-finally:
-    the_member.close()
 tally.end()

@@ -9,17 +9,14 @@ import time
 import programs
 import tally
 from cluster import Cluster
+from programs import ctl
 from tally import equal, expect, wait
 
 LINE = re.compile(r"\s*(\d+)  (\S+)\s+(created|updated|deleted)  (?:\S+  )?(.*)")
 
 
-def kedgectl(member, *args):
-    return programs.kedgectl(*args, endpoints=member.endpoint)
-
-
 def history(cluster, *args):
-    result = kedgectl(cluster.running()[0], "history", *args)
+    result = ctl(cluster.running()[0], "history", *args)
     return result, [LINE.fullmatch(line) for line in result.out.splitlines()]
 
 
@@ -29,7 +26,7 @@ def write(cluster, seen, count, order):
         member = order.choice(cluster.running())
         key = f"/h/{order.randrange(4)}"
         command = ("del", key) if order.random() < 0.2 else ("put", key, str(i))
-        result = kedgectl(member, *command, "-w", "json")
+        result = ctl(member, *command, "-w", "json")
         revision = int(re.search(r'"revision":(\d+)', result.out)[1]) if result.status == 0 else 0
         if revision and (command[0] == "put" or '"deleted":' in result.out):
             seen[revision] = "deleted" if command[0] == "del" else "written"
@@ -40,9 +37,9 @@ def test(cluster):
     write(cluster, seen, 30, order)
     first, leader = len(seen), cluster.leader()
     target = next(m for m in cluster.members if m is not leader)
-    status = kedgectl(target, "endpoint", "status", "-w", "json")
+    status = ctl(target, "endpoint", "status", "-w", "json")
     member_id = re.search(r'"member_id":(\d+)', status.out)[1]
-    equal("leadership moves", kedgectl(leader, "move-leader", f"{int(member_id):x}").status, 0)
+    equal("leadership moves", ctl(leader, "move-leader", f"{int(member_id):x}").status, 0)
     wait("there is another leader", lambda: cluster.leader() is target)
     write(cluster, seen, 30, order)
     expect("there are writes of both terms", len(seen) > first > 5, seen)
@@ -57,7 +54,7 @@ def test(cluster):
 
     newest = max(seen)
     time.sleep(2.1)
-    equal("a change from now", kedgectl(target, "put", "/h/0", "now").status, 0)
+    equal("a change from now", ctl(target, "put", "/h/0", "now").status, 0)
     _, lines = history(cluster, "/h/", "--prefix", "--since=1s")
     equal("--since leaves out what was before", [int(line[1]) for line in lines], [newest + 1])
     seen[newest + 1] = "written"
@@ -76,9 +73,9 @@ def test(cluster):
     _, lines = history(cluster, "/many/", "--prefix", "--limit=1000")
     equal("each of them has its author", [line[4].startswith("kedgectl from 127.0.0.1:") for line in lines], [True] * 100)
 
-    lease = kedgectl(leader, "lease", "grant", "2").out.split()[1]
-    equal("a key with a lease", kedgectl(leader, "put", f"--lease={lease}", "/leased", "1").status, 0)
-    wait("it goes with it", lambda: kedgectl(leader, "get", "/leased").out == "", 20)
+    lease = ctl(leader, "lease", "grant", "2").out.split()[1]
+    equal("a key with a lease", ctl(leader, "put", f"--lease={lease}", "/leased", "1").status, 0)
+    wait("it goes with it", lambda: ctl(leader, "get", "/leased").out == "", 20)
     _, lines = history(cluster, "/leased")
     expect("nobody deleted it: it had a lease", len(lines) == 2 and lines[0] and lease in lines[0][4], lines)
 
@@ -86,10 +83,10 @@ def test(cluster):
     others = [member for member in cluster.members if member is not asked]
     for member in others:
         member.process.send_signal(signal.SIGSTOP)
-    equal("a client that gives up", kedgectl(asked, "put", "/doubt", "1", "--command-timeout=1s").status != 0, True)
+    equal("a client that gives up", ctl(asked, "put", "/doubt", "1", "--command-timeout=1s").status != 0, True)
     for member in others:
         member.process.send_signal(signal.SIGCONT)
-    wait("its write comes all the same", lambda: kedgectl(asked, "get", "/doubt").out != "", 20)
+    wait("its write comes all the same", lambda: ctl(asked, "get", "/doubt").out != "", 20)
     _, lines = history(cluster, "/doubt")
     expect("with its author", len(lines) == 1 and lines[0] and lines[0][4].startswith("kedgectl from"), lines)
 

@@ -22,6 +22,7 @@ from etcd3.etcdrpc import rpc_pb2 as pb
 import tally
 from cluster import Cluster, Stubs
 from programs import KEDGEUTL, skip_without_failpoints
+from protobuf_wire import field
 from tally import Skipped, check, until, wait_for
 
 VALUE = bytes(1000000)
@@ -271,17 +272,6 @@ def test_a_leader_stops_while_the_receiver_takes_nothing(cluster):
     check(not installed(late), "all of the image was there before it stopped")
 
 
-def varint(number):
-    return bytes([number & 127 | 128]) + varint(number >> 7) if number > 127 else bytes([number])
-
-
-def field(number, value):
-    """Of a protobuf message."""
-    if isinstance(value, bytes):
-        return varint(number << 3 | 2) + varint(len(value)) + value
-    return varint(number << 3) + varint(value)
-
-
 def post_and_reset(member, index, database, delay):
     """An image that nobody needs, from a sender that is gone before the answer: its connection is reset."""
     with urllib.request.urlopen(member.peer_url + "/members") as answer:
@@ -309,11 +299,8 @@ def test_an_image_whose_sender_goes_while_it_is_saved_leaves_nothing(cluster):
 
 
 def on_a_cluster(test):
-    cluster = Cluster(3, "--snapshot-count=20", "--max-wals=1", "--snapshot-catchup-entries=1", "--quota-backend-bytes=8000000000")
-    try:
+    with Cluster(3, "--snapshot-count=20", "--max-wals=1", "--snapshot-catchup-entries=1", "--quota-backend-bytes=8000000000") as cluster:
         tally.scenario(lambda: test(cluster.start()), name=test.__name__, state=cluster.last_words)
-    finally:
-        cluster.close()
 
 
 for each in tally.scenarios(globals()):

@@ -36,8 +36,7 @@ def test_a_store_is_read_by_who_may_write_nothing(member):
 
 
 def main():
-    member = Member()
-    try:
+    with Member() as member:
         member.start()
         for i in range(5):
             said(member, "put", f"k{i}", "x" * 1000)
@@ -57,8 +56,6 @@ def main():
         expect("nothing", kedgeutl("check", member.data + "/nosuch"), 1, "No such file or directory")
         expect("no folder", kedgeutl("defrag", "--data-dir="), 1, "(stat member/snap/db: no such file or directory)")
         expect("no argument", kedgeutl("check"), 128, "requires the data directory")
-    finally:
-        member.close()
     tally.end()
 
 

@@ -24,10 +24,6 @@ def failure(call):
         return error.code().name, error.details(), time.monotonic() - begin
 
 
-def put(stubs, key=b"k", timeout=20):
-    return stubs.kv.Put(pb.PutRequest(key=key, value=b"v"), timeout=timeout)
-
-
 # --- leases ---
 
 
@@ -49,8 +45,7 @@ def test_leases_through_any_member(cluster):
     with Stubs(cluster.followers()[0]) as s:
         expect("a keepalive of no lease", keepalive(s, 12345) == 0)
         expect("time to live of no lease", s.lease.LeaseTimeToLive(pb.LeaseTimeToLiveRequest(ID=12345), timeout=10).TTL == -1)
-        time.sleep(7)
-        expect("a lease that nobody renews ends", s.kv.Range(pb.RangeRequest(key=b"leased"), timeout=10).count == 0)
+        expect("a lease that nobody renews ends", tally.until(lambda: s.kv.Range(pb.RangeRequest(key=b"leased"), timeout=10).count == 0, 7, 0.1))
 
 
 def test_all_keys_of_a_lease_through_any_member(cluster):
@@ -94,7 +89,7 @@ def test_a_leader_that_is_stopped_hands_over_first(cluster):
         last = time.monotonic()
         with Stubs(other) as s:
             while not stopped.is_set():
-                put(s)
+                s.put(b"k")
                 gaps.append(time.monotonic() - last)
                 last = time.monotonic()
 
@@ -118,7 +113,7 @@ def test_a_killed_leader_is_replaced_soon(cluster):
         leader.kill()
         begin = time.monotonic()
         with Stubs(other) as s:
-            while failure(lambda: put(s, timeout=0.2))[0] != "OK":
+            while failure(lambda: s.put(b"k", timeout=0.2))[0] != "OK":
                 pass
         expect("served again within six election timeouts", time.monotonic() - begin < 6, time.monotonic() - begin)
         leader.start()
@@ -140,7 +135,7 @@ def test_restarts_one_after_the_other_cost_nobody_an_error(cluster):
             with Stubs(member) as s:
                 try:
                     while not stopped.is_set() and member.name not in leaving:
-                        put(s, b"rolling/%d" % number)
+                        s.put(b"rolling/%d" % number)
                         counts.append(number)
                 except grpc.RpcError as error:
                     errors.append((error.code().name, error.details()))
@@ -167,7 +162,7 @@ def test_restarts_one_after_the_other_cost_nobody_an_error(cluster):
 
 def test_without_a_quorum(cluster):
     with Stubs(cluster.followers()[0]) as s:
-        put(s, b"old")
+        s.put(b"old")
     watched = {}
 
     def watch(name, metadata):
@@ -207,7 +202,7 @@ def test_without_a_quorum(cluster):
         expect("status", status.leader == 0, status)
         results = {}
         calls = {
-            "put": lambda: put(s, b"y"),
+            "put": lambda: s.put(b"y"),
             "read": lambda: s.kv.Range(pb.RangeRequest(key=b"old"), timeout=20),
             "keepalive": lambda: keepalive_long(s),
         }
@@ -236,18 +231,15 @@ def test_without_a_quorum(cluster):
     for member in cluster.members:
         member.wait_ready()
     with Stubs(left) as s:
-        expect("all is well again", failure(lambda: put(s))[0] == "OK")
+        expect("all is well again", failure(lambda: s.put(b"k"))[0] == "OK")
     cluster.same_hash()
 
 
 def main():
-    cluster = Cluster(3, program=sys.argv[1] if len(sys.argv) > 1 else None)
-    try:
+    with Cluster(3, program=sys.argv[1] if len(sys.argv) > 1 else None) as cluster:
         cluster.start()
         for test in tally.scenarios(globals()):
             test(cluster)
-    finally:
-        cluster.close()
     tally.end()
 
 

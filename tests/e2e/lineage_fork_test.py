@@ -5,7 +5,6 @@ import os
 import shutil
 
 import tally
-from backup import metric
 from lineages import (
     ARCHIVE,
     archived,
@@ -15,6 +14,7 @@ from lineages import (
     run_scenarios,
     start_archiving,
 )
+from metrics_page import metric
 from programs import kedgectl
 from tally import check, check_equal, wait_for
 

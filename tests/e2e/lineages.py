@@ -9,9 +9,10 @@ from typing import Any
 
 import tally
 from archive import live_hash, restored, revision_of
-from backup import metric, wait_for_first_backup
+from backup import wait_for_first_backup
 from cluster import Cluster
 from member import Member
+from metrics_page import metric
 from programs import Result, kedgeutl, said
 from tally import check, wait_for
 

@@ -55,9 +55,6 @@ def test_a_full_file_gets_another_name(member):
 
 
 for test in tally.scenarios(globals()):
-    server = Member()
-    try:
+    with Member() as server:
         tally.scenario(test, server, state=server.output)
-    finally:
-        server.close()
 tally.end()

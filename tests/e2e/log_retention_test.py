@@ -51,14 +51,11 @@ def test_a_stopped_follower_catches_up_without_a_snapshot(cluster):
 
 
 def main():
-    cluster = Cluster(3, "--unsafe-no-fsync", *sys.argv[1:])
-    for member in cluster.members:
-        member.environment["KEDGE_TEST_WAL_SEGMENT_BYTES"] = str(64 << 10)
-    try:
+    with Cluster(3, "--unsafe-no-fsync", *sys.argv[1:]) as cluster:
+        for member in cluster.members:
+            member.environment["KEDGE_TEST_WAL_SEGMENT_BYTES"] = str(64 << 10)
         cluster.start()
         tally.in_turn(tally.scenarios(globals()), cluster, state=cluster.last_words)
-    finally:
-        cluster.close()
     tally.end()
 
 

@@ -54,9 +54,8 @@ def use_secrets(member):
 
 def test_a_members_logs(kind, folder):
     audit = os.path.join(folder, f"audit-{kind[:3]}")
-    member = Member(f"--auth-token={kind}", "--bcrypt-cost=4", "--log-level=debug", "--warning-apply-duration=1ns",
-                    "--warning-unary-request-duration=1ns", f"--audit-log={audit}")
-    try:
+    with Member(f"--auth-token={kind}", "--bcrypt-cost=4", "--log-level=debug", "--warning-apply-duration=1ns",
+                "--warning-unary-request-duration=1ns", f"--audit-log={audit}") as member:
         secrets = use_secrets(member.start())
         wait_for("a slow request is logged", lambda: "request stats" in member.output(100000))
         member.stop()
@@ -64,8 +63,6 @@ def test_a_members_logs(kind, folder):
             logs = member.output(100000) + file.read()
         for secret in secrets:
             check(secret not in logs, f"a log contains {secret}")
-    finally:
-        member.close()
 
 
 def test_a_misspelled_variable():

@@ -13,9 +13,9 @@ import types
 import control_plane
 import programs
 import tally
-from backup import metric
 from cluster import Cluster
 from control_plane import KUBECTL, ControlPlane, Refused, name
+from metrics_page import metric
 from ports import free_port
 from tally import equal, expect, wait
 

@@ -69,12 +69,9 @@ def test_the_events_of_one_deletion_are_seen_whole(member):
 def main():
     if programs.has_sanitizer():
         tally.skip_all("a million rows take minutes in this build")
-    member = Member(f"--max-txn-ops={A_TXN}")
-    try:
+    with Member(f"--max-txn-ops={A_TXN}") as member:
         fill(member.start())
         tally.in_turn(tally.scenarios(globals()), member, state=member.output)
-    finally:
-        member.close()
     tally.end()
 
 

@@ -10,19 +10,21 @@ import urllib.request
 
 import programs
 import tally
+from log import Log
 from ports import free_port
 
 
 class Member:
     """One member: by itself, or, with `initial` set before it starts, one of several."""
 
-    def __init__(self, *flags, program=None, name="m1", scheme="http"):
-        """scheme https: the flags have certificates (certificates.py)."""
+    def __init__(self, *flags, program=None, name="m1", scheme="http", data=None, ports=None):
+        """scheme https: the flags have certificates (certificates.py). data: a data directory that the caller removes, with
+        the log beside it. ports: for clients and for peers."""
         self.name, self.scheme = name, scheme
         self.program = program or programs.KEDGE
-        self.folder = tempfile.mkdtemp(prefix="kedge-e2e.")
-        self.data = os.path.join(self.folder, "data")
-        self.port, self.peer_port = free_port(), free_port()
+        self.folder = None if data else tempfile.mkdtemp(prefix="kedge-e2e.")
+        self.data = data or os.path.join(self.folder, "data")
+        self.port, self.peer_port = ports or (free_port(), free_port())
         self.endpoint = f"127.0.0.1:{self.port}"
         self.peer_url = f"{scheme}://127.0.0.1:{self.peer_port}"
         self.pages = None  # where they are, if not at the endpoint
@@ -34,7 +36,13 @@ class Member:
         self.environment = {}  # besides this process's own
         self.under = []  # a command that starts it: prlimit, nice
         self.process = None
-        self.log = open(os.path.join(self.folder, "log"), "ab+")
+        self.log = open(f"{data}.log" if data else os.path.join(self.folder, "log"), "ab+")
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.close()
 
     def start(self, wait=60):
         self.begin()
@@ -50,17 +58,26 @@ class Member:
             stdout=self.log, stderr=self.log,
             env=programs.environment(**self.environment))
 
-    def wait_ready(self, wait=60):
+    def get(self, path, timeout=60):
+        """The text of an HTTP page, such as /metrics. Raises OSError unless its status is 200."""
+        with urllib.request.urlopen((self.pages or f"http://{self.endpoint}") + path, timeout=timeout) as response:
+            return response.read().decode()
+
+    def is_ready(self, timeout=1):
+        try:
+            self.get("/readyz", timeout)
+        except OSError:
+            return False
+        return True
+
+    def wait_ready(self, wait=60, pause=0.01):
         end = time.monotonic() + wait
         while time.monotonic() < end:
             if self.process.poll() is not None:
                 raise RuntimeError(f"the server ended with {self.process.returncode}:\n{self.output()}")
-            try:
-                with urllib.request.urlopen((self.pages or f"http://{self.endpoint}") + "/readyz", timeout=1) as answer:
-                    if answer.status == 200:
-                        return self
-            except OSError:
-                time.sleep(0.01)
+            if self.is_ready():
+                return self
+            time.sleep(pause)
         raise RuntimeError(f"the server is not ready after {wait} s:\n{self.output()}")
 
     def running(self):
@@ -70,11 +87,11 @@ class Member:
         self.process.send_signal(signal.SIGKILL)
         self.process.wait()
 
-    def stop(self):
-        if self.process is not None and self.process.poll() is None:
+    def stop(self, wait=30):
+        if self.running():
             self.process.send_signal(signal.SIGTERM)
             try:
-                self.process.wait(30)
+                self.process.wait(wait)
             except subprocess.TimeoutExpired:
                 self.kill()
                 raise
@@ -85,27 +102,37 @@ class Member:
         with open(f"/proc/{self.process.pid}/status") as f:
             return next(int(line.split()[1]) for line in f if line.startswith("RssAnon:"))
 
+    def cpu_seconds(self):
+        """Of the process, including threads that have exited, in steps of 10 ms."""
+        with open(f"/proc/{self.process.pid}/stat") as f:
+            fields = f.read().rsplit(")", 1)[1].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+    def turns(self):
+        """The statistics of kedge's event loop since the last call."""
+        log = Log(self)
+        self.process.send_signal(signal.SIGUSR1)
+        return log.wait_for("event loop statistics", 60)[0]
+
     def output(self, lines=30):
         self.log.flush()
         with open(self.log.name, "rb") as f:
             return b"\n".join(f.read().splitlines()[-lines:]).decode(errors="replace")
 
     def close(self):
-        if self.process is not None and self.process.poll() is None:
+        if self.running():
             self.kill()
         self.log.close()
-        shutil.rmtree(self.folder, ignore_errors=True)
+        if self.folder:
+            shutil.rmtree(self.folder, ignore_errors=True)
 
 
 def on_one_member(tests, prepare=lambda member: None, folders=False):
     """Scenarios that share a member; prepare writes to it before. folders: each gets an empty folder too. Ends the test."""
-    member = Member()
-    try:
+    with Member() as member:
         prepare(member.start())
         for test in tests:
             with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
                 if not tally.scenario(test, member, *([folder] if folders else []), state=member.output) and not member.running():
                     member.start()
-    finally:
-        member.close()
     tally.end()

@@ -171,11 +171,8 @@ def test_auto_promote_works_with_authentication(cluster):
 
 
 def on_cluster(size, tests, *flags, program=None):
-    cluster = Cluster(size, "--strict-reconfig-check=false", *flags, program=program)
-    try:
+    with Cluster(size, "--strict-reconfig-check=false", *flags, program=program) as cluster:
         tally.in_turn(tests, cluster.start(), state=cluster.last_words)
-    finally:
-        cluster.close()
 
 
 on_cluster(3, [test_bad_requests_change_nothing, test_a_failed_member_is_replaced_across_interruptions,

@@ -21,8 +21,7 @@ def refused(what, call):
 
 BROKEN = (["ftp://127.0.0.1:1"], ["http://127.0.0.1"], ["127.0.0.1:2380"], ["http://127.0.0.1:1/x"], [])
 
-member = Member().start()
-try:
+with Member().start() as member:
     with Stubs(member) as s:
         for urls in BROKEN:
             refused(f"add {urls}", lambda: s.cluster.MemberAdd(pb.MemberAddRequest(peerURLs=urls), timeout=10))
@@ -37,6 +36,4 @@ try:
     member.stop()
     member.start()
     expect("stop", member.stop() in (0, -15))
-finally:
-    member.close()
 end()

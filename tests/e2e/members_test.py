@@ -104,7 +104,7 @@ def test_what_is_refused(cluster):
     one, other, identities = cluster.members[0], cluster.members[1], ids(cluster)
     exists, gone = "etcdserver: Peer URLs already exists", "etcdserver: member not found"
     taken = {"peerURLs": [other.peer_url]}
-    time.sleep(5.2)  # so long must members be connected before any is added
+    cluster.wait_connected()
     refused(PRECONDITION, exists, one, "cluster/member/add", taken)
     refused(PRECONDITION, exists, one, "cluster/member/add", {**taken, "isLearner": True})
     refused(INVALID, "etcdserver: given member URLs are invalid", one, "cluster/member/add",
@@ -324,13 +324,10 @@ KEDGES = [test_a_wiped_member_is_told_how_to_come_back, test_a_member_on_an_old_
 
 
 def main():
-    cluster = Cluster(3, "--snapshot-count=100", program=PROGRAM)
-    try:
+    with Cluster(3, "--snapshot-count=100", program=PROGRAM) as cluster:
         cluster.start()
         tests = [test for test in tally.scenarios(globals()) if OWN or test not in KEDGES]
         tally.in_turn(tests, cluster, state=cluster.last_words)
-    finally:
-        cluster.close()
     tally.end()
 
 

@@ -1,7 +1,6 @@
 """A member's /metrics, as Prometheus reads it."""
 
 import re
-import urllib.request
 
 SAMPLE = re.compile(r"([a-z_A-Z0-9]+)(?:\{(.*)\})? (\S+)")
 LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
@@ -11,8 +10,7 @@ class Page:
     """types: of each family; rows: (name, labels as a dict, value)."""
 
     def __init__(self, member):
-        with urllib.request.urlopen(f"http://{member.endpoint}/metrics", timeout=10) as answer:
-            lines = answer.read().decode().splitlines()
+        lines = member.get("/metrics").splitlines()
         self.types = dict(line.split()[2:4] for line in lines if line.startswith("# TYPE"))
         self.rows = []
         for line in lines:
@@ -28,3 +26,8 @@ class Page:
         """Type, names of labels, and a histogram's bounds."""
         rows = [(name, labels) for name, labels, _ in self.rows if name.removesuffix("_bucket") == family]
         return (self.types[family], {tuple(sorted(labels)) for _, labels in rows}, {labels.get("le") for _, labels in rows})
+
+
+def metric(member, name):
+    """The value of a metric without labels, which must exist."""
+    return float(re.search(rf"^{name} (\S+)$", member.get("/metrics"), re.MULTILINE)[1])

@@ -16,18 +16,15 @@ REFERENCE = Path(__file__).parents[2] / "docs/reference/metrics.md"
 
 
 def test_the_reference_has_every_metric_with_its_type(directory):
-    member = Member(f"--backup-dir={directory}", "--backup-log=1s", f"--audit-log={directory}/audit",
-                    "--enable-distributed-tracing", f"--distributed-tracing-address=127.0.0.1:{free_port()}")
-    member.peer_url = member.peer_url.replace("http:", "https:")
-    member.initial = f"{member.name}={member.peer_url}"
-    member.flags.append("--peer-auto-tls")
-    try:
+    with Member(f"--backup-dir={directory}", "--backup-log=1s", f"--audit-log={directory}/audit",
+                "--enable-distributed-tracing", f"--distributed-tracing-address=127.0.0.1:{free_port()}") as member:
+        member.peer_url = member.peer_url.replace("http:", "https:")
+        member.initial = f"{member.name}={member.peer_url}"
+        member.flags.append("--peer-auto-tls")
         member.start()
         check_equal("put", kedgectl("put", "/a/b", "c", endpoints=member.endpoint).status, 0)
         wait_for("the prefix metrics", lambda: "kedge_prefix_keys" in Page(member).types)
         exported = {(name, kind) for name, kind in Page(member).types.items() if name.startswith("kedge_")}
-    finally:
-        member.close()
     documented = set(re.findall(r"^\| `(kedge_\w+)` \| (\w+) \|", REFERENCE.read_text(), re.MULTILINE))
     check_equal("exported but not documented", exported - documented, set())
     check_equal("documented but not exported", documented - exported, set())

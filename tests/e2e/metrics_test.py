@@ -27,8 +27,7 @@ LEFT_OUT = Path(__file__).parent.parent / "data" / "metrics-not-shown.tsv"
 
 
 def test_three_members_and_one_that_goes(_):
-    cluster = Cluster(3, "--metrics=extensive").start()
-    try:
+    with Cluster(3, "--metrics=extensive").start() as cluster:
         for i in range(20):
             check_equal("put", kedgectl("put", f"k{i}", "v", endpoints=cluster.members[i % 3].endpoint).status, 0)
         pages = [Page(m) for m in cluster.members]
@@ -46,23 +45,18 @@ def test_three_members_and_one_that_goes(_):
         check_equal("reached", Page(cluster.leader()).value("etcd_network_active_peers"), 1)
         cluster.leader().stop()
         wait_for("no leader", lambda: Page(left).value("etcd_server_has_leader") == 0)
-    finally:
-        cluster.close()
 
 
 def test_disk_writes_are_counted_for_the_wal_and_the_backend(_):
     def written(to):
         return Page(member).value("kedge_disk_written_bytes_total", to=to)
 
-    member = Member().start()
-    try:
+    with Member().start() as member:
         wal, backend = written("wal"), written("backend")
         for i in range(12):
             check_equal("put", kedgectl("put", f"k{i}", "v" * 100000, endpoints=member.endpoint).status, 0)
         check(written("wal") >= wal + 1200000, "the WAL has all values")
         wait_for("the backend has the first mebibyte", lambda: written("backend") >= backend + 1000000)
-    finally:
-        member.close()
 
 
 def test_a_page_takes_some_turns_in_which_who_asked_may_go(_):
@@ -93,8 +87,7 @@ def test_a_page_takes_some_turns_in_which_who_asked_may_go(_):
 def test_it_looks_like_etcds(etcd):
     if etcd is None:
         raise tally.Skipped("there is no build/interop/bin/etcd")
-    kedge = Member("--metrics=extensive")
-    try:
+    with Member("--metrics=extensive") as kedge:
         for member in (kedge.start(), etcd.start()):
             for command in (["put", "a", "b"], ["get", "a"], ["compaction", "2"], ["lease", "grant", "60"], ["get", "a", "--rev=1"]):
                 kedgectl(*command, endpoints=member.endpoint)
@@ -109,8 +102,6 @@ def test_it_looks_like_etcds(etcd):
                 check_equal(family, ours.shape(family), theirs.shape(family))
         rows = [{(n, *sorted(l.items())) for n, l, _ in p.rows if n.startswith("grpc_server_handled")} for p in (ours, theirs)]
         check_equal("methods", rows[0] ^ rows[1], set())
-    finally:
-        kedge.close()
 
 
 other = Member("--metrics=extensive", program=ETCD) if is_there(ETCD) else None

@@ -4,7 +4,6 @@
 import json
 import os
 import threading
-from contextlib import closing
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import tally
@@ -25,7 +24,7 @@ def start(member, endpoint=None):
 
 
 def test_check_reports_members_and_steps():
-    with closing(Member()) as member:
+    with Member() as member:
         start(member)
         ran = kedgectl("migrate", "check", "-w", "json", f"--data-dir={member.data}", "--command-timeout=60s",
                        endpoints=member.endpoint)
@@ -41,7 +40,7 @@ def test_check_reports_members_and_steps():
 
 
 def test_check_reads_the_http_endpoints_over_tls():
-    with closing(Member("--auto-tls", "--peer-auto-tls", scheme="https")) as member:
+    with Member("--auto-tls", "--peer-auto-tls", scheme="https") as member:
         start(member, f"https://{member.endpoint}")
         ran = kedgectl("migrate", "check", "-w", "json", "--insecure-skip-tls-verify", "--command-timeout=60s",
                        endpoints=f"https://{member.endpoint}")
@@ -50,7 +49,7 @@ def test_check_reads_the_http_endpoints_over_tls():
 
 def refuses_to_join(version, text):
     """The peer port of an old cluster, to which this member was added."""
-    with closing(Member(name="new")) as member:
+    with Member(name="new") as member:
         asked = []
 
         class Peer(BaseHTTPRequestHandler):

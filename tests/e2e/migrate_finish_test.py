@@ -76,8 +76,7 @@ def test_the_hold_outlasts_the_last_etcd_and_is_logged_once(cluster, _):
 
 
 def test_a_restored_snapshot_is_not_held(cluster, _):
-    member = Member("--unsafe-no-fsync")
-    try:
+    with Member("--unsafe-no-fsync") as member:
         with tempfile.TemporaryDirectory() as folder:
             saved = kedgectl("snapshot", "save", f"{folder}/s.db", endpoints=cluster.members[0].endpoint)
             tally.equal(f"snapshot save: {saved.errors}", saved.status, 0)
@@ -86,8 +85,6 @@ def test_a_restored_snapshot_is_not_held(cluster, _):
             tally.equal(f"snapshot restore: {restored.errors}", restored.status, 0)
         member.start()
         tally.wait_for("the cluster version is 3.7", lambda: versions(member.peer_url)["etcdcluster"] == "3.7.0")
-    finally:
-        member.close()
 
 
 def test_finish_raises_the_version_through_a_follower(cluster, _):
@@ -100,17 +97,14 @@ def test_finish_raises_the_version_through_a_follower(cluster, _):
 
 
 def main():
-    cluster = Cluster(3, "--unsafe-no-fsync")
-    etcd = http.server.ThreadingHTTPServer(("127.0.0.1", cluster.members[2].peer_port), OldEtcd)
-    threading.Thread(target=etcd.serve_forever, args=(0.05,), daemon=True).start()
-    try:
+    with Cluster(3, "--unsafe-no-fsync") as cluster:
+        etcd = http.server.ThreadingHTTPServer(("127.0.0.1", cluster.members[2].peer_port), OldEtcd)
+        threading.Thread(target=etcd.serve_forever, args=(0.05,), daemon=True).start()
         for member in cluster.members[:2]:
             member.begin()
         for member in cluster.members[:2]:
             member.wait_ready()
         tally.in_turn(tally.scenarios(globals()), cluster, etcd, state=cluster.last_words)
-    finally:
-        cluster.close()
     tally.end()
 
 

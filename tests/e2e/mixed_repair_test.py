@@ -92,12 +92,9 @@ def test_the_database_comes_from_the_kedge_follower(cluster):
 def test_a_duplicate_of_a_running_member_exits(cluster):
     """If it waited, it would have the member removed as soon as that one is stopped for a while."""
     member = cluster.members[0]
-    duplicate = Member(*member.flags, "--self-heal=replace", name=member.name)
-    duplicate.peer_url, duplicate.initial = member.peer_url, member.initial
-    try:
+    with Member(*member.flags, "--self-heal=replace", name=member.name) as duplicate:
+        duplicate.peer_url, duplicate.initial = member.peer_url, member.initial
         refusal(duplicate, f"already answers at {member.peer_url}")
-    finally:
-        duplicate.close()
 
 
 def test_a_wrong_wal_dir_is_no_lost_wal(cluster):
@@ -131,15 +128,12 @@ def test_without_a_quorum_the_advice_names_the_survivor(cluster):
 
 
 def on_cluster(etcd_count, *tests):
-    cluster = Cluster(3, *FAST, *SHORT_WAL)
-    try:
+    with Cluster(3, *FAST, *SHORT_WAL) as cluster:
         for member in cluster.members[-etcd_count:]:
             member.program = programs.ETCD
         fill(cluster.start(120).members[0])
         wait_for_checkpoint(cluster.members[0])
         tally.in_turn(tests, cluster, state=cluster.last_words)
-    finally:
-        cluster.close()
 
 
 def main():

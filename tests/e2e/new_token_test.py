@@ -43,9 +43,6 @@ def test_a_new_token_starts_a_new_cluster(cluster):
     check_equal("the old cluster's keys", said(old, "get", "old", "--consistency=s"), "old\n1\n")
 
 
-members = Cluster(3, "--initial-cluster-token=old")
-try:
+with Cluster(3, "--initial-cluster-token=old") as members:
     tally.in_turn(tally.scenarios(globals()), members.start(), state=members.last_words)
-finally:
-    members.close()
 tally.end()

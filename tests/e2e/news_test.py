@@ -38,8 +38,7 @@ def status_of(member, page):
 
 
 def test_a_store_over_its_quota():
-    member = Member("--quota-backend-bytes=8000000")
-    try:
+    with Member("--quota-backend-bytes=8000000") as member:
         log = Log(member)
         member.start()
         with Stubs(member) as stubs:
@@ -52,13 +51,10 @@ def test_a_store_over_its_quota():
             stubs.maintenance.Alarm(pb.AlarmRequest(action=pb.AlarmRequest.DEACTIVATE, alarm=pb.NOSPACE, memberID=me), timeout=5)
             disarmed = log.wait_for("alarm disarmed")[0]
             check_equal("its end", (disarmed["alarm"], disarmed["from"]), ("NOSPACE", f"{me:x}"))
-    finally:
-        member.close()
 
 
 def test_an_alarm_of_another_member_and_a_start_with_it():
-    member = Member()
-    try:
+    with Member() as member:
         log = Log(member)
         member.start()
         with Stubs(member) as stubs:
@@ -71,13 +67,10 @@ def test_an_alarm_of_another_member_and_a_start_with_it():
         log = Log(member)
         member.begin()  # with this alarm it never says that it is ready
         check_equal("at the next start", log.wait_for("alarm is active")[0]["alarm"], "CORRUPT")
-    finally:
-        member.close()
 
 
 def test_an_interrupted_compaction_is_logged_after_the_restart():
-    member = Member()
-    try:
+    with Member() as member:
         log = Log(member)
         with Stubs(member.start()) as stubs, grpc.insecure_channel(member.endpoint, [("grpc.http2.bdp_probe", 0)]) as channel:
             for i in range(16):
@@ -92,13 +85,10 @@ def test_an_interrupted_compaction_is_logged_after_the_restart():
         check_equal("lines before the restart", log.lines("finished scheduled compaction"), [])
         member.start()
         check_equal("its revision", log.wait_for("finished scheduled compaction", 60)[0]["compact-revision"], revision)
-    finally:
-        member.close()
 
 
 def test_compactions_the_version_and_snapshots():
-    member = Member()
-    try:
+    with Member() as member:
         log = Log(member)
         member.start()
         check_equal("the cluster's version", log.wait_for("set initial cluster version")[0]["cluster-version"], "3.7.0")
@@ -117,8 +107,6 @@ def test_compactions_the_version_and_snapshots():
         member.stop()
         member.start()
         check_equal("told again after a restart", log.lines("finished scheduled compaction"), [])
-    finally:
-        member.close()
 
 
 def test_a_log_that_nobody_reads_stops_nobody():
@@ -138,8 +126,7 @@ def test_a_log_that_nobody_reads_stops_nobody():
 
 
 def test_a_leader_that_is_held_up():
-    cluster = Cluster(3, "--election-timeout=3000")
-    try:
+    with Cluster(3, "--election-timeout=3000") as cluster:
         cluster.start()
         leader, followers = cluster.leader(), cluster.followers()
         log = Log(leader)
@@ -159,8 +146,6 @@ def test_a_leader_that_is_held_up():
                 follower.process.send_signal(signal.SIGCONT)
             read.result()
         check_equal("a read that nobody confirms", waiting["retry-timeout"], "500ms")
-    finally:
-        cluster.close()
 
 
 for test in tally.scenarios(dict(globals())):

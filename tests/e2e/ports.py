@@ -3,20 +3,27 @@
 import random
 import socket
 
-_locks = []
+_locks = {}
+
+
+def reserve(port, reuse=False):
+    """Whether the port is free. If so, no other test takes it until this process exits. reuse: closed connections may linger."""
+    try:
+        if port not in _locks:
+            with socket.socket(socket.AF_UNIX) as lock:
+                lock.bind(f"\0kedge-port-{port}")
+                _locks[port] = lock.dup()
+        with socket.socket() as probe:
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, reuse)
+            probe.bind(("127.0.0.1", port))
+    except OSError:
+        return False
+    return True
 
 
 def free_port():
-    """Below the ports that the system gives to connections, and kept from other tests until this process ends: a member
-    that is stopped finds it free when it starts again. tests/interop/member takes them in the same way."""
-    while True:
-        port, lock = random.SystemRandom().randrange(20000, 32000), socket.socket(socket.AF_UNIX)
-        try:
-            lock.bind(f"\0kedge-port-{port}")
-            with socket.socket() as s:
-                s.bind(("127.0.0.1", port))
-        except OSError:
-            lock.close()
-            continue
-        _locks.append(lock)
-        return port
+    """Below the ports that the system gives to connections, so a member that is stopped finds it free when it starts again.
+    tests/interop/member takes them in the same way."""
+    while (port := random.SystemRandom().randrange(20000, 32000)) in _locks or not reserve(port):
+        pass
+    return port

@@ -27,14 +27,11 @@ def test_priority_0_gives_leadership_back_and_logs_why(cluster):
 
 
 def main():
-    cluster = Cluster(3)
-    for member, priority in zip(cluster.members, (80, 0, 0)):
-        member.flags.append(f"--leader-priority={priority}")
-    try:
+    with Cluster(3) as cluster:
+        for member, priority in zip(cluster.members, (80, 0, 0)):
+            member.flags.append(f"--leader-priority={priority}")
         cluster.start()
         tally.in_turn(tally.scenarios(globals()), cluster, state=cluster.last_words)
-    finally:
-        cluster.close()
     tally.end()
 
 

@@ -47,6 +47,10 @@ def kedgectl(*arguments, endpoints, **how):
     return run(KEDGECTL, f"--endpoints={endpoints}", *arguments, **how)
 
 
+def ctl(member, *arguments, **how):
+    return kedgectl(*arguments, endpoints=member.endpoint, **{"timeout": 180} | how)
+
+
 def kedgeutl(*arguments, **how):
     return run(KEDGEUTL, *arguments, **how)
 

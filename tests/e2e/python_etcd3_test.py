@@ -13,8 +13,7 @@ try:
 except ImportError:
     skip_all("no python3-etcd3")
 
-member = Member().start()
-try:
+with Member().start() as member:
     client = etcd3.client(host="127.0.0.1", port=member.port)
     client.put("k/1", "one")
     client.put("k/2", "two")
@@ -79,6 +78,4 @@ try:
         equal("watch below compaction", error.compacted_revision, revision)
     client.close()
     equal("stop", member.stop() in (0, -15), True)
-finally:
-    member.close()
 end()

@@ -61,11 +61,8 @@ def test_without_room_the_alarm_stays(cluster):
 
 
 for size in (1, 3):
-    cluster = Cluster(size, f"--quota-backend-bytes={QUOTA}")
-    try:
+    with Cluster(size, f"--quota-backend-bytes={QUOTA}") as cluster:
         cluster.start()
         for test in tally.scenarios(globals()):
             tally.scenario(test, cluster, name=f"{test.__name__}, members: {size}", state=cluster.last_words)
-    finally:
-        cluster.close()
 tally.end()

@@ -55,12 +55,9 @@ def rows(member, prefix=b""):
 
 
 def rows_of_a_copy(member, *flags, prefix=b""):
-    reader = Member("--heartbeat-interval=10", "--election-timeout=100", *flags, program=READER, name=member.name)
-    try:
+    with Member("--heartbeat-interval=10", "--election-timeout=100", *flags, program=READER, name=member.name) as reader:
         shutil.copytree(member.data, reader.data)
         return rows(reader.start(), prefix)
-    finally:
-        reader.close()
 
 
 def test_a_store_becomes_readable_and_kedges_again(member):
@@ -184,14 +181,8 @@ def a_follower_that_got_an_image(cluster):
 
 
 for test in tally.scenarios(globals()):
-    one = Member(*OFTEN)
-    try:
+    with Member(*OFTEN) as one:
         tally.scenario(test, one, state=one.output)
-    finally:
-        one.close()
-three = Cluster(3, ON, *OFTEN)
-try:
+with Cluster(3, ON, *OFTEN) as three:
     tally.scenario(a_follower_that_got_an_image, three.start(), state=three.last_words)
-finally:
-    three.close()
 tally.end()

@@ -135,14 +135,11 @@ KEDGES = [test_clients_of_a_member_that_was_away_when_it_was_removed_are_answere
 
 
 def main():
-    cluster = Cluster(6, program=PROGRAM)
-    try:
+    with Cluster(6, program=PROGRAM) as cluster:
         cluster.start()
-        time.sleep(5.2)  # so long must members be connected before one may go
+        cluster.wait_connected()
         tests = [test for test in tally.scenarios(globals()) if OWN or test not in KEDGES]
         tally.in_turn(tests, cluster, state=cluster.last_words)
-    finally:
-        cluster.close()
     tally.end()
 
 

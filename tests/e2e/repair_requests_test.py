@@ -150,13 +150,10 @@ def test_a_removed_member_gets_no_snapshot(cluster, asker):
 
 
 def without_tls():
-    cluster = Cluster(3, "--strict-reconfig-check=false")
-    cluster.members[1].flags.append("--self-heal=off")
-    try:
+    with Cluster(3, "--strict-reconfig-check=false") as cluster:
+        cluster.members[1].flags.append("--self-heal=off")
         asker = Asker(cluster.start().members[0], cluster.members[2])
         tally.in_turn(tally.scenarios(globals()), cluster, asker, state=cluster.last_words)
-    finally:
-        cluster.close()
 
 
 def lose_database(cluster, member):
@@ -180,11 +177,10 @@ def check_rebuilt(cluster, member):
 def beside_etcd():
     if not programs.is_there(programs.ETCD):
         raise tally.Skipped("etcd is not built")
-    cluster = Cluster(3, "--snapshot-count=5")
-    etcd, helper, member = cluster.members
-    etcd.program = programs.ETCD
-    helper.flags.append("--self-heal=off")
-    try:
+    with Cluster(3, "--snapshot-count=5") as cluster:
+        etcd, helper, member = cluster.members
+        etcd.program = programs.ETCD
+        helper.flags.append("--self-heal=off")
         lose_database(cluster.start(), member)
         with open(f"{member.data}/member/wal/{0:016x}-{0:016x}.wal", "r+b") as wal:  # or the member would replay it
             os.pwrite(wal.fileno(), b"corrupt", 300)
@@ -197,8 +193,6 @@ def beside_etcd():
         helper.flags.remove("--self-heal=off")
         helper.begin()
         check_rebuilt(cluster, member)
-    finally:
-        cluster.close()
 
 
 def mutual_tls(folder):
@@ -211,9 +205,8 @@ def mutual_tls(folder):
             made.load_cert_chain(*pair)
         return made
 
-    cluster = Cluster(2, "--snapshot-count=5", *certificates.server_flags(authority), scheme="https",
-                      identity=certificates.client_flags(authority, "server"))
-    try:
+    with Cluster(2, "--snapshot-count=5", *certificates.server_flags(authority), scheme="https",
+                 identity=certificates.client_flags(authority, "server")) as cluster:
         asker = Asker(cluster.start().members[0], cluster.members[1], context(authority.pair("server")))
         lose_database(cluster, cluster.members[1])
         asker.snapshot()
@@ -222,8 +215,6 @@ def mutual_tls(folder):
                 check(asker.ask(SNAPSHOT)[0] == 400, f"{what}: the request was answered")
         cluster.members[1].begin()
         check_rebuilt(cluster, cluster.members[1])
-    finally:
-        cluster.close()
 
 
 if __name__ == "__main__":

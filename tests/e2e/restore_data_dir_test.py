@@ -123,11 +123,8 @@ def test_the_advice_for_a_corrupt_end_keeps_the_intact_writes(member: Member) ->
     check_equal("the intact writes", int(found["count"]), WRITES - 1)
 
 
-the_member = Member("--backend-batch-interval=1h")
-try:
+with Member("--backend-batch-interval=1h") as the_member:
     crash(the_member)
     for test in tally.scenarios(dict(globals())):
         tally.scenario(test, the_member)
-finally:
-    the_member.close()
 tally.end()

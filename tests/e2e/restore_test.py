@@ -167,9 +167,8 @@ def check_beside_etcdutl(folder, path):
 
 
 def main():
-    member = Member()
-    path = os.path.join(member.folder, "snap.db")
-    try:
+    with Member() as member:
+        path = os.path.join(member.folder, "snap.db")
         member.start()
         make_snapshot(member, path)
         before = sorted(os.listdir(member.folder))
@@ -183,8 +182,6 @@ def main():
         check_killed(member.folder, path)
         check_beside_etcdutl(member.folder, path)
         check_stopped_member(member, member.folder)
-    finally:
-        member.close()
     tally.end()
 
 

@@ -234,19 +234,13 @@ def main():
         for kind, tests in [("--auth-token=simple", [*both, test_downloads_end]),
                             (jwt, [*both, test_clients_that_know_the_password_resume_their_watch,
                                    test_old_jwts_are_refused_also_after_a_restart])]:
-            member = Member(kind, "--bcrypt-cost=4")
-            try:
+            with Member(kind, "--bcrypt-cost=4") as member:
                 enable(member.start())
                 for test in tests:
                     tally.scenario(test, member, state=member.output)
-            finally:
-                member.close()
-        cluster = Cluster(3, jwt, "--bcrypt-cost=4")
-        try:
+        with Cluster(3, jwt, "--bcrypt-cost=4") as cluster:
             cluster.start()
             tally.scenario(test_a_member_that_lags, cluster)
-        finally:
-            cluster.close()
     tally.end()
 
 

@@ -62,11 +62,8 @@ def test_the_member_starts_after_each_tool(member):
 
 
 def main():
-    member = Member()
-    try:
+    with Member() as member:
         tally.scenario(test_the_member_starts_after_each_tool, member, state=member.output)
-    finally:
-        member.close()
     tally.end()
 
 

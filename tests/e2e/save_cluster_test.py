@@ -45,26 +45,20 @@ def test_who_is_away_is_passed_over(cluster, folder):
 
 def test_what_cannot_be_is_refused(cluster, folder):
     path = os.path.join(folder, "a.db")
-    other = Member().start()
-    try:
+    with Member().start() as other:
         mixed = kedgectl("snapshot", "save", path, endpoints=f"{cluster.endpoints},{other.endpoint}")
         check(mixed.status == 5 and "belong to different clusters" in mixed.errors, f"{mixed}")
-    finally:
-        other.close()
     nobody = kedgectl("snapshot", "save", path, endpoints="127.0.0.1:1,127.0.0.1:2")
     check(nobody.status == 5 and "connection refused" in nobody.errors, f"{nobody}")
     check_equal("files", os.listdir(folder), [])
 
 
 def main():
-    cluster = Cluster(3)
-    try:
+    with Cluster(3) as cluster:
         cluster.start()
         for test in tally.scenarios(globals()):
             with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as folder:
                 tally.scenario(test, cluster, folder)
-    finally:
-        cluster.close()
     tally.end()
 
 

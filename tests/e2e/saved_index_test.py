@@ -167,16 +167,13 @@ def main():
              test_one_that_is_newer_than_the_store, test_a_kill_after_the_store_was_defragmented,
              test_a_kill_while_one_is_written, test_a_kill_after_changes, test_one_that_nobody_may_read_is_said]
     for flags, last in ((), ()), (("--backend-check-first-bytes=0",), (test_damage_behind_the_start,)):
-        one = Member(*flags)
-        try:
+        with Member(*flags) as one:
             one.start()
             put(one, 100, "MQ==")
             post(one, "kv/deleterange", {"key": "a001"})
             post(one, "kv/put", {"key": "long" * 100, "value": "MQ=="})
             for test in (*tests, *last):
                 scenario(test, one, state=one.output)
-        finally:
-            one.close()
     end()
 
 

@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """Scrubs on request and on schedule, what follows a finding, and how the status and the metrics report it."""
 
-import contextlib
 import glob
 import http.client
 import json
@@ -60,7 +59,7 @@ def metric(member, name, **labels):
 
 
 def test_a_schedule_scrubs_without_false_alarms_and_survives_a_restart():
-    with contextlib.closing(Member("--scrub-interval=1s")) as member:
+    with Member("--scrub-interval=1s") as member:
         plant(member.start())
         wait_for("a scheduled scrub", lambda: metric(member, "kedge_scrubs_total", result="clean"))
         done = threading.Event()
@@ -89,7 +88,7 @@ def test_a_schedule_scrubs_without_false_alarms_and_survives_a_restart():
 
 
 def test_without_self_heal_corruption_is_only_reported():
-    with contextlib.closing(Member("--self-heal=off")) as member:
+    with Member("--self-heal=off") as member:
         plant(member.start())
         for path in (segment(member), database(member)):
             corrupt(path)
@@ -108,7 +107,7 @@ def test_without_self_heal_corruption_is_only_reported():
 
 
 def test_corruption_is_repaired_and_reported():
-    with contextlib.closing(Cluster(3)) as cluster:
+    with Cluster(3) as cluster:
         plant(cluster.start().members[0])
         cluster.same_hash()
         for member, kind, path in zip(cluster.followers(), ("wal", "database"), (segment, database)):
@@ -132,7 +131,7 @@ def test_corruption_is_repaired_and_reported():
 def test_etcd_gets_a_clear_message():
     if not programs.is_there(programs.ETCD):
         raise tally.Skipped("etcd is not built")
-    with contextlib.closing(Member(program=programs.ETCD)) as member:
+    with Member(program=programs.ETCD) as member:
         result = ctl(member.start(), "scrub")
         check_equal("exit status", result.status, 1)
         check("cannot scrub: it is etcd" in result.errors, result.errors)

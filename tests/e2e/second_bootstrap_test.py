@@ -28,11 +28,8 @@ def test_it_stops_instead_of_voting_when_a_peer_returns(cluster: Cluster) -> Non
 
 
 def main() -> None:
-    cluster = Cluster(3)
-    try:
+    with Cluster(3) as cluster:
         tally.in_turn(tally.scenarios(globals()), cluster, state=cluster.last_words)
-    finally:
-        cluster.close()
     tally.end()
 
 

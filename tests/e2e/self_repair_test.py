@@ -396,14 +396,11 @@ def test_a_member_that_lost_its_wal_replaces_itself(cluster):
 
 
 def on_cluster(*tests):
-    cluster = Cluster(3, *FAST, *SHORT_WAL)
-    try:
+    with Cluster(3, *FAST, *SHORT_WAL) as cluster:
         fill(cluster.start(120).members[0])
         for member in cluster.members:
             wait_for_checkpoint(member)
         tally.in_turn(tests, cluster, state=cluster.last_words)
-    finally:
-        cluster.close()
 
 
 def on_single_members():

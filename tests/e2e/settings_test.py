@@ -69,12 +69,9 @@ def test_the_tools_have_the_same_variables(member):
     check(done.status == 0 and os.path.isdir(out), done)
 
 
-member = Member()
-try:
+with Member() as member:
     member.start()
     post(member, "kv/put", {"key": b64("a"), "value": b64("1")})
     member.stop()
     tally.in_turn(tally.scenarios(globals()), member, state=member.output)
-finally:
-    member.close()
 tally.end()

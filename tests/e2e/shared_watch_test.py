@@ -3,9 +3,7 @@
 it, also who comes late, is slow, or has lost its member."""
 
 import queue
-import re
 import threading
-import urllib.request
 
 import grpc
 
@@ -13,6 +11,7 @@ import tally
 from cluster import Cluster, Stubs, pb
 from grpc_proxy import Proxy
 from member import Member
+from metrics_page import metric
 from programs import KEDGE, said
 from tally import check, check_equal, wait_for
 
@@ -64,8 +63,7 @@ class Watching:
 
 def at_the_member(member):
     """How many watches it has."""
-    with urllib.request.urlopen(f"http://{member.endpoint}/metrics", timeout=5) as page:
-        return int(float(re.search(r"^etcd_debugging_mvcc_watcher_total (\S+)", page.read().decode(), re.M)[1]))
+    return int(metric(member, "etcd_debugging_mvcc_watcher_total"))
 
 
 def test_equal_watches_share_one(member, proxy):
@@ -180,9 +178,8 @@ def once(request, over):
 
 
 def test_members_are_lost():
-    cluster = Cluster().start()
-    endpoints = ",".join(member.endpoint for member in cluster.members)
-    try:
+    with Cluster().start() as cluster:
+        endpoints = ",".join(member.endpoint for member in cluster.members)
         with Proxy(KEDGE, f"--endpoints={endpoints}") as proxy:
             watching = [Watching(proxy, {"key": b"l"}).created() for _ in range(5)]
             written = 0
@@ -199,15 +196,12 @@ def test_members_are_lost():
                 revisions = [event[2] for event in one.events()]
                 check(revisions == sorted(set(revisions)) and len(revisions) == written, revisions)
                 one.close()
-    finally:
-        cluster.close()
 
 
 def test_a_token_that_is_forgotten():
     """By a member that was restarted: the client is told that it was lost, and comes back with another one. Another token's watches share
     nothing with this one's."""
-    member = Member("--bcrypt-cost=4").start()
-    try:
+    with Member("--bcrypt-cost=4").start() as member:
         for words in (["user", "add", "root:pw"], ["user", "grant-role", "root", "root"], ["auth", "enable"]):
             said(member, *words)
         with Proxy(KEDGE, f"--endpoints={member.endpoint}") as proxy, Stubs(proxy) as stubs:
@@ -226,17 +220,12 @@ def test_a_token_that_is_forgotten():
             check_equal("told as", watching[0].answers[-1].code(), grpc.StatusCode.UNAVAILABLE)
             for one in [*watching, refused]:
                 one.close()
-    finally:
-        member.close()
 
 
-the_member = Member().start()
-try:
+with Member().start() as the_member:
     with Proxy(KEDGE, f"--endpoints={the_member.endpoint}") as the_proxy:
         for test in (test_equal_watches_share_one, test_a_client_is_told_the_same, test_who_is_slow_holds_up_nobody):
             tally.scenario(test, the_member, the_proxy, state=the_proxy.output)
-finally:
-    the_member.close()
 tally.scenario(test_members_are_lost)
 tally.scenario(test_a_token_that_is_forgotten)
 tally.end()

@@ -6,13 +6,9 @@ import os
 import shutil
 
 import tally
-from gateway import post
+from gateway import post, put
 from member import Member
 from tally import expect
-
-
-def put(member, key, value):
-    post(member, "kv/put", {"key": key, "value": value})
 
 
 def found(member, key):
@@ -37,7 +33,7 @@ def tree(folder):
 a, b = Member(), Member()
 try:
     a.start()
-    put(a, "YQ==", "MQ==")
+    put(a, "a", "1")
     second = Member()
     shutil.rmtree(second.folder)
     second.data = a.data
@@ -52,13 +48,13 @@ try:
 
     b.start()
     for _ in range(30):
-        put(b, "Yg==", "Mg==")
+        put(b, "b", "2")
     b.stop()
     # folders above those of the data and of the log are made, as etcd makes them
     deep = Member(f"--wal-dir={b.folder}/w/x/wal", "--log-level=WARNING")
     deep.data = os.path.join(deep.folder, "d/x/data")
     deep.start()
-    put(deep, "Yg==", "Mg==")
+    put(deep, "b", "2")
     deep.stop()
     expect("the log is where it was told", len(tree(f"{b.folder}/w/x/wal")) > 0)
     expect("its log has warnings only", '"level":"info"' not in deep.output(), deep.output())

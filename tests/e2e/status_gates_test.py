@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """kedgectl status --wait and --safe-to-stop, on kedge and on etcd, and what status says about certificates."""
 
-import contextlib
 import json
 import tempfile
 
@@ -23,7 +22,7 @@ def status(endpoints, *arguments):
 def rolling_restart(program, name):
     if not programs.is_there(program):
         raise tally.Skipped("etcd is not built")
-    with contextlib.closing(Cluster(3, *QUICK, program=program)) as cluster:
+    with Cluster(3, *QUICK, program=program) as cluster:
         waiting = programs.begin(programs.KEDGECTL, f"--endpoints={cluster.endpoints}", "status", *WAIT, "-w", "json")
         cluster.start()
         result = programs.ended(waiting, 120)
@@ -64,13 +63,13 @@ def test_gates_on_etcd():
 def test_bad_flags():
     for arguments, text in ((["--wait-timeout=1s"], "needs --wait"), (["--wait", "--wait-timeout=0s"], "greater than 0"),
                             (["--safe-to-stop="], "needs the name or ID")):
-        with contextlib.closing(Member()) as absent:
+        with Member() as absent:
             result = status(absent.endpoint, *arguments)
         check(result.status != 0 and text in result.errors, result)
 
 
 def test_an_ambiguous_name_is_refused():
-    with contextlib.closing(Cluster(2, *QUICK)) as cluster:
+    with Cluster(2, *QUICK) as cluster:
         first, second = cluster.start().members
         second.stop()
         second.flags.append(f"--name={first.name}")
@@ -79,7 +78,7 @@ def test_an_ambiguous_name_is_refused():
 
 
 def test_a_learner_as_the_only_endpoint():
-    with contextlib.closing(Cluster(1, *QUICK)) as cluster:
+    with Cluster(1, *QUICK) as cluster:
         learner = cluster.start().joining()
         cluster.change("add", learner.name, "--learner", f"--peer-urls={learner.peer_url}")
         cluster.members.append(learner)
@@ -92,7 +91,7 @@ def test_a_learner_as_the_only_endpoint():
 
 
 def test_a_url_that_leads_to_another_member_hides_no_outage():
-    with contextlib.closing(Cluster(3, *QUICK)) as cluster:
+    with Cluster(3, *QUICK) as cluster:
         first, second, third = cluster.members
         third.flags.append(f"--advertise-client-urls=http://{first.endpoint}")
         cluster.start()
@@ -108,7 +107,7 @@ def test_the_client_names_a_certificate_that_stops_it():
         authority.sign("server")
         authority.sign("client")
         authority.sign("expired", days=-1)
-        with contextlib.closing(Member(*QUICK, *certificates.server_flags(authority), scheme="https")) as member:
+        with Member(*QUICK, *certificates.server_flags(authority), scheme="https") as member:
             member.start()
             trusting = certificates.client_flags(authority)
             result = status(member.endpoint, *trusting, *WAIT)
@@ -127,7 +126,7 @@ def test_one_member_with_an_untrusted_certificate_is_not_called_dead():
         authority, stranger = certificates.Authority(directory), certificates.Authority(directory, "stranger")
         authority.sign("server")
         cert, key = stranger.sign("untrusted")
-        with contextlib.closing(Cluster(2, *QUICK, *certificates.server_flags(authority), scheme="https")) as cluster:
+        with Cluster(2, *QUICK, *certificates.server_flags(authority), scheme="https") as cluster:
             first, second = cluster.members
             second.flags += [f"--cert-file={cert}", f"--key-file={key}"]
             cluster.start()

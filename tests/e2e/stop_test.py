@@ -65,12 +65,6 @@ def first_process_stops():
         silent.close()
 
 
-def cpu_seconds(member):
-    with open(f"/proc/{member.process.pid}/stat") as f:
-        fields = f.read().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
 def resident_mb(member):
     return member.anonymous_kb() / 1024
 
@@ -87,8 +81,7 @@ def yield_once(request, leave):
 
 
 first_process_stops()
-member = Member()
-try:
+with Member() as member:
     # before it is ready
     for i in range(15):
         try:
@@ -103,9 +96,9 @@ try:
 
     # idle
     time.sleep(1)
-    before = cpu_seconds(member)
+    before = member.cpu_seconds()
     time.sleep(4)
-    used = (cpu_seconds(member) - before) / 4
+    used = (member.cpu_seconds() - before) / 4
     expect("an idle member takes no CPU", used <= 0.0101 or has_sanitizer(), f"{used:.1%} of a core")
 
     # beside streams that would go on for ever: their clients hear at once that they have to go elsewhere
@@ -217,6 +210,4 @@ try:
     answers.cancel()
     result = stopped(member)
     expect("the last stop", isinstance(result, float) and result < 8, result)
-finally:
-    member.close()
 end()

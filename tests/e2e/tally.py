@@ -50,8 +50,8 @@ def check_equal(what, got, wanted):
     check(got == wanted, f"{what}: expected {wanted!r}, got {got!r}")
 
 
-def wait_for(what, condition, seconds=90):
-    found = until(condition, seconds)
+def wait_for(what, condition, seconds=90, pause=0.02):
+    found = until(condition, seconds, pause)
     check(found, f"{what}: not within {seconds} s")
     return found
 

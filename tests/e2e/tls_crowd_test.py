@@ -4,7 +4,6 @@ once, memory stays small, and after ten seconds they are gone. TLS_STRANGERS: ho
 
 import os
 import resource
-import signal
 import socket
 import tempfile
 import time
@@ -49,11 +48,10 @@ def test_strangers_are_borne_for_ten_seconds(member, authority):
         check(rise < 1000 + MOST_KB_EACH * STRANGERS or has_sanitizer(), f"they take {rise} kB")
         wait_for("they are gone", lambda: connected(member) <= before + 1, 60)
         check("i/o timeout" in member.output(), "the log doesn't tell of them")
-        member.process.send_signal(signal.SIGUSR1)
-        line = wait_for("the core's turns", lambda: next((x for x in member.output().splitlines() if "event loop statistics" in x), None))
-        print(line[line.index('"turns"'):], flush=True)
+        turns = member.turns()
+        print(turns, flush=True)
         if os.environ.get("KEDGE_TEST_ALL") and not has_sanitizer():  # a busy virtual machine counts stolen time as CPU time
-            check('"above-4ms":0' in line, "their end held the core up")
+            check(turns["above-4ms"] == 0, "their end held the core up")
     finally:
         for one in crowd:
             one.close()
@@ -65,12 +63,9 @@ def main():
         authority = certificates.Authority(folder)
         authority.sign("server")
         authority.sign("client")
-        member = Member(*certificates.server_flags(authority), scheme="https")
-        try:
+        with Member(*certificates.server_flags(authority), scheme="https") as member:
             member.start()
             scenario(test_strangers_are_borne_for_ten_seconds, member, authority, state=lambda: member.output(10))
-        finally:
-            member.close()
     tally.end()
 
 

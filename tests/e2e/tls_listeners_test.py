@@ -33,9 +33,8 @@ def test_one_address_for_both(folder):
     cert, key = authority.sign("server", "DNS:localhost,IP:127.0.0.1,DNS:a.sock")
     authority.sign("client")
     flags = certificates.client_flags(authority)
-    member = Member(f"--listen-client-urls={urls}", f"--cert-file={cert}", f"--key-file={key}", f"--trusted-ca-file={authority.certificate}")
-    member.pages = f"http://127.0.0.1:{plain}"
-    try:
+    with Member(f"--listen-client-urls={urls}", f"--cert-file={cert}", f"--key-file={key}", f"--trusted-ca-file={authority.certificate}") as member:
+        member.pages = f"http://127.0.0.1:{plain}"
         member.start()
         for endpoint, given in ((f"https://127.0.0.1:{secure}", flags), (f"http://127.0.0.1:{secure}", []), (f"http://127.0.0.1:{plain}", []),
                                 (f"unixs://{folder}/a.sock", flags), (f"unix://{folder}/b.sock", [])):
@@ -44,13 +43,10 @@ def test_one_address_for_both(folder):
         check_equal("a page in plain text", run("curl", "-sS", page).out, '{"health":"true","reason":""}')
         bare = kedgectl(f"--cacert={authority.certificate}", "get", "a", endpoints=f"https://127.0.0.1:{secure}")
         check(bare.status == 1 and "certificate required" in bare.errors, f"without a certificate over TLS: {bare}")
-    finally:
-        member.close()
 
 
 def test_certificates_of_its_own(_folder):
-    cluster = Cluster(3, "--auto-tls", "--peer-auto-tls", "--self-signed-cert-validity=2", scheme="https")
-    try:
+    with Cluster(3, "--auto-tls", "--peer-auto-tls", "--self-signed-cert-validity=2", scheme="https") as cluster:
         cluster.start()
         member = cluster.members[0]
         cert = own_certificate(member, "client")
@@ -66,24 +62,19 @@ def test_certificates_of_its_own(_folder):
         member.start()
         check(said_of(cert) != first, "a pair that was not whole is still there")
         wait_for("it serves again", lambda: kedgectl(f"--cacert={cert}", "get", "a", endpoints=member.endpoint).out == "a\n1\n")
-    finally:
-        cluster.close()
 
 
 def test_certificates_that_end_soon(folder):
     authority = certificates.Authority(folder, "soon")
     cert, key = authority.sign("short", days=3)
-    member = Member(f"--cert-file={cert}", f"--key-file={key}", f"--listen-client-urls=https://127.0.0.1:{free_port()}")
-    member.pages = f"http://127.0.0.1:{free_port()}"
-    member.flags.append(f"--listen-metrics-urls={member.pages}")
-    try:
+    with Member(f"--cert-file={cert}", f"--key-file={key}", f"--listen-client-urls=https://127.0.0.1:{free_port()}") as member:
+        member.pages = f"http://127.0.0.1:{free_port()}"
+        member.flags.append(f"--listen-metrics-urls={member.pages}")
         member.start()
         wait_for("the log warns", lambda: "a certificate expires soon" in member.output())
         page = run("curl", "-sS", f"{member.pages}/metrics").out
         row = next(line for line in page.splitlines() if line.startswith('kedge_certificate_days_left{for="clients"} '))
         check(2.9 < float(row.split()[1]) <= 3, row)
-    finally:
-        member.close()
 
 
 def main():

@@ -72,10 +72,9 @@ def test_beside_etcd(folder):
     authority.sign("client")
     flags = certificates.client_flags(authority)
     for etcds in (1, 2):
-        cluster = Cluster(3, *certificates.server_flags(authority), scheme="https")
-        for member in cluster.members[:etcds]:
-            member.program = programs.ETCD
-        try:
+        with Cluster(3, *certificates.server_flags(authority), scheme="https") as cluster:
+            for member in cluster.members[:etcds]:
+                member.program = programs.ETCD
             cluster.start()
             for member in cluster.members:
                 member.kill()
@@ -84,8 +83,6 @@ def test_beside_etcd(folder):
                 member.start()
                 own = kedgectl(*flags, "get", "a", "--print-value-only", endpoints=member.endpoint)
                 check_equal(f"what {member.name} has", own.out, f"{member.name}\n")
-        finally:
-            cluster.close()
 
 
 def main():

@@ -105,14 +105,11 @@ def run(program):
         authority = certificates.Authority(folder)
         for name in ("server", "client"):
             authority.sign(name)
-        member = Member(*certificates.server_flags(authority), "--host-whitelist=only.test", program=program, scheme="https")
-        try:
+        with Member(*certificates.server_flags(authority), "--host-whitelist=only.test", program=program, scheme="https") as member:
             member.start()
             for test in (test_pages_in_each_version, test_calls_in_json, test_a_stream_goes_on_until_the_client_leaves,
                          test_prometheus_scrapes):
                 scenario(test, member, Curl(member, authority), state=member.output)
-        finally:
-            member.close()
 
 
 def main():

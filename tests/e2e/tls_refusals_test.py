@@ -103,20 +103,16 @@ def test_greetings(member, _folder):
 def test_starts_that_end(member, folder):
     for flags, text in STOPPED:
         flags, text = [flag.replace("C/", f"{folder}/") for flag in flags], text.replace("C/", f"{folder}/")
-        other = Member(*flags, program=member.program)
-        try:
+        with Member(*flags, program=member.program) as other:
             other.begin(client_scheme="https")
             status = other.process.wait(60)
             check(status == 1 and text in other.output(), f"{flags}: expected {text!r}, got status {status} and\n{other.output()}")
-        finally:
-            other.close()
 
 
 def test_the_list_counts_where_http_has_a_port_of_its_own(member, folder):
     """CVE-2026-59818"""
     http = free_port()
-    own = Member(*member.flags[:8], f"--listen-client-http-urls=https://127.0.0.1:{http}", program=member.program, scheme="https")
-    try:
+    with Member(*member.flags[:8], f"--listen-client-http-urls=https://127.0.0.1:{http}", program=member.program, scheme="https") as own:
         own.start()
         for name, good in (("client", True), ("client-revoked", False)):
             shown = [f"--cert={folder}/{name}.crt", f"--key={folder}/{name}.key"]
@@ -124,20 +120,15 @@ def test_the_list_counts_where_http_has_a_port_of_its_own(member, folder):
             page = programs.run("curl", "-sk", "--max-time", "10", *(word for flag in shown for word in flag.split("=")),
                                 f"https://127.0.0.1:{http}/health")
             check_equal(f"{name}: gRPC and HTTP let in", (put.status == 0, page.status == 0), (good, good))
-    finally:
-        own.close()
 
 
 def serve(program, folder):
     own = [f"--{side}{flag}" for side in ("", "peer-") for flag in
            (f"cert-file={folder}/server.crt", f"key-file={folder}/server.key", f"trusted-ca-file={folder}/ca.crt")]
-    member = Member(*own, f"--client-crl-file={folder}/crl.der", f"--peer-crl-file={folder}/crl.der", program=program, scheme="https")
-    try:
+    with Member(*own, f"--client-crl-file={folder}/crl.der", f"--peer-crl-file={folder}/crl.der", program=program, scheme="https") as member:
         member.start()
         for test in (test_certificates, test_greetings, test_starts_that_end, test_the_list_counts_where_http_has_a_port_of_its_own):
             scenario(test, member, folder, name=f"{test.__name__} of {os.path.basename(program)}", state=member.output)
-    finally:
-        member.close()
 
 
 def main():

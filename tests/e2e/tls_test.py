@@ -171,15 +171,12 @@ def main():
         authority = certificates.Authority(folder)
         authority.sign("client")
         files = certificates.Files(os.path.join(folder, "files"), authority)
-        cluster = Cluster(3, *files.flags(), scheme="https")
-        try:
+        with Cluster(3, *files.flags(), scheme="https") as cluster:
             cluster.start()
             for test in (test_clients_of_every_kind, test_a_member_joins, test_refusals):
                 tally.scenario(test, cluster, authority, state=cluster.last_words)
             for test in (test_certificates_are_renewed_under_load, test_a_pair_that_does_not_fit_changes_nothing):
                 tally.scenario(test, cluster, authority, files, state=cluster.last_words)
-        finally:
-            cluster.close()
     tally.end()
 
 

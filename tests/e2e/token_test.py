@@ -2,16 +2,14 @@
 """Signed tokens (--auth-token=jwt): one that a member has made is good at a member of the official etcd with the same keys,
 and the other way round."""
 
-import json
 import os
 import shutil
 import subprocess
 import tempfile
-import urllib.error
-import urllib.request
 
 import programs
 import tally
+from gateway import call, token_of
 from member import Member
 
 KEYS = {
@@ -24,30 +22,14 @@ USERS = ["user add root:r", "user grant-role root root", "user add alice:a", "ro
          "role grant-permission r readwrite k", "user grant-role alice r", "auth enable"]  # fmt: skip
 
 
-def call(member, path, body, token=None):
-    """The status and the answer of the gateway."""
-    request = urllib.request.Request(f"http://{member.endpoint}/v3/{path}", json.dumps(body).encode())
-    if token:
-        request.add_header("Authorization", token)
-    try:
-        with urllib.request.urlopen(request, timeout=20) as answer:
-            return answer.status, json.load(answer)
-    except urllib.error.HTTPError as error:
-        return error.code, json.load(error).get("message")
-
-
-def token_of(member, name="alice", password="a"):
-    return call(member, "auth/authenticate", {"name": name, "password": password})[1]["token"]
-
-
 def test_tokens_are_good_at_both(option):
-    members = [Member(option), Member(option, program=programs.ETCD)]
+    members = [Member(option, "--bcrypt-cost=4", program=program) for program in (programs.KEDGE, programs.ETCD)]
     try:
         for member in members:
             member.start()
             for line in USERS:
                 programs.run(programs.ETCDCTL, f"--endpoints={member.endpoint}", *line.split())
-        tokens = [token_of(member) for member in members]
+        tokens = [token_of(member, "alice", "a") for member in members]
         for member in members:
             for token in tokens + ["Bearer " + tokens[0]]:
                 status, answer = call(member, "kv/put", {"key": "aw==", "value": "aw=="}, token)

@@ -47,7 +47,7 @@ def test_groups_survive_a_restore_that_bumps_the_revision(member):
 
     before, snapshot = groups(), os.path.join(member.folder, "snapshot.db")
     said(member, "snapshot", "save", snapshot)
-    with contextlib.closing(Member()) as restored:
+    with Member() as restored:
         result = programs.kedgeutl("snapshot", "restore", snapshot, f"--data-dir={restored.data}", "--bump-revision=auto",
                                    "--mark-compacted", f"--name={restored.name}", f"--initial-advertise-peer-urls={restored.peer_url}",
                                    f"--initial-cluster={restored.name}={restored.peer_url}")
@@ -118,7 +118,7 @@ def test_a_resize_redraws_at_once(member):
 
 
 def members_fit(size):
-    with contextlib.closing(Cluster(size, "--heartbeat-interval=40", "--election-timeout=400")) as cluster:
+    with Cluster(size, "--heartbeat-interval=40", "--election-timeout=400") as cluster:
         for i, member in enumerate(cluster.members):
             member.name = f"production-control-plane-europe-west-4-kedge-node-{i}"
         for member in cluster.members:
@@ -137,7 +137,7 @@ def members_fit(size):
                 check(rows == [str(i) for i in range(size)] and re.search("WARNING|CRITICAL", frame), frame)
 
 
-with contextlib.closing(Member()) as one:
+with Member() as one:
     tally.in_turn(tally.scenarios(globals()), one.start())
 for count in (3, 5):
     tally.scenario(members_fit, count, name=f"{count} members fit")

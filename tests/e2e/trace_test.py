@@ -13,7 +13,7 @@ from collector import Collector
 from member import Member
 from ports import free_port
 from programs import ETCD, is_there
-from tally import check, check_equal, wait_for
+from tally import check, check_equal
 
 TRACE, SPAN = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 
@@ -118,27 +118,21 @@ def test_who_is_sampled():
 
 
 def test_without_a_collector_nobody_waits():
-    member = Member("--enable-distributed-tracing", f"--distributed-tracing-address=127.0.0.1:{free_port()}",
-                    "--distributed-tracing-sampling-rate=1000000")
-    try:
+    with Member("--enable-distributed-tracing", f"--distributed-tracing-address=127.0.0.1:{free_port()}",
+                "--distributed-tracing-sampling-rate=1000000") as member:
         member.start()
         ask(member, ())
         begun = time.monotonic()
         member.stop()
         check(time.monotonic() - begun < 5, "the stop took long")
-    finally:
-        member.close()
 
 
 def test_a_rate_that_is_none():
     for rate, reason in ((-1, "must be positive"), (1000001, "must be less than 1000000")):
-        member = Member("--enable-distributed-tracing", f"--distributed-tracing-sampling-rate={rate}")
-        try:
+        with Member("--enable-distributed-tracing", f"--distributed-tracing-sampling-rate={rate}") as member:
             member.begin()
             check_equal("status", member.process.wait(10), 1)
             check(reason in member.output(), member.output())
-        finally:
-            member.close()
 
 
 for test in tally.scenarios(globals()):

@@ -101,9 +101,6 @@ def test_keep_the_history_that_has_no_quorum(cluster):
 
 
 for test in tally.scenarios(globals()):
-    members = Cluster(3, *FAST)
-    try:
+    with Cluster(3, *FAST) as members:
         tally.scenario(test, members, state=members.last_words)
-    finally:
-        members.close()
 tally.end()

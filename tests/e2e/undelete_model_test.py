@@ -8,9 +8,9 @@ import random
 
 import programs
 import tally
-from gateway import post
+from gateway import post, put
 from tally import check_equal
-from undeleting import contents, delete, put, refused, report, server
+from undeleting import contents, delete, refused, report, server
 
 NAMES = [b"a", b"a\0", b"a\0\0", b"a\n", b"a/1", b"a/2", b"a\xff", b"b", b"b/1", b"b/\xfe\x00", b"c c"]
 VALUES = [b"", b"\n", b"text\n", b"\0", b"two words"]

@@ -12,15 +12,13 @@ import buckets
 import programs
 import tally
 from backup import wait_for_first_backup
-from gateway import post
+from gateway import b64, post, put
 from programs import said
 from tally import check, check_equal, wait_for
 from undeleting import (
-    b64,
     compact,
     contents,
     delete,
-    put,
     refused,
     report,
     server,

@@ -7,27 +7,15 @@ from collections.abc import Iterator
 from typing import Any
 
 import programs
-from gateway import post
+from gateway import b64, post
 from member import Member
 from tally import check
 
 
-def b64(data: bytes) -> str:
-    return base64.b64encode(data).decode()
-
-
 @contextlib.contextmanager
 def server(*flags: str, program: str | None = None) -> Iterator[Member]:
-    member = Member("--unsafe-no-fsync", *flags, program=program)
-    try:
+    with Member("--unsafe-no-fsync", *flags, program=program) as member:
         yield member.start()
-    finally:
-        member.close()
-
-
-def put(member: Member, key: bytes, value: bytes, lease: int = 0) -> int:
-    """Returns the revision."""
-    return int(post(member, "kv/put", {"key": b64(key), "value": b64(value), "lease": lease})["header"]["revision"])
 
 
 def span(prefix: bytes) -> dict[str, str]:

@@ -92,11 +92,8 @@ def test_top_counts_the_writes_of_every_service(member):
     check_equal("by keys", writes("keys"), {b64("/w/txn/"): 1})
 
 
-cluster = Cluster(1, "--log-format=console", "--warning-apply-duration=1ns")
-try:
+with Cluster(1, "--log-format=console", "--warning-apply-duration=1ns") as cluster:
     cluster.start()
     for test in tally.scenarios(globals()):
         tally.scenario(test, cluster.members[0], state=cluster.last_words)
-finally:
-    cluster.close()
 tally.end()

@@ -80,8 +80,7 @@ def test_a_server_that_forgot_the_token_gives_a_new_one(member):
 
 
 def on_a_member(program):
-    member = Member("--bcrypt-cost=4", program=program)
-    try:
+    with Member("--bcrypt-cost=4", program=program) as member:
         member.start()
         tally.scenario(test_a_password_is_asked_for_twice_and_not_shown, member, state=member.output)
         said(member, "put", "k", "v")
@@ -89,8 +88,6 @@ def on_a_member(program):
         said(member, "auth", "enable")
         tally.scenario(test_who_calls_is_told_by_flags_and_variables, member, state=member.output)
         tally.scenario(test_a_server_that_forgot_the_token_gives_a_new_one, member, state=member.output)
-    finally:
-        member.close()
 
 
 on_a_member(KEDGE)

@@ -88,11 +88,8 @@ def test_etcd_reads_markers_and_a_rebased_log(member):
 
 def main() -> None:
     for test in tally.scenarios(globals()):
-        member = Member(*FAST)
-        try:
+        with Member(*FAST) as member:
             tally.scenario(test, member, state=member.output)
-        finally:
-            member.close()
     tally.end()
 
 

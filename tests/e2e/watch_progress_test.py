@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """--watch-progress with real members. tests/unit/kv/watch/watch_prompt_test.c has the rules and their timing."""
 
-import contextlib
 import queue
 
 import tally
@@ -49,7 +48,7 @@ def conflict(stubs):
 
 
 def test_a_read_on_any_member_is_followed_by_a_notification():
-    with contextlib.closing(Cluster().start()) as cluster:
+    with Cluster().start() as cluster:
         leader, (first, second) = cluster.leader(), cluster.followers()
         for watched, other, read in (leader, leader, get), (leader, first, get), (first, second, get), (leader, first, conflict):
             found = unrequested_notifications(1000, watched, other, read)
@@ -58,7 +57,7 @@ def test_a_read_on_any_member_is_followed_by_a_notification():
 
 
 def test_etcd_mode_only_answers_requests():
-    with contextlib.closing(Member("--watch-progress=etcd").start()) as member:
+    with Member("--watch-progress=etcd").start() as member:
         check_equal("notifications", unrequested_notifications(20, member, member, get), [])
 
 

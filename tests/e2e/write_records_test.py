@@ -19,6 +19,7 @@ from cluster import Cluster, Stubs
 from etcd3.etcdrpc import rpc_pb2 as pb
 from etcd3.etcdrpc import rpc_pb2_grpc as stubs
 from programs import said
+from protobuf_wire import field
 from tally import check, check_equal, wait_for
 
 import grpc
@@ -34,11 +35,7 @@ REFUSALS = ("quota of /q/", "permission denied", "duplicate key", "lease not fou
 
 def encode(**fields):
     """A protobuf message of fields f1, f2, ...: the Python client has no stubs for locks, elections and usage."""
-    def varint(n):
-        return bytes([n]) if n < 128 else bytes([n & 127 | 128]) + varint(n >> 7)
-
-    return b"".join(varint(int(name[1:]) << 3) + varint(value) if isinstance(value, int) else
-                    varint(int(name[1:]) << 3 | 2) + varint(len(value)) + value for name, value in fields.items())
+    return b"".join(field(int(name[1:]), value) for name, value in fields.items())
 
 
 def decode(data):
@@ -104,13 +101,10 @@ def audited(cluster):
 
 @contextlib.contextmanager
 def audited_cluster(size, *flags):
-    cluster = Cluster(size, *flags)
-    for member in cluster.members:
-        member.flags.append(f"--audit-log={audit_path(member)}")
-    try:
+    with Cluster(size, *flags) as cluster:
+        for member in cluster.members:
+            member.flags.append(f"--audit-log={audit_path(member)}")
         yield cluster.start()
-    finally:
-        cluster.close()
 
 
 class Sequence:

@@ -2,9 +2,7 @@
 
 import base64
 import glob
-import http.client
 import os
-import re
 import subprocess
 import sys
 import time
@@ -45,13 +43,6 @@ def revision(server):
     return int(server.post("/v3/kv/range", {"key": key(0), "count_only": True})["header"]["revision"])
 
 
-def metric(server, name):
-    """One figure of the server's page of metrics."""
-    connection = http.client.HTTPConnection("127.0.0.1", server.port, timeout=60)
-    connection.request("GET", "/metrics")
-    return float(re.search(r"^%s (\S+)" % name, connection.getresponse().read().decode(), re.MULTILINE)[1])
-
-
 def compact(server):
     """All history up to now, and what follows from it."""
     answer = server.post("/v3/kv/compaction", {"revision": str(revision(server)), "physical": True})
@@ -64,13 +55,6 @@ def delete(server, first, end):
     answer = server.post("/v3/kv/deleterange", {"key": key(first), "range_end": key(end)})
     if int(answer.get("deleted", 0)) != end - first:
         fail("deletion of %d keys: %s" % (end - first, answer))
-
-
-def cpu_s(server):
-    """Of the process since it began, ended threads too, in hundredths of a second."""
-    with open("/proc/%d/stat" % server.process.pid) as f:
-        fields = f.read().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 def rest(server, pause=0.5, busy=0.05):
@@ -122,12 +106,12 @@ def beside(server, name, work):
     yield name + ": others before it, 99 % below", "ms", calm(server)
     if server.kind == "kedge":
         server.turns()
-    cpu = cpu_s(server)
+    cpu = server.cpu_seconds()
     with Others(server) as others:
         took = timed(work)
         rest(server, busy=0.4)  # what comes behind the answer counts too; the puts themselves take less
     yield name, "s", took
-    yield name + ": CPU, with the puts'", "s", cpu_s(server) - cpu
+    yield name + ": CPU, with the puts'", "s", server.cpu_seconds() - cpu
     yield name + ": others, 99 % below", "ms", others.p99_ms, 50
     if server.kind == "kedge":
         yield from turns(server, name + ": ")

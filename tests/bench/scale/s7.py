@@ -2,7 +2,8 @@
 
 import time
 
-from lab import cpu_s, fail, fill, metric, revision, start, start_warm
+from lab import fail, fill, revision, start, start_warm
+from metrics_page import metric
 
 USUAL, UNIT, BAR_S = 500000, "keys", 5
 
@@ -28,7 +29,7 @@ def measure(kind, folder, size):
     for name in ("stopped", "killed", "killed in a compaction"):
         server = start_warm(kind, folder)
         yield name, "s", server.start_s, BAR_S
-        yield name + ", CPU", "s", cpu_s(server)
+        yield name + ", CPU", "s", server.cpu_seconds()
         if name == "killed":
             begin_compaction(server, size)
         server.kill()

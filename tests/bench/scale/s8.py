@@ -3,7 +3,8 @@
 import os
 import time
 
-from lab import Others, load, metric, turns
+from lab import Others, load, turns
+from metrics_page import metric
 from server import Cluster
 
 USUAL, UNIT = 20000, "leases"

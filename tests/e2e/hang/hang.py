@@ -10,8 +10,8 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import tally
-from backup import metric
 from member import Member
+from metrics_page import metric
 from programs import KEDGECTL, begin, ended, kedgectl
 from tally import expect, wait
 

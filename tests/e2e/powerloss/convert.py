@@ -37,7 +37,7 @@ def make_folder(data):
 
 
 def what_is_wrong(arguments, server, folder, original):
-    trouble = server.wait_ready()
+    trouble = server.trouble()
     if trouble is not None:
         return trouble
     done = subprocess.run([arguments.kedgectl, f"--endpoints=127.0.0.1:{server.port}", "endpoint", "hashkv"],
@@ -52,7 +52,7 @@ def what_is_wrong(arguments, server, folder, original):
 
 
 def check_cut(arguments, folder, original):
-    server = Server(arguments.kedge, folder, folder + ".log")
+    server = Server(arguments.kedge, folder)
     try:
         return what_is_wrong(arguments, server, folder, original)
     finally:
@@ -90,10 +90,10 @@ def main():
     make_folder(data)
     with open(data + "/member/snap/db", "rb") as f:
         original = f.read()
-    server = Server(arguments.kedge, data, data + ".log",
+    server = Server(arguments.kedge, data,
                     {"LD_PRELOAD": os.path.join(arguments.tools, "record.so"), "POWERLOSS_ROOT": data,
                      "POWERLOSS_TRACE": trace, "POWERLOSS_EXISTING": "1"})
-    trouble = server.wait_ready()
+    trouble = server.trouble()
     server.kill()
     passed, failed = (0, 1) if trouble else replay(arguments, trace, os.path.join(top, "cut"), original)
     shutil.rmtree(top)

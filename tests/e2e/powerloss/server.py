@@ -16,7 +16,6 @@ import json
 import os
 import random
 import shutil
-import signal
 import struct
 import subprocess
 import sys
@@ -26,42 +25,25 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from gateway import b64
-from ports import free_port
+from member import Member
 
 
-class Server:
+class Server(Member):
     """One kedge on a data folder. Its log goes to a file beside it."""
 
-    def __init__(self, program, data, log, env=None, more=()):
-        self.port, peer = free_port(), free_port()
-        client_url, peer_url = f"http://127.0.0.1:{self.port}", f"http://127.0.0.1:{peer}"
-        with open(log, "wb") as out:
-            self.process = subprocess.Popen(
-                [program, "--data-dir", data, "--name", "one", "--snapshot-count", "25",
-                 "--backend-batch-interval", "20ms",
-                 "--listen-client-urls", client_url, "--advertise-client-urls", client_url,
-                 "--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", peer_url,
-                 "--initial-cluster", f"one={peer_url}", *more],
-                stdout=out, stderr=out, env=dict(os.environ, **(env or {})))
+    def __init__(self, program, data, env=None, more=()):
+        super().__init__("--snapshot-count=25", "--backend-batch-interval=20ms", *more, program=program, name="one", data=data)
+        self.log.truncate(0)
+        self.environment = env or {}
+        self.begin()
 
-    def wait_ready(self, seconds=20):
-        end = time.monotonic() + seconds
-        while time.monotonic() < end:
-            if self.process.poll() is not None:
-                return f"ended with {self.process.returncode}"
-            try:
-                connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=2)
-                connection.request("GET", "/readyz")
-                if connection.getresponse().status == 200:
-                    return None
-            except OSError:
-                pass
-            time.sleep(0.01)
-        return "not ready in time"
-
-    def kill(self):
-        self.process.send_signal(signal.SIGKILL)
-        self.process.wait()
+    def trouble(self):
+        """Why it does not become ready, or None."""
+        try:
+            self.wait_ready(20)
+        except RuntimeError:
+            return "not ready in time" if self.running() else f"ended with {self.process.returncode}"
+        return None
 
 
 class Client:
@@ -110,8 +92,8 @@ def work(arguments, folder, trace, more=()):
     """The client, too, is preloaded with the recorder: its notes are part of the trace."""
     env = {"LD_PRELOAD": os.path.join(arguments.tools, "record.so"), "POWERLOSS_ROOT": folder,
            "POWERLOSS_TRACE": trace}
-    server = Server(arguments.kedge, folder, folder + ".log", env, more)
-    trouble = server.wait_ready()
+    server = Server(arguments.kedge, folder, env, more)
+    trouble = server.trouble()
     if trouble is not None:
         sys.exit(f"recorded server: {trouble}; {folder}.log")
     code = ("import sys; sys.path.insert(0, sys.argv[1]); import server; "
@@ -166,9 +148,9 @@ def what_is_wrong(client, acked):
 
 
 def check_cut(arguments, folder, acked):
-    server = Server(arguments.kedge, folder, folder + ".log")
+    server = Server(arguments.kedge, folder)
     try:
-        return server.wait_ready() or what_is_wrong(Client(server.port), acked)
+        return server.trouble() or what_is_wrong(Client(server.port), acked)
     except (OSError, RuntimeError, http.client.HTTPException) as error:
         return repr(error)
     finally:

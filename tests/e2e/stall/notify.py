@@ -37,14 +37,11 @@ class Manager:
 
 
 def alone(manager_of, prepare=lambda member: None):
-    member = Member()
-    try:
+    with Member() as member:
         manager = manager_of(member)
         prepare(member)
         member.begin()
         yield member, manager
-    finally:
-        member.close()
 
 
 def is_ready(member):
@@ -82,16 +79,13 @@ def test_a_start_that_takes_long():
 
 
 def test_the_first_of_three_waits_as_etcd_does():
-    cluster = Cluster(3)
-    try:
+    with Cluster(3) as cluster:
         managers = [Manager(member) for member in cluster.members]
         cluster.members[0].begin()
         check_equal("alone", managers[0].told(3), None)
         cluster.members[1].begin()
         for manager in managers[:2]:
             check(tally.until(lambda manager=manager: manager.told() == "READY=1", 20), "it isn't ready")
-    finally:
-        cluster.close()
 
 
 def test_nobody_to_tell():

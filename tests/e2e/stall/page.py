@@ -107,16 +107,13 @@ def test_without_a_leader(cluster):
 
 
 def main():
-    cluster = Cluster(3, "--quota-backend-bytes=32000000")
-    for member in cluster.members:
-        member.environment = {"LD_PRELOAD": sys.argv[1], "STALL_FILE": os.path.join(member.folder, "stall")}
-        member.metrics = f"http://127.0.0.1:{free_port()}"
-        member.flags.append(f"--listen-metrics-urls={member.metrics}")
-    try:
+    with Cluster(3, "--quota-backend-bytes=32000000") as cluster:
+        for member in cluster.members:
+            member.environment = {"LD_PRELOAD": sys.argv[1], "STALL_FILE": os.path.join(member.folder, "stall")}
+            member.metrics = f"http://127.0.0.1:{free_port()}"
+            member.flags.append(f"--listen-metrics-urls={member.metrics}")
         cluster.start()
         tally.in_turn(tally.scenarios(globals()), cluster, state=cluster.last_words)
-    finally:
-        cluster.close()
     tally.end()
 
 

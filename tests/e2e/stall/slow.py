@@ -97,13 +97,10 @@ def test_the_limits_are_flags(member):
 
 
 def main():
-    member = Member()
-    member.environment = {"LD_PRELOAD": sys.argv[1], "STALL_FILE": os.path.join(member.folder, "stall")}
-    try:
+    with Member() as member:
+        member.environment = {"LD_PRELOAD": sys.argv[1], "STALL_FILE": os.path.join(member.folder, "stall")}
         member.start()
         tally.in_turn(tally.scenarios(globals()), member, state=member.output)
-    finally:
-        member.close()
     tally.end()
 
 

@@ -22,7 +22,7 @@ acknowledged = {}
 def put(member, timeout):
     key = b"k/%d" % len(acknowledged)
     with Stubs(member) as s:
-        acknowledged[key] = s.kv.Put(pb.PutRequest(key=key, value=b"v"), timeout=timeout).header.revision
+        acknowledged[key] = s.put(key, timeout=timeout)
 
 
 def longest_gap(members, seconds):
@@ -107,16 +107,13 @@ def test_a_member_whose_disk_hangs_says_so(cluster):
 
 
 def main():
-    cluster = Cluster(3)
-    for member in cluster.members:
-        member.environment = {"LD_PRELOAD": sys.argv[1], "STALL_FILE": os.path.join(member.folder, "stall")}
-    try:
+    with Cluster(3) as cluster:
+        for member in cluster.members:
+            member.environment = {"LD_PRELOAD": sys.argv[1], "STALL_FILE": os.path.join(member.folder, "stall")}
         cluster.start()
         for i in range(10):
             put(cluster.members[i % 3], 5)
         tally.in_turn(tally.scenarios(globals()), cluster, state=cluster.last_words)
-    finally:
-        cluster.close()
     tally.end()
 
 
