@@ -13,18 +13,15 @@ from etcd3.etcdrpc import rpc_pb2 as pb
 import filler
 import programs
 import tally
-from cluster import Cluster, Stubs
+from cluster import Cluster, Stubs, put
+from gateway import b64, call, post, token_of
+from ports import free_port
 from tally import check, check_equal, until, wait_for
 
 folder = tempfile.mkdtemp(prefix="kedge-one-full.")
 if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=400m", "tmpfs", folder], capture_output=True).returncode != 0:
     os.rmdir(folder)
     tally.skip_all("no file system can be mounted here")
-
-
-def put(member, key, value, timeout=10):
-    with Stubs(member) as s:
-        return s.kv.Put(pb.PutRequest(key=key, value=value), timeout=timeout)
 
 
 def takes(member):
@@ -116,6 +113,37 @@ def test_a_leader_with_a_full_disk_hands_over(cluster, small, others):
     comes_back(cluster, small)
 
 
+def test_a_revoked_root_cannot_change_the_membership_through_a_full_member(cluster, small, others):
+    """The full member does not receive the revocation, so by its own state the user still has the root role."""
+    leader, other = others[0], status(others[1]).header.member_id
+    lead(cluster, leader)
+    for name in ("root", "ann"):
+        post(leader, "auth/user/add", {"name": name, "password": "p"})
+        post(leader, "auth/user/grant", {"user": name, "role": "root"})
+    post(leader, "auth/enable", {})
+    root, ann = token_of(leader, "root", "p"), token_of(small, "ann", "p")
+
+    def as_root(path, **request):
+        code, response = call(leader, path, request, root)
+        check_equal(f"{path}: {response}", code, 200)
+        return response
+
+    before = as_root("cluster/member/list")["members"]
+    check_equal("a request that needs the root role", call(small, "auth/user/list", {}, ann)[0], 200)
+    filler.leave(folder, 0)
+    wait_for("its own status", lambda: as_root("kv/put", key=b64("k"), value=b64(bytes(1000000))) and
+             "this member's disk" in str(call(small, "maintenance/status", {}, ann)), 30)
+    as_root("auth/user/revoke", name="ann", role="root")
+    urls = [f"http://127.0.0.1:{free_port()}"]
+    for change, request in (("update", {"ID": other, "peerURLs": urls}), ("add", {"peerURLs": urls, "isLearner": True}),
+                            ("remove", {"ID": other})):
+        code, message = call(small, f"cluster/member/{change}", request, ann)
+        check_equal(f"the members after {change}", as_root("cluster/member/list", linearizable=True)["members"], before)
+        check(code == 503 and "no space left on this member's disk" in message, f"{change}: {code} {message}")
+    as_root("auth/disable")
+    comes_back(cluster, small)
+
+
 def test_the_last_member_gives_a_snapshot_from_a_full_disk(cluster, small, others):
     lead(cluster, others[0])
     filler.leave(folder, 0)
@@ -126,12 +154,13 @@ def test_the_last_member_gives_a_snapshot_from_a_full_disk(cluster, small, other
     programs.said(small, "snapshot", "save", os.path.join(small.folder, "last.db"))
 
 
-cluster = Cluster(3)
+cluster = Cluster(3, "--bcrypt-cost=4")
 small = cluster.members[2]
 small.data = os.path.join(folder, "data")
 try:
     cluster.start()
     tally.in_turn([test_a_follower_with_a_full_disk_stops_nobody, test_a_leader_with_a_full_disk_hands_over,
+                   test_a_revoked_root_cannot_change_the_membership_through_a_full_member,
                    test_the_last_member_gives_a_snapshot_from_a_full_disk], cluster, small,
                   cluster.members[:2], state=cluster.last_words)
 finally:
