@@ -46,8 +46,12 @@ mkdir -p "$bin"
 
 # build NAME PACKAGE: compiles beside the target and renames, so that a
 # program is never seen half written by another build that runs meanwhile.
+# Without inlining, Go compiles in half the time; no benchmark uses those two.
 build() {
-	nice go build -o "$bin/.$1.$$" "$2"
+	case $1 in
+	versitygw | etcd36) nice go build -gcflags='all=-l -dwarf=false' -gcflags=std= -ldflags=-w -o "$bin/.$1.$$" "$2" ;;
+	*) nice go build -o "$bin/.$1.$$" "$2" ;;
+	esac
 	mv "$bin/.$1.$$" "$bin/$1"
 }
 
