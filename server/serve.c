@@ -240,7 +240,7 @@ static void offer_metrics(struct serving *serving)
     server_metrics_add(&serving->server_metrics, &serving->metrics);
     serving->call_metrics = (struct metrics_calls){.server = serving->server, .extensive = extensive};
     metrics_calls_add(&serving->call_metrics, &serving->metrics);
-    health_metrics_add(&serving->metrics);
+    health_metrics_add(&serving->health_metrics, &serving->metrics);
 }
 
 static void begin_tracing(struct serving *serving)

@@ -53,6 +53,7 @@ struct serving {
     struct process_metrics process_metrics;
     struct server_metrics server_metrics;
     struct metrics_calls call_metrics;
+    struct metrics_source health_metrics;
     struct usage_metrics usage_metrics;
     struct status_page status;
     struct host_facts facts;

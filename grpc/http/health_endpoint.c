@@ -272,10 +272,10 @@ static void print_metrics(struct metrics_source *source, struct buffer *out)
     print_checks(out, true);
 }
 
-void health_metrics_add(struct metrics_endpoint *page)
+void health_metrics_add(struct metrics_source *source, struct metrics_endpoint *page)
 {
-    static struct metrics_source source = {.print = print_metrics};
-    metrics_endpoint_add(page, &source);
+    *source = (struct metrics_source){.print = print_metrics};
+    metrics_endpoint_add(page, source);
 }
 
 /* The checks that a path asks for; 0 = it is /health. */

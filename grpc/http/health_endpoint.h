@@ -9,7 +9,7 @@
 /* Checks that need a linearizable read answer in a later turn, within 5 s. */
 void health_endpoint(struct core *core, struct http1_request *request);
 
-/* What came of them. Once in a process. */
-void health_metrics_add(struct metrics_endpoint *page);
+/* Adds the results of the process's health checks to /metrics. `source` must outlive `page`. */
+void health_metrics_add(struct metrics_source *source, struct metrics_endpoint *page);
 
 #endif

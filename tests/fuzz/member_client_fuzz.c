@@ -7,7 +7,7 @@
  *
  * The operations follow. script_client.h describes their options.
  *
- *     start [.members=3] [.absent=N] [.early] [.auth] [.jwt=METHOD] [FLAG...]    only as the first line
+ *     start [.members=3] [.absent=N] [.early] [.scarce] [.auth] [.jwt=METHOD] [FLAG...]    as the first line
  *     grpc|send|cancel SERVICE/METHOD FIELDS       json|socket PATH FIELDS      http PATH [.method=M]
  *     raw, frame, close|shutdown|stall|starve|read
  *     dial, call|more|abort|hold|release|block SERVICE/METHOD FIELDS            with kedge's client
@@ -17,6 +17,7 @@
  *
  * After each line the members run until they rest, or for .steps=N. .times=N repeats the line before that. */
 #include "base/check.h"
+#include "grpc/server_impl.h"
 #include "grpc/v3election.pb-c.h"
 #include "grpc/v3lock.pb-c.h"
 #include "server/security/token_key.h"
@@ -318,6 +319,17 @@ static void enable_authentication(void)
     run.guards_secret = run.alice.len > 0;
 }
 
+/* With the real limits, it would take thousands of calls or hundreds of megabytes to make a request wait. */
+static void lower_limits(struct server *server)
+{
+    for (size_t i = 0; i < CALL_LANES; i++) {
+        server->lanes[i].limit = (struct server_lane){.operations = 2, .bytes = 20000};
+    }
+    for (size_t i = 0; i < SHARE_KINDS; i++) {
+        server->request_memory.shares[i].limit = 100000;
+    }
+}
+
 static void start(struct bytes line)
 {
     struct script *script = &run.script;
@@ -343,6 +355,9 @@ static void start(struct bytes line)
                                          .key = run.sign_method == NULL ? (struct bytes){0} : key_for(run.sign_method),
                                          .step = script_client_step,
                                          .loop = script_library_open(script)});
+    for (uint64_t id = 1; id <= running && script_number(script, line, ".scarce", 0) != 0; id++) {
+        lower_limits(member_fixture_member(id)->server);
+    }
     if (running > run.members / 2 && script_number(script, line, ".early", 0) == 0) {
         member_fixture_elect();
         if (script_number(script, line, ".auth", 0) != 0) {

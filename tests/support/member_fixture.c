@@ -182,6 +182,7 @@ static void direct_log(void)
 void member_fixture_open(const struct member_fixture_options *options)
 {
     CHECK(options->running <= options->members && options->members <= MEMBER_FIXTURE_MAX);
+    CHECK(setenv("KEDGE_TEST_WAL_SEGMENT_BYTES", "64KiB", 0) == 0);
     member_system_open();
     member_storage_open();
     cluster.options = *options;

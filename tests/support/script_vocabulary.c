@@ -13,7 +13,8 @@ const char script_flags[] =
     "--cors=http://a.example:1 --host-whitelist=localhost --enable-grpc-gateway=false --watch-progress=etcd "
     "--watch-progress-notify-interval=1s --warning-apply-duration=1ns --warning-unary-request-duration=1ns "
     "--grpc-keepalive-interval=2s --grpc-keepalive-timeout=1s --strict-reconfig-check=false --snapshot-count=5 "
-    "--snapshot-catchup-entries=1 --auto-compaction-retention=2s --corrupt-check-time=2s --enable-distributed-tracing "
+    "--max-wals=1 --snapshot-catchup-entries=1 --auto-compaction-retention=2s --corrupt-check-time=2s "
+    "--enable-distributed-tracing "
     "--distributed-tracing-address=127.0.0.1:12379 --distributed-tracing-sampling-rate=1000000 --client-cert-auth "
     "--feature-gates=LeaseCheckpoint=true,CompactHashCheck=true --cluster-name=<b>";
 
@@ -59,7 +60,7 @@ const struct script_pool script_pools[] = {
     {"@accept-encoding @grpc-encoding", "gzip gzip identity zstd"},
     {"@cookie", "token=$root a=b;\\_token=\"$alice\""},
     {"@sec-websocket-protocol", "Bearer,\\_$root Bearer,$alice a"},
-    {"@user-agent @client-api-version @a-bin", "3.7 kubectl/1 \\xff\"< x*300 x*20000"},
+    {"@user-agent @client-api-version @a-bin", "3.7 grpc-go/1 \\xff\"< x*300 x*20000"},
     {"@content-type", "application/grpc+proto application/grpcx text/plain"},
     {"@connection @expect", "close keep-alive 100-continue"},
     {".on .back", "0 1 1 2 3"},
@@ -208,6 +209,6 @@ void script_generate(struct random *random, struct buffer *out)
         generate_simple(random, "dial", ".status .fast .keepalive .window .limit=100",
                         ".endpoints= .user= .password=", out);
     } else {
-        generate_simple(random, "start", script_flags, ".members= .absent= .early .auth .jwt=", out);
+        generate_simple(random, "start", script_flags, ".members= .absent= .early .scarce .auth .jwt=", out);
     }
 }
