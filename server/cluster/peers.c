@@ -148,7 +148,9 @@ static void send_snapshot(struct core_env *env, const struct raft_message *messa
 
 static uint64_t active_since_ms(struct core_env *env, uint64_t id)
 {
-    return peer_active_since_ms(of_env(env)->transport, id);
+    const struct peer_transport *transport = of_env(env)->transport;
+    return transport == NULL ? 0
+                             : peer_active_since_ms(transport, id); /* the core takes one more turn after peers_stop */
 }
 
 struct asking {
