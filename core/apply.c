@@ -16,12 +16,14 @@ struct headed_response {
 };
 
 /* On a full disk nothing leaves pending. When a quorum lacks room nothing large is admitted either: what is committed
- * then is applied all the same, or linearizable reads and the alarm's own entry would wait for space. */
+ * then is applied all the same, or linearizable reads and the alarm's own entry would wait for space.
+ *
+ * After the cluster version has become too new, the host exits. Until then, no entry may be skipped as unknown. */
 static bool is_backpressured(struct core *core)
 {
     return (kv_pending_bytes(core->kv) > CORE_MAX_PENDING_BYTES &&
             !(core->space.disk_full && core->space.quorum_full)) ||
-           watch_backlog_bytes(core->hub) > CORE_MAX_PENDING_BYTES;
+           watch_backlog_bytes(core->hub) > CORE_MAX_PENDING_BYTES || kv_cluster_too_new(core->kv);
 }
 
 /* Takes the next entry up. False: none, or its bytes have to come back from the log first. */
@@ -34,19 +36,18 @@ static bool start_entry(struct core *core)
     if (entry == NULL) {
         return false;
     }
-    CHECK(entry->type != RAFT_ENTRY_CONF_CHANGE_V2, "entry %llu: invalid configuration change that etcd never proposes",
-          (unsigned long long)entry->index);
     core->apply.data = entry->data == NULL ? NULL : shared_ref(entry->data);
     core->apply.entry = (struct kv_apply){
         .index = entry->index,
         .term = entry->term,
-        .type = entry->type == RAFT_ENTRY_CONF_CHANGE ? KV_ENTRY_CONF_CHANGE : KV_ENTRY_NORMAL,
+        .type = (enum kv_entry_type)entry->type,
         .data = shared_bytes(core->apply.data),
         .arena = &core->apply.arena,
         .now_ms = core->now_ms,
         .wall_s = core->wall_ms / 1000,
     };
     core->apply.begun_ns = core->clock_ns;
+    core->apply.foreign = false;
     core->apply.revision = kv_revision(core->kv);
     FAILPOINT_IF(entry->type != RAFT_ENTRY_CONF_CHANGE, beforeApplyOneEntryNormal);
     kv_apply_begin(core->kv, &core->apply.entry);
@@ -124,7 +125,7 @@ static void report_unclaimed_write(struct core *core)
 static void respond(struct core *core)
 {
     struct kv_apply *apply = &core->apply.entry;
-    struct core_request *request = apply->request_id == 0 ? NULL : propose_take(core, apply->request_id);
+    struct core_request *request = apply->wanted ? propose_take(core, apply->request_id) : NULL;
     if (request == NULL) {
         return;
     }
@@ -191,6 +192,9 @@ static void finish_entry(struct core *core)
         core->stats.alarm_changes_total++;
         alarm_changed(core, apply->request_id);
     }
+    if (apply->effects & KV_EFFECT_SKIPPED) {
+        repair_hash_compare(core, "an entry was skipped"); /* other members may have understood it */
+    }
     if (apply->effects & KV_EFFECT_CHECKPOINT) {
         batches_want_checkpoint(core);
     }
@@ -218,11 +222,25 @@ static uint64_t entry_cost(const struct core *core, size_t pending_before)
            (pending > pending_before ? pending - pending_before : 0) / 1024;
 }
 
+/* The ID alone is no proof: a peer can put it into another entry, whose response the caller would misread. */
+static bool is_own_entry(const struct core *core, const struct core_request *request)
+{
+    return request != NULL && request->state == REQUEST_PROPOSED &&
+           (request->data == core->apply.data || bytes_equal(shared_bytes(request->data), core->apply.entry.data));
+}
+
 /* Before each step, because a long entry's ID is known only after some steps. */
 static void find_waiter(struct core *core)
 {
     struct kv_apply *apply = &core->apply.entry;
-    const struct core_request *request = apply->request_id == 0 ? NULL : propose_find(core, apply->request_id);
+    if (apply->request_id == 0 || core->apply.foreign) {
+        return;
+    }
+    const struct core_request *request = propose_find(core, apply->request_id);
+    if (!apply->wanted && !is_own_entry(core, request)) {
+        core->apply.foreign = true;
+        return;
+    }
     apply->wanted = request != NULL;
     if (request != NULL) {
         apply->deferred.above_bytes = request->deferred.above_bytes;

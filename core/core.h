@@ -136,6 +136,7 @@ struct core_request {
     /* private */
     struct list node;
     struct core_request *next_in_table;
+    struct shared *data;          /* of its entry */
     struct core_waiting *waiting; /* while there is no leader */
     uint64_t expires_ms;
     uint64_t begun_ms, begun_ns;

@@ -82,7 +82,7 @@ struct core {
     struct index_cache_state index_cache;
     struct views views;
     struct hashes hashes;
-    struct defragment defragment;
+    struct defragmentation defragment;
     struct install install;
     struct compaction compaction;
 

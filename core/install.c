@@ -16,6 +16,7 @@
 #include "core/core_impl.h"
 
 #include "base/check.h"
+#include "base/violation.h"
 #include "kv/cluster/v2_keys.h"
 
 #define RETIRED_CHECK_MS 100
@@ -144,6 +145,14 @@ static void record(struct core *core)
         abort_install(core);
         return;
     }
+    if (kv_revision(core->install.kv) < kv_revision(core->kv) && core->env->damaged != NULL) {
+        abort_install(core);
+        repair_lost_log_report(
+            core, CORE_DAMAGE_DIVERGED,
+            "the leader's snapshot has a lower revision than this member's data: the other members have "
+            "lost acknowledged writes");
+        return;
+    }
     CHECK(kv_applied_index(core->install.kv) == core->install.at.index, "the WAL would record another position");
     core->install.stage = INSTALL_RECORDING;
     core->install.job.checkpoint = (struct core_checkpoint){.at = core->install.at, .kv = core->install.kv};
@@ -177,9 +186,15 @@ void install_begin(struct core *core, const struct raft_message *message)
 
 void install_step(struct core *core, const struct raft_message *message)
 {
+    const struct raft_conf_state *conf = message->snapshot_conf;
+    bool joint = conf != NULL && (conf->voters_outgoing.count > 0 || conf->learners_next.count > 0 || conf->auto_leave);
     v2_keys_warn_of_snapshot(message->snapshot_data);
     bool before = raft_status(core->raft).installing;
-    raft_step(core->raft, message);
+    if (joint) {
+        VIOLATION("a snapshot has a joint configuration, which etcd never uses");
+    } else {
+        raft_step(core->raft, message);
+    }
     bool wanted = !before && raft_status(core->raft).installing;
     bool in_use = core->install.stage != INSTALL_NONE && core->install.at.index == message->snapshot.index;
     if (!wanted && !in_use) {

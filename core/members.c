@@ -250,7 +250,7 @@ static void propose_next(struct core *core)
     struct core_waiting *waiting = list_first(&core->members.waiting, struct core_waiting, node);
     struct core_request *request = waiting->request;
     struct raft_position at;
-    int error = raft_propose(core->raft, RAFT_ENTRY_CONF_CHANGE, waiting->data, &at);
+    int error = raft_propose(core->raft, RAFT_ENTRY_CONF_CHANGE, request->data, &at);
     if (error == ERR_NO_LEADER) {
         return;
     }

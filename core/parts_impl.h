@@ -24,7 +24,6 @@ struct core_own {
 struct core_waiting {
     struct list node;
     struct core_request *request;
-    struct shared *data;
 };
 
 /* propose.c. The lists are of core_request.node, in order of expires_ms, which all reckon alike. */
@@ -132,6 +131,7 @@ struct eviction_state {
 /* apply.c */
 struct apply {
     bool running;     /* an entry is under way, between two steps */
+    bool foreign;     /* no request of this member waits for it */
     int64_t revision; /* the store's before it */
     struct kv_apply entry;
     uint64_t begun_ns;
@@ -193,7 +193,7 @@ struct hashes {
 };
 
 /* defragment.c: giving space back */
-struct defragment {
+struct defragmentation {
     struct list waiting; /* core_request.node */
     struct core_job job;
     bool out;

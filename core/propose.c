@@ -76,6 +76,7 @@ struct core_request *propose_take(struct core *core, uint64_t id)
             if (request->state == REQUEST_WAITING) { /* it never reached a log */
                 quota_release(core->kv, id);
             }
+            shared_unref(request->data);
             request->state = REQUEST_NONE;
             core->stats.proposals_pending--;
             return request;
@@ -136,19 +137,19 @@ static struct shared *encode(const Etcdserverpb__InternalRaftRequest *internal, 
 }
 
 /* The entry of a proposal that cannot go yet is kept until it can or the request's time is over. */
-static void queue_entry(struct core_request *request, struct shared *data, struct list *queue)
+static void queue_entry(struct core_request *request, struct list *queue)
 {
     struct core_waiting *waiting = mem_zalloc(sizeof *waiting);
     waiting->request = request;
-    waiting->data = data;
     request->state = REQUEST_WAITING;
     request->waiting = waiting;
     list_push_back(queue, &waiting->node);
 }
 
 /* From now on its entry is known by its id. */
-static void register_request(struct core *core, struct core_request *request)
+static void register_request(struct core *core, struct core_request *request, struct shared *data)
 {
+    request->data = data;
     request->waiting = NULL;
     request->state = REQUEST_PROPOSED;
     table_add(core, request);
@@ -182,8 +183,8 @@ void propose_stamp(struct core *core)
 void propose_queue(struct core *core, struct core_request *request, struct shared *data, struct list *queue)
 {
     request->index = 0;
-    register_request(core, request);
-    queue_entry(request, data, queue);
+    register_request(core, request, data);
+    queue_entry(request, queue);
 }
 
 /* With leadership on its way to another member etcd refuses; here such a proposal waits for the new leader, as one
@@ -285,11 +286,9 @@ int propose_internal(struct core *core, struct core_request *request, Etcdserver
         shared_unref(data);
         return error;
     }
-    register_request(core, request);
+    register_request(core, request, data);
     if (error != 0) {
-        queue_entry(request, data, &core->proposals.waiting);
-    } else {
-        shared_unref(data);
+        queue_entry(request, &core->proposals.waiting);
     }
     return 0;
 }
@@ -303,7 +302,6 @@ void propose_unqueue(struct core_waiting *waiting)
 {
     list_remove(&waiting->node);
     waiting->request->waiting = NULL;
-    shared_unref(waiting->data);
     free(waiting);
 }
 
@@ -326,7 +324,7 @@ void propose_waiting(struct core *core)
     while (!list_empty(&core->proposals.waiting)) {
         struct core_waiting *waiting = list_first(&core->proposals.waiting, struct core_waiting, node);
         struct core_request *request = waiting->request;
-        int error = give_to_raft(core, request, waiting->data, PROPOSE_OWN);
+        int error = give_to_raft(core, request, request->data, PROPOSE_OWN);
         if (must_wait(error)) {
             return;
         }

@@ -2,10 +2,12 @@
  * log, so the same entries give the same state on every member. */
 #include "base/check.h"
 #include "base/pb/pb.h"
+#include "base/violation.h"
 #include "kv/authorize.h"
 #include "kv/cluster/apply_v2.h"
 #include "kv/mvcc/op.h"
 #include "kv/mvcc/txn.h"
+#include "kv/request_kind.h"
 #include "raft/raft.pb-c.h"
 
 enum state { STATE_DECODE, STATE_START, STATE_DELETE, STATE_BULK_DELETE, STATE_TXN, STATE_REVOKE, STATE_AUTHORIZE };
@@ -23,14 +25,26 @@ struct work {
 
 /* --- begin -------------------------------------------------------------------------------------------------------- */
 
+/* etcd panics on such an entry, and again at each restart. Here it changes nothing. */
+static void skip(struct kv_apply *apply, const char *reason)
+{
+    VIOLATION("entry %llu was skipped: %s", (unsigned long long)apply->index, reason);
+    apply->error = ERR_MALFORMED;
+    apply->effects |= KV_EFFECT_SKIPPED;
+}
+
 /* message: NULL if the entry could not be decoded. */
-static void decoded(struct kv_apply *apply, const ProtobufCMessage *message, const struct pb_fault *fault)
+static void decoded(struct kv_apply *apply, ProtobufCMessage *message, const struct pb_fault *fault)
 {
     apply->state = STATE_START;
     if (message == NULL) {
-        bool v2 = apply_v2_read(apply->data, apply->arena, &apply->request);
-        CHECK(v2, "entry %llu is not a valid request: %s at byte %zu", (unsigned long long)apply->index, fault->reason,
-              fault->offset);
+        if (!apply_v2_read(apply->data, apply->arena, &apply->request)) {
+            skip(apply, fault->reason);
+        }
+        return;
+    }
+    if (!request_keep_one((Etcdserverpb__InternalRaftRequest *)message)) {
+        skip(apply, "its request type is unknown");
         return;
     }
     apply->request = (const Etcdserverpb__InternalRaftRequest *)message;
@@ -58,7 +72,7 @@ static void begin_normal(struct kv_apply *apply)
     const ProtobufCMessageDescriptor *type = &etcdserverpb__internal_raft_request__descriptor;
     if (apply->data.len <= LONG_ENTRY_BYTES) {
         struct pb_fault fault = {0};
-        const ProtobufCMessage *message = pb_unpack(type, apply->data, apply->arena, &fault);
+        ProtobufCMessage *message = pb_unpack(type, apply->data, apply->arena, &fault);
         decoded(apply, message, &fault);
         return;
     }
@@ -71,7 +85,10 @@ static void begin_conf_change(struct kv_apply *apply)
 {
     const Raftpb__ConfChange *change =
         (const Raftpb__ConfChange *)pb_unpack(&raftpb__conf_change__descriptor, apply->data, apply->arena, NULL);
-    CHECK(change != NULL, "entry %llu is not a valid configuration change", (unsigned long long)apply->index);
+    if (change == NULL) {
+        skip(apply, "its configuration change cannot be decoded");
+        return;
+    }
     apply->request_id = change->id;
     apply->work = (void *)change;
 }
@@ -97,8 +114,10 @@ void kv_apply_begin(struct kv *kv, struct kv_apply *apply)
     apply->state = STATE_START;
     if (apply->type == KV_ENTRY_CONF_CHANGE) {
         begin_conf_change(apply);
-    } else {
+    } else if (apply->type == KV_ENTRY_NORMAL) {
         begin_normal(apply);
+    } else {
+        skip(apply, "etcd never proposes a ConfChangeV2");
     }
 }
 
@@ -325,11 +344,8 @@ static int start_checkpoint(struct kv *kv, struct kv_apply *apply)
     bool stored = version_cluster_at_least(kv, 3, 6);
     for (size_t i = 0; i < request->n_checkpoints; i++) {
         const Etcdserverpb__LeaseCheckpoint *c = request->checkpoints[i];
-        int error = lease_checkpoint(kv->leases, c->id, c->remaining_ttl, apply->now_ms);
-        if (error != 0) {
-            return refuse(apply, error);
-        }
-        if (stored) {
+        /* As in etcd, a lease that was revoked meanwhile does not affect the others. */
+        if (lease_checkpoint(kv->leases, c->id, c->remaining_ttl, apply->now_ms) == 0 && stored) {
             store_lease(kv, c->id);
         }
     }
@@ -374,19 +390,6 @@ static int start_cluster(struct kv *kv, struct kv_apply *apply, bool store)
     return KV_DONE;
 }
 
-static bool is_cluster(const Etcdserverpb__InternalRaftRequest *r)
-{
-    return r->cluster_version_set != NULL || r->cluster_member_attr_set != NULL || r->downgrade_info_set != NULL;
-}
-
-static bool is_auth(const Etcdserverpb__InternalRaftRequest *r)
-{
-    return r->auth_enable || r->auth_disable || r->authenticate || r->auth_status || r->auth_user_add ||
-           r->auth_user_delete || r->auth_user_get || r->auth_user_change_password || r->auth_user_grant_role ||
-           r->auth_user_revoke_role || r->auth_user_list || r->auth_role_list || r->auth_role_add ||
-           r->auth_role_delete || r->auth_role_get || r->auth_role_grant_permission || r->auth_role_revoke_permission;
-}
-
 /* --- dispatch ----------------------------------------------------------------------------------------------------- */
 
 static int start_allowed(struct kv *kv, struct kv_apply *apply)
@@ -413,7 +416,7 @@ static int start_allowed(struct kv *kv, struct kv_apply *apply)
     if (r->lease_checkpoint != NULL) {
         return start_checkpoint(kv, apply);
     }
-    CHECK(r->range != NULL, "entry %llu contains an unknown request type", (unsigned long long)apply->index);
+    CHECK(r->range != NULL);
     return KV_DONE; /* a range in the log changes nothing, and no member of today waits for one */
 }
 
@@ -470,6 +473,9 @@ static int start_auth(struct kv *kv, struct kv_apply *apply)
     struct auth_entry entry = {
         .request = apply->request, .index = apply->index, .now_ms = apply->now_ms, .arena = apply->arena};
     int error = auth_apply(&kv->auth, &entry);
+    if (error == ERR_MALFORMED) {
+        skip(apply, "the name of its user or role is too long");
+    }
     if (error != 0) {
         return refuse(apply, error);
     }
@@ -491,25 +497,25 @@ static int start_request(struct kv *kv, struct kv_apply *apply)
     if (r == NULL || r->downgrade_version_test != NULL) {
         return KV_DONE;
     }
-    if (is_cluster(r)) {
+    if (request_is_cluster(r)) {
         return start_cluster(kv, apply, true);
     }
     if (r->alarm != NULL) {
         return start_alarm(kv, apply);
     }
-    return is_auth(r) ? start_auth(kv, apply) : start_key_request(kv, apply);
+    return request_is_auth(r) ? start_auth(kv, apply) : start_key_request(kv, apply);
 }
 
 static int start_conf_change(struct kv *kv, struct kv_apply *apply)
 {
     const Raftpb__ConfChange *change = apply->work;
     struct bytes context = op_bytes(change->context);
-    apply->conf_change = (struct kv_conf_change){.type = (int)change->type, .node_id = change->node_id};
     apply->effects |= KV_EFFECT_CONF_CHANGE;
     apply->error = members_apply_conf_change(kv, (int)change->type, change->node_id, context);
-    if (apply->error != 0) {
-        apply->conf_change.node_id = 0;
-    } else {
+    if (apply->error == ERR_MALFORMED) {
+        skip(apply, "its configuration change is invalid");
+    } else if (apply->error == 0) {
+        apply->conf_change = members_raft_change(kv, (int)change->type, change->node_id);
         apply->effects |= KV_EFFECT_MEMBERS;
     }
     return KV_DONE;
@@ -523,6 +529,9 @@ static int start_stored(struct kv *kv, struct kv_apply *apply)
 
 static int start(struct kv *kv, struct kv_apply *apply)
 {
+    if (apply->effects & KV_EFFECT_SKIPPED) {
+        return KV_DONE;
+    }
     if (apply->index <= kv->applied_index) {
         return start_stored(kv, apply);
     }

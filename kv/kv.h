@@ -200,7 +200,7 @@ int kv_check_size(const struct kv *kv, size_t encoded_bytes); /* ERR_REQUEST_TOO
 
 /* --- apply -------------------------------------------------------------------------------------------------------- */
 
-enum kv_entry_type { KV_ENTRY_NORMAL, KV_ENTRY_CONF_CHANGE };
+enum kv_entry_type { KV_ENTRY_NORMAL, KV_ENTRY_CONF_CHANGE, KV_ENTRY_CONF_CHANGE_V2 }; /* raft.proto, EntryType */
 
 /* What an applied entry asks of core besides the answer. */
 enum kv_effect {
@@ -213,6 +213,7 @@ enum kv_effect {
     KV_EFFECT_LEASES = 64,         /* leases granted or revoked: the lease clock may have a new deadline */
     KV_EFFECT_DOWNGRADE = 128,     /* kv_downgrade changed */
     KV_EFFECT_CHECKPOINT = 256,    /* the log's entries up to this one are not for who starts here later */
+    KV_EFFECT_SKIPPED = 512,       /* the entry is invalid, and changed nothing */
 };
 
 /* ConfChangeType of raft.proto */
@@ -262,7 +263,7 @@ struct kv_apply {
     void *work;
 };
 
-/* Decodes the entry. An entry that no etcd would have written ends the process (CHECK), as etcd panics. */
+/* Decodes the entry. One that would make etcd panic is skipped, with ERR_MALFORMED (base/violation.h). */
 void kv_apply_begin(struct kv *kv, struct kv_apply *apply);
 /* Entries in index order, one at a time: the next one begins when this one said KV_DONE. Readers that come between the
  * steps see the state before the entry. Entries at or below the stored index only have etcd's in-memory effects. */

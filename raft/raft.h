@@ -105,7 +105,7 @@ void raft_applied(struct raft *r, uint64_t index);
 
 /* A committed change of members was applied (before raft_applied of its index): from now on it decides quorums
  * (raft.md "Configuration changes"). node_id 0 does nothing. Fills *after (overwritten, the caller's to free) with
- * the configuration; NULL if not wanted. Removing the last voter breaks an invariant. */
+ * the configuration; NULL if not wanted. A change that would leave no voter is ignored (base/violation.h). */
 void raft_apply_conf_change(struct raft *r, const struct raft_conf_change *change, struct raft_conf_state *after);
 /* The same for the other encoding, which can enter and leave a joint configuration (Raft thesis 4.3). One that is to be
  * left by itself is left by an entry that the leader proposes once all this is applied. etcd never proposes such a

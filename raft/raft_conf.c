@@ -1,6 +1,7 @@
 /* Applies configuration changes (Raft thesis 4; raft.md "Configuration changes"). As in etcd, a change affects
  * quorums once it is applied, not once it is appended as in section 4.1. */
 #include "base/check.h"
+#include "base/violation.h"
 #include "raft/raft_impl.h"
 
 static bool joint(const struct raft_conf_state *c)
@@ -144,11 +145,20 @@ void raft_apply_conf_change_v2(struct raft *r, const struct raft_conf_change_v2 
     }
 }
 
+/* The state machine refuses such a change, unless a snapshot came with other members than its database has. */
+static bool leaves_no_voter(const struct raft_conf_state *c, const struct raft_conf_change *change)
+{
+    bool demotes = change->type != RAFT_UPDATE_NODE && raft_ids_has(&c->voters, change->node_id);
+    return change->type != RAFT_ADD_NODE && c->voters.count == (demotes ? 1 : 0);
+}
+
 void raft_apply_conf_change(struct raft *r, const struct raft_conf_change *change, struct raft_conf_state *after)
 {
     const struct raft_conf_change_v2 v2 = {.change_count = 1,
                                            .changes = {{.type = change->type, .node_id = change->node_id}}};
-    if (change->node_id != RAFT_NONE) {
+    if (change->node_id != RAFT_NONE && leaves_no_voter(&r->conf, change)) {
+        VIOLATION("a configuration change would leave no voter");
+    } else if (change->node_id != RAFT_NONE) {
         raft_apply_conf_change_v2(r, &v2, after);
         return;
     }

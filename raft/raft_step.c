@@ -1,11 +1,13 @@
 /* Steps an incoming message: checks its recipient and term (Raft thesis 3.3; raft.md "Term and vote handling") and
  * dispatches it by type. */
 #include "base/check.h"
+#include "base/violation.h"
 #include "raft/raft_impl.h"
 
 /* No cluster holds so many elections: a message with such a term is damaged. A log that took it over could not count
  * on, nor be read again. */
 #define TERM_END (UINT64_C(1) << 62)
+#define INDEX_END TERM_END
 
 static bool has_no_term(const struct raft_message *m)
 {
@@ -36,12 +38,13 @@ static bool entries_fit(const struct raft_message *m)
     uint64_t index = m->index, term = m->log_term;
     for (size_t i = 0; i < m->entry_count; i++) {
         const struct raft_entry *e = &m->entries[i];
-        if (e->index != ++index || e->term < term || e->term > m->term || e->type > RAFT_ENTRY_CONF_CHANGE_V2) {
+        if (e->index != ++index || e->term == 0 || e->term < term || e->term > m->term ||
+            e->type > RAFT_ENTRY_CONF_CHANGE_V2) {
             return false;
         }
         term = e->term;
     }
-    return index < UINT64_MAX / 2;
+    return index < INDEX_END;
 }
 
 static bool valid(const struct raft *r, const struct raft_message *m)
@@ -59,7 +62,8 @@ static bool valid(const struct raft *r, const struct raft_message *m)
     case RAFT_MSG_APPEND:
         return entries_fit(m);
     case RAFT_MSG_SNAPSHOT:
-        return m->snapshot.index > 0 && m->snapshot.term <= m->term && m->snapshot_conf != NULL;
+        return m->snapshot.index > 0 && m->snapshot.index < INDEX_END && m->snapshot.term > 0 &&
+               m->snapshot.term <= m->term && m->snapshot_conf != NULL;
     case RAFT_MSG_READ_INDEX:
     case RAFT_MSG_READ_INDEX_RESPONSE:
         return m->entry_count == 1 && m->entries[0].data != NULL;
@@ -107,6 +111,11 @@ static void earlier_term(struct raft *r, const struct raft_message *m)
 static bool accept_leader(struct raft *r, const struct raft_message *m)
 {
     if (r->role == RAFT_LEADER) {
+        return false;
+    }
+    if (r->leader != RAFT_NONE && r->leader != m->from) {
+        VIOLATION("members %lx and %lx both claim to lead term %lu", (unsigned long)r->leader, (unsigned long)m->from,
+                  (unsigned long)r->term);
         return false;
     }
     if (r->role != RAFT_FOLLOWER) {

@@ -2,6 +2,7 @@
  * proxy. */
 #include "base/cli/env_sanitize.h"
 #include "base/log.h"
+#include "base/violation.h"
 #include "server/check/check.h"
 #include "server/config/config.h"
 #include "server/config/flags.h"
@@ -46,6 +47,7 @@ int main(int argc, char **argv)
     struct config config;
     repair_restart_remember(argc, argv);
     log_never_wait();
+    violations_tolerate();
     end_by_signals();
     env_sanitize_arguments(argc, argv);
     if (!proxy_is_command(argc, argv) && config_asks_for_check(argc, argv)) {

@@ -1,10 +1,12 @@
 /* The entry point of kedgeutl. */
 #include "base/cli/env_sanitize.h"
+#include "base/violation.h"
 #include "cmd/kedgeutl/commands.h"
 #include <unistd.h>
 
 int main(int argc, char **argv)
 {
+    violations_tolerate();
     env_sanitize_environment(environ);
     env_sanitize_arguments(argc, argv);
     return cli_main(&kedgeutl, argc, argv, environ);

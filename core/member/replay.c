@@ -80,13 +80,16 @@ int replay_entry(struct replay *r, const struct raft_entry *e)
     struct kv_apply apply = {
         .index = e->index,
         .term = e->term,
-        .type = e->type == RAFT_ENTRY_CONF_CHANGE ? KV_ENTRY_CONF_CHANGE : KV_ENTRY_NORMAL,
+        .type = (enum kv_entry_type)e->type,
         .data = shared_bytes(e->data),
         .arena = &r->arena,
     };
     run_apply(r, &apply);
     CHECK(kv_applied_index(r->kv) == e->index);
     arena_reset(&r->arena);
+    if ((apply.effects & KV_EFFECT_SKIPPED) != 0 && kv_cluster_too_new(r->kv)) {
+        return ERR_MALFORMED;
+    }
     return kv_pending_bytes(r->kv) < BATCH_BYTES ? 0 : commit(r);
 }
 

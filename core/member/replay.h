@@ -15,7 +15,7 @@ struct replay;
 int replay_open(struct backend *backend, struct replay **out, char **reason);
 
 /* The next entry. What the store has already is passed over. 0; ERR_ABSENT: entries before it are missing;
- * ERR_DISK_FULL, ERR_IO. */
+ * ERR_MALFORMED: it needs a newer version, and the result must be discarded; ERR_DISK_FULL, ERR_IO. */
 int replay_entry(struct replay *r, const struct raft_entry *e);
 
 /* Where it stands: the last entry, and the store's revision. */

@@ -2,7 +2,7 @@
 #include "base/text/base64.h"
 #include "kv/auth/auth_impl.h"
 
-#include "base/check.h"
+#include "base/log.h"
 #include "kv/auth/order.h"
 #include <inttypes.h>
 #include <stdlib.h>
@@ -71,12 +71,15 @@ static void end_tokens(struct auth *auth, const char *name)
 
 /* --- users -------------------------------------------------------------------------------------------------------- */
 
-/* etcd 3.6 and later hash before they propose. An older leader's entry has the password itself, and each member makes
- * a hash with a salt of its own of it. */
-static int password_of(const char *plain, const char *hashed, struct arena *arena, ProtobufCBinaryData *out)
+/* An entry of etcd 3.4 has the password itself, which each etcd member hashes with its own salt. Hashing would block the
+ * core, so the entry succeeds as in etcd but leaves an empty hash, which matches no password. */
+static int password_of(const char *user, const char *plain, const char *hashed, struct arena *arena,
+                       ProtobufCBinaryData *out)
 {
-    CHECK(*plain == '\0' || *hashed != '\0', "an entry contains an unhashed password: it was written by etcd before "
-                                             "3.6, and kedge cannot apply such user changes");
+    if (*plain != '\0' && *hashed == '\0') {
+        log_warn("an entry contains an unhashed password; the user cannot log in at this member", log_str("user", user),
+                 log_str("advice", "set the user's password again"));
+    }
     out->len = strlen(hashed);
     out->data = arena_alloc(arena, out->len + 1);
     memcpy(out->data, hashed, out->len);
@@ -90,12 +93,16 @@ static int user_add(struct auth *auth, const Etcdserverpb__AuthUserAddRequest *r
     if (*r->name == '\0') {
         return ERR_USER_EMPTY;
     }
+    if (strlen(r->name) > BACKEND_NAME_MAX) {
+        return ERR_MALFORMED; /* etcd exits */
+    }
     if (auth_user(auth, r->name, arena, &old) != ERR_USER_NOT_FOUND) {
         return ERR_USER_ALREADY_EXIST;
     }
     user.name = text(r->name);
     user.options = r->options == NULL ? &options : r->options;
-    int error = user.options->no_password ? 0 : password_of(r->password, r->hashedpassword, arena, &user.password);
+    int error =
+        user.options->no_password ? 0 : password_of(r->name, r->password, r->hashedpassword, arena, &user.password);
     if (error == 0) {
         put_user(auth, &user);
         auth_find(auth, BACKEND_AUTH_USERS, bytes_str(r->name))->created_revision = auth->revision + 1;
@@ -127,7 +134,7 @@ static int user_change_password(struct auth *auth, const Etcdserverpb__AuthUserC
     }
     user->password = (ProtobufCBinaryData){0};
     if (user->options == NULL || !user->options->no_password) {
-        error = password_of(r->password, r->hashedpassword, arena, &user->password);
+        error = password_of(r->name, r->password, r->hashedpassword, arena, &user->password);
     }
     if (error == 0) {
         put_user(auth, user);
@@ -181,6 +188,9 @@ static int role_add(struct auth *auth, const Etcdserverpb__AuthRoleAddRequest *r
     Authpb__Role *old, role = AUTHPB__ROLE__INIT;
     if (*r->name == '\0') {
         return ERR_ROLE_EMPTY;
+    }
+    if (strlen(r->name) > BACKEND_NAME_MAX) {
+        return ERR_MALFORMED; /* etcd exits */
     }
     if (auth_role(auth, r->name, arena, &old) != ERR_ROLE_NOT_FOUND) {
         return ERR_ROLE_ALREADY_EXIST;

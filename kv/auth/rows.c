@@ -97,7 +97,7 @@ void auth_rows_free(struct auth_rows *rows)
 void auth_put(struct auth *auth, enum backend_table table, struct bytes name, const ProtobufCMessage *row)
 {
     struct buffer bytes = {0};
-    CHECK(name.len <= BACKEND_NAME_MAX, "a name of %zu bytes is too long; etcd also exits on it", name.len);
+    CHECK(name.len <= BACKEND_NAME_MAX, "a name of %zu bytes", name.len);
     pb_append(&bytes, row);
     auth_set(auth, table, name, buffer_bytes(&bytes));
     auth->store(auth->store_arg, table, name, buffer_bytes(&bytes));

@@ -1,6 +1,5 @@
 /* Validates and applies membership changes, and stores the members. */
 #include "kv/cluster/members.h"
-#include "base/check.h"
 #include "kv/cluster/learners.h"
 #include "kv/cluster/members_json.h"
 #include "kv/cluster/replacements.h"
@@ -342,7 +341,7 @@ size_t kv_max_learners(const struct kv *kv)
     return given == 0 ? 1 : given == KV_NO_LEARNERS ? 0 : given;
 }
 
-static int check_add(const struct kv *kv, const struct kv_member *there, const struct members_json *json)
+static int check_add(const struct kv *kv, int type, const struct kv_member *there, const struct members_json *json)
 {
     if (json->is_promote) {
         return there == NULL ? ERR_MEMBER_NOT_FOUND : there->learner ? 0 : ERR_MEMBER_NOT_LEARNER;
@@ -353,7 +352,8 @@ static int check_add(const struct kv *kv, const struct kv_member *there, const s
     if (url_used(&kv->members, &json->member, 0)) {
         return ERR_PEER_URL_EXIST;
     }
-    return json->member.learner && learner_count(&kv->members) + 1 > kv_max_learners(kv) ? ERR_TOO_MANY_LEARNERS : 0;
+    bool limited = type == ADD_LEARNER && json->member.learner;
+    return limited && learner_count(&kv->members) + 1 > kv_max_learners(kv) ? ERR_TOO_MANY_LEARNERS : 0;
 }
 
 static int check_change(const struct kv *kv, int type, const struct kv_member *there, uint64_t id,
@@ -365,7 +365,7 @@ static int check_change(const struct kv *kv, int type, const struct kv_member *t
     switch (type) {
     case ADD_NODE:
     case ADD_LEARNER:
-        return check_add(kv, there, json);
+        return check_add(kv, type, there, json);
     case UPDATE_NODE:
         if (there == NULL) {
             return ERR_MEMBER_NOT_FOUND;
@@ -443,18 +443,30 @@ static void conf_state_store(struct kv *kv)
     buffer_free(&json);
 }
 
+/* Raft cannot go on without a voter. */
+static bool leaves_no_voter(const struct kv *kv, int type, const struct kv_member *there,
+                            const struct members_json *json)
+{
+    if (type == REMOVE_NODE) {
+        return !there->learner && kv_voter_count(kv) == 1;
+    }
+    return there == NULL && json->member.learner && kv_voter_count(kv) == 0;
+}
+
 static int conf_change(struct kv *kv, int type, uint64_t id, struct bytes context, struct arena *arena)
 {
     struct members_json json = {.member.name = ""};
-    if (type != REMOVE_NODE && members_json_read(context, arena, &json) != 0) {
-        CHECK(false, "conf change for member %llx has no readable context", (unsigned long long)id);
+    if (type < ADD_NODE || type > ADD_LEARNER ||
+        (type != REMOVE_NODE && (members_json_read(context, arena, &json) != 0 || json.member.id != id || id == 0))) {
+        return ERR_MALFORMED;
     }
-    CHECK(type == REMOVE_NODE || json.member.id == id,
-          "conf change for member %llx names a different member in its context", (unsigned long long)id);
     struct kv_member *there = member_find(&kv->members, id);
     int error = check_change(kv, type, there, id, &json);
     if (error != 0) {
         return error;
+    }
+    if (leaves_no_voter(kv, type, there, &json)) {
+        return ERR_MALFORMED;
     }
     if (type == REMOVE_NODE) {
         change_remove(kv, there, context);
@@ -470,10 +482,17 @@ static int conf_change(struct kv *kv, int type, uint64_t id, struct bytes contex
 int members_apply_conf_change(struct kv *kv, int type, uint64_t node_id, struct bytes context)
 {
     struct arena arena = {0};
-    CHECK(type >= ADD_NODE && type <= ADD_LEARNER, "conf change of type %d", type);
     int error = conf_change(kv, type, node_id, context, &arena);
     arena_free(&arena);
     return error;
+}
+
+struct kv_conf_change members_raft_change(const struct kv *kv, int type, uint64_t node_id)
+{
+    if (type == ADD_NODE || type == ADD_LEARNER) {
+        type = kv_member(kv, node_id)->learner ? ADD_LEARNER : ADD_NODE;
+    }
+    return (struct kv_conf_change){.type = type, .node_id = node_id};
 }
 
 void members_set_attributes(struct kv *kv, const Membershippb__ClusterMemberAttrSetRequest *request, bool store)

@@ -19,8 +19,11 @@ int members_load(struct members *members, struct bytes key, struct bytes value);
 int members_load_removed(struct members *members, struct bytes key);
 
 /* A conf change as the log has it, already decoded: checks it as etcd does and, when it stands, changes members and
- * rows. 0, or the error for the waiter (then raft gets a voided change). */
+ * rows. 0, or the error for the waiter (then raft gets a voided change). ERR_MALFORMED: etcd would panic. */
 int members_apply_conf_change(struct kv *kv, int type, uint64_t node_id, struct bytes context);
+/* What Raft must apply after such a change has succeeded. Whether an added member votes follows from the stored member,
+ * as it does after a restart, even if the entry's type says otherwise. */
+struct kv_conf_change members_raft_change(const struct kv *kv, int type, uint64_t node_id);
 
 /* Entry 1301. store false = only in memory. */
 void members_set_attributes(struct kv *kv, const Membershippb__ClusterMemberAttrSetRequest *request, bool store);

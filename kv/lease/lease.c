@@ -95,7 +95,7 @@ int lease_checkpoint(struct lease_table *t, int64_t id, int64_t remaining_ttl_s,
         return ERR_LEASE_NOT_FOUND;
     }
     struct lease_clock *clock = lease_clock(t, l);
-    l->remaining_ttl_s = remaining_ttl_s;
+    l->remaining_ttl_s = remaining_ttl_s < LEASE_TTL_MAX_S ? remaining_ttl_s : LEASE_TTL_MAX_S;
     clock->checkpoint_out = false;
     clock->clears_out -= remaining_ttl_s == 0 && clock->clears_out > 0;
     if (t->primary) {

@@ -162,7 +162,7 @@ static bool take_field(struct bytes *in, uint64_t tag, struct row_fields *fields
 
 int row_decode(struct bytes in, struct row_fields *fields)
 {
-    *fields = (struct row_fields){0};
+    *fields = (struct row_fields){.key = bytes_of("", 0)}; /* a peer can commit a put with an empty key */
     while (in.len > 0) {
         uint64_t tag;
         if (!take_varint(&in, &tag) || !take_field(&in, tag, fields)) {

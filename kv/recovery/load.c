@@ -147,7 +147,6 @@ static void note_key(struct note *note, struct bytes key, uint64_t hash, const s
  * row like others for compaction and hashes. */
 static void name_bump(struct row_fields *fields, int64_t main)
 {
-    fields->key = bytes_str("");
     fields->create_revision = fields->mod_revision = main;
     fields->version = 1;
 }
@@ -164,9 +163,8 @@ const char *load_validate(struct bytes key, struct bytes value, struct row_field
     if (bump) {
         name_bump(fields, revision.main);
     }
-    if (error != 0 || (fields->key.len == 0 && !bump) ||
-        (!tombstone &&
-         (fields->mod_revision != revision.main || fields->create_revision <= 0 || fields->version <= 0))) {
+    if (error != 0 || (!tombstone && (fields->mod_revision != revision.main || fields->create_revision <= 0 ||
+                                      fields->version <= 0))) {
         return "a record in table key does not match its revision";
     }
     *change = (struct index_change){

@@ -60,7 +60,7 @@ static const char *check_key(struct kv_validation *c, struct bytes key, struct b
     if (is_bump(value, tombstone)) {
         return NULL;
     }
-    if (row_decode(value, &fields) != 0 || fields.key.len == 0 ||
+    if (row_decode(value, &fields) != 0 ||
         (!tombstone && (fields.mod_revision != revision.main || fields.create_revision <= 0 || fields.version <= 0))) {
         return "a record does not match its revision";
     }

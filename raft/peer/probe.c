@@ -7,14 +7,15 @@
 
 #define DRIFT_NS INT64_C(1000000000) /* that much is worth a warning */
 
-/* "Now":"2026-11-23T02:06:30.123456789Z"; false if it isn't there. */
+/* "Now":"2026-11-23T02:06:30.123456789Z"; false if it is missing, or not between 1970 and 2262. */
 static bool parse_now(const char *answer, int64_t *out_ns)
 {
     struct arena arena = {0};
     const char *text = json_field_string(bytes_str(answer), "Now", &arena);
     int64_t seconds = 0, nanoseconds = 0;
     bool found = text != NULL && rfc3339_parse(text, &seconds, &nanoseconds) != NULL;
-    *out_ns = seconds * 1000000000 + nanoseconds;
+    found = found && seconds >= 0 && seconds < INT64_MAX / 1000000000;
+    *out_ns = !found ? 0 : seconds * 1000000000 + nanoseconds;
     arena_free(&arena);
     return found;
 }

@@ -85,6 +85,9 @@ void wal_add_entry(struct wal *w, const struct raft_entry *e)
     struct wal_mark at = {
         .index = e->index, .segment = wal_tail(w)->name, .offset = w->offset + w->waiting_bytes, .crc = w->crc};
     size_t len = raft_entry_encode_head(head, e);
+    if (e->type != RAFT_ENTRY_NORMAL && e->data == NULL) {
+        len += wire_put_head(head + len, 4, 0); /* wal_decode_entry requires the field */
+    }
     add_record(w, WAL_RECORD_ENTRY, bytes_of(head, len),
                e->data == NULL ? bytes_of("", 0) : bytes_of(e->data->data, e->data->len));
     wal_catalog_add(&w->catalog, e->index, e->term, &at);
