@@ -1,7 +1,6 @@
 /* Saves a Raft snapshot from the leader to disk. */
 #include "server/cluster/snapshot_receive.h"
 
-#include "base/check.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/os/atomic_file.h"
@@ -19,7 +18,7 @@
 #define WAITING_BYTES ((size_t)1 << 20)
 
 struct snapshot_receive {
-    uv_work_t work;
+    struct loop_work work;
     struct peers *peers;
     struct peer_snapshot *snapshot; /* NULL: aborted */
     /* Of one that was aborted while it was saved. */
@@ -48,7 +47,7 @@ static int save(struct snapshot_receive *in)
     return saved ? 0 : errno;
 }
 
-static void run(uv_work_t *work)
+static void run(struct loop_work *work)
 {
     struct snapshot_receive *in = container_of(work, struct snapshot_receive, work);
     if (in->file < 0) {
@@ -68,7 +67,7 @@ static void run(uv_work_t *work)
     }
 }
 
-static void clean_up(uv_work_t *work)
+static void clean_up(struct loop_work *work)
 {
     struct snapshot_receive *in = container_of(work, struct snapshot_receive, work);
     if (in->file >= 0) {
@@ -77,9 +76,8 @@ static void clean_up(uv_work_t *work)
     deferred_unlink(in->temporary);
 }
 
-static void cleaned_up(uv_work_t *work, int status)
+static void cleaned_up(struct loop_work *work)
 {
-    (void)status;
     struct snapshot_receive *in = container_of(work, struct snapshot_receive, work);
     buffer_free(&in->waiting);
     buffer_free(&in->writing);
@@ -89,11 +87,10 @@ static void cleaned_up(uv_work_t *work, int status)
 
 /* --- the loop's --------------------------------------------------------------------------------------------------- */
 
-static void queue(struct snapshot_receive *in, uv_work_cb work, uv_after_work_cb after)
+static void queue(struct snapshot_receive *in, void (*work)(struct loop_work *), void (*after)(struct loop_work *))
 {
-    struct loop *loop = in->peers->member->loop;
-    CHECK(uv_queue_work(&loop->uv, &in->work, work, after) == 0);
-    loop_uv_changed(loop);
+    in->work = (struct loop_work){.run = work, .done = after};
+    loop_work_start(in->peers->member->loop, &in->work);
 }
 
 static void end(struct snapshot_receive *in)
@@ -131,9 +128,8 @@ static void done(struct snapshot_receive *in)
     peer_snapshot_done(snapshot, error, error == 0 ? NULL : reason);
 }
 
-static void ran(uv_work_t *work, int status)
+static void ran(struct loop_work *work)
 {
-    (void)status;
     struct snapshot_receive *in = container_of(work, struct snapshot_receive, work);
     in->busy = false;
     in->writing.len = 0;

@@ -3,6 +3,8 @@
 #include "tests/support/member_system.h"
 
 #include "base/check.h"
+#include "core/member/assemble.h"
+#include "core/member/history.h"
 #include "server/member.h"
 #include "server/startup/bootstrap.h"
 #include "snapshot/install.h"
@@ -117,6 +119,38 @@ int __wrap_generation_copy(const struct generation_config *config, struct backen
     backend_read_end(read);
     *out = copying.to;
     return 0;
+}
+
+/* What a member leaves behind must be fit for its next start. */
+void __real_engine_close(struct engine *engine);
+void __wrap_engine_close(struct engine *engine)
+{
+    const struct member *member = container_of(engine, struct member, engine);
+    const struct wal_config settings = member_wal_settings(member);
+    struct wal_contents log;
+    struct assembly assembly = {
+        .log = &log, .env = &engine->env, .core = {.member_id = member->id, .name = member->config->name}};
+    struct assembled parts;
+    struct backend *backend;
+    char *reason = NULL;
+    __wrap_generation_copy(NULL, engine->backend, NULL, &backend, NULL);
+    __real_engine_close(engine);
+    CHECK(wal_open(&settings, &assembly.wal, &log, &reason) == 0, "%s", reason);
+    CHECK(kv_open(&(struct kv_config){.member_id = member->id}, backend, &assembly.kv, &reason) == 0, "%s", reason);
+    const enum history history = history_check(assembly.kv, &log, assembly.wal);
+    CHECK(history == HISTORY_ONE, "history %d", (int)history);
+    CHECK(assemble(&assembly, &parts, &reason) == 0, "%s", reason);
+    core_free(parts.core);
+    watch_hub_free(parts.hub);
+    wal_contents_free(&log);
+    wal_close(assembly.wal);
+    backend_close(backend);
+}
+
+/* An exit would end the fuzzer. The core applies nothing more in that state, and the target ends its script. */
+void __wrap_member_check_cluster_version(const struct kv *kv)
+{
+    (void)kv;
 }
 
 /* --- what the server asks of LMDB's file -------------------------------------------------------------------------- */

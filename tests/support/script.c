@@ -187,6 +187,10 @@ static void put_scalar(struct buffer *out, const ProtobufCFieldDescriptor *field
         const double number = strtod((const char *)value.data, NULL);
         put_varint(out, field->id << 3 | WIRE_FIXED64);
         buffer_append(out, &number, sizeof number);
+    } else if (field->type == PROTOBUF_C_TYPE_FIXED64) {
+        put_varint(out, field->id << 3 | WIRE_FIXED64);
+        put_le64(buffer_reserve(out, 8), number_of(value));
+        out->len += 8;
     } else {
         put_varint(out, field->id << 3 | WIRE_VARINT);
         put_varint(out, named != NULL ? (uint64_t)named->value : number_of(value));
