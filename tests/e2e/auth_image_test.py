@@ -59,6 +59,8 @@ def test_a_follower_passes_a_promotion_on_with_its_caller(cluster):
     cluster.change("add", learner.name, f"--peer-urls={learner.peer_url}", "--learner", ROOT)
     cluster.members.append(learner)
     learner.begin()
+    # Each login is an entry. With logs so short, they would outrun a slow snapshot again and again.
+    wait_for("the learner's snapshot", lambda: installed(learner))
     follower = next(m for m in cluster.members[:3] if ", true," not in said(m, ROOT, "endpoint", "status"))
     lines = said(follower, ROOT, "member", "list").split("\n")
     number = next(line.split(",")[0] for line in lines if learner.peer_url in line)
