@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 # Only in make prove: it needs nginx and lua-resty-etcd, and takes minutes.
 """APISIX's client library (lua-resty-etcd in nginx) with three members that know users, and with three of etcd's where that is built:
-it follows a configuration over as many events as an hour has seconds, while each member dies and comes back. `tests/prove clients`
-installs it."""
+it follows a configuration over as many events as an hour has seconds, while each member dies and comes back.
+`tests/prove patroni-and-apisix` installs it."""
 
 import json
 import os
@@ -118,7 +118,7 @@ def test_apisix(program, keys):
 
 
 if not os.environ.get("CLIENTS_ALL") or not os.path.isdir(LIBRARY) or not os.path.exists(f"{MODULES}/ngx_http_lua_module.so"):
-    tally.skip_all("takes minutes, lua-resty-etcd and nginx with Lua (tests/prove clients)")
+    tally.skip_all("takes minutes, lua-resty-etcd and nginx with Lua (tests/prove patroni-and-apisix)")
 with tempfile.TemporaryDirectory(prefix="kedge-e2e.") as place:
     pair = os.path.join(place, "jwt")
     subprocess.run(["openssl", "genrsa", "-out", f"{pair}.key", "2048"], check=True, capture_output=True)

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# Only in make prove: it needs a build with failpoints.
+# Only in make prove: it needs a build with failpoints, so CI runs it in a suite of its own.
 """Every failpoint that etcd's robustness suite uses is reached by the trigger that the suite uses for it. A crash in
 the middle of a repair or a restore loses nothing."""
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# Only in make prove: it needs Helm and runs no kedge program, so CI runs it once, as a step of its own.
+# Only in make prove: it needs Helm and runs no kedge program, so CI runs it once, as a suite of its own.
 """The Helm chart without a cluster: helm lint, the values that it refuses, and what its main variants render."""
 
 import json

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 # Only in make prove: it needs moto, a large download.
 """Credentials as AWS' own services give them, by moto on loopback: keys for a token of the platform (STS), and a machine's role (metadata
-service). `tests/prove buckets` installs it."""
+service). `tests/prove object-storage` installs it."""
 
 import os
 import subprocess
@@ -83,7 +83,7 @@ def test_errors_at_each_request(services, folder):
 
 
 if not os.path.isdir(MOTO):
-    tally.skip_all("moto is not installed (tests/prove buckets)")
+    tally.skip_all("moto is not installed (tests/prove object-storage)")
 with tempfile.TemporaryDirectory(prefix="kedge-bucket.") as place:
     services = Services(place)
     buckets.keep_to(services)

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 # Only in make prove: it needs Patroni and PostgreSQL, and takes minutes.
 """Patroni keeps two PostgreSQL servers with three members as its store, and does the same with three of etcd's where that is built: one
-leads while it renews its lease, also over the death of the members' leader; when it dies the other one leads. `tests/prove clients`
-installs Patroni."""
+leads while it renews its lease, also over the death of the members' leader; when it dies the other one leads.
+`tests/prove patroni-and-apisix` installs Patroni."""
 
 import glob
 import json
@@ -157,7 +157,7 @@ def test_patroni(program):
 
 
 if not os.environ.get("CLIENTS_ALL") or not os.path.isdir(PATRONI) or not POSTGRES:
-    tally.skip_all("takes minutes, Patroni and PostgreSQL (tests/prove clients)")
+    tally.skip_all("takes minutes, Patroni and PostgreSQL (tests/prove patroni-and-apisix)")
 for server in [programs.KEDGE] + [programs.ETCD] * programs.is_there(programs.ETCD):
     tally.scenario(test_patroni, server, name=f"Patroni with {os.path.basename(server)}")
 tally.end()
