@@ -99,8 +99,10 @@ int start_found(struct start *start)
 static int set_old_data_aside(struct start *start)
 {
     const struct repair_record *record;
-    CHECK((start->facts.survey.awaited && start->facts.survey.quorum) || CANARY(OLD_ID_KEPT),
-          "data is set aside only for a learner that a quorum confirms");
+    if (!CANARY(OLD_ID_KEPT)) {
+        CHECK(start->facts.survey.awaited && start->facts.survey.quorum,
+              "data is set aside only for a learner that a quorum confirms");
+    }
     int error = start_begin_repair(start, &record);
     error = error != 0 ? error : start_set_marks(start, REPAIR_MARK_LOST);
     error = error != 0 ? error : start_set_backend_aside(start, record, false);

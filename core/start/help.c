@@ -205,7 +205,9 @@ int start_ask_replacement(struct start *start)
     const struct survey *survey = &start->facts.survey;
     const struct repair_record *record;
     CHECK(start->settings.self_heal == SELF_HEAL_REPLACE && files->damage >= START_WAL_END && survey->quorum);
-    CHECK(!survey->foreign || CANARY(REPAIR_ACROSS_HISTORIES), "law 9: the peers have another history");
+    if (!CANARY(REPAIR_ACROSS_HISTORIES)) {
+        CHECK(!survey->foreign, "law 9: the peers have another history");
+    }
     uint64_t old_id = survey->self != NULL ? survey->self->id : 0;
     /* An earlier request may have removed the old ID without adding the learner. */
     if (old_id == 0 && (!start_is_unfinished(start, REPAIR_REPLACE, &old_id) || old_id == 0)) {

@@ -83,7 +83,9 @@ static bool contradicts(const struct wal_salvage *salvage, struct raft_position 
 int start_install(struct start *start, struct kv *downloaded, struct raft_position at)
 {
     const struct repair_record *record;
-    CHECK(!start->facts.survey.foreign || CANARY(REPAIR_ACROSS_HISTORIES), "law 9: the peer has another history");
+    if (!CANARY(REPAIR_ACROSS_HISTORIES)) {
+        CHECK(!start->facts.survey.foreign, "law 9: the peer has another history");
+    }
     int error = record_repair(start, &record);
     error = error != 0 ? error : start_clear_marks(start, REPAIR_MARK_REPLAYED);
     error = error != 0 ? error : start_set_backend_aside(start, record, false);
