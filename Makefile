@@ -41,7 +41,8 @@ SANFLAGS := $(if $(SANITIZE),-fsanitize=$(SANITIZE) -fno-sanitize-recover=all)
 SANFLAGS += $(if $(FUZZ),-fsanitize=fuzzer-no-link)
 SANFLAGS += $(if $(COVERAGE),-fprofile-instr-generate -fcoverage-mapping -fcoverage-compilation-dir=.)
 WARNINGS += $(if $(WERROR),-Werror)
-# Hardening, for builds without a sanitizer (SECURITY.md). clang 14 zeroes variables only with an additional flag.
+# Hardening, for builds without a sanitizer (SECURITY.md). tests/hardening reads the recorded flags.
+# clang 14 zeroes variables only with an additional flag.
 MACHINE  := $(shell $(CC) -dumpmachine)
 HARDENING := -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3
 HARDENING += $(if $(filter x86_64%,$(MACHINE)),-fcf-protection) $(if $(filter aarch64%,$(MACHINE)),-mbranch-protection=standard)
@@ -50,7 +51,7 @@ ifneq ($(shell $(CC) $(ZERO_INIT) -fsyntax-only -xc /dev/null 2>&1),)
 ZERO_INIT += -enable-trivial-auto-var-init-zero-knowing-it-will-be-removed-from-clang
 endif
 STD      += $(if $(SANITIZE),,$(HARDENING))
-CODEGEN  := $(if $(SANITIZE),,$(ZERO_INIT))
+CODEGEN  := $(if $(SANITIZE),,$(ZERO_INIT) -frecord-gcc-switches)
 LDFLAGS  += -Wl,--gc-sections,-z,relro,-z,now -pthread
 # Packed relocations make the programs a fifteenth smaller.
 LDFLAGS  += $(if $(SANITIZE),,$(if $(filter x86_64%,$(MACHINE)),-Wl$(comma)-z$(comma)pack-relative-relocs))
