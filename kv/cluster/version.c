@@ -91,7 +91,10 @@ int version_load_cluster(struct versions *versions, struct bytes key, struct byt
 
 int version_load_storage(struct versions *versions, struct bytes value)
 {
-    return set_text(versions->storage, value) ? 0 : ERR_CORRUPT_DATA;
+    unsigned major, minor;
+    return (value.len == 0 || version_parse(value, &major, &minor)) && set_text(versions->storage, value)
+               ? 0
+               : ERR_CORRUPT_DATA;
 }
 
 /* --- the log's ---------------------------------------------------------------------------------------------------- */

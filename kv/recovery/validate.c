@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #define KUBERNETES "/registry/"
+#define KEY_TAG 0x0a /* field 1 of KeyValue, length-delimited */
 
 struct kv_validation {
     struct kv_validation_facts facts;
@@ -63,6 +64,10 @@ static const char *check_key(struct kv_validation *c, struct bytes key, struct b
     if (row_decode(value, &fields) != 0 ||
         (!tombstone && (fields.mod_revision != revision.main || fields.create_revision <= 0 || fields.version <= 0))) {
         return "a record does not match its revision";
+    }
+    /* Watches find the key by its offset. etcd and kedge always write it first. */
+    if (value.data[0] != KEY_TAG || fields.key.data != value.data + 1 + varint_size(fields.key.len)) {
+        return "a record does not start with its key";
     }
     c->facts.kubernetes |=
         fields.key.len > sizeof KUBERNETES - 1 && memcmp(fields.key.data, KUBERNETES, sizeof KUBERNETES - 1) == 0;

@@ -69,7 +69,7 @@ static size_t entries_bytes(const struct raft_message *m)
 bool peer_queue_push(struct peer_queue *queue, struct peer_pool *pool, const struct raft_message *m, size_t limit)
 {
     size_t bytes = entries_bytes(m);
-    bool too_large = queue->bytes > 0 && bytes > PEER_QUEUE_BYTES - queue->bytes;
+    bool too_large = queue->bytes > 0 && queue->bytes + bytes > PEER_QUEUE_BYTES;
     if (queue->count >= limit || (too_large && bytes > 0)) {
         return false;
     }
