@@ -101,7 +101,7 @@ void raft_conf_state_encode(struct buffer *out, const struct raft_conf_state *co
     }
 }
 
-/* One id, or several packed. */
+/* Decodes a single ID or a packed list of IDs. */
 static int decode_ids(const struct wire_field *f, struct raft_ids *set)
 {
     if ((f->tag & 7) == WIRE_VARINT) {

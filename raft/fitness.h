@@ -21,8 +21,8 @@ struct raft_fitness {
 
 /* Sets what this member reports from now on. */
 void raft_set_fitness(struct raft *r, struct raft_fitness fitness);
-/* What another member reported last. False if this member does not lead, or has no heartbeat response from that member
- * in this term. */
+/* The last fitness that another member reported. False if this member is not the leader, or has had no heartbeat
+ * response from that member in this term. */
 bool raft_fitness_of(const struct raft *r, uint64_t id, struct raft_fitness *out);
 /* raft_status.durable_index, cheap enough for every event-loop iteration. */
 uint64_t raft_durable_index(const struct raft *r);

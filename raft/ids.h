@@ -1,18 +1,17 @@
-/* Member and cluster ids as etcd computes them (peer.md "Identities"): SHA-1, the first eight bytes, big-endian. */
+/* Member and cluster IDs as etcd computes them (peer.md "Identities"): the first 8 bytes of a SHA-1, big-endian. */
 #ifndef RAFT_IDS_H
 #define RAFT_IDS_H
 
 #include <stddef.h>
 #include <stdint.h>
 
-/* Id of a member of the initial cluster: over its peer URLs, sorted and joined, and the token. The URLs need not come
- * sorted. */
+/* The ID of a member of the initial cluster: a hash of its peer URLs, which this function sorts, and the token. */
 uint64_t ids_member(const char *const *peer_urls, size_t count, const char *token);
 
-/* Id of a member that is added later: the token's place is taken by the name of the time, in seconds since 1970. */
+/* The ID of a member that is added later. The hash also covers the time, as a decimal number. */
 uint64_t ids_member_added(const char *const *peer_urls, size_t count, const char *token, int64_t unix_seconds);
 
-/* Over the members' ids, which need not come sorted. */
+/* The cluster ID: a hash of the member IDs, which this function sorts. */
 uint64_t ids_cluster(const uint64_t *member_ids, size_t count);
 
 #endif

@@ -15,7 +15,7 @@
 #endif
 #define INFLIGHT_BYTES_MAX ((size_t)64 << 20)
 
-/* Zero-initialised is empty and valid. */
+/* A zeroed struct is empty and valid. */
 struct inflight {
     struct inflight_message {
         uint64_t last; /* index of its last entry */
@@ -26,8 +26,8 @@ struct inflight {
 };
 
 bool inflight_full(const struct inflight *f);
-void inflight_add(struct inflight *f, uint64_t last, size_t bytes); /* last ascends; not when full */
-void inflight_acknowledge(struct inflight *f, uint64_t index);      /* drops those that end at or below index */
+void inflight_add(struct inflight *f, uint64_t last, size_t bytes); /* not if full; `last` must increase */
+void inflight_acknowledge(struct inflight *f, uint64_t index);      /* drops the messages that end at or before index */
 void inflight_clear(struct inflight *f);
 void inflight_free(struct inflight *f); /* leaves it empty and valid */
 

@@ -60,7 +60,7 @@ const char *raft_message_type_name(enum raft_message_type type)
     return raft_message_type_travels(type) ? type_names[type] : "unknown";
 }
 
-/* --- what a message's views point into ---------------------------------------------------------------------------- */
+/* --- the message owner -------------------------------------------------------------------------------------------- */
 
 void raft_message_owner_clear(struct raft_message_owner *o)
 {
@@ -250,7 +250,7 @@ int raft_message_decode(struct bytes in, struct raft_message *m, struct raft_mes
 
 /* --- encoding ----------------------------------------------------------------------------------------------------- */
 
-/* Which of the numbers a type always carries, be they 0 (raft.md "Message fields"). */
+/* The has_ functions say which fields a message carries even if they are 0 (raft.md "Message fields"). */
 static bool has_log_position(const struct raft_message *m)
 {
     return m->type == RAFT_MSG_APPEND || m->type == RAFT_MSG_VOTE || m->type == RAFT_MSG_PRE_VOTE ||
@@ -260,7 +260,7 @@ static bool has_log_position(const struct raft_message *m)
 static bool has_index(const struct raft_message *m)
 {
     return has_log_position(m) || m->type == RAFT_MSG_READ_INDEX_RESPONSE ||
-           (m->type == RAFT_MSG_APPEND_RESPONSE && m->index != 0); /* 0: the answer that deposes an old leader */
+           (m->type == RAFT_MSG_APPEND_RESPONSE && m->index != 0); /* absent when deposing a stale leader */
 }
 
 static bool has_commit(const struct raft_message *m)
@@ -292,7 +292,7 @@ size_t raft_message_front(uint8_t out[RAFT_MESSAGE_FRONT_MAX], const struct raft
     return n;
 }
 
-/* An entry that isn't in a log has neither term nor index. */
+/* Only the entries of a MsgApp have a term and an index. */
 static size_t entry_head(uint8_t out[RAFT_ENTRY_HEAD_MAX], const struct raft_message *m, const struct raft_entry *e)
 {
     if (m->type == RAFT_MSG_APPEND) {

@@ -12,7 +12,7 @@ enum {
     LOG_BYTES = 64 << 20,
 };
 
-/* --- life --------------------------------------------------------------------------------------------------------- */
+/* --- lifecycle ---------------------------------------------------------------------------------------------------- */
 
 struct raft *raft_new(const struct raft_config *config)
 {
@@ -41,8 +41,8 @@ struct raft *raft_new(const struct raft_config *config)
     return r;
 }
 
-/* What an image replaced may still stand in the WAL behind the image's position. It is of an earlier term than the
- * image: the leader that the image came from would have replaced it. Nothing that was saved later follows it. */
+/* The WAL may still hold entries past an installed snapshot's index that the snapshot superseded. Their term is lower
+ * than the snapshot's, which identifies them. All entries that follow them are superseded too. */
 static bool left_over(struct raft *r, const struct raft_entry *entry)
 {
     r->left_over = r->left_over || entry->term < raft_log_term(&r->log, r->log.last);
@@ -88,8 +88,8 @@ void raft_start(struct raft *r)
     CHECK(!r->started);
     CHECK(r->applied >= r->log.start.index && r->commit <= r->log.last, "applied %lu, commit %lu, log %lu..%lu",
           (unsigned long)r->applied, (unsigned long)r->commit, (unsigned long)r->log.first, (unsigned long)r->log.last);
-    /* A torn write may have kept a leader's entries and lost the state that belongs to them. A vote in that term can't
-     * have been lost with it: it would have been durable before. */
+    /* A torn write may have kept entries of a new term but lost the hard state with that term. No vote in that term was
+     * lost: a vote is durable before it is sent. */
     uint64_t last_term = raft_log_term(&r->log, r->log.last);
     if (r->term < last_term) {
         r->term = last_term;
@@ -118,7 +118,7 @@ void raft_free(struct raft *r)
     free(r);
 }
 
-/* --- the log's events --------------------------------------------------------------------------------------------- */
+/* --- log events --------------------------------------------------------------------------------------------------- */
 
 void raft_event(const struct raft *r)
 {
@@ -130,8 +130,8 @@ bool raft_state_durable(const struct raft *r)
     return r->term == r->saved_state.term && r->vote == r->saved_state.vote && r->durable_sequence >= r->state_sequence;
 }
 
-/* Jobs that are under way may hold entries that are replaced now: what they say about those isn't true any more. A new
- * job always follows, with what replaces them. */
+/* WAL jobs in flight may hold entries that are now truncated, so their completion must not mark those indexes as
+ * durable. A new job with the replacement entries always follows. */
 void raft_log_cut(struct raft *r, uint64_t from)
 {
     CHECK(r->role == RAFT_FOLLOWER, "only a follower truncates its log");
@@ -163,8 +163,8 @@ static void log_durable(struct raft *r, struct raft_save save)
     raft_log_trim(&r->log, r->applied);
 }
 
-/* Raft thesis 10.2.1: a leader may write to its own disk while its followers write to theirs, if it counts itself only
- * once that is done. */
+/* Raft thesis 10.2.1: a leader may write to its disk in parallel with its followers, but counts itself toward the
+ * quorum only when its own write is durable. */
 void raft_durable(struct raft *r, struct raft_save save)
 {
     raft_event(r);
@@ -175,7 +175,7 @@ void raft_durable(struct raft *r, struct raft_save save)
     bool vote_waited = !raft_state_durable(r);
     r->durable_sequence = save.sequence;
     r->disk_since_ms = r->durable_sequence >= r->sync_sequence ? RAFT_NEVER : r->now_ms;
-    r->dirty = r->dirty || r->member_count > 1 || r->held_count > 0 || r->ack.owed; /* what waited may leave */
+    r->dirty = r->dirty || r->member_count > 1 || r->held_count > 0 || r->ack.owed; /* to send held messages */
     log_durable(r, save);
     if (vote_waited && raft_state_durable(r) && r->role != RAFT_LEADER) {
         raft_vote_saved(r);

@@ -1,28 +1,27 @@
 /* The Raft algorithm as a deterministic state machine, like etcd's RawNode. Events and the time go in; an update
  * (etcd's Ready) and the next deadline come out. It has no I/O, threads, clock or randomness of its own.
  *
- * The caller's turn:
+ * In each event loop iteration, the caller does this:
  *
  *     raft_tick(r, now); raft_propose(r, …); raft_step(r, …); raft_durable(r, …); …      any number of events
- *     const struct raft_update *u = raft_update(r);                                     what is to be done now
- *        - give u->append and u->hard_state to the WAL thread (one job, in this order; u->save names it)
- *        - send u->messages, have u->images sent
- *        - answer u->reads
+ *     const struct raft_update *u = raft_update(r);                                     the work to do now
+ *        - give u->append and u->hard_state to the WAL thread (one job, in this order; u->save identifies it)
+ *        - send u->messages, and start sending u->snapshots
+ *        - respond to u->reads
  *        - start u->log_read, if wanted
  *        - apply entries up to u->commit: raft_entry(r, applied + 1) …
- *        - call raft_tick again at u->deadline_ms at the latest
+ *        - call raft_tick again by u->deadline_ms
  *     raft_update_done(r);
  *
  * Rules that every caller relies on (raft.md "Persistence order", Raft thesis 3.8, 10.2.1):
- *   - WAL jobs become durable in the order in which updates gave them out. Several may be in flight.
- *   - What rests on the disk waits in here for raft_durable: the own vote, the own match, and messages that tell of
- *     them (AppResp, VoteResp, PreVoteResp, PreVote) appear in an update only when they may leave.
- *     Apps, heartbeats and their answers never wait for a disk.
- *   - Messages are made when an update is taken, from the state at that time: what many events of a turn ask for
- *     travels as one.
- *   - Committed entries may be applied before the own fsync (a quorum has them) unless this member is the only voter.
+ *   - WAL jobs become durable in the order in which updates issued them. Several may be in flight.
+ *   - Anything that depends on the disk waits inside Raft for raft_durable: this member's own vote and match index,
+ *     and MsgAppResp, MsgVoteResp, MsgPreVote and MsgPreVoteResp. So every message in an update may be sent at once.
+ *     MsgApp, heartbeats and heartbeat responses never wait for the disk.
+ *   - Messages are built when an update is taken, so the events of one iteration share as few messages as possible.
+ *   - Committed entries may be applied before the local sync (a quorum has them), unless this member is the only voter.
  *
- * Time is in milliseconds of a monotonic clock. Indexes begin at 1; index 0 has term 0. One thread. */
+ * Time is in milliseconds of a monotonic clock. Indexes start at 1; index 0 has term 0. Use it from one thread. */
 #ifndef RAFT_RAFT_H
 #define RAFT_RAFT_H
 
@@ -32,72 +31,70 @@ struct raft;
 
 struct raft_config {
     uint64_t id;
-    uint64_t seed; /* of the randomised election timeouts */
+    uint64_t seed; /* for the randomized election timeouts */
     uint64_t now_ms;
     uint32_t heartbeat_ms; /* 0 = 100 */
     uint32_t election_ms;  /* 0 = 1000 */
     bool pre_vote;
-    uint32_t notice_ms;   /* a leader: how long a commit may wait to be told with the next entries; 0 = not at all */
-    size_t message_bytes; /* of entries in a message, or one larger entry; 0 = 1 MiB (limits.tsv) */
-    size_t log_bytes; /* how much data the log keeps in memory; 0 = 64 MiB. Entries not yet durable are always kept */
+    uint32_t notice_ms;   /* how long a leader may delay a new commit index to send it with entries; 0 = no delay */
+    size_t message_bytes; /* limit on the entries in a message, which holds at least one; 0 = 1 MiB (limits.tsv) */
+    size_t log_bytes;     /* limit on entry data in memory; 0 = 64 MiB. Entries that are not durable yet always stay */
 
-    struct raft_conf_state conf;       /* members as of `applied`; copied */
-    struct raft_hard_state hard_state; /* as last saved. commit below `applied` is raised to it */
-    struct raft_position snapshot;     /* the log begins after it */
-    uint64_t applied;                  /* of the store; from snapshot.index up to the last entry */
+    struct raft_conf_state conf;       /* the membership at index `applied`; copied */
+    struct raft_hard_state hard_state; /* as last saved; a commit index below `applied` is raised */
+    struct raft_position snapshot;     /* the log starts after this position */
+    uint64_t applied;                  /* the backend's applied index, from snapshot.index to the last entry */
 };
 
 struct raft *raft_new(const struct raft_config *config);
-/* Gives the saved log back, ascending and without gaps from snapshot.index + 1; raft takes references of its own. Then
- * raft_start, once, before any other event. It CHECKs that applied and commit are inside the log (the caller has
- * refused such a directory before: storage.md "Startup"). A member that is the only voter stands for
- * election at once (limits.tsv "initial tick advance"). */
+/* Loads the saved log, one entry at a time, in order and without gaps from snapshot.index + 1. Raft takes its own
+ * references. Then call raft_start once, before any other event. It CHECKs that the applied and commit indexes are
+ * inside the log, so the caller must have refused any other directory (storage.md "Startup"). A sole voter campaigns at
+ * once (limits.tsv "initial tick advance"). */
 void raft_restore_entry(struct raft *r, const struct raft_entry *entry);
-/* Instead, for entries at the log's beginning that were applied: whoever is to get their data gets them out of the
- * segments. */
+/* Like raft_restore_entry, for applied entries at the start of the log. Their data is read from the WAL on demand. */
 void raft_restore_term(struct raft *r, uint64_t index, uint64_t term);
 void raft_start(struct raft *r);
 void raft_free(struct raft *r); /* NULL is allowed */
 
 /* --- events ------------------------------------------------------------------------------------------------------- */
 
-/* Time has come to now_ms (never less than before). Cheap when nothing is due. All other events happen at the time of
- * the last tick. A tick that comes much later than the deadline (this process was paused) blames nobody at once: the
- * others get a moment more, so that what they sent meanwhile is read first. */
+/* Advances the time, which never decreases. Cheap when nothing is due. All other events happen at the time of the last
+ * tick. If a tick comes long after the deadline, this process was paused. Raft then extends the timeout briefly, so
+ * that the messages that arrived meanwhile are read first. */
 void raft_tick(struct raft *r, uint64_t now_ms);
 
-/* The time that is left until this member stands for election shrinks by this much, once, after start (limits.tsv
- * "initial tick advance", several members: the election timeout less two heartbeats, when a peer is reached). Does
- * nothing for a leader or while a leader is known. */
+/* Shortens the time until this member campaigns. Call it once after startup, when a peer is reachable, with the
+ * election timeout minus two heartbeats (limits.tsv "initial tick advance"). Does nothing while a leader is known. */
 void raft_advance_election(struct raft *r, uint64_t by_ms);
 
-/* A message from another member; its entries' data is referenced, not copied. Invalid ones (not for this member,
- * response of an unknown member, entries that don't follow each other) are ignored.
- * RAFT_MSG_SNAPSHOT comes when its image has arrived completely: the next update's `snapshot` says whether it is to be
- * installed; if it isn't, the image is of no use. */
+/* Handles a message from another member. Entry data is referenced, not copied. Invalid messages are ignored: for
+ * example, those for another member, responses from unknown members, and appends whose entries are not consecutive.
+ * Step a RAFT_MSG_SNAPSHOT only when its database has arrived completely. The `snapshot` field of the next update says
+ * whether to install it; if not, discard the database. */
 void raft_step(struct raft *r, const struct raft_message *message);
 
-/* Puts an entry into the log. Takes a reference of its own on data (NULL = empty entry).
- * A leader appends at once and tells index and term of the entry: the proposal is decided when that index is applied
- * and has that term. A follower forwards it and sets *at to {0, 0}: it may get lost.
- * RAFT_ENTRY_CONF_CHANGE while another one is not yet applied is replaced by an empty entry, as etcd does; *at is then
- * that of the empty entry, and the proposer waits in vain.
- * Returns 0, ERR_NO_LEADER (none is known, or it is being elected: ask again later), ERR_PROPOSAL_DROPPED (leadership
- * is being handed over, or this member was removed). */
+/* Proposes an entry. Raft takes its own reference to `data` (NULL = an empty entry).
+ * A leader appends the entry at once and sets *at to its position. The proposal has succeeded when that index is
+ * applied with that term. A follower forwards the entry, which may get lost, and sets *at to {0, 0}.
+ * As in etcd, a RAFT_ENTRY_CONF_CHANGE is replaced by an empty entry if an earlier change is not applied yet. *at is
+ * then the position of the empty entry, and the proposer times out.
+ * Returns 0; ERR_NO_LEADER if no leader is known (retry later); or ERR_PROPOSAL_DROPPED during a leadership transfer or
+ * after this member was removed. */
 int raft_propose(struct raft *r, enum raft_entry_type type, struct shared *data, struct raft_position *at);
 
-/* A number for each WAL job, ascending; term and index are those of the hard state and the last entry after it. */
+/* Identifies a WAL job. `sequence` increases; `term` and `index` are the current term and last index after the job. */
 struct raft_save {
     uint64_t sequence;
     uint64_t term, index;
 };
 
-/* This job and all before it are synced to disk. Jobs with must_sync false needn't be reported. */
+/* Reports that this job and all earlier ones are synced. Jobs without must_sync need not be reported. */
 void raft_durable(struct raft *r, struct raft_save save);
 
-/* The answer to log_read: entries from `from` on, as many as there were room for (at least one), or count 0 with error
- * ERR_ABSENT when the segments are gone. raft takes references of its own. Each log_read is answered once, also when
- * nobody needs it any more. */
+/* Completes a log_read with the entries from `from` on that fit into max_bytes (at least one), or with count 0 and
+ * ERR_ABSENT if their WAL segments are gone. Raft takes its own references. Complete each log_read exactly once, even
+ * if the entries are no longer needed. */
 void raft_log_entries(struct raft *r, uint64_t from, const struct raft_entry *entries, size_t count, int error);
 
 /* Everything up to index has been applied to the state machine. */
@@ -107,51 +104,49 @@ void raft_applied(struct raft *r, uint64_t index);
  * (raft.md "Configuration changes"). node_id 0 does nothing. Fills *after (overwritten, the caller's to free) with
  * the configuration; NULL if not wanted. A change that would leave no voter is ignored (base/violation.h). */
 void raft_apply_conf_change(struct raft *r, const struct raft_conf_change *change, struct raft_conf_state *after);
-/* The same for the other encoding, which can enter and leave a joint configuration (Raft thesis 4.3). One that is to be
- * left by itself is left by an entry that the leader proposes once all this is applied. etcd never proposes such a
- * change, and its members end when they see one. */
+/* The same for ConfChangeV2, which can enter and leave a joint configuration (Raft thesis 4.3). With auto_leave, the
+ * leader proposes the entry that leaves it once this change is applied. etcd never proposes a ConfChangeV2, and etcd
+ * members exit when they see one. */
 void raft_apply_conf_change_v2(struct raft *r, const struct raft_conf_change_v2 *change, struct raft_conf_state *after);
 
-/* The data of entries up to index, which were applied, leaves memory before there is no room for more: at most `count` of
- * them now. True: there are more. For a member that still needs them they are a log_read. */
+/* Frees the data of at most `count` applied entries up to `index`, before the memory limit requires it. Returns true if
+ * more remain. A follower that still needs them is served through a log_read. */
 bool raft_evict_entries(struct raft *r, uint64_t index, size_t count);
 
-/* Asks for an index that a linearizable read of this moment must wait for. The answer comes in an update's reads under
- * the same context; the caller picks contexts and may ask again under the same one (a request can get lost). A
- * follower asks its leader. While no leader is known, and before a leader has committed an entry of its own term, the
- * request waits. */
+/* Requests the index that a linearizable read must wait for. The result arrives in an update's `reads`, with the same
+ * context. The caller chooses the context, and may retry with it, because a request can get lost. A follower asks its
+ * leader. The request waits until a leader is known and has committed an entry of its own term. */
 void raft_read_index(struct raft *r, uint64_t context);
 
-/* Hands leadership over to a voter (Raft thesis 3.10); RAFT_NONE = the most up-to-date one that is reached. A follower
- * asks its leader to do so. Returns 0, ERR_BAD_LEADER_TRANSFEREE (not a voter), ERR_NO_LEADER. Finished when an update
- * shows another leader, given up after an election timeout; proposals are dropped meanwhile. */
+/* Transfers leadership to a voter (Raft thesis 3.10); RAFT_NONE = the best reachable one. A follower forwards the
+ * request to its leader. Returns 0, ERR_BAD_LEADER_TRANSFEREE (not an eligible voter) or ERR_NO_LEADER. The transfer
+ * ends when an update shows another leader, or is aborted after an election timeout. Meanwhile proposals are
+ * dropped. */
 int raft_transfer(struct raft *r, uint64_t to);
 
-/* This member's disk has no room for more entries, or has some again. Without room it goes on voting, and stands aside:
- * it says so in its answers to heartbeats (a field that etcd's members leave alone), is sent no entries, hands over if
- * it leads, and stands for election only when nobody else does. All that as long as the members with room are a quorum:
- * raft_status.quorum_full says when they are not. */
+/* Sets whether this member's disk is full. A full member still votes, but is degraded: it reports that in its heartbeat
+ * responses (in a field that etcd ignores), is sent no entries, transfers leadership if it leads, and campaigns only if
+ * no other member does. This holds while the members with free space are a quorum (see raft_status.quorum_full). */
 void raft_set_full(struct raft *r, bool full);
 
-/* The transport could not deliver to a member / the image for it was taken or not (once for each of an update's
- * images). */
+/* The transport reports a lost message, or the outcome of a snapshot (once for each of an update's `snapshots`). */
 void raft_unreachable(struct raft *r, uint64_t id);
 void raft_snapshot_reported(struct raft *r, uint64_t id, bool success);
 
-/* The member's process seems to have ended: its connections are closed, and its host refuses new ones. If it is the
- * leader, this member asks for pre-votes within a heartbeat interval, and grants those of others. The leader's next
- * message undoes that, and an election needs a quorum that has seen the same. Only timing depends on it. */
+/* Reports that a member's process seems to have exited: its connections are closed, and its host refuses new ones. If
+ * it is the leader, this member requests pre-votes within a heartbeat interval, and grants those of others. The
+ * leader's next message cancels that. An election still needs a quorum, so a wrong report affects only timing. */
 void raft_peer_gone(struct raft *r, uint64_t id);
 /* A member has connected. It may complete a quorum, so a pre-candidate asks again instead of waiting for its timeout. */
 void raft_peer_connected(struct raft *r);
 
-/* The image that an update's `snapshot` asked to install is durable and in place: the log begins after it. `at` is the
- * image's. Or it could not be installed, and this member goes on with what it had. */
+/* Report the outcome of installing an update's `snapshot`. raft_snapshot_done: the snapshot at position `at` is durable
+ * and in use, and the log now starts after it. raft_snapshot_failed: this member continues with its old state. */
 void raft_snapshot_done(struct raft *r, struct raft_position at, const struct raft_conf_state *conf);
 void raft_snapshot_failed(struct raft *r);
 
-/* The WAL's segments no longer hold entries up to index: their terms are forgotten, followers that need them get an
- * image. Never above applied or what a checkpoint holds. */
+/* Reports that the WAL no longer holds the entries up to `index`. Raft forgets their terms, and followers that need
+ * them get a snapshot. `index` must not exceed the applied index or the last checkpoint. */
 void raft_compact(struct raft *r, uint64_t index);
 
 /* --- the update --------------------------------------------------------------------------------------------------- */
@@ -160,24 +155,24 @@ enum raft_role { RAFT_FOLLOWER, RAFT_PRE_CANDIDATE, RAFT_CANDIDATE, RAFT_LEADER 
 
 struct raft_read {
     uint64_t context;
-    uint64_t index; /* the read may be served once this is applied */
-    int error;      /* 0; ERR_AGAIN: role or term changed before the answer was known: ask again */
+    uint64_t index; /* the read may be served once this index is applied */
+    int error;      /* 0, or ERR_AGAIN if the role or term changed first: retry */
 };
 
 struct raft_update {
-    /* For the WAL, in this order. Entries are views (take references for the job). */
+    /* To be written to the WAL, in this order. The entries are views, so the job must take its own references. */
     const struct raft_entry *append;
     size_t append_count;
     struct raft_hard_state hard_state;
     bool hard_state_changed; /* hard_state is to be written */
-    bool must_sync;          /* entries, or term or vote changed (raft.md): otherwise it may wait for the next sync */
-    struct raft_save save;   /* the last job given out; a new one iff append_count > 0 or hard_state_changed */
+    bool must_sync;          /* there are entries, or term or vote changed (raft.md); otherwise no sync is needed */
+    struct raft_save save;   /* the latest WAL job; it is new if append_count > 0 or hard_state_changed */
 
-    /* Messages that may leave now, in this order, none of them RAFT_MSG_SNAPSHOT. */
+    /* Messages to send now, in this order. None is a RAFT_MSG_SNAPSHOT. */
     const struct raft_message *messages;
     size_t message_count;
-    /* RAFT_MSG_SNAPSHOT, without image and configuration: the member `to` needs one of message.snapshot or later (the
-     * store's view decides; the sender fills in what the view has). raft_snapshot_reported follows. */
+    /* RAFT_MSG_SNAPSHOT messages without data or configuration: member `to` needs a snapshot at message.snapshot or
+     * later. The sender completes each from a view of the backend, and calls raft_snapshot_reported afterwards. */
     const struct raft_message *snapshots;
     size_t snapshot_count;
 
@@ -188,15 +183,16 @@ struct raft_update {
     const struct raft_read *reads;
     size_t read_count;
 
-    /* Wanted from the WAL's segments: entries from..to, at most max_bytes of data, but at least one. One at a time. */
+    /* A request to read entries from..to from the WAL: at least one, then up to max_bytes. One is in flight at a
+     * time. */
     struct {
         bool wanted;
         uint64_t from, to;
         size_t max_bytes;
     } log_read;
 
-    /* An image to install, whose database has arrived beside the message (NULL: none). Given once; until
-     * raft_snapshot_done or _failed the log takes no entries, and nothing new becomes committed. */
+    /* A received snapshot to install, or NULL. It appears in one update only. Until raft_snapshot_done or
+     * raft_snapshot_failed, the log accepts no entries and the commit index does not advance. */
     const struct raft_message *snapshot;
 
     /* Soft state. */
@@ -205,40 +201,40 @@ struct raft_update {
     enum raft_role role;
     bool soft_changed; /* leader, term or role differ from the previous update */
 
-    uint64_t deadline_ms; /* UINT64_MAX: nothing is due ever (a leader alone) */
+    uint64_t deadline_ms; /* UINT64_MAX = no timer is running, as for the leader of a one-member cluster */
 };
 
-/* What the events since the last update ask for. Valid until raft_update_done; no event may come in between, except
- * raft_entry's reads. Takes no time when nothing happened: raft_update_pending says that beforehand. */
+/* raft_update returns the work that the events since the last update require. The result is valid until
+ * raft_update_done, and no event except raft_entry may come in between. raft_update_pending cheaply checks for work. */
 bool raft_update_pending(const struct raft *r);
 const struct raft_update *raft_update(struct raft *r);
 void raft_update_done(struct raft *r);
 
 /* --- queries ------------------------------------------------------------------------------------------------------ */
 
-/* A committed entry, or NULL when memory dropped it: then the next update asks for a log_read, and the caller tries
- * again after raft_log_entries. The view is valid until the next event. CHECKs applied < index <= commit. */
+/* Returns a committed entry, valid until the next event. CHECKs applied < index <= commit. NULL if the data was
+ * evicted: the next update then requests a log_read, and the caller retries after raft_log_entries. */
 const struct raft_entry *raft_entry(struct raft *r, uint64_t index);
 
 uint64_t raft_last_index(const struct raft *r);
-uint64_t raft_first_index(const struct raft *r);               /* of the entries whose terms are known */
-uint64_t raft_term_at(const struct raft *r, uint64_t index);   /* 0 = not known (compacted or above the end) */
+uint64_t raft_first_index(const struct raft *r);               /* the oldest entry that is not compacted */
+uint64_t raft_term_at(const struct raft *r, uint64_t index);   /* 0 = unknown: compacted, or past the end */
 const struct raft_conf_state *raft_conf(const struct raft *r); /* valid until the next event */
 
 struct raft_status {
     uint64_t id, leader, term, vote, commit, applied, last_index, durable_index;
     enum raft_role role;
-    bool voter, learner;    /* what this member is, as applied so far; neither: not a member (yet or any more) */
-    bool leader_gone;       /* raft_peer_gone: proposals are refused as if there were no leader */
-    bool installing;        /* an image was given out and isn't in place yet */
-    bool hangs;             /* its disk: nothing has become durable for an election timeout, though something waits */
-    bool full;              /* its disk is (raft_set_full) */
-    bool degraded;          /* … and the others do without it */
-    bool quorum_full;       /* disks are full, and the members that have room and are reached are no quorum */
-    uint64_t transferee;    /* RAFT_NONE = no transfer under way */
-    uint64_t transfers;     /* elections that it saw begin with a leadership transfer */
-    uint64_t pending_reads; /* not yet answered */
-    size_t log_bytes;       /* data held in memory */
+    bool voter, learner;    /* in the applied configuration; both false = not a member */
+    bool leader_gone;       /* after raft_peer_gone; proposals fail with ERR_NO_LEADER */
+    bool installing;        /* a snapshot is being installed */
+    bool hangs;             /* a WAL sync has been pending for an election timeout */
+    bool full;              /* this member's disk is full (raft_set_full) */
+    bool degraded;          /* its disk is full, and the others are a quorum without it */
+    bool quorum_full;       /* some disks are full, and the reachable members with free space are not a quorum */
+    uint64_t transferee;    /* RAFT_NONE = no transfer in progress */
+    uint64_t transfers;     /* elections that this member saw start with a leadership transfer */
+    uint64_t pending_reads; /* read index requests without a result yet */
+    size_t log_bytes;       /* entry data in memory */
 };
 
 struct raft_status raft_status(const struct raft *r);
@@ -249,15 +245,15 @@ enum raft_progress_state { RAFT_PROBE, RAFT_REPLICATE, RAFT_SNAPSHOT };
 struct raft_progress {
     uint64_t id, match, next;
     enum raft_progress_state state;
-    bool learner, active; /* active: heard of within the last election timeout */
-    bool full;            /* its disk is, as it says */
+    bool learner, active; /* active: heard from within the last election timeout */
+    bool full;            /* it reports that its disk is full */
 };
 
-/* Fills *out for a member; false if it isn't in the configuration or this member doesn't lead. */
+/* Fills in *out. False if `id` is not in the configuration, or if this member is not the leader. */
 bool raft_progress(const struct raft *r, uint64_t id, struct raft_progress *out);
 
-/* Aborts if a rule is broken that must always hold (order of applied, commit, last; terms never descend; the size of
- * memory is what the sum says …). Called at each update; for tests and the simulator too. */
+/* Aborts if an invariant is broken, such as applied <= commit <= last index, or a term, vote or commit index that went
+ * back. Runs at each update, and in the tests and the simulator. */
 void raft_check(const struct raft *r);
 
 const char *raft_role_name(enum raft_role role); /* "follower", "pre-candidate", "candidate", "leader" */

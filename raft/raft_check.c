@@ -14,7 +14,7 @@ static void check_log(const struct raft *r)
     CHECK(r->durable_sequence <= r->save.sequence && r->sync_sequence <= r->save.sequence);
 }
 
-/* Raft thesis 3.4: who leads has voted for itself in this term and for nobody else. */
+/* Raft thesis 3.4: a leader or candidate has voted for itself in this term. */
 static void check_role(const struct raft *r)
 {
     CHECK((r->role == RAFT_LEADER) == (r->leader == r->id));
@@ -23,7 +23,7 @@ static void check_role(const struct raft *r)
     CHECK(r->transferee == RAFT_NONE || (r->role == RAFT_LEADER && r->transferee != r->id));
     CHECK(r->role == RAFT_LEADER || r->confirming.count == 0);
     CHECK(r->role != RAFT_LEADER || r->asked.count == 0);
-    /* A commit that a leader alone reached is on its own disk (Raft thesis 10.2.1). */
+    /* A sole voter commits only what is durable on its own disk (Raft thesis 10.2.1). */
     CHECK(r->role != RAFT_LEADER || !raft_alone(r) || r->commit <= r->log.durable);
 }
 

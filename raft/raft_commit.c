@@ -2,8 +2,8 @@
 #include "base/canary.h"
 #include "raft/raft_impl.h"
 
-/* Raft thesis 3.6.2 (the paper's 5.4.2): entries of earlier terms are never committed by counting who has them, only by
- * an entry of the own term above them: another leader could still replace them. */
+/* Raft thesis 3.6.2 (the paper's 5.4.2): counting replicas never commits an entry of an earlier term, because another
+ * leader could still replace it. It is committed together with a later entry of the current term. */
 void raft_maybe_commit(struct raft *r)
 {
     if (r->role != RAFT_LEADER) {

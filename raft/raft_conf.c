@@ -21,7 +21,7 @@ static void remove_member(struct raft_conf_state *c, uint64_t id)
     raft_ids_remove(&c->learners_next, id);
 }
 
-/* A voter that becomes a learner waits until the outgoing half, in which it votes, is gone. */
+/* In a joint configuration, an outgoing voter becomes a learner only when the joint configuration is left. */
 static void add_learner(struct raft_conf_state *c, uint64_t id)
 {
     if (raft_ids_has(&c->learners, id)) {
@@ -39,7 +39,7 @@ static void add_learner(struct raft_conf_state *c, uint64_t id)
 static void change_one(struct raft_conf_state *c, enum raft_conf_change_type type, uint64_t id)
 {
     if (id == RAFT_NONE) {
-        return; /* voided */
+        return; /* the change was voided */
     }
     switch (type) {
     case RAFT_ADD_NODE:
@@ -66,7 +66,7 @@ static void change_all(struct raft_conf_state *c, const struct raft_conf_change_
     CHECK(c->voters.count > 0, "the last voter was removed");
 }
 
-/* Raft thesis 4.3: from here on decisions need a majority of the old members and one of the new. */
+/* Raft thesis 4.3: from now on, a decision needs a majority of both the old and the new voters. */
 static void enter_joint(struct raft_conf_state *c, const struct raft_conf_change_v2 *change)
 {
     CHECK(!joint(c), "nested joint configuration");
@@ -93,7 +93,7 @@ static void leave_joint(struct raft_conf_state *c)
     c->auto_leave = false;
 }
 
-/* Raft thesis 4.1: of old and new majorities any two have a member in common, because only one voter comes or goes. */
+/* Raft thesis 4.1: if only one voter is added or removed, every old majority overlaps every new one. */
 static void change_simply(struct raft_conf_state *c, const struct raft_conf_change_v2 *change)
 {
     CHECK(!joint(c), "a simple change in a joint configuration");
@@ -111,8 +111,8 @@ static void change_simply(struct raft_conf_state *c, const struct raft_conf_chan
     CHECK(differ <= 1, "more than one voter differs");
 }
 
-/* What depends on who is a member. A leader that is none any more goes on until it is stopped (raft.md): somebody has
- * to tell the others that it was removed. */
+/* Updates the state that depends on the membership. A removed leader keeps leading until it is stopped (raft.md),
+ * because the others must still learn that its removal is committed. */
 static void membership_changed(struct raft *r)
 {
     raft_build_members(r);
@@ -121,7 +121,7 @@ static void membership_changed(struct raft *r)
     if (r->role != RAFT_LEADER) {
         return;
     }
-    raft_maybe_commit(r); /* a smaller quorum may have what the larger one hadn't */
+    raft_maybe_commit(r); /* a smaller quorum may commit more */
     raft_reads_confirm(r);
     if (r->transferee != RAFT_NONE && !raft_is_voter(r, r->transferee)) {
         r->transferee = RAFT_NONE;

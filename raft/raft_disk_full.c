@@ -3,7 +3,7 @@
  * free space are a quorum, and tells all members. Both travel on heartbeats. */
 #include "raft/raft_impl.h"
 
-/* With the log of a member that has room the others can go on; but they may lack what only this one has. */
+/* A degraded member skips this many campaigns so that one with free space can win. Its log may be the longest. */
 #define TIMES_PASSED_OVER 2
 #define AWAITED_COUNTS 7 /* election timeouts, as long as a request waits by default */
 
@@ -33,8 +33,8 @@ static uint64_t may_have_free_space(const struct raft *r, const struct member *m
     return m->progress.id == r->id ? !r->full : !m->progress.full;
 }
 
-/* If the quorum only lacks a member that is away, that member may be restarting. Writes wait for it before they are
- * refused. */
+/* If the quorum lacks only a member that is down, that member may be restarting. So writes wait for AWAITED_COUNTS
+ * election timeouts before they are refused. */
 void raft_count_room(struct raft *r)
 {
     bool full = r->full;
@@ -46,14 +46,14 @@ void raft_count_room(struct raft *r)
     if (full && !r->quorum_full && r->counts_without_room < AWAITED_COUNTS) {
         full = !raft_quorum_of(r, may_have_free_space);
     }
-    r->heartbeat_wanted = r->heartbeat_wanted || full != r->quorum_full; /* all are told */
+    r->heartbeat_wanted = r->heartbeat_wanted || full != r->quorum_full; /* notify the followers of a change */
     r->quorum_full = full;
 }
 
 void raft_room_told(struct member *m, bool full)
 {
     if (m->progress.full && !full && m->progress.state == RAFT_REPLICATE) {
-        progress_probe(m); /* what was sent to it last was not taken */
+        progress_probe(m); /* it dropped the entries that were sent while it was full */
     }
     m->progress.full = full;
 }

@@ -1,8 +1,8 @@
-/* Roles and campaigns (Raft thesis 3.4; pre-vote: 9.6; asynchronous disk: 10.2.1). A vote counts, also the own one,
- * only when it is durable.
+/* Roles and campaigns (Raft thesis 3.4; pre-vote: 9.6; asynchronous disk: 10.2.1). A vote counts only when it is
+ * durable, including a candidate's own vote.
  *
- * A sync may take longer than the election timeout. A candidate whose timeout passes asks for pre-votes again, but stays
- * in its term, so it goes on counting the votes of that term. */
+ * A sync may take longer than the election timeout. A candidate that times out requests pre-votes again, but stays in
+ * its term, so it keeps counting the votes of that term. */
 #include "base/check.h"
 #include "raft/raft_impl.h"
 
@@ -17,7 +17,7 @@ bool raft_is_voter(const struct raft *r, uint64_t id)
     return raft_ids_has(&r->conf.voters, id) || raft_ids_has(&r->conf.voters_outgoing, id);
 }
 
-/* What belongs to one role in one term ends with it. */
+/* Clears the state that belongs to one role in one term. */
 static void reset(struct raft *r, uint64_t term)
 {
     CHECK(term >= r->term);
@@ -40,7 +40,7 @@ static void reset(struct raft *r, uint64_t term)
     raft_reads_reset(r);
 }
 
-/* Committed changes of members that aren't applied yet decide who votes: first they have their say. */
+/* True if a committed configuration change is not applied yet. It may change the voters, so a campaign must wait. */
 static bool conf_change_waits(const struct raft *r)
 {
     for (uint64_t i = r->applied + 1; i <= r->commit; i++) {
@@ -58,7 +58,7 @@ static bool may_campaign(const struct raft *r)
     return raft_is_voter(r, r->id) && !r->installing && !conf_change_waits(r);
 }
 
-/* Raft thesis 9.6: the term stays, so that who can't win disturbs nobody. */
+/* Raft thesis 9.6: a pre-candidate keeps its term, so a member that cannot win does not disrupt the others. */
 static void become_pre_candidate(struct raft *r)
 {
     CHECK(r->role != RAFT_LEADER);
@@ -86,8 +86,7 @@ static void become_candidate(struct raft *r)
  * because a member whose disk does not respond should not campaign. */
 static void request_votes(struct raft *r, enum campaign kind)
 {
-    static const char transfer[] =
-        "CampaignTransfer"; /* raft.md: overrides the lease of the leader that asked for it */
+    static const char transfer[] = "CampaignTransfer"; /* raft.md: makes the voters ignore the old leader's lease */
     for (size_t i = 0; i < r->member_count; i++) {
         uint64_t id = r->members[i].progress.id;
         if (id == r->id || !raft_is_voter(r, id)) {
@@ -112,7 +111,7 @@ static void campaign(struct raft *r, enum campaign kind)
     if (kind == CAMPAIGN_PRE) {
         become_pre_candidate(r);
         request_votes(r, kind);
-        raft_poll(r, BALLOT_PRE_VOTE, r->id, true); /* rests on nothing new */
+        raft_poll(r, BALLOT_PRE_VOTE, r->id, true); /* a pre-vote needs no sync */
     } else {
         become_candidate(r);
         request_votes(r, kind);
@@ -133,12 +132,12 @@ void raft_campaign_if_alone(struct raft *r)
     }
 }
 
-/* Raft thesis 3.6.2: a new leader commits nothing of earlier terms before an entry of its own, so it begins with one.
- * Any entry of its log may be a change of members that isn't applied yet (4.1). */
+/* Raft thesis 3.6.2: a new leader commits earlier entries only through an entry of its own term, so it appends an empty
+ * one. It assumes that any entry in its log may be an unapplied configuration change (4.1). */
 static void become_leader(struct raft *r)
 {
     CHECK(r->counts_votes && raft_state_durable(r));
-    raft_out_drop(r); /* a pre-vote that it granted while it waited for its disk would depose it */
+    raft_out_drop(r); /* a pre-vote that it granted while waiting for its disk could depose it */
     reset(r, r->term);
     r->role = RAFT_LEADER;
     r->leader = r->id;
@@ -162,7 +161,7 @@ void raft_poll(struct raft *r, enum ballot ballot, uint64_t from, bool granted)
     case OUTCOME_WON:
         if (ballot == BALLOT_PRE_VOTE) {
             campaign(r, CAMPAIGN_ELECTION);
-        } else if (raft_state_durable(r)) { /* or after a crash it could win this term a second time */
+        } else if (raft_state_durable(r)) { /* otherwise it could win this term again after a crash */
             become_leader(r);
         }
         break;
@@ -176,8 +175,8 @@ void raft_poll(struct raft *r, enum ballot ballot, uint64_t from, bool granted)
     }
 }
 
-/* Raft thesis 3.4: what keeps a member from standing is a leader that it hears or a vote that it gives, not a term that
- * it hears of: otherwise those who can't win would hold up the one who can. */
+/* Raft thesis 3.4: hearing from a leader or granting a vote restarts the election timer, but learning of a higher term
+ * does not. Otherwise, candidates that cannot win would delay the member that can. */
 void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader)
 {
     bool led = r->role == RAFT_LEADER;

@@ -30,7 +30,7 @@ const struct raft_entry *raft_fetched(struct raft *r, struct member *m, size_t *
     return NULL;
 }
 
-/* Not before: messages of the update point to them. */
+/* Runs only after the update, because its messages point to these entries. */
 void raft_fetched_drop_sent(struct raft *r)
 {
     for (size_t i = 0; i < r->member_count; i++) {
@@ -44,7 +44,7 @@ void raft_fetched_drop_sent(struct raft *r)
     }
 }
 
-/* The last entry from `from` on that isn't in memory. */
+/* The last index of the run of evicted entries that contains `from`. */
 static uint64_t absent_to(const struct raft *r, uint64_t from)
 {
     const struct raft_log *l = &r->log;
@@ -106,7 +106,7 @@ static void fill_for_apply(struct raft *r, const struct raft_entry *entries, siz
     raft_log_trim(&r->log, r->applied);
 }
 
-/* The read may be older than a change of leaders: only what is in the log counts. */
+/* The leader may have changed since the read started, so only entries whose terms match the log are kept. */
 static void fill_for_member(struct raft *r, uint64_t from, const struct raft_entry *entries, size_t count)
 {
     struct member *m = raft_member(r, r->fetch_for);
@@ -139,7 +139,7 @@ void raft_log_entries(struct raft *r, uint64_t from, const struct raft_entry *en
     if (r->fetch_for == RAFT_NONE) {
         fill_for_apply(r, entries, count);
     } else if (error == ERR_ABSENT && from <= r->applied && from <= r->log.durable) {
-        raft_log_compact(&r->log, from); /* the segment went while it was asked for: who needs it gets an image */
+        raft_log_compact(&r->log, from); /* the segment was just released, so the follower gets a snapshot */
     } else {
         fill_for_member(r, from, entries, count);
     }

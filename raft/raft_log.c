@@ -65,7 +65,7 @@ void raft_log_append(struct raft_log *l, const struct raft_entry *e)
     terms_add(&l->terms, e->index, e->term);
 }
 
-/* Forgets the slot at the front. */
+/* Removes the first slot. */
 static void pop(struct raft_log *l)
 {
     CHECK(l->first <= l->durable, "entry %lu would be evicted before it is durable", (unsigned long)l->first);
@@ -159,7 +159,7 @@ uint64_t raft_log_last_of_term(const struct raft_log *l, uint64_t index, uint64_
 bool raft_log_fill(struct raft_log *l, const struct raft_entry *e)
 {
     if (e->index != l->hollow_from || l->hollow_from == l->hollow_to) {
-        return e->index < l->first || (e->index <= l->last && is_here(l, e->index)); /* overtaken: no harm */
+        return e->index < l->first || (e->index <= l->last && is_here(l, e->index)); /* no longer needed */
     }
     struct raft_entry *to = slot(l, e->index);
     if (to->term != e->term || to->type != e->type) {
@@ -187,8 +187,8 @@ void raft_log_trim(struct raft_log *l, uint64_t applied)
     while (l->bytes > l->bytes_max && l->first <= applied && l->first <= l->durable) {
         pop(l);
     }
-    /* Then the newest durable ones: apply comes to them last. The first that is to be applied stays. What is hollow is
-     * above applied, because applying brings it back. */
+    /* Next, evict the newest durable entries, which apply needs last. The next entry to apply always stays. The hollow
+     * range is above `applied`, because an entry is read back before it is applied. */
     uint64_t lowest = applied + 2 > l->first ? applied + 2 : l->first;
     if (l->hollow_from == l->hollow_to) {
         l->hollow_from = l->hollow_to = l->durable + 1;

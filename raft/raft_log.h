@@ -1,11 +1,11 @@
-/* The log as consensus has it in memory: the terms of all entries since the snapshot, and the data of some of them,
- * bounded by bytes. Entries whose data isn't here come back from the WAL.
+/* The in-memory Raft log. It has the terms of all entries since the snapshot, and the data of as many as fit into
+ * bytes_max. Evicted data is read back from the WAL when needed.
  *
  *     start    first        hollow_from      hollow_to             durable   saved   last
- *       |        |---- here -----|---- dropped ---|------- here -------|---------|-----|
+ *       |        |--- in memory --|---- evicted ---|----- in memory ----|---------|-----|
  *
- * Dropped first is what was applied, from the front. If what is not yet applied alone exceeds the bound, the newest
- * durable entries lose their data (apply comes to them last); what isn't durable keeps it. */
+ * Applied entries are evicted first, from the front. If the unapplied entries alone exceed the limit, the newest
+ * durable ones lose their data, because apply needs them last. Entries that are not durable are never evicted. */
 #ifndef RAFT_RAFT_LOG_H
 #define RAFT_RAFT_LOG_H
 
@@ -13,12 +13,12 @@
 #include "raft/types.h"
 
 struct raft_log {
-    struct raft_position start; /* the log begins after it; its term is known */
+    struct raft_position start; /* the log starts after this position */
     struct terms terms;
-    struct raft_entry *slots; /* of first..last; data of the hollow ones is NULL */
+    struct raft_entry *slots; /* entries first..last; evicted ones have NULL data */
     size_t head, capacity;
     uint64_t first, last;
-    uint64_t hollow_from, hollow_to; /* [from, to) has no data; from == to: there is none such */
+    uint64_t hollow_from, hollow_to; /* the evicted range [from, to); empty if from == to */
     uint64_t saved, durable;
     size_t bytes, bytes_max;
 };
@@ -26,26 +26,25 @@ struct raft_log {
 void raft_log_init(struct raft_log *l, struct raft_position start, size_t bytes_max);
 void raft_log_free(struct raft_log *l);
 
-void raft_log_append(struct raft_log *l, const struct raft_entry *e); /* index last + 1; takes a reference */
-/* The same for one that was applied, of which only index, term and type are known: its data stay in the WAL. There is no
- * data yet. */
+void raft_log_append(struct raft_log *l, const struct raft_entry *e); /* at last + 1; takes a reference */
+/* Appends an applied entry without its data, which stays in the WAL. The log must not hold any entry data yet. */
 void raft_log_pass_over(struct raft_log *l, const struct raft_entry *e);
 void raft_log_truncate(struct raft_log *l, uint64_t from); /* drops from..last */
-void raft_log_compact(struct raft_log *l, uint64_t index); /* the log begins after index */
+void raft_log_compact(struct raft_log *l, uint64_t index); /* the log then starts after index */
 
 uint64_t raft_log_term(const struct raft_log *l, uint64_t index); /* 0: unknown */
-/* The entry's index, term and type; *here tells whether its data is. NULL below first or above last. */
+/* Returns an entry's slot, or NULL outside first..last. *here is false if the entry's data was evicted. */
 const struct raft_entry *raft_log_slot(const struct raft_log *l, uint64_t index, bool *here);
-/* Entries from index on, as far as they follow each other with their data here; *count of them. NULL and 0: the first
- * isn't here. Valid until the log changes. */
+/* Returns the longest run of entries from `index` on whose data is in memory, and its length in *count. NULL if that
+ * run is empty. Valid until the log changes. */
 const struct raft_entry *raft_log_view(const struct raft_log *l, uint64_t index, size_t *count);
-/* The highest index at or below `index` whose term is at most `term`; the start of the log if there is none above. */
+/* The highest index at or below `index` whose term is at most `term`, or start.index if there is none. */
 uint64_t raft_log_last_of_term(const struct raft_log *l, uint64_t index, uint64_t term);
-/* Puts data back. False if it isn't the entry that was dropped. */
+/* Restores the data of an evicted entry. False if `e` is not the entry that is expected next. */
 bool raft_log_fill(struct raft_log *l, const struct raft_entry *e);
-/* Drops what was applied, up to index, at most `count` entries: true = there are more. */
+/* Evicts at most `count` applied entries up to `index`. Returns true if more remain. */
 bool raft_log_forget(struct raft_log *l, uint64_t index, size_t count);
-/* Keeps to bytes_max, as far as what isn't durable allows. */
+/* Evicts durable entries until the log fits into bytes_max, or until no more can be evicted. */
 void raft_log_trim(struct raft_log *l, uint64_t applied);
 
 #endif

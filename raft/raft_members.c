@@ -18,7 +18,8 @@ static int by_id(const void *a, const void *b)
     return x->progress.id < y->progress.id ? -1 : x->progress.id > y->progress.id;
 }
 
-/* New progress: match 0, next = max(last, 1), active (raft.md "Configuration changes"). */
+/* Known members keep their state. New ones start active, with match 0 and next = max(last, 1)
+ * (raft.md "Configuration changes"). */
 static void add_members(struct raft *r, struct member *to, size_t *count, const struct raft_ids *ids, bool learner)
 {
     for (size_t i = 0; i < ids->count; i++) {
@@ -41,7 +42,7 @@ static void add_members(struct raft *r, struct member *to, size_t *count, const 
     }
 }
 
-/* Those that are not in the new list let go of what they hold. */
+/* Frees the old member list, and the state of the members that are not in `stay`. */
 static void release_members(struct raft *r, const struct member *stay, size_t count)
 {
     for (size_t i = 0; i < r->member_count; i++) {

@@ -75,7 +75,7 @@ void raft_attach(struct raft *r, struct raft_message *m, struct shared *data)
     m->entry_count = 1;
 }
 
-/* Proposals of one origin that follow each other share a message. */
+/* Consecutive proposals from the same member share one message. */
 static bool joins_last(const struct raft *r, enum raft_message_type type, uint64_t from, const struct raft_entry *e)
 {
     if (type != RAFT_MSG_PROPOSE || r->propose_bytes == 0) {
@@ -119,7 +119,7 @@ static void detach_all(struct raft *r)
     }
 }
 
-/* --- what a follower acknowledges --------------------------------------------------------------------------------- */
+/* --- a follower's acknowledgements -------------------------------------------------------------------------------- */
 
 void raft_owe_ack(struct raft *r, uint64_t to, uint64_t index)
 {
@@ -130,14 +130,14 @@ void raft_owe_ack(struct raft *r, uint64_t to, uint64_t index)
     if (index > r->ack.index) {
         r->ack.index = index;
     }
-    /* What was durable before this message is no news in itself. */
+    /* Entries that were durable before this message do not justify a partial acknowledgement. */
     uint64_t had = r->log.durable < r->ack.index ? r->log.durable : r->ack.index;
     r->ack.sent = r->ack.sent > had ? r->ack.sent : had;
     r->ack.owed = true;
 }
 
-/* Raft thesis 3.8, 10.2.1: entries are acknowledged once they, and the term that they were taken in, are durable. One
- * answer for all Apps since the last. */
+/* Raft thesis 3.8, 10.2.1: entries are acknowledged once they and the current term are durable. One response covers all
+ * appends since the previous response. */
 static void release_ack(struct raft *r)
 {
     uint64_t index = r->ack.index < r->log.durable || CANARY(ACCEPT_BEFORE_SYNC) ? r->ack.index : r->log.durable;

@@ -31,7 +31,7 @@ static void forget_sent_commit(struct member *m)
 
 void progress_probe(struct member *m)
 {
-    /* An image that was taken is a place to start from. */
+    /* After a snapshot was sent successfully, probing starts at its index. */
     uint64_t from = m->progress.match;
     if (m->progress.state == RAFT_SNAPSHOT && m->pending_snapshot > from) {
         from = m->pending_snapshot;
@@ -69,7 +69,7 @@ bool progress_acknowledged(struct member *m, uint64_t index)
     return true;
 }
 
-/* False: the rejection is an old one. */
+/* Returns false if the rejection is stale. */
 bool progress_rejected(struct member *m, uint64_t rejected, uint64_t hint)
 {
     struct raft_progress *p = &m->progress;
@@ -97,8 +97,8 @@ bool progress_rejected(struct member *m, uint64_t rejected, uint64_t hint)
     return true;
 }
 
-/* Replicating, the follower is taken to have what was sent; a full window is a probe again: only an empty App after
- * each answer to a heartbeat, should all of it be lost. */
+/* In the replicate state, the leader assumes that sent entries arrive. When the inflight window is full, it pauses and
+ * sends only an empty MsgApp after each heartbeat response, in case the whole window was lost. */
 void progress_sent(struct member *m, size_t entries, size_t bytes)
 {
     if (m->progress.state == RAFT_PROBE) {
@@ -113,7 +113,7 @@ void progress_sent(struct member *m, size_t entries, size_t bytes)
     m->paused = inflight_full(&m->inflight);
 }
 
-/* The leader times one entry after another, so it needs no report from the follower, which may be an etcd. */
+/* The leader times the acknowledgements itself, one entry at a time, so this also works for etcd followers. */
 void progress_time(const struct raft *r, struct member *m)
 {
     if (m->timed_index != 0 && m->progress.match >= m->timed_index) {

@@ -12,7 +12,7 @@ struct raft_position raft_append_own(struct raft *r, enum raft_entry_type type, 
     return (struct raft_position){.index = e.index, .term = e.term};
 }
 
-/* Does an empty change of members leave a joint configuration? */
+/* True if the entry is the empty ConfChangeV2 that leaves a joint configuration. */
 static bool leaves_joint(enum raft_entry_type type, struct shared *data)
 {
     struct raft_conf_change_v2 change;
@@ -20,8 +20,8 @@ static bool leaves_joint(enum raft_entry_type type, struct shared *data)
            change.change_count == 0 && change.transition == RAFT_TRANSITION_AUTO;
 }
 
-/* One change at a time (Raft thesis 4.1): not while one may be unapplied, none but the leaving one while joint
- * (4.3). */
+/* Only one configuration change may be unapplied at a time (Raft thesis 4.1). In a joint configuration, the only change
+ * allowed is the one that leaves it (4.3). */
 static bool change_allowed(const struct raft *r, enum raft_entry_type type, struct shared *data)
 {
     bool joint = r->conf.voters_outgoing.count > 0;
@@ -34,7 +34,7 @@ static int append(struct raft *r, enum raft_entry_type type, struct shared *data
         return ERR_PROPOSAL_DROPPED;
     }
     if (type != RAFT_ENTRY_NORMAL) {
-        /* One that may not be is voided (raft.md "Configuration changes"). */
+        /* A change that is not allowed becomes an empty entry (raft.md "Configuration changes"). */
         if (change_allowed(r, type, data)) {
             r->pending_conf_index = r->log.last + 1;
         } else {
@@ -60,7 +60,7 @@ int raft_propose(struct raft *r, enum raft_entry_type type, struct shared *data,
     return 0;
 }
 
-/* A proposal of another member. Nobody is told if it can't be taken: it is lost like a message. */
+/* Handles a forwarded proposal. If it cannot be accepted, it is dropped silently, like a lost message. */
 void raft_step_propose(struct raft *r, const struct raft_message *m)
 {
     for (size_t i = 0; i < m->entry_count; i++) {
@@ -78,8 +78,8 @@ void raft_step_propose(struct raft *r, const struct raft_message *m)
     }
 }
 
-/* Raft thesis 4.3: the joint configuration is left by a second entry. Tried again at each entry that is applied, should
- * a transfer of leadership stand in the way. */
+/* Raft thesis 4.3: a second entry leaves the joint configuration. This is retried after every apply, because a
+ * leadership transfer may drop the proposal. */
 void raft_leave_joint(struct raft *r)
 {
     struct raft_position at;

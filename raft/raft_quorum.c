@@ -3,7 +3,7 @@
 #include "base/canary.h"
 #include "raft/raft_impl.h"
 
-/* The planted bug: a learner's value takes its place among the voters', who stand in descending order. */
+/* For the LEARNER_IN_QUORUM canary: wrongly counts a learner with the voters. `values` is in descending order. */
 static uint64_t with_learners(const struct raft *r, const uint64_t *values,
                               uint64_t (*value_of)(const struct raft *r, const struct member *m))
 {
@@ -21,7 +21,7 @@ static uint64_t with_learners(const struct raft *r, const uint64_t *values,
     return middle > 0 && values[middle - 1] < best ? values[middle - 1] : best;
 }
 
-/* The highest value that a majority of these voters has reached. An empty half asks for nothing. */
+/* The highest value that a majority of `voters` has reached. An empty set imposes no limit. */
 static uint64_t majority_value(const struct raft *r, const struct raft_ids *voters,
                                uint64_t (*value_of)(const struct raft *r, const struct member *m))
 {

@@ -45,7 +45,7 @@ static void drop_all(struct raft *r, struct read_queue *q)
     }
 }
 
-/* --- answers ------------------------------------------------------------------------------------------------------ */
+/* --- responses ---------------------------------------------------------------------------------------------------- */
 
 void raft_read_answer(struct raft *r, uint64_t context, uint64_t index, int error)
 {
@@ -69,7 +69,7 @@ static void respond(struct raft *r, struct read_request request)
     shared_unref(request.data);
 }
 
-/* --- a leader ----------------------------------------------------------------------------------------------------- */
+/* --- the leader --------------------------------------------------------------------------------------------------- */
 
 bool raft_own_term_committed(const struct raft *r)
 {
@@ -105,7 +105,7 @@ void raft_reads_confirm(struct raft *r)
     }
 }
 
-/* --- a follower --------------------------------------------------------------------------------------------------- */
+/* --- followers ---------------------------------------------------------------------------------------------------- */
 
 /* The low bits of a request's id count the attempts for one read. */
 #define ATTEMPT_BITS 8
@@ -132,7 +132,7 @@ static uint64_t next_id(struct raft *r, uint64_t context)
     }
     uint64_t id = r->next_read_id++ << ATTEMPT_BITS;
     if (before != NULL) {
-        before->index = id; /* a client's request times out long before this */
+        before->index = id; /* the attempts ran out; a client's request times out long before that */
     } else {
         push(&r->asked, (struct read_request){.context = context, .index = id});
     }
@@ -170,7 +170,7 @@ void raft_step_read_index_response(struct raft *r, const struct raft_message *m)
     }
 }
 
-/* --- all ---------------------------------------------------------------------------------------------------------- */
+/* --- all roles ---------------------------------------------------------------------------------------------------- */
 
 static void route_read(struct raft *r, struct read_request request)
 {
@@ -181,7 +181,7 @@ static void route_read(struct raft *r, struct read_request request)
     } else if (request.from == RAFT_NONE) {
         push(&r->held_reads, request);
     } else {
-        shared_unref(request.data); /* who asked asks again */
+        shared_unref(request.data); /* no leader is known; the requesting member will retry */
     }
 }
 
@@ -207,7 +207,7 @@ void raft_reads_release(struct raft *r)
     }
 }
 
-/* Own reads that nobody was asked about yet just go on waiting. */
+/* Local reads that are still held keep waiting. Other local reads fail with ERR_AGAIN, and remote ones are dropped. */
 void raft_reads_reset(struct raft *r)
 {
     for (size_t n = r->held_reads.count; n > 0; n--) {

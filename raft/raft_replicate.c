@@ -7,20 +7,20 @@
 static void send_heartbeat(struct raft *r, struct member *m)
 {
     struct raft_message *out = raft_message_now(r, RAFT_MSG_HEARTBEAT, m->progress.id);
-    /* Only as far as the follower's log is known to agree. */
+    /* A follower may commit only as far as its log is known to match. */
     out->commit = m->progress.match < r->commit ? m->progress.match : r->commit;
     if (m->sent_commit < out->commit) {
         m->sent_commit = out->commit;
     }
     out->reject = raft_quorum_full(r);
-    if (r->confirming.count > 0) { /* 6.4: an echo of this confirms all that wait now */
+    if (r->confirming.count > 0) { /* Raft thesis 6.4: a response with this context confirms all waiting reads */
         out->context_len = 8;
         put_le64(out->context, raft_reads_position(r));
     }
 }
 
-/* The entries that follow the previous one, from memory or from what came back from the WAL. NULL: they are not here
- * (or none are to be sent). */
+/* Returns the entries from the follower's next index on, from memory or from a WAL read. NULL if they must be read
+ * first, or if none may be sent now. */
 static const struct raft_entry *next_entries(struct raft *r, struct member *m, size_t *count)
 {
     uint64_t next = m->progress.next;
@@ -32,10 +32,10 @@ static const struct raft_entry *next_entries(struct raft *r, struct member *m, s
     return entries != NULL ? entries : raft_fetched(r, m, count);
 }
 
-/* As many as fit into a message, at least one. */
+/* Returns how many entries fit into one message: at least one, if there are any. */
 static size_t fit(const struct raft *r, const struct raft_entry *entries, size_t count, size_t *bytes)
 {
-    enum { FRAME = 16 }; /* of an entry on the wire, about */
+    enum { FRAME = 16 }; /* approximate encoding overhead per entry */
     size_t n = 0;
     *bytes = 0;
     while (n < count) {
@@ -63,15 +63,15 @@ static void send_append(struct raft *r, struct member *m, const struct raft_entr
     m->append_wanted = false;
 }
 
-/* The follower would commit more if it were told. */
+/* True if the follower has been sent entries that it does not know to be committed. */
 static bool lacks_commit(const struct raft *r, const struct member *m)
 {
     return m->sent_commit < r->commit && m->sent_commit + 1 < m->progress.next;
 }
 
-/* An App that tells nothing but a commit wakes the follower, and its answer the leader. The next entries tell it as
- * well and are often on their way, so it waits for them a moment, unless somebody waits for it at that follower, or it
- * is a change of members: who is removed by it is told nothing any more as soon as this leader has applied it. */
+/* Whether to send a MsgApp only for the commit index. That would wake the follower, and its response the leader, so it
+ * waits briefly for the next entries. It does not wait if a client of that follower needs the commit, or for a
+ * configuration change: once the leader has applied a removal, it sends that member nothing more. */
 static bool tells_commit(struct raft *r, const struct member *m)
 {
     if (!lacks_commit(r, m)) {
@@ -88,7 +88,7 @@ static bool tells_commit(struct raft *r, const struct member *m)
 static void send_appends(struct raft *r, struct member *m)
 {
     if (m->progress.full && !raft_quorum_full(r) && r->counts_without_room == 0) {
-        return; /* it would probably take nothing, and the quorum does not need it */
+        return; /* its disk is full, and the quorum does not need it */
     }
     while (!m->paused && m->progress.state != RAFT_SNAPSHOT) {
         if (m->progress.next <= r->log.start.index) {

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "raft/raft_impl.h"
 
-/* Only to who was heard of lately: it is a lot of work. */
+/* A snapshot is expensive, so it is sent only to a member that responded within the last election timeout. */
 void raft_want_snapshot(struct raft *r, struct member *m)
 {
     if (r->now_ms >= m->heard_ms + r->election_ms) {
@@ -34,7 +34,7 @@ void raft_snapshot_reported(struct raft *r, uint64_t id, bool success)
         m->pending_snapshot = 0;
     }
     progress_probe(m);
-    m->paused = true; /* until it answers a heartbeat: it may still be busy installing */
+    m->paused = true; /* until its next heartbeat response, because it may still be installing */
     r->dirty = true;
 }
 
@@ -42,7 +42,7 @@ void raft_unreachable(struct raft *r, uint64_t id)
 {
     raft_event(r);
     struct member *m = raft_member(r, id);
-    /* What was sent without waiting is probably lost. The member may take this leader for gone, so it gets a probe now. */
+    /* Pipelined entries were probably lost. Probe at once, because the member may think that this leader is gone. */
     if (r->role == RAFT_LEADER && m != NULL && m->progress.state == RAFT_REPLICATE) {
         progress_probe(m);
         m->append_wanted = true;
@@ -50,7 +50,7 @@ void raft_unreachable(struct raft *r, uint64_t id)
     }
 }
 
-/* --- a follower --------------------------------------------------------------------------------------------------- */
+/* --- followers ---------------------------------------------------------------------------------------------------- */
 
 static bool has_member(const struct raft_conf_state *c, uint64_t id)
 {
@@ -63,12 +63,12 @@ void raft_step_snapshot(struct raft *r, const struct raft_message *m)
     if (r->installing) {
         return;
     }
-    /* One from before this member was added says nothing about it (raft.md). */
+    /* Ignore a snapshot that is not ahead of the commit index, or that predates this member (raft.md). */
     if (at.index <= r->commit || !has_member(m->snapshot_conf, r->id)) {
         raft_owe_ack(r, m->from, r->commit);
         return;
     }
-    /* Raft thesis 5.1: what the log has already needs no image. */
+    /* Raft thesis 5.1: if the log already has the snapshot's last entry, committing that entry is enough. */
     if (at.index <= r->log.last && raft_log_term(&r->log, at.index) == at.term) {
         raft_commit_to(r, at.index);
         raft_owe_ack(r, m->from, at.index);

@@ -4,8 +4,8 @@
 #include "base/violation.h"
 #include "raft/raft_impl.h"
 
-/* No cluster holds so many elections: a message with such a term is damaged. A log that took it over could not count
- * on, nor be read again. */
+/* No cluster holds this many elections, so a message with such a term is corrupt. Adopting the term could overflow it
+ * later, and make the WAL unreadable. */
 #define TERM_END (UINT64_C(1) << 62)
 #define INDEX_END TERM_END
 
@@ -32,7 +32,7 @@ static bool is_response(const struct raft_message *m)
            m->type == RAFT_MSG_READ_INDEX_RESPONSE;
 }
 
-/* Terms never descend from entry to entry, and none is later than its leader's. */
+/* The entries must be consecutive, and their terms must neither decrease nor exceed the leader's term. */
 static bool entries_fit(const struct raft_message *m)
 {
     uint64_t index = m->index, term = m->log_term;
@@ -79,14 +79,14 @@ static bool is_transfer_vote(const struct raft_message *m)
            memcmp(m->context, transfer, m->context_len) == 0;
 }
 
-/* Raft thesis 4.2.3: who hears from a leader doesn't help to depose it, or a member that was removed and doesn't know
- * could disturb for ever. A leader that hands over says so to its heir (3.10), and the heir to the others. */
+/* Raft thesis 4.2.3: a member that has a live leader ignores vote requests. Otherwise, a removed member could disrupt
+ * the cluster forever. The exception is a request that is marked as part of a leadership transfer (3.10). */
 static bool disregarded(const struct raft *r, const struct raft_message *m)
 {
     return is_vote_request(m) && raft_in_lease(r) && !is_transfer_vote(m);
 }
 
-/* Raft thesis 3.3: a later term makes anybody a follower. Pre-vote speaks of a term that nobody has begun. */
+/* Raft thesis 3.3: a higher term makes any member a follower. A pre-vote's term does not count: it has not started. */
 static void later_term(struct raft *r, const struct raft_message *m)
 {
     if (m->type == RAFT_MSG_PRE_VOTE || (m->type == RAFT_MSG_PRE_VOTE_RESPONSE && !m->reject)) {
@@ -96,8 +96,8 @@ static void later_term(struct raft *r, const struct raft_message *m)
     raft_become_follower(r, m->term, from_leader(m) ? m->from : RAFT_NONE);
 }
 
-/* Raft thesis 3.3: a request of an earlier term is refused with the own one. A deposed leader must hear of it: under
- * check quorum and pre-vote this member asks nobody for a later term (raft.md). */
+/* Raft thesis 3.3: a stale request is rejected with the current term. A deposed leader needs that response, because
+ * with check quorum and pre-vote this member would not spread its higher term by campaigning (raft.md). */
 static void earlier_term(struct raft *r, const struct raft_message *m)
 {
     if (m->type == RAFT_MSG_APPEND || m->type == RAFT_MSG_HEARTBEAT) {
@@ -107,7 +107,8 @@ static void earlier_term(struct raft *r, const struct raft_message *m)
     }
 }
 
-/* A leader of the own term: a candidate has lost. Two leaders of one term can't be; who claims it isn't believed. */
+/* Handles a message from the leader of the current term, which ends any campaign. A term has only one leader, so a
+ * leader ignores such a message. */
 static bool accept_leader(struct raft *r, const struct raft_message *m)
 {
     if (r->role == RAFT_LEADER) {

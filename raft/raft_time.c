@@ -17,9 +17,9 @@ uint64_t raft_deadline(const struct raft *r)
     return r->transferee == RAFT_NONE ? due : earlier(due, r->transfer_due_ms);
 }
 
-/* Random in [E, 1.5 E] (Raft thesis 3.4: so that split votes are rare). etcd draws up to 2E, in whole heartbeats, so
- * that two often draw the same; drawn in milliseconds half of that range is wide enough, and nobody leads for less
- * long. An arbiter draws from [1.75 E, 2 E], so it campaigns only if the others could not win. */
+/* Random in [E, 1.5 E], where E is the election timeout, so that split votes are rare (Raft thesis 3.4). etcd draws up
+ * to 2 E, but in whole heartbeats. With milliseconds, half that range is enough, and the cluster is leaderless for less
+ * time. An arbiter draws from [1.75 E, 2 E], so it campaigns only if the others could not win. */
 static uint64_t random_timeout(struct raft *r)
 {
     if (r->fitness.priority == RAFT_PRIORITY_ARBITER) {
@@ -78,7 +78,7 @@ void raft_arm_timers(struct raft *r)
     }
 }
 
-/* The election that this member voted in has only now received the vote, so it gets a whole timeout from here. */
+/* A vote is sent only once it is durable, so the election timer restarts now. */
 void raft_vote_saved(struct raft *r)
 {
     if (r->vote != RAFT_NONE && r->election_due_ms != RAFT_NEVER) {
@@ -100,7 +100,7 @@ bool raft_in_lease(const struct raft *r)
            (r->leader != RAFT_NONE && !raft_leader_gone(r) && r->now_ms < r->leader_heard_ms + r->election_ms);
 }
 
-/* Without a disk that answers it could neither vote for itself nor lead. */
+/* A member whose disk does not respond could neither save its own vote nor lead. */
 void raft_campaign_if_able(struct raft *r)
 {
     if (!raft_disk_stalled(r) && raft_state_durable(r) && !raft_passes_over(r)) {
@@ -108,11 +108,11 @@ void raft_campaign_if_able(struct raft *r)
     }
 }
 
-/* --- an early election -------------------------------------------------------------------------------------------- */
+/* --- early elections ---------------------------------------------------------------------------------------------- */
 
-/* 0.2 to 0.7 heartbeat intervals, and about one for an arbiter. A leader that lost only its connections makes itself
- * heard in that time. The attempts repeat, because the other followers may not have noticed yet. They end when the
- * ordinary election timeout takes over. */
+/* Waits 0.2 to 0.7 heartbeat intervals (about one for an arbiter), in which a leader that only lost its connections can
+ * reconnect. The attempts repeat, because the other followers may not have noticed yet. They stop when the ordinary
+ * election timeout takes over. */
 static void plan_early_pre_vote(struct raft *r)
 {
     uint64_t wait_ms = 1 + (random_timeout(r) - r->election_ms * 4 / 5) * r->heartbeat_ms / r->election_ms;
@@ -139,8 +139,8 @@ void raft_peer_connected(struct raft *r)
 
 /* --- ticks -------------------------------------------------------------------------------------------------------- */
 
-/* A tick that comes long after its due time means that this process didn't run, not that the others were silent: what
- * they sent waits in the sockets. They get a moment more, once. */
+/* A tick long after its deadline means that this process was paused, and the other members' messages may be waiting in
+ * the sockets. So the deadline is extended once, by a heartbeat interval. Returns true if it was. */
 static bool extend_after_pause(struct raft *r, uint64_t *due_ms)
 {
     uint64_t moment = r->heartbeat_ms;
@@ -164,8 +164,8 @@ static void election_timeout(struct raft *r)
     raft_campaign_if_able(r);
 }
 
-/* Raft thesis 6.2: a leader that hasn't heard of a quorum for an election timeout steps down, so that its clients look
- * for another one. */
+/* Raft thesis 6.2: a leader that has not heard from a quorum for an election timeout steps down, so that its clients
+ * look for another leader. */
 static void check_quorum(struct raft *r)
 {
     if (extend_after_pause(r, &r->check_due_ms)) {

@@ -7,7 +7,7 @@
 #define FASTER_FACTOR 4
 #define HUNG_ELECTIONS 7 /* the default request timeout: no write that waits for this disk can succeed any more */
 
-/* Who is no member any more has nothing left to lead then (4.2.2), and nobody would tell it of its successor. */
+/* Tells the transferee to campaign. A removed leader then steps down (4.2.2), because no successor will contact it. */
 static void send_timeout_now(struct raft *r, uint64_t to)
 {
     raft_message_now(r, RAFT_MSG_TIMEOUT_NOW, to);
@@ -31,7 +31,7 @@ static void start_transfer(struct raft *r, struct member *to)
     r->dirty = true;
 }
 
-/* Another one who asks takes the place of the first; asking again for the same changes nothing. */
+/* A request for another transferee replaces the transfer in progress. Repeating a request changes nothing. */
 static int request_transfer(struct raft *r, uint64_t id)
 {
     struct member *to = raft_member(r, id);
@@ -63,7 +63,7 @@ static bool responds(const struct raft *r, const struct member *m)
     return r->now_ms < m->heard_ms + r->election_ms;
 }
 
-/* Another voter that responded recently and has disk space. */
+/* True for another voter that responded recently and has free disk space. */
 static uint64_t is_available(const struct raft *r, const struct member *m)
 {
     return m->progress.id != r->id && !m->progress.learner && !m->progress.full && responds(r, m);
@@ -117,7 +117,7 @@ void raft_transfer_progress(struct raft *r, struct member *m)
     }
 }
 
-/* Who is told to stand doesn't ask first whether it could win (3.10; no pre-vote). */
+/* Raft thesis 3.10: the transferee campaigns at once, without a pre-vote. */
 void raft_step_timeout_now(struct raft *r, const struct raft_message *m)
 {
     (void)m;
@@ -129,8 +129,8 @@ void raft_step_timeout_now(struct raft *r, const struct raft_message *m)
 
 /* --- a leader whose disk stalls or is full ------------------------------------------------------------------------ */
 
-/* No answer for an election timeout, though one is owed: nothing that this leader appends becomes durable here. The
- * others can commit without it, but every client that it serves alone waits. */
+/* True if a WAL sync has been pending for an election timeout. The other members can still commit without this one, but
+ * its own clients may have to wait. */
 bool raft_disk_stalled(const struct raft *r)
 {
     return r->disk_since_ms != RAFT_NEVER && r->now_ms >= r->disk_since_ms + r->election_ms;
@@ -187,7 +187,7 @@ void raft_transfer_timeout(struct raft *r)
     if (transferee_if_stalled(r) != NULL || raft_degraded(r)) {
         raft_become_follower(r, r->term, RAFT_NONE);
     } else {
-        raft_leave_joint(r); /* it may have stood in the way */
+        raft_leave_joint(r); /* the transfer may have blocked this proposal */
     }
 }
 

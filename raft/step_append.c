@@ -2,8 +2,8 @@
 #include "base/check.h"
 #include "raft/raft_impl.h"
 
-/* Figure 3.1, step 2: the log has no such previous entry. The answer tells where it is worth trying again (3.5: one
- * round trip a term, not one an entry). */
+/* Figure 3.1, step 2: the log lacks the previous entry. The hint tells the leader where to retry, so that it needs one
+ * round trip per term instead of one per entry (3.5). */
 static void reject(struct raft *r, const struct raft_message *m)
 {
     uint64_t hint = m->index < r->log.last ? m->index : r->log.last;
@@ -15,8 +15,8 @@ static void reject(struct raft *r, const struct raft_message *m)
     response->log_term = raft_log_term(&r->log, hint);
 }
 
-/* Figure 3.1, steps 3 and 4. An entry that is there already stays: the message may be an old one, and what follows in
- * the log was perhaps acknowledged since. */
+/* Figure 3.1, steps 3 and 4. Only a conflict truncates the log: the message may be stale, and the entries that follow
+ * it may have been acknowledged since. */
 static void append(struct raft *r, const struct raft_message *m)
 {
     size_t i = 0;
@@ -47,10 +47,10 @@ static bool only_commits(const struct raft *r, const struct raft_message *m)
 void raft_step_append(struct raft *r, const struct raft_message *m)
 {
     if (r->installing) {
-        return; /* an image is about to replace the log; the leader tries again */
+        return; /* a snapshot is about to replace the log; the leader will retry */
     }
     if (m->index < r->commit) {
-        /* What is committed agrees with every later leader (3.6.3). */
+        /* Committed entries match the log of every later leader (3.6.3). */
         raft_owe_ack(r, m->from, r->commit);
         return;
     }
@@ -59,7 +59,7 @@ void raft_step_append(struct raft *r, const struct raft_message *m)
         return;
     }
     append(r, m);
-    /* Figure 3.1, step 5: only what this message has shown to agree may be committed. */
+    /* Figure 3.1, step 5: commit only as far as this message proves that the logs match. */
     uint64_t last = m->index + m->entry_count;
     if (!only_commits(r, m)) {
         raft_owe_ack(r, m->from, last);

@@ -1,8 +1,8 @@
 /* Handles an AppendEntries response at the leader (Raft thesis 3.5; raft.md "Leader per-peer progress"). */
 #include "raft/raft_impl.h"
 
-/* Raft thesis 3.5: the logs part somewhere below; the follower has said where its terms become small enough, and the
- * leader goes on down to where its own do. */
+/* Raft thesis 3.5: the logs diverge at an earlier index. The follower's hint skips its entries with too high a term,
+ * and the leader then skips its own in the same way. */
 static void rejected(struct raft *r, const struct raft_message *m, struct member *from)
 {
     uint64_t hint = m->reject_hint;
@@ -50,7 +50,7 @@ void raft_step_append_response(struct raft *r, const struct raft_message *m)
     }
     if (m->reject) {
         rejected(r, m, from);
-    } else if (m->index <= r->log.last) { /* nobody can have more than the leader of its term */
+    } else if (m->index <= r->log.last) { /* a follower cannot match more than the leader has */
         accepted(r, m, from);
     }
 }

@@ -3,8 +3,8 @@
 #include "base/bytes.h"
 #include "raft/raft_impl.h"
 
-/* The leader has seen that the logs agree up to the commit index that it tells (raft.md: min(match, committed)). A
- * member that was emptied and has come back may hear an index beyond its log; it keeps to what it has. */
+/* The leader sends a commit index only as far as the logs match (raft.md: min(match, committed)). A member that has
+ * lost its data may still receive an index beyond its log, so raft_commit_to caps it. */
 void raft_step_heartbeat(struct raft *r, const struct raft_message *m)
 {
     raft_commit_to(r, m->commit);
@@ -16,8 +16,8 @@ void raft_step_heartbeat(struct raft *r, const struct raft_message *m)
     memcpy(response->context, m->context, m->context_len);
 }
 
-/* Raft thesis 6.4, step 3: an echo confirms all reads up to the number in it. What is no number of ours is none: a
- * leader counts its reads from one. */
+/* Raft thesis 6.4, step 3: the echoed context confirms all reads up to that number. A leader numbers its reads from 1,
+ * and ignores a number that it has not issued. */
 static void confirm_reads(struct raft *r, const struct raft_message *m, struct member *from)
 {
     if (m->context_len != 8) {
@@ -41,7 +41,7 @@ void raft_step_heartbeat_response(struct raft *r, const struct raft_message *m)
     from->has_fitness = true;
     from->paused = false;
     if (from->progress.match < r->log.last || from->progress.state == RAFT_PROBE) {
-        from->append_wanted = true; /* what was sent may be lost */
+        from->append_wanted = true; /* earlier appends may have been lost */
     }
     confirm_reads(r, m, from);
 }

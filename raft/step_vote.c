@@ -1,24 +1,24 @@
-/* RequestVote, its pre-vote form, and the answers (Raft thesis 3.4, 3.6.1, 9.6; raft.md "Term and vote handling"). */
+/* RequestVote, pre-vote and their responses (Raft thesis 3.4, 3.6.1, 9.6; raft.md "Term and vote handling"). */
 #include "base/canary.h"
 #include "raft/raft_impl.h"
 
-/* Raft thesis 3.6.1: the log with the later last term is more up to date; of equal terms, the longer one. */
+/* Raft thesis 3.6.1: the log with the higher last term is more up to date; with equal terms, the longer log is. */
 static bool up_to_date(const struct raft *r, const struct raft_message *m)
 {
     uint64_t last_term = raft_log_term(&r->log, r->log.last);
     return CANARY(STALE_CANDIDATE) || m->log_term > last_term || (m->log_term == last_term && m->index >= r->log.last);
 }
 
-/* Raft thesis 3.4: one vote a term, to whom asks first. Learners vote when asked: who asks may know of a promotion that
- * has not come through to them. */
+/* Raft thesis 3.4: one vote per term, first come, first served. A learner votes too, because the candidate may know of
+ * a promotion that the learner has not applied yet. */
 static bool may_vote(const struct raft *r, const struct raft_message *m)
 {
     return r->vote == m->from || (r->vote == RAFT_NONE && r->leader == RAFT_NONE) ||
            (m->type == RAFT_MSG_PRE_VOTE && m->term > r->term);
 }
 
-/* Two pre-candidates whose requests cross would grant each other's, and then split the vote. The one with the shorter
- * log gives up, or with equal logs the one with the higher ID. */
+/* Two pre-candidates whose requests cross would grant each other's, and then split the vote. So the one with the
+ * shorter log yields, or with equal logs the one with the higher ID. */
 static bool yields(const struct raft *r, const struct raft_message *m)
 {
     bool same_log = m->index == r->log.last && m->log_term == raft_log_term(&r->log, r->log.last);
@@ -41,7 +41,7 @@ static void handle_request(struct raft *r, const struct raft_message *m)
         raft_message_durable(r, pre ? RAFT_MSG_PRE_VOTE_RESPONSE : RAFT_MSG_VOTE_RESPONSE, m->from);
     response->reject = !granted;
     if (granted) {
-        response->term = m->term; /* of a pre-vote: the term that it is for, not the own one */
+        response->term = m->term; /* a granted pre-vote carries the requested term, not the current one */
         if (!pre) {
             r->vote = CANARY(FORGOTTEN_VOTE) ? RAFT_NONE : m->from;
             raft_draw_election_timeout(r);
@@ -66,7 +66,7 @@ void raft_step_vote(struct raft *r, const struct raft_message *m)
         }
         break;
     default:
-        /* A grant is for the term that was asked for; an older campaign's doesn't count. */
+        /* A granted pre-vote counts only if it is for the next term, and not from an older campaign. */
         if (r->role == RAFT_PRE_CANDIDATE && (m->reject || m->term == r->term + 1)) {
             raft_poll(r, BALLOT_PRE_VOTE, m->from, !m->reject);
         }

@@ -15,7 +15,7 @@ void terms_add(struct terms *t, uint64_t index, uint64_t term)
     t->runs[t->count++] = (struct terms_run){.index = index, .term = term};
 }
 
-/* The run that index is in. */
+/* Returns the number of the run that contains `index`. */
 static size_t find(const struct terms *t, uint64_t index)
 {
     size_t low = 0, high = t->count;

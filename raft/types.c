@@ -2,7 +2,7 @@
 #include "raft/types.h"
 #include <stdlib.h>
 
-/* The place of id in the set, or where it would have to go. */
+/* The position of `id` in the set, or where it would be inserted. */
 static size_t find(const struct raft_ids *set, uint64_t id)
 {
     size_t low = 0, high = set->count;

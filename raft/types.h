@@ -7,15 +7,15 @@
 
 #define RAFT_NONE UINT64_C(0) /* no member; no vote */
 
-/* raftpb.EntryType. etcd writes and accepts only the first two; V2 belongs to the library (raft.md). */
+/* raftpb.EntryType. The etcd server uses only the first two; only its Raft library supports V2 (raft.md). */
 enum raft_entry_type {
     RAFT_ENTRY_NORMAL = 0,
     RAFT_ENTRY_CONF_CHANGE = 1,
     RAFT_ENTRY_CONF_CHANGE_V2 = 2,
 };
 
-/* One entry of the log. `data` is shared between the proposal, the WAL and apply and never changes; NULL = none (a
- * leader's empty entry). Copying the struct copies no reference: who keeps a copy takes one with shared_ref. */
+/* A log entry. `data` is immutable, and shared by the proposal, the WAL and apply; NULL = none, as in a new leader's
+ * empty entry. Copying the struct takes no reference, so call shared_ref to keep a copy. */
 struct raft_entry {
     uint64_t index, term;
     enum raft_entry_type type;
@@ -36,7 +36,7 @@ static inline bool raft_hard_state_equal(struct raft_hard_state a, struct raft_h
     return a.term == b.term && a.vote == b.vote && a.commit == b.commit;
 }
 
-/* A set of member ids, ascending, none twice. Zero-initialised is empty and valid; the array is on the heap. */
+/* A sorted set of member IDs, in a heap array. A zeroed struct is empty and valid. */
 struct raft_ids {
     uint64_t *ids;
     size_t count;
@@ -47,7 +47,7 @@ void raft_ids_add(struct raft_ids *set, uint64_t id);
 void raft_ids_remove(struct raft_ids *set, uint64_t id);
 bool raft_ids_equal(const struct raft_ids *a, const struct raft_ids *b);
 
-/* Who votes and who listens (raftpb.ConfState). The outgoing half is empty except in joint consensus. */
+/* The voters and learners (raftpb.ConfState). voters_outgoing is empty except in joint consensus. */
 struct raft_conf_state {
     struct raft_ids voters, learners, voters_outgoing, learners_next;
     bool auto_leave;
@@ -65,8 +65,8 @@ enum raft_conf_change_type {
     RAFT_ADD_LEARNER = 3,
 };
 
-/* The data of a RAFT_ENTRY_CONF_CHANGE. id wakes the waiter and is 0 (and absent on the wire) in bootstrap entries.
- * node_id 0 is a change that was voided: applying it does nothing. context = the member as JSON, a view. */
+/* The data of a RAFT_ENTRY_CONF_CHANGE. `id` identifies the waiting request; it is 0 (absent on the wire) in bootstrap
+ * entries. A change with node_id 0 was voided and does nothing. `context` is a view of the member's JSON. */
 struct raft_conf_change {
     uint64_t id;
     enum raft_conf_change_type type;
@@ -76,12 +76,12 @@ struct raft_conf_change {
 
 /* raftpb.ConfChangeTransition: how a change of several members is carried out (Raft thesis 4.3). */
 enum raft_transition {
-    RAFT_TRANSITION_AUTO = 0,     /* one change: at once; more: through a joint configuration that is left by itself */
-    RAFT_TRANSITION_IMPLICIT = 1, /* always joint; left by itself */
-    RAFT_TRANSITION_EXPLICIT = 2, /* always joint; left by an empty change that somebody proposes */
+    RAFT_TRANSITION_AUTO = 0,     /* joint, and left automatically, only if there are several changes */
+    RAFT_TRANSITION_IMPLICIT = 1, /* always joint; left automatically */
+    RAFT_TRANSITION_EXPLICIT = 2, /* always joint; left when the application proposes an empty change */
 };
 
-#define RAFT_CHANGES_MAX 64 /* in one entry; the decoder refuses more */
+#define RAFT_CHANGES_MAX 64 /* per entry; the decoder refuses more */
 
 /* The data of a RAFT_ENTRY_CONF_CHANGE_V2. No changes and RAFT_TRANSITION_AUTO: leaves a joint configuration. */
 struct raft_conf_change_v2 {
@@ -94,12 +94,12 @@ struct raft_conf_change_v2 {
     struct bytes context;
 };
 
-/* Where a snapshot stands in the log. */
+/* A position in the log, such as that of a snapshot. */
 struct raft_position {
     uint64_t index, term;
 };
 
-/* raftpb.MessageType, those that travel. Others are refused by the decoder. */
+/* The values of raftpb.MessageType that are sent between members. The decoder refuses all others. */
 enum raft_message_type {
     RAFT_MSG_PROPOSE = 2,
     RAFT_MSG_APPEND = 3,
@@ -119,12 +119,12 @@ enum raft_message_type {
 
 #define RAFT_CONTEXT_MAX 32 /* bytes; etcd uses 8 (heartbeat, read) and 16 ("CampaignTransfer") */
 
-/* A message between members. Owns nothing: entries, conf and data are views; those of an update are valid until
- * raft_update_done. Who keeps a copy for longer takes references to the entries' data and copies the entries. */
+/* A message between members. It owns nothing: its pointers are views, which in an update are valid until
+ * raft_update_done. Use raft_message_copy to keep a message longer. */
 struct raft_message {
     enum raft_message_type type;
     uint64_t to, from, term;
-    uint64_t log_term, index; /* App: the previous entry; AppResp: what matched or was rejected; Vote: the last entry */
+    uint64_t log_term, index; /* MsgApp: previous entry; MsgAppResp: matched or rejected entry; MsgVote: last entry */
     uint64_t commit;
     uint64_t reject_hint;
     bool reject;
@@ -132,9 +132,9 @@ struct raft_message {
     uint8_t context[RAFT_CONTEXT_MAX];
     const struct raft_entry *entries;
     size_t entry_count;
-    struct raft_position snapshot; /* RAFT_MSG_SNAPSHOT only, as the two below */
+    struct raft_position snapshot; /* this field and the next two: RAFT_MSG_SNAPSHOT only */
     const struct raft_conf_state *snapshot_conf;
-    struct bytes snapshot_data; /* the v2 JSON; the database travels beside the message */
+    struct bytes snapshot_data; /* the v2 store's JSON; the database is transferred separately */
 };
 
 #endif

@@ -19,10 +19,10 @@ enum { REVISION = 17 };
 struct snapshot_build {
     struct snapshot_build_config config;
     struct backend *backend;
-    enum backend_table table; /* of the bucket that comes; BACKEND_TABLES = one that is left out */
+    enum backend_table table; /* the current bucket's table; BACKEND_TABLES = the bucket is skipped */
     uint64_t rows[BACKEND_TABLES];
-    uint64_t index, term;     /* as the image says */
-    uint8_t latest[REVISION]; /* key of the last row of table key, up to the mark of a tombstone */
+    uint64_t index, term;     /* the snapshot's consistent index and term */
+    uint8_t latest[REVISION]; /* the last revision in table `key`, without any tombstone mark */
 
     struct build_commit commit;
     bool done;
@@ -75,7 +75,7 @@ static int add(struct snapshot_build *b, enum backend_table table, struct bytes 
     return build_commit_is_full(&b->commit) ? commit(b, 0, 0) : 0;
 }
 
-/* --- what the image has ------------------------------------------------------------------------------------------- */
+/* --- the snapshot's records --------------------------------------------------------------------------------------- */
 
 static bool left_out(const struct snapshot_build *b, enum backend_table table)
 {
@@ -93,7 +93,7 @@ int snapshot_build_bucket(struct snapshot_build *b, struct bytes name)
     return 0;
 }
 
-/* The position: written with the last batch, not as a row. */
+/* Parses the consistent index or term. They are written with the last batch, not as ordinary records. */
 static int take_position(struct snapshot_build *b, struct bytes value, uint64_t *number)
 {
     if (value.len != 8) {
@@ -141,7 +141,7 @@ int snapshot_build_add(struct snapshot_build *b, const struct backend_op *row)
     return add(b, (enum backend_table)row->table, row->key, row->value);
 }
 
-/* --- the store ---------------------------------------------------------------------------------------------------- */
+/* --- the new database --------------------------------------------------------------------------------------------- */
 
 static void remove_backend(const struct snapshot_build *b)
 {
@@ -161,7 +161,7 @@ int snapshot_build_begin(struct snapshot_build *b)
         return 0;
     }
     remove_backend(b);
-    /* Synced once, at the end: nobody sees it before. */
+    /* The file is synced only once, at the end, because nothing uses it before then. */
     const struct backend_lmdb_config config = {.path = b->config.backend, .unsafe_no_sync = true, .unchecked = true};
     char *reason = NULL;
     int error = backend_open_lmdb(&config, &b->backend, &reason);
@@ -183,7 +183,7 @@ static int check_counts(struct snapshot_build *b)
     }
     for (unsigned k = 0; k < SNAPSHOT_TABLES && error == 0; k++) {
         enum backend_table table = snapshot_tables[k];
-        uint64_t extra = table == BACKEND_META ? 1 + (b->term != 0) : 0; /* the position */
+        uint64_t extra = table == BACKEND_META ? 1 + (b->term != 0) : 0; /* the consistent index and term */
         if (backend_count(read, table) != b->rows[table] + extra) {
             error = fail_backend(b, ERR_CORRUPT_DATA, "the new database is missing records of the snapshot");
         }
@@ -220,8 +220,8 @@ static int set_position(struct snapshot_build *b, uint64_t index, uint64_t term)
     return 0;
 }
 
-/* As etcdutl does it: a row of that revision without a value, and a compaction up to there that the first start carries
- * out. */
+/* Bumps the revision as etcdutl does: adds an empty record at the new revision, and schedules a compaction up to it,
+ * which the first start runs. */
 static int bump(struct snapshot_build *b)
 {
     uint64_t main = get_be64(b->latest), by = b->config.bump_revision;
@@ -254,7 +254,7 @@ int snapshot_build_end(struct snapshot_build *b, uint64_t index, uint64_t term)
     return error;
 }
 
-/* --- the face ----------------------------------------------------------------------------------------------------- */
+/* --- public functions --------------------------------------------------------------------------------------------- */
 
 struct snapshot_build *snapshot_build_new(const struct snapshot_build_config *config)
 {

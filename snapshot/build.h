@@ -10,22 +10,22 @@
 
 struct snapshot_build_config {
     const char *snapshot; /* the snapshot's name, for error messages */
-    const char *backend;  /* path of the new file; a leftover there is removed */
-    struct backend *into; /* in its place: an empty store, which stays the caller's (tests, the simulator); or NULL */
+    const char *backend;  /* path of the new file; any leftover file there is removed */
+    struct backend *into; /* for tests and the simulator: an empty backend to fill, owned by the caller; or NULL */
     /* For a new cluster: the members and members_removed buckets are skipped, and the consistent index is the one
      * passed to snapshot_build_end, whatever the snapshot says. */
     bool new_cluster;
-    bool disable_auth; /* authentication that is enabled is not in the new store */
-    /* Adds so much to the latest revision, and marks all as compacted up to there (wal.md, --bump-revision). 0 = no. */
+    bool disable_auth; /* turn authentication off in the new database */
+    /* Adds this to the latest revision, and marks all history as compacted (wal.md, --bump-revision). 0 = no bump. */
     uint64_t bump_revision;
     bool threaded; /* a separate thread writes the records while more arrive */
 };
 
 struct snapshot_build;
 
-/* The texts must live until snapshot_build_free. */
+/* The strings in the config must live until snapshot_build_free. */
 struct snapshot_build *snapshot_build_new(const struct snapshot_build_config *config);
-/* 0, or why there can be no such file: ERR_IO, ERR_DISK_FULL, … */
+/* Creates the file. Returns 0, or an error such as ERR_IO or ERR_DISK_FULL. */
 int snapshot_build_begin(struct snapshot_build *b);
 
 /* Add the snapshot's content, in its order. Buckets that etcd does not have are skipped, and so is the `kedge`
@@ -40,7 +40,7 @@ int snapshot_build_end(struct snapshot_build *b, uint64_t index, uint64_t term);
 
 /* After an error: "FILE: …: what is wrong". */
 const char *snapshot_build_reason(const struct snapshot_build *b);
-/* Without a snapshot_build_end that was good, removes what was written. NULL is allowed. */
+/* Removes the file unless snapshot_build_end succeeded. NULL is allowed. */
 void snapshot_build_free(struct snapshot_build *b);
 
 #endif

@@ -10,8 +10,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* Writes back what the file has grown by, with at most two pieces under way: a WAL on the same disk waits behind them. LMDB
- * appends nearly all of its pages, so the final sync has little left to do. */
+/* Starts writeback for the file's new pages, with at most two chunks in flight, because a WAL sync on the same disk
+ * waits for them. LMDB appends nearly all of its pages, so the final sync has little left to do. */
 static int write_back(struct build_commit *c)
 {
     off_t size = (off_t)backend_stats(c->backend).size_bytes;
@@ -41,7 +41,7 @@ static int commit_now(struct build_commit *c, struct build_batch *batch)
     return error != 0 ? error : write_back(c);
 }
 
-/* --- another thread ----------------------------------------------------------------------------------------------- */
+/* --- the commit thread -------------------------------------------------------------------------------------------- */
 
 static void *run(void *arg)
 {
@@ -64,7 +64,7 @@ static void *run(void *arg)
     return NULL;
 }
 
-/* Hands a batch over (NULL: none) once the one before is done. */
+/* Waits for the previous commit, then gives `batch` to the thread unless it is NULL. */
 static int hand_over(struct build_commit *c, struct build_batch *batch)
 {
     pthread_mutex_lock(&c->lock);
@@ -80,7 +80,7 @@ static int hand_over(struct build_commit *c, struct build_batch *batch)
     return error;
 }
 
-/* --- the face ----------------------------------------------------------------------------------------------------- */
+/* --- public functions --------------------------------------------------------------------------------------------- */
 
 void build_commit_begin(struct build_commit *c, struct backend *backend, const char *path, bool threaded)
 {

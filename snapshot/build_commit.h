@@ -19,29 +19,29 @@ struct build_batch {
 
 struct build_commit {
     struct backend *backend;
-    int file;      /* the store's; -1 = none */
-    off_t written; /* writeback has begun up to here */
+    int file;      /* the database file's descriptor, for writeback; -1 = none */
+    off_t written; /* writeback has started up to this offset */
     struct build_batch batches[2];
     struct build_batch *filling;
     bool threaded;
     pthread_t thread;
     pthread_mutex_t lock;
     pthread_cond_t changed;
-    struct build_batch *handed; /* under the lock, as the rest */
+    struct build_batch *handed; /* the batch being committed; `lock` protects this and the fields below */
     bool stop;
-    int error; /* of the first commit that failed */
+    int error; /* the first commit error */
 };
 
-/* path: of the store's file; NULL = one without. */
+/* path: the backend's file, or NULL if it has none. */
 void build_commit_begin(struct build_commit *c, struct backend *backend, const char *path, bool threaded);
-/* Adds a row to the batch that is filled. */
+/* Adds a record to the batch that is being filled. */
 void build_commit_add(struct build_commit *c, enum backend_table table, struct bytes key, struct bytes value);
 bool build_commit_is_full(const struct build_commit *c);
-/* Commits the batch, now or soon: 0, or the error of this one or of one before. */
+/* Commits the current batch, in the background if threaded. Returns 0, or the error of this or an earlier commit. */
 int build_commit_batch(struct build_commit *c, uint64_t index, uint64_t term);
-/* Waits until nothing is under way. */
+/* Waits until no commit is running. */
 int build_commit_wait(struct build_commit *c);
-/* Zero-initialised is allowed. */
+/* A zeroed struct is allowed. */
 void build_commit_free(struct build_commit *c);
 
 #endif

@@ -12,29 +12,29 @@ const enum backend_table snapshot_tables[SNAPSHOT_TABLES] = {
     BACKEND_KEY,   BACKEND_LEASE, BACKEND_MEMBERS,    BACKEND_MEMBERS_REMOVED, BACKEND_META,
 };
 
-enum { FIRST_PAGE = 2 }; /* behind the two meta pages */
+enum { FIRST_PAGE = 2 }; /* after the two meta pages */
 
 struct snapshot_export {
-    struct page_tree_sink sink; /* first */
+    struct page_tree_sink sink; /* must be the first field */
     struct backend_read *view;
     EVP_MD_CTX *digest;
     struct page_tree tree;
     struct page_meta meta; /* complete after the first pass */
     bool planned, metas_out;
 
-    /* the pass under way */
+    /* The state of the current pass. */
     unsigned table;       /* position in snapshot_tables */
-    struct buffer cursor; /* the first row that was not taken */
+    struct buffer cursor; /* the key at which the next slice resumes */
     bool stopped;
-    size_t budget; /* rows left of this slice */
-    uint64_t rows; /* of this table so far */
+    size_t budget; /* records left in this slice */
+    uint64_t rows; /* records of this table so far */
     uint64_t roots[SNAPSHOT_TABLES];
     bool ended;
 
-    /* where the second pass puts pages */
+    /* The output of the second pass. */
     uint8_t *out;
     size_t cap, len;
-    struct buffer spill; /* what there was no room for: goes first into the next `out` */
+    struct buffer spill; /* bytes that did not fit into `out`, for the next call */
 };
 
 /* --- the second pass's output ------------------------------------------------------------------------------------- */
@@ -62,7 +62,7 @@ static void put_spill(struct snapshot_export *e)
     }
 }
 
-/* Meta 0 is the transaction's, meta 1 the one before it. */
+/* Meta page 0 has the current transaction ID, and meta page 1 the previous one. */
 static void put_metas(struct snapshot_export *e)
 {
     uint8_t page[PAGE_BYTES] = {0};
@@ -97,7 +97,7 @@ static bool visit(void *arg, struct bytes key, struct bytes value)
     return true;
 }
 
-/* One table's rest, or as much of it as the slice has room for. */
+/* Exports the rest of the current table, or as much as fits into this slice. */
 static int table_slice(struct snapshot_export *e)
 {
     enum backend_table table = snapshot_tables[e->table];
@@ -108,7 +108,7 @@ static int table_slice(struct snapshot_export *e)
     }
     e->cursor = (struct buffer){0};
     e->stopped = false;
-    /* The first pass only wants to know how long rows are. */
+    /* The first pass needs only the lengths of the records. */
     int error = (e->planned ? backend_scan : backend_scan_lengths)(e->view, table, buffer_bytes(&from), visit, e);
     buffer_free(&from);
     if (error != 0 || e->stopped) {
@@ -121,7 +121,7 @@ static int table_slice(struct snapshot_export *e)
     return SNAPSHOT_DONE;
 }
 
-/* The bucket of buckets. */
+/* Writes the root bucket, which lists all buckets, and returns its page. */
 static uint64_t put_root(struct snapshot_export *e)
 {
     page_tree_begin(&e->tree, &e->sink);
@@ -157,7 +157,7 @@ static void pass_begin(struct snapshot_export *e)
     e->cursor.len = 0;
 }
 
-/* --- the face ----------------------------------------------------------------------------------------------------- */
+/* --- public functions --------------------------------------------------------------------------------------------- */
 
 struct snapshot_export *snapshot_export_new(struct backend_read *view, bool checksum)
 {
@@ -183,7 +183,7 @@ void snapshot_export_free(struct snapshot_export *e)
     free(e);
 }
 
-/* The number of the transaction that the file is of: the log's index, so that it grows from file to file. */
+/* Derives bbolt's transaction ID from the consistent index, so that a later snapshot has a higher one. */
 static int read_txid(struct snapshot_export *e, uint64_t *txid)
 {
     struct bytes index;

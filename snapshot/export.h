@@ -12,7 +12,7 @@
 
 #include "snapshot/tables.h"
 
-enum { SNAPSHOT_CHECKSUM = 32 }; /* SHA-256 of all that goes before */
+enum { SNAPSHOT_CHECKSUM = 32 }; /* the trailing SHA-256 of the file */
 
 struct snapshot_export;
 
@@ -20,15 +20,15 @@ struct snapshot_export;
 struct snapshot_export *snapshot_export_new(struct backend_read *view, bool checksum);
 void snapshot_export_free(struct snapshot_export *e); /* NULL is allowed */
 
-/* The first pass: about `rows` rows of it. SNAPSHOT_MORE, SNAPSHOT_DONE, ERR_CORRUPT_DATA. */
+/* Runs the first pass for about `rows` records. Returns SNAPSHOT_MORE, SNAPSHOT_DONE or ERR_CORRUPT_DATA. */
 int snapshot_export_plan(struct snapshot_export *e, size_t rows);
-/* After it: bytes of the file, without the checksum. */
+/* The file's size without the checksum. Valid after the first pass. */
 uint64_t snapshot_export_bytes(const struct snapshot_export *e);
 
 /* The second pass: fills `out` completely, except at the end of the file. SNAPSHOT_MORE; SNAPSHOT_DONE with the last
  * bytes; ERR_CORRUPT_DATA if records of the first pass are missing. */
 int snapshot_export_read(struct snapshot_export *e, uint8_t *out, size_t cap, size_t *len);
-/* After SNAPSHOT_DONE. */
+/* The file's SHA-256. Valid after the second pass has returned SNAPSHOT_DONE. */
 void snapshot_export_checksum(const struct snapshot_export *e, uint8_t out[SNAPSHOT_CHECKSUM]);
 
 #endif

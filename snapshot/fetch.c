@@ -9,14 +9,14 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* A file that is gone when it is closed, however that comes. */
+/* Creates a file without a name, which disappears when it is closed, even after a crash. */
 static int open_nameless(const char *folder)
 {
     int fd = open(folder, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
     if (fd >= 0 || (errno != EOPNOTSUPP && errno != EISDIR)) {
         return fd;
     }
-    char *name = mem_printf("%s/kedge-fetch.XXXXXX", folder); /* a file system that knows no such files */
+    char *name = mem_printf("%s/kedge-fetch.XXXXXX", folder); /* O_TMPFILE is not supported */
     fd = mkostemp(name, O_CLOEXEC);
     if (fd >= 0) {
         unlink(name);

@@ -7,7 +7,7 @@
 
 #include "snapshot/stream/source.h"
 
-/* 0, ERR_ABSENT, ERR_INVALID (no such URL), or another error; then *reason, which the caller frees, says what is wrong. */
+/* Returns 0, ERR_ABSENT, ERR_INVALID (such as a bad URL) or another error. The caller frees *reason, the message. */
 int snapshot_fetch(struct snapshot_file *file, const char *url, char **reason);
 
 #endif

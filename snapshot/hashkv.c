@@ -11,10 +11,10 @@
 enum { STEP_ROWS = 100000, PUT = 17, TOMBSTONE = 18 };
 
 struct work {
-    struct snapshot_visitor visitor; /* first */
+    struct snapshot_visitor visitor; /* must be the first field */
     struct snapshot_hashkv *out;
-    int64_t to;   /* rows above are left out */
-    bool hashing; /* the second pass */
+    int64_t to;   /* later revisions are ignored */
+    bool hashing; /* true in the second pass */
     bool in_key;
     enum backend_table table;
     struct kv_validation *content;
@@ -56,7 +56,7 @@ static int visit_row(struct snapshot_visitor *visitor, struct bytes key, struct 
         return note_row(w, key, value);
     }
     if (w->in_key && key.len != PUT && key.len != TOMBSTONE) {
-        return ERR_CORRUPT_DATA; /* the file became another one since the first pass */
+        return ERR_CORRUPT_DATA; /* the file has changed since the first pass */
     }
     if (w->in_key) {
         hash_row(w, key, value);

@@ -9,12 +9,12 @@
 struct snapshot_hashkv {
     uint32_t hash;
     int64_t revision, compact_revision; /* compact_revision -1 = never compacted */
-    char reason[1100];                  /* after an error, "" for ERR_COMPACTED and ERR_FUTURE_REV */
-    int error_number;                   /* of a file that cannot be opened */
+    char reason[1100];                  /* the error message; "" for ERR_COMPACTED and ERR_FUTURE_REV */
+    int error_number;                   /* errno, if the file cannot be opened */
     bool no_database;
 };
 
-/* keys: for an encrypted one, or NULL. revision 0 = the current one. 0, ERR_COMPACTED, ERR_FUTURE_REV, or what the input says. */
+/* keys: for an encrypted file, or NULL. revision 0 = the latest. 0, ERR_COMPACTED, ERR_FUTURE_REV or a read error. */
 int snapshot_hashkv(const char *path, const struct age_keys *keys, int64_t revision, struct snapshot_hashkv *out);
 
 #endif

@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* A file as large as this has its checksum reckoned while it is read. A smaller one before. */
+/* A larger file's checksum is computed in parallel with reading it. A smaller file's is verified first. */
 enum { LARGE = 16 << 20 };
 
 struct snapshot_input {
@@ -23,17 +23,17 @@ struct snapshot_input {
     char *name; /* for messages: the path without a URL's secrets */
     enum snapshot_input_kind kind;
     struct snapshot_file file;
-    struct snapshot_source *source; /* of the file, or the caller's, or what is in it: */
+    struct snapshot_source *source; /* the file, the caller's source, or the decoded content of either */
     struct snapshot_wrapping wrapping;
-    struct snapshot_reader *reader; /* a bbolt file; or NULL: see below */
-    bool beside;                    /* the checksum is reckoned by another thread, from the first step on: */
+    struct snapshot_reader *reader; /* for a bbolt file; NULL for LMDB, which uses `backend` below */
+    bool beside;                    /* the first step must start the checksum thread */
     struct snapshot_checksum *checksum;
 
     struct backend *backend;
     struct backend_read *view;
     unsigned table; /* position in snapshot_tables */
     bool bucket_told;
-    struct buffer cursor; /* the first row that was not given out */
+    struct buffer cursor; /* the key at which the next slice resumes */
     uint64_t rows_done, rows_all;
 
     int error_number;
@@ -41,13 +41,13 @@ struct snapshot_input {
     char checksum_mismatch[SNAPSHOT_CHECKSUM_TEXT]; /* "" unless the checksum thread found the SHA-256 wrong */
 };
 
-/* A scan under way. */
+/* The state of one slice of a table scan. */
 struct scan {
     struct snapshot_input *input;
     struct snapshot_visitor *visitor;
-    size_t *rows; /* left of the slice */
+    size_t *rows; /* records left in this slice */
     bool stopped;
-    int error; /* the visitor's */
+    int error; /* the visitor's result */
 };
 
 static int fail(struct snapshot_input *input, int error, const char *what)
@@ -127,7 +127,7 @@ int snapshot_input_open(const char *path, struct snapshot_source *source, const 
 {
     enum { SECTOR = 512, CHECKSUM = 32 };
     struct snapshot_input *input = mem_zalloc(sizeof *input);
-    int ignored; /* what can't be read now is read again below */
+    int ignored; /* a read error here will recur, and be reported, below */
     *out = input;
     struct arena arena = {0};
     input->path = mem_strdup(path);
@@ -178,7 +178,7 @@ void snapshot_input_close(struct snapshot_input *input)
     free(input);
 }
 
-/* --- a store's rows ----------------------------------------------------------------------------------------------- */
+/* --- reading an LMDB database ------------------------------------------------------------------------------------- */
 
 static bool visit(void *arg, struct bytes key, struct bytes value)
 {
@@ -195,7 +195,7 @@ static bool visit(void *arg, struct bytes key, struct bytes value)
     return s->error == 0;
 }
 
-/* One table's rest, or as much of it as the slice has room for. */
+/* Visits the rest of the current table, or as much as fits into this slice. */
 static int table_slice(struct snapshot_input *input, struct snapshot_visitor *visitor, size_t *rows)
 {
     enum backend_table table = snapshot_tables[input->table];
@@ -231,7 +231,7 @@ static int backend_step(struct snapshot_input *input, struct snapshot_visitor *v
     return SNAPSHOT_DONE;
 }
 
-/* A wrong checksum is the reason of whatever else is wrong. */
+/* Waits for the checksum. A mismatch takes precedence over any other error, because it is the likely cause. */
 static int end_checksum(struct snapshot_input *input, int result)
 {
     char reason[SNAPSHOT_CHECKSUM_TEXT];
@@ -274,7 +274,7 @@ void snapshot_input_map(struct snapshot_input *input)
     }
 }
 
-/* --- facts -------------------------------------------------------------------------------------------------------- */
+/* --- getters ------------------------------------------------------------------------------------------------------ */
 
 const char *snapshot_input_name(const struct snapshot_input *input)
 {

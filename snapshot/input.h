@@ -30,15 +30,15 @@ int snapshot_input_open(const char *path, struct snapshot_source *source, const 
                         struct snapshot_input **out);
 void snapshot_input_close(struct snapshot_input *input); /* NULL is allowed */
 
-/* Before the first step: reads the file through memory (snapshot_file_map). For tools. */
+/* Memory-maps the file (snapshot_file_map). For the tools only; call it before the first step. */
 void snapshot_input_map(struct snapshot_input *input);
 
 /* As snapshot_reader_step. */
 int snapshot_input_step(struct snapshot_input *input, struct snapshot_visitor *visitor, size_t rows);
 
-/* "FILE: offset N: what is wrong", after an error of its own; "" if there was none. */
+/* "FILE: offset N: what is wrong" after an error of the input, as opposed to the visitor; otherwise "". */
 const char *snapshot_input_reason(const struct snapshot_input *input);
-int snapshot_input_errno(const struct snapshot_input *input); /* of a failed open; 0 = none */
+int snapshot_input_errno(const struct snapshot_input *input); /* errno of a failed open; 0 = none */
 /* etcd's message, without file name and offset, if the trailing SHA-256 is wrong. Otherwise NULL. */
 const char *snapshot_input_checksum_mismatch(const struct snapshot_input *input);
 /* The file is not a database in any known format (etcd's "invalid database"). */
@@ -48,9 +48,9 @@ bool snapshot_input_is_no_database(const struct snapshot_input *input);
 bool snapshot_input_is_lmdb(struct snapshot_source *source);
 
 enum snapshot_input_kind snapshot_input_kind(const struct snapshot_input *input);
-/* Of the pages in use. After the first step that did not fail. */
+/* The size of the pages in use. Valid after the first successful step. */
 uint64_t snapshot_input_bytes(const struct snapshot_input *input);
-/* Bytes of the file read so far, and in all. */
+/* Bytes of the file read so far, and in total. */
 void snapshot_input_progress(const struct snapshot_input *input, uint64_t *done, uint64_t *all);
 
 const char *snapshot_input_kind_text(enum snapshot_input_kind kind); /* "a snapshot file", … */

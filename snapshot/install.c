@@ -10,10 +10,10 @@
 #include <stdlib.h>
 
 struct snapshot_install {
-    struct snapshot_visitor visitor; /* first */
+    struct snapshot_visitor visitor; /* must be the first field */
     struct snapshot_install_config config;
     struct snapshot_file file;
-    struct snapshot_source *source; /* of it, or the config's */
+    struct snapshot_source *source; /* reads `file`, or is config.source */
     struct snapshot_reader *reader;
     struct snapshot_build *build;
     char reason[1024];

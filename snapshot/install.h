@@ -12,22 +12,22 @@
 #include "snapshot/tables.h"
 
 struct snapshot_install_config {
-    const char *snapshot; /* path of the file */
-    const char *backend;  /* path of the new one; a leftover there is removed */
-    /* In place of files, for tests and the simulator (NULL = files; image and store are then only names): */
+    const char *snapshot; /* path of the bbolt file */
+    const char *backend;  /* path of the new database; any leftover file there is removed */
+    /* Tests and the simulator set these two instead of using files. The paths above are then only names. */
     struct snapshot_source *source;
-    struct backend *into; /* empty */
+    struct backend *into; /* must be empty */
     bool verify;          /* check the snapshot's trailing SHA-256, if it has one */
     /* The consistent index and term of the new database. A snapshot with a higher index is refused. index 0 = use
      * the snapshot's own. */
     uint64_t index, term;
-    const struct backend_op *rows; /* written besides (table kedge: ids); live until the install is freed */
+    const struct backend_op *rows; /* extra records, such as the IDs in table `kedge`; must outlive the install */
     size_t row_count;
 };
 
 struct snapshot_install;
 
-/* The texts must live until snapshot_install_free. */
+/* The strings in the config must live until snapshot_install_free. */
 struct snapshot_install *snapshot_install_new(const struct snapshot_install_config *config);
 /* Converts about `rows` records. SNAPSHOT_MORE; SNAPSHOT_DONE: the file is complete, synced and closed;
  * ERR_CORRUPT_DATA: the snapshot is refused; ERR_DISK_FULL, ERR_IO, ERR_ABSENT (no such snapshot). */
@@ -36,7 +36,7 @@ int snapshot_install_step(struct snapshot_install *i, size_t rows);
 const char *snapshot_install_reason(const struct snapshot_install *i);
 /* Bytes of the snapshot read so far, and in total. */
 void snapshot_install_progress(const struct snapshot_install *i, uint64_t *done, uint64_t *all);
-/* Without SNAPSHOT_DONE before, removes what was written. NULL is allowed. */
+/* Removes the new file unless a step returned SNAPSHOT_DONE. NULL is allowed. */
 void snapshot_install_free(struct snapshot_install *i);
 
 #endif

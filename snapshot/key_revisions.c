@@ -71,7 +71,7 @@ static struct key_revision note_of(struct bytes revision, struct bytes value)
                                 .live = !key_revisions_is_tombstone(revision)};
     key_revisions_key(value, &key);
     hash128(key, note.hash);
-    note.hash[1] |= 1; /* zero is a free slot */
+    note.hash[1] |= 1; /* zero marks a free slot */
     return note;
 }
 

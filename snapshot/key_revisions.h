@@ -6,7 +6,7 @@
 #include "base/bytes.h"
 
 struct key_revision {
-    uint64_t hash[2]; /* the second is never 0 in one that is used */
+    uint64_t hash[2]; /* hash[1] is 0 only in a free slot */
     uint64_t main;
     uint32_t sub;
     bool live;
@@ -14,12 +14,12 @@ struct key_revision {
 
 enum { KEY_REVISIONS_QUEUE = 16 };
 
-/* Zero-initialised is empty. */
+/* A zeroed struct is empty. */
 struct key_revisions {
     struct key_revision *slots;
     size_t mask, used;
     size_t live; /* keys that are not deleted; valid after key_revisions_finish */
-    /* Rows whose slot is on its way from memory. */
+    /* Records whose slots are being prefetched into the CPU cache. */
     struct key_revision queue[KEY_REVISIONS_QUEUE];
     unsigned first, queued;
 };
@@ -27,14 +27,14 @@ struct key_revisions {
 /* Adds a record, whose key is a revision of 17 or 18 bytes (kv/mvcc/row.h). A value that is not a KeyValue counts as
  * one with an empty key. */
 void key_revisions_add(struct key_revisions *notes, struct bytes revision, struct bytes value);
-/* After the last row. */
+/* Call this after the last record. */
 void key_revisions_finish(struct key_revisions *notes);
 /* Is this record its key's newest revision, and not a tombstone? */
 bool key_revisions_is_newest(const struct key_revisions *notes, struct bytes revision, struct bytes value);
 bool key_revisions_is_tombstone(struct bytes revision);
 void key_revisions_free(struct key_revisions *notes);
 
-/* Field 1 of a KeyValue; false: it is none. */
+/* Extracts the key (field 1) of an encoded KeyValue. False if `value` is not a KeyValue. */
 bool key_revisions_key(struct bytes value, struct bytes *key);
 
 #endif

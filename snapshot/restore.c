@@ -20,20 +20,20 @@
 enum restore_phase { RESTORE_BEGIN, RESTORE_ROWS, RESTORE_OVER };
 
 struct snapshot_restore {
-    struct snapshot_visitor visitor; /* first */
+    struct snapshot_visitor visitor; /* must be the first field */
     struct snapshot_restore_config config;
     enum restore_phase phase;
     struct snapshot_input *input;
-    enum backend_table table; /* of the bucket that comes; BACKEND_TABLES = none of etcd's */
+    enum backend_table table; /* the current bucket's table; BACKEND_TABLES = not one of etcd's buckets */
     bool seen[BACKEND_TABLES + 1];
     struct snapshot_status_visitor status;
     struct kv_validation *content;
-    struct kv_as_of *cut; /* NULL = the file as it is */
-    uint32_t data_crc;    /* of the rows that count for the fingerprint */
+    struct kv_as_of *cut; /* the filter for at_revision; NULL = keep everything */
+    uint32_t data_crc;    /* covers the records that count for the fingerprint */
 
-    /* not of a dry restore: */
+    /* Unused in a dry run. */
     struct restore_place place;
-    struct restore_log log; /* who is in the cluster */
+    struct restore_log log; /* the new membership and WAL */
     struct snapshot_build *build;
 
     struct snapshot_restore_result result;
@@ -49,9 +49,9 @@ __attribute__((format(printf, 3, 4))) static int fail(struct snapshot_restore *r
     return error;
 }
 
-/* --- the beginning ------------------------------------------------------------------------------------------------ */
+/* --- starting ----------------------------------------------------------------------------------------------------- */
 
-/* In etcdutl's words, which begin with a small letter. */
+/* Reports an errno as etcdutl does, with a lowercase first letter. */
 static int fail_open(struct snapshot_restore *r, int error, int number)
 {
     char text[128];
@@ -95,9 +95,9 @@ static int begin(struct snapshot_restore *r)
     return open_input(r);
 }
 
-/* --- rows --------------------------------------------------------------------------------------------------------- */
+/* --- records ------------------------------------------------------------------------------------------------------ */
 
-/* Only when the first bucket comes: a file whose checksum is wrong is refused before anything is made. */
+/* Deferred until the first bucket, so that a file that is refused at the start creates nothing on disk. */
 static int begin_build(struct snapshot_restore *r)
 {
     const struct snapshot_build_config config = {.snapshot = snapshot_input_name(r->input),
@@ -158,7 +158,7 @@ static int visit_row(struct snapshot_visitor *visitor, struct bytes key, struct 
                             : snapshot_build_row(r->build, key, value);
 }
 
-/* --- the end ------------------------------------------------------------------------------------------------------ */
+/* --- finishing ---------------------------------------------------------------------------------------------------- */
 
 static int judge(struct snapshot_restore *r, const struct kv_validation_facts *facts)
 {
@@ -185,7 +185,7 @@ static int judge(struct snapshot_restore *r, const struct kv_validation_facts *f
     return 0;
 }
 
-/* The same on every architecture: the members of one cluster may differ in that. */
+/* Hashes a fixed byte order, because the members of one cluster may run on different architectures. */
 static uint64_t fingerprint(const struct snapshot_restore *r)
 {
     uint8_t facts[32];
@@ -265,7 +265,7 @@ static int finish(struct snapshot_restore *r)
     return error != 0 || r->config.dry_run ? error : write_directory(r);
 }
 
-/* --- the face ----------------------------------------------------------------------------------------------------- */
+/* --- public functions --------------------------------------------------------------------------------------------- */
 
 struct snapshot_restore *snapshot_restore_new(const struct snapshot_restore_config *config)
 {

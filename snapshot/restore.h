@@ -30,11 +30,11 @@ struct snapshot_restore_member {
 struct snapshot_restore_config {
     const char *file;
     struct snapshot_source *source; /* bbolt data to read instead of the file; or NULL */
-    const struct age_keys *keys;    /* for an encrypted one; NULL = none */
+    const struct age_keys *keys;    /* for an encrypted file; NULL = none */
     bool map_file;                  /* for tools: see snapshot_input_map */
-    bool skip_hash_check;           /* take a bbolt file that has no SHA-256 at its end, or a wrong one */
+    bool skip_hash_check;           /* accept a bbolt file whose trailing SHA-256 is missing or wrong */
 
-    /* Authentication that is enabled in the file is turned off. Users and roles are kept in any case. */
+    /* Turns authentication off in the restored data. Users and roles are kept either way. */
     bool disable_auth;
     /* Adds this to the latest revision and marks all revisions up to the result as compacted, so that no client sees
      * a revision twice with different data. 0 = revisions continue where the file ends. */
@@ -45,52 +45,52 @@ struct snapshot_restore_config {
     int64_t at_revision;
     bool no_leases; /* drop leases but keep their keys, for inspecting old data */
 
-    uint64_t parent_lineage; /* of the backup (kv/cluster/lineage.h); 0 = unknown */
+    uint64_t parent_lineage; /* the backup's lineage (kv/cluster/lineage.h); 0 = unknown */
 
-    bool no_keys; /* does not count keys, which takes memory for each */
-    bool dry_run; /* nothing of what follows is looked at */
+    bool no_keys; /* skip counting keys, which takes memory per key */
+    bool dry_run; /* only verify; the fields below are ignored */
 
-    const char *data_dir; /* absent, or an empty directory */
-    const char *wal_dir;  /* absent; NULL = DATA_DIR/member/wal */
-    const char *name;     /* one of members */
+    const char *data_dir; /* must not exist, or be an empty directory */
+    const char *wal_dir;  /* must not exist; NULL = DATA_DIR/member/wal */
+    const char *name;     /* the name of this member, one of `members` */
     const struct snapshot_restore_member *members;
     size_t member_count;
     const char *token;
 
-    /* For the simulator, in place of the directory: an empty store and a place for the WAL, which stay the caller's. The
-     * .snap file goes into data_dir on the WAL's file system. */
+    /* The simulator passes an empty backend and a WAL location, which it owns, instead of a data directory. The .snap
+     * file goes into data_dir on the WAL's file system. */
     struct backend *into;
     const struct wal_config *wal;
 };
 
-/* What a bump of "auto" is: what etcd's documentation recommends, a week of 1,500 writes a second. A single file always
- * gets exactly this, so that members restored from it at different times come out the same. A destination can call for a
- * multiple of it (backup_bump). */
+/* The amount for --bump-revision=auto. etcd's documentation recommends it: a week of 1,500 writes per second. A restore
+ * from a single file always uses exactly this, so that members restored at different times agree. A restore from a
+ * backup destination may use a multiple (backup_bump). */
 #define SNAPSHOT_RESTORE_BUMP_AUTO UINT64_C(1000000000)
 
 /* What was found in the file; complete after SNAPSHOT_DONE. */
 struct snapshot_restore_result {
     enum snapshot_input_kind kind;
-    bool hash_checked; /* the SHA-256 at the end was there and is right */
+    bool hash_checked; /* the trailing SHA-256 was present and correct */
     bool hash_missing; /* the restore failed because the file has no trailing SHA-256 */
-    /* As `snapshot status` says; but for the revision only of a dry restore: the others take longer than all the
-     * rest. */
+    /* The figures of `snapshot status`. A real restore skips the hash and the key count, which would take longer than
+     * the restore itself. */
     struct snapshot_status status;
-    int64_t revision;         /* the current one after the restore: status.revision, or a compaction's, or bumped */
-    int64_t source_revision;  /* the same before the bump */
+    int64_t revision;         /* the current revision after the restore, including any bump */
+    int64_t source_revision;  /* the current revision before the bump */
     int64_t compact_revision; /* -1 = never compacted */
     uint64_t leases, users, roles, alarms, old_members;
     bool auth_enabled;
-    bool kubernetes; /* it has keys under /registry/: clients that cannot bear revisions to go back */
+    bool kubernetes; /* it has keys under /registry/, so its clients cannot tolerate revisions that go back */
     uint64_t
         fingerprint; /* of the restored data: members with different ones refuse each other (kv/cluster/lineage.h) */
-    /* Not of a dry restore: */
+    /* Not set by a dry run. */
     uint64_t cluster_id, member_id;
 };
 
 struct snapshot_restore;
 
-/* The texts and the members must live until snapshot_restore_free. */
+/* The strings and members in the config must live until snapshot_restore_free. */
 struct snapshot_restore *snapshot_restore_new(const struct snapshot_restore_config *config);
 
 /* Restores about `rows` records. SNAPSHOT_MORE; SNAPSHOT_DONE: the directory is complete, durable and has its final
@@ -98,12 +98,12 @@ struct snapshot_restore *snapshot_restore_new(const struct snapshot_restore_conf
  * refused; ERR_DISK_FULL, ERR_IO, ERR_LOCKED (the database is in use). An error leaves nothing behind. */
 int snapshot_restore_step(struct snapshot_restore *r, size_t rows);
 
-/* After an error: what is wrong, in which file and where, in etcd's words where it has some. */
+/* After an error: the message, with file and position, in etcd's words if etcd has the same error. */
 const char *snapshot_restore_reason(const struct snapshot_restore *r);
 const struct snapshot_restore_result *snapshot_restore_result(const struct snapshot_restore *r);
-/* Bytes of the file read so far, and in all. */
+/* Bytes of the file read so far, and in total. */
 void snapshot_restore_progress(const struct snapshot_restore *r, uint64_t *done, uint64_t *all);
-/* Without SNAPSHOT_DONE before, removes what was written. NULL is allowed. */
+/* Removes what was written, unless a step returned SNAPSHOT_DONE. NULL is allowed. */
 void snapshot_restore_free(struct snapshot_restore *r);
 
 #endif

@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* --- who ---------------------------------------------------------------------------------------------------------- */
+/* --- the membership ----------------------------------------------------------------------------------------------- */
 
 static void sort_members(struct restore_log *log)
 {
@@ -80,7 +80,7 @@ void restore_log_free(struct restore_log *log)
     arena_free(&log->arena);
 }
 
-/* --- the log ------------------------------------------------------------------------------------------------------ */
+/* --- the WAL ------------------------------------------------------------------------------------------------------ */
 
 static struct raft_entry *entries_of(struct restore_log *log)
 {
@@ -106,7 +106,7 @@ static int take_reason(struct restore_log *log, int error, char *reason)
 
 static int write_wal(struct restore_log *log, const struct wal_config *config, const struct raft_conf_state *conf)
 {
-    /* The lowest id has its own vote, as in etcdutl's. */
+    /* As in etcdutl's WAL, the vote goes to the lowest member ID. */
     const struct raft_hard_state state = {.term = 1, .vote = log->ids[0], .commit = log->at.index};
     struct raft_entry *entries = entries_of(log);
     struct wal *wal;

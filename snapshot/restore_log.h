@@ -11,19 +11,19 @@
 struct restore_log {
     struct arena arena;
     const struct snapshot_restore_config *config;
-    const struct snapshot_restore_member **members; /* by ascending id */
-    uint64_t *ids;                                  /* theirs */
+    const struct snapshot_restore_member **members; /* sorted by ID */
+    uint64_t *ids;                                  /* parallel to `members` */
     uint64_t cluster_id, member_id;
-    struct backend_op *rows; /* of table members */
+    struct backend_op *rows; /* the records of table `members` */
     size_t row_count;
-    struct backend_op marks[3]; /* by which the store knows this log (kv/recovery/backend_meta.h) */
-    struct raft_position at;    /* of the checkpoint: the store's position */
+    struct backend_op marks[3]; /* records that tie the backend to this WAL (kv/recovery/backend_meta.h) */
+    struct raft_position at;    /* the checkpoint, which is also the backend's applied position */
     char reason[700];
 };
 
-/* The config lives as long. */
+/* The config must outlive `log`. */
 void restore_log_init(struct restore_log *log, const struct snapshot_restore_config *config);
-/* Writes the log and its .snap file, synced. 0, ERR_DISK_FULL, ERR_IO. */
+/* Writes and syncs the WAL and its .snap file. Returns 0, ERR_DISK_FULL or ERR_IO. */
 int restore_log_write(struct restore_log *log, const struct wal_config *wal, const char *snap_dir);
 void restore_log_free(struct restore_log *log);
 

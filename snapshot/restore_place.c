@@ -32,7 +32,7 @@ static int failed(struct restore_place *p, const char *path)
     return error;
 }
 
-/* --- what is there ------------------------------------------------------------------------------------------------ */
+/* --- inspecting and removing directories -------------------------------------------------------------------------- */
 
 static bool is_dir(const char *path)
 {
@@ -54,8 +54,8 @@ static bool is_one_of(const char *name, const char *const *names)
     return false;
 }
 
-/* Has the directory nothing but what these are called ("*.wal": what ends so)? One that cannot be read has something
- * else. */
+/* True if the directory is readable and every entry matches one of `names`. A leading * in a name matches any
+ * prefix. */
 static bool holds_only(const char *path, const char *const *names)
 {
     bool only = true;
@@ -72,7 +72,7 @@ static bool holds_only(const char *path, const char *const *names)
 
 static int remove_entry(int dir, const char *name);
 
-/* Takes fd over. */
+/* Empties the directory, and closes `fd`. */
 static int remove_entries(int fd)
 {
     DIR *stream = fdopendir(fd);
@@ -102,7 +102,7 @@ static int remove_entry(int dir, const char *name)
     return fd < 0 || remove_entries(fd) != 0 ? -1 : unlinkat(dir, name, AT_REMOVEDIR);
 }
 
-/* A stage that an interrupted restore left. Anything else of that name is not ours to remove. */
+/* Removes the staging directory of an interrupted restore. Anything else with that name is refused, not removed. */
 static int remove_stage(struct restore_place *p, const char *path, const char *const *names)
 {
     if (access(path, F_OK) != 0) {
@@ -115,9 +115,9 @@ static int remove_stage(struct restore_place *p, const char *path, const char *c
     return remove_entry(AT_FDCWD, path) == 0 ? 0 : failed(p, path);
 }
 
-/* --- the log's own directory -------------------------------------------------------------------------------------- */
+/* --- a separate WAL directory ------------------------------------------------------------------------------------- */
 
-/* Does the stage of an interrupted restore name this directory, and has nobody written to its log since? */
+/* True if an interrupted restore's staging directory names this WAL directory, and no member has used the WAL since. */
 static bool log_is_left_over(const struct restore_place *p)
 {
     char *path = mem_printf("%s/" MARK, p->stage), text[4096];
@@ -163,9 +163,9 @@ static int mark_log_dir(struct restore_place *p)
     return error;
 }
 
-/* --- making it ---------------------------------------------------------------------------------------------------- */
+/* --- creating the staging directory ------------------------------------------------------------------------------- */
 
-/* With all directories above it. */
+/* Like mkdir -p. */
 static int make_dirs(struct restore_place *p, const char *path)
 {
     char *copy = mem_strdup(path);
@@ -192,7 +192,7 @@ static int make_parents(struct restore_place *p, const char *path)
     return error;
 }
 
-/* Without slashes at the end, so that ".part" can be put behind it. */
+/* Copies a path without its trailing slashes, so that ".part" can be appended. */
 static char *trimmed(const char *path)
 {
     size_t len = strlen(path);
@@ -202,15 +202,15 @@ static char *trimmed(const char *path)
     return mem_printf("%.*s", (int)len, path);
 }
 
-/* Is the log's directory in the data directory? */
+/* True if the separate WAL directory is inside the data directory. */
 static bool log_is_inside(const struct restore_place *p)
 {
     size_t len = strlen(p->data_dir);
     return p->wal_dir != NULL && strncmp(p->wal_dir, p->data_dir, len) == 0 && p->wal_dir[len] == '/';
 }
 
-/* What a log directory in DIR/member is called there; it is made and gets its name with that. NULL = it is not in
- * it. */
+/* The WAL directory's path relative to DIR/member, or NULL if it is elsewhere. A WAL below DIR/member is built and
+ * renamed together with that directory. */
 static const char *below_member(const struct restore_place *p, const char *wal_dir)
 {
     static const char member[] = "/member/";
@@ -226,7 +226,7 @@ static void set_paths(struct restore_place *p, const char *data_dir, const char 
     const char *below = below_member(p, log);
     p->wal_dir = below != NULL ? NULL : mem_strdup(log);
     if (log_is_inside(p)) {
-        p->made_data_dir = mkdir(p->data_dir, 0700) == 0; /* what fails here fails below, with its reason */
+        p->made_data_dir = mkdir(p->data_dir, 0700) == 0; /* a failure recurs later, and is reported then */
     }
     p->inside = is_dir(p->data_dir);
     p->stage = p->inside ? mem_printf("%s/" INSIDE, p->data_dir) : mem_printf("%s" PART, p->data_dir);
@@ -284,7 +284,7 @@ int restore_place_make(struct restore_place *p)
     return error;
 }
 
-/* --- placing it --------------------------------------------------------------------------------------------------- */
+/* --- renaming into place ------------------------------------------------------------------------------------------ */
 
 static int sync_dir(struct restore_place *p, const char *path)
 {
@@ -303,7 +303,7 @@ static int place_log(struct restore_place *p)
     return error;
 }
 
-/* What is left of the stage, or the mark in the directory, harms nobody. */
+/* Removes the wal-dir file and the empty staging directory. A failure is harmless. */
 static void clear_rest(const struct restore_place *p)
 {
     char *mark = mem_printf("%s/" MARK, p->inside ? p->stage : p->data_dir);

@@ -12,23 +12,23 @@
 #include "base/bytes.h"
 
 struct restore_place {
-    char *data_dir, *wal_dir;      /* final; wal_dir NULL = inside of data_dir */
-    char *stage, *member, *target; /* in the end `member` becomes `target`; or stage itself, if data_dir is absent */
-    char *snap, *wal, *backend;    /* while it is made: directories, and the store's file */
-    bool made_data_dir;            /* it was not there, and is now: the log's directory is in it */
-    bool inside;                   /* data_dir is there and empty: the stage is in it */
+    char *data_dir, *wal_dir;      /* the final paths; wal_dir is NULL if the WAL is below DIR/member */
+    char *stage, *member, *target; /* `member` is renamed to `target` if `inside`; otherwise `stage` to data_dir */
+    char *snap, *wal, *backend;    /* temporary paths of the two directories and the database file */
+    bool made_data_dir;            /* this restore created data_dir, because wal_dir is inside it */
+    bool inside;                   /* data_dir already exists, so the staging directory is inside it */
     bool staged, log_placed, done;
     char reason[700];
 };
 
-/* Looks whether the directories are free and removes what an interrupted restore left. 0, ERR_INVALID (the reason is
- * etcd's), ERR_IO. */
+/* Checks that the directories are unused, and removes the leftovers of an interrupted restore. Returns 0, ERR_INVALID
+ * (with etcd's message) or ERR_IO. */
 int restore_place_begin(struct restore_place *p, const char *data_dir, const char *wal_dir);
-/* Makes the stage: 0, ERR_IO, ERR_DISK_FULL. */
+/* Creates the staging directory. Returns 0, ERR_IO or ERR_DISK_FULL. */
 int restore_place_make(struct restore_place *p);
-/* All is written and synced: directories too, then the names. 0 or ERR_IO. */
+/* Syncs the directories and renames them into place. The files must be synced. Returns 0 or ERR_IO. */
 int restore_place_end(struct restore_place *p);
-/* Removes what is there without its name. */
+/* Frees `p`. Unless the restore finished, it also removes everything that was created. */
 void restore_place_free(struct restore_place *p);
 
 #endif

@@ -7,7 +7,7 @@
 enum { SNAPSHOT_TABLES = 10 };
 extern const enum backend_table snapshot_tables[SNAPSHOT_TABLES];
 
-/* What functions that do a bounded slice return besides errors. */
+/* The results, other than errors, of functions that do a bounded slice of work. */
 enum snapshot_progress { SNAPSHOT_DONE = 0, SNAPSHOT_MORE = 1 };
 
 #endif

@@ -13,7 +13,7 @@ struct version {
     unsigned major, minor;
 };
 
-/* "3.7.1" as far as it counts; what can't be read is 0.0, and too old. */
+/* Parses the major and minor version of "3.7.1". An invalid version becomes 0.0, which is too old. */
 static struct version read_version(struct bytes text)
 {
     static const struct version absent = {2, 0};
@@ -31,7 +31,7 @@ static bool older(struct version a, struct version b)
     return a.major != b.major ? a.major < b.major : a.minor < b.minor;
 }
 
-/* Remote too old for us, or we too old for it? */
+/* False if either member is older than the other's minimum version. */
 static bool compatible(const struct peer_transport *t, const struct http1_request *request)
 {
     struct version own = read_version(bytes_str(t->config.version));
@@ -60,7 +60,7 @@ static void log_refusal(const struct peer_transport *t, const struct http1_reque
              log_bytes("remote-peer-cluster-id", http1_header(request, "x-etcd-cluster-id")));
 }
 
-/* A stranger may ask as often as it likes, but not fill the log. */
+/* Rate-limits the logging of refusals, so that an unknown sender cannot fill the server log. */
 bool peer_may_log_refusal(struct peer_transport *t)
 {
     uint64_t now = loop_now_ms(t->config.loop);

@@ -9,10 +9,10 @@
 #define SPARE_MAX 16
 
 struct exchange {
-    struct list node; /* of transport.calls, or of transport.spare_calls */
+    struct list node; /* in transport.calls or transport.spare_calls */
     struct peer_transport *transport;
     struct loop *loop;
-    struct peer_call *call; /* NULL: none is under way */
+    struct peer_call *call; /* NULL = idle */
     struct http1_client client;
     struct arena arena;
     struct url_list urls;
@@ -43,7 +43,7 @@ static void close_exchange(struct exchange *x)
     loop_later(x->loop, &x->freeing, free_exchange);
 }
 
-/* The call is over: keeps the exchange for its connection, if there is one. */
+/* After a call, keeps the exchange if its connection is still open and can be reused. */
 static void retire(struct exchange *x)
 {
     struct peer_transport *t = x->transport;
@@ -139,7 +139,7 @@ static void on_refusal(struct loop_timer *timer)
     finish_call(x, x->refusal_error, x->refusal_error == ERR_IO ? "no usable URL" : NULL);
 }
 
-/* The URLs to ask, and where to begin. */
+/* Finds the URLs to try, and the one to start with. */
 static int find_urls(const struct peer_transport *t, const struct peer_call *call, struct arena *arena,
                      struct url_list *urls, size_t *url_at)
 {
@@ -159,7 +159,7 @@ static int find_urls(const struct peer_transport *t, const struct peer_call *cal
     return 0;
 }
 
-/* One whose connection leads to the URL that is asked first, or a new one. */
+/* Reuses an idle exchange that is connected to `url`, or creates a new one. */
 static struct exchange *new_exchange(struct peer_transport *t, struct loop *loop, const struct url *url)
 {
     struct http1_ask request = {0};

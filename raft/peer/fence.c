@@ -9,7 +9,7 @@
 #define DESCRIPTION "X-Kedge-Conflict"
 #define DESCRIPTION_LOWER "x-kedge-conflict"
 
-/* A member without a database, or in doubt about its own, finds out through these who its peers are. */
+/* These paths stay open despite a conflict. A member with a missing or suspect database learns its peers from them. */
 static const char *const open_paths[] = {"/members", "/version", "/kedge/repair/status"};
 
 /* --- descriptions, in hexadecimal --------------------------------------------------------------------------------- */
@@ -62,7 +62,7 @@ static struct peer_identity identity_of(const struct http1_request *request)
                                   .fingerprint = id_header(request, "x-kedge-fingerprint")};
 }
 
-/* Another cluster ID is no conflict: that sender is refused as etcd refuses it. */
+/* A different cluster ID is not a conflict: peer_admit refuses that sender, as etcd does. */
 bool fence_conflicts(const struct peer_transport *t, const struct http1_request *request)
 {
     return peer_identities_conflict(t->identity, identity_of(request)) &&

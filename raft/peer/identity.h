@@ -10,7 +10,7 @@
 
 /* In both fields 0 means unknown, as it is for etcd members. Unknown conflicts with nothing. */
 struct peer_identity {
-    uint64_t history;     /* core_history */
+    uint64_t history;     /* see core_history */
     uint64_t fingerprint; /* of the data that the cluster started from; known before the first commit */
 };
 

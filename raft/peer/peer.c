@@ -16,9 +16,9 @@ struct peer *peer_find(const struct peer_transport *t, uint64_t id)
     return NULL;
 }
 
-/* --- where they are ----------------------------------------------------------------------------------------------- */
+/* --- URLs --------------------------------------------------------------------------------------------------------- */
 
-/* Nothing that is meant to be kept from others is sent in plain text instead. */
+/* Drops the URLs that need TLS which this member cannot provide. It never falls back to plain text. */
 static void drop_unsupported_urls(const struct peer_transport *t, struct url_list *urls)
 {
     bool tls = t != NULL && t->config.tls != NULL;
@@ -62,7 +62,7 @@ void peer_address(const struct peer_transport *t, const struct url *url, struct 
     request->port = is_path ? -1 : url->port;
 }
 
-/* --- what is known of them ---------------------------------------------------------------------------------------- */
+/* --- status ------------------------------------------------------------------------------------------------------- */
 
 void peer_active(struct peer *peer)
 {
@@ -115,7 +115,7 @@ void peer_snapshot_begins(struct peer_snapshots *snapshots)
 
 void peer_snapshot_ends(struct peer_snapshots *snapshots, bool good, uint64_t took_ms)
 {
-    snapshots->under_way -= snapshots->under_way > 0; /* a member that came back meanwhile has new counts */
+    snapshots->under_way -= snapshots->under_way > 0; /* a peer that was added again meanwhile has fresh counters */
     snapshots->good += good;
     snapshots->failed += !good;
     if (good) {
@@ -123,7 +123,7 @@ void peer_snapshot_ends(struct peer_snapshots *snapshots, bool good, uint64_t to
     }
 }
 
-/* Peers may come and go in the callbacks: each round looks for the first that is left to tell. */
+/* A callback may add or remove peers, so the search restarts after each one. */
 static void report_unreachable(struct loop_later *later)
 {
     struct peer_transport *t = container_of(later, struct peer_transport, telling);
@@ -142,7 +142,7 @@ static void report_unreachable(struct loop_later *later)
             }
         }
     }
-    loop_again(t->config.loop); /* whoever was told may have something to do */
+    loop_again(t->config.loop); /* the callbacks may have created work */
 }
 
 void peer_unreachable(struct peer *peer)
@@ -168,9 +168,9 @@ uint64_t peer_dropped(struct peer *peer)
     return count;
 }
 
-/* --- what they say ------------------------------------------------------------------------------------------------ */
+/* --- incoming messages -------------------------------------------------------------------------------------------- */
 
-/* Entries of an append follow one another, and no term goes back: what breaks that would break the log. */
+/* The entries of an append must be consecutive, with terms that never decrease. Others would corrupt the log. */
 static bool entries_follow(const struct raft_message *m)
 {
     uint64_t term = m->log_term;
@@ -187,14 +187,15 @@ static bool entries_follow(const struct raft_message *m)
     return true;
 }
 
-/* Term 0 means "local" in raft: from outside only what is passed on comes without a term (raft.md "Message fields"). */
+/* Term 0 marks a local message in Raft. Only forwarded messages may arrive without a term
+ * (raft.md "Message fields"). */
 static bool needs_term(const struct raft_message *m)
 {
     return m->type != RAFT_MSG_PROPOSE && m->type != RAFT_MSG_READ_INDEX && m->type != RAFT_MSG_TRANSFER_LEADER;
 }
 
-/* Nothing is taken from a removed member but the wish of one that led that this one takes over: it could not send that
- * before this member had all of its entries, maybe that of the removal too. */
+/* Messages from a removed member are ignored, except MsgTimeoutNow. A removed leader can send that only after the
+ * transferee has all of its entries, which may include the removal. */
 static bool from_removed(const struct peer_config *config, const struct raft_message *m)
 {
     return m->type != RAFT_MSG_TIMEOUT_NOW && config->events->was_removed(config->owner, m->from);

@@ -1,23 +1,23 @@
-/* The peer transport: etcd 3.7's rafthttp protocol (peer.md), on the core's event loop. It covers both the server
- * side (streams, /raft, /raft/snapshot) and the client side.
+/* The peer transport: etcd 3.7's rafthttp protocol (peer.md), on the core's event loop. It covers both the server side
+ * (streams, /raft, /raft/snapshot) and the client side.
  *
- * Each member gets both streams (message, msgapp) from each other member, so there are four connections between two;
- * who asks receives, who answers sends. A message goes by the first of these that can take it (peer.md "Channels"):
+ * Each member opens two streams (message, msgapp) to every other member, so a pair has four connections. The member
+ * that opens a stream reads from it. A message uses the first available channel (peer.md "Channels"):
  *
  *     MsgApp                msgapp stream, message stream, pipeline (a POST)
  *     MsgSnap               POST /raft/snapshot, with the database
  *     everything else       message stream, pipeline
  *
- * Queues are bounded in messages and bytes. What finds no room, or is lost with a broken connection, is dropped and
- * reported as unreachable: raft repeats it. Nothing blocks, names are resolved by other threads.
+ * Queues are bounded in messages and bytes. If a message does not fit, or is lost with its connection, the member is
+ * reported as unreachable, and Raft retries. Nothing blocks: other threads resolve host names.
  *
- * A *remote* is a member that isn't in the configuration yet: it only gets answers, by POST. This is how a new member,
- * which knows nobody before the leader's log or image has come, answers to those who speak to it.
+ * A *remote* is a member that is not in this member's configuration yet. It is reached only by POST. This lets a new
+ * member respond to the leader before it has learned the membership from the log or from a snapshot.
  *
- * Callbacks come from the loop's poll, timers or flush, never from inside a call of this header unless noted; a
- * callback may call anything here but peer_transport_free.
+ * Callbacks run from the loop's poll, timers or flush. Unless noted, they never run inside a function of this header. A
+ * callback may call any function here except peer_transport_free.
  *
- * Thread: the loop's. */
+ * Thread: event loop only. */
 #ifndef RAFT_PEER_PEER_H
 #define RAFT_PEER_PEER_H
 
@@ -32,93 +32,94 @@ struct peer_snapshot;
 #define PEER_STOPPING_PATH "/kedge/stopping"
 #define PEER_DESCRIPTION_BYTES 3000
 
-/* --- what the transport tells its owner ------------------------------------------------------------------------------
- * All get `owner`. Only `gone`, `connected`, `stopping`, `describe` and `conflict` may be NULL. */
+/* --- callbacks to the transport's owner ------------------------------------------------------------------------------
+ * Each receives `owner`. Only `gone`, `connected`, `stopping`, `describe` and `conflict` may be NULL. */
 struct peer_events {
-    /* A message for this member, from one that wasn't removed. The message and what it points to live until the
-     * callback returns (raft takes references of its own). Never RAFT_MSG_SNAPSHOT: that is an image. */
+    /* A message for this member has arrived from a member that was not removed. It is valid until the callback returns
+     * (Raft takes its own references). A RAFT_MSG_SNAPSHOT goes to the snapshot callbacks instead. */
     void (*message)(void *owner, const struct raft_message *message);
-    /* Something for this member was dropped or lost. At most once for each member and turn. For core_unreachable. */
+    /* A message to member `id` was dropped or lost. At most once per member and iteration. For core_unreachable. */
     void (*unreachable)(void *owner, uint64_t id);
-    /* No stream is left with this member, and its host refuses connections. Repeats while that lasts. For
+    /* Member `id` has no open stream, and its host refuses connections. Repeats while that lasts. For
      * core_peer_gone. */
     void (*gone)(void *owner, uint64_t id);
-    /* A member has opened its stream for messages from this one. For core_peer_connected. */
+    /* Another member has opened its message stream, so this one can send to it. For core_peer_connected. */
     void (*connected)(void *owner);
-    /* What became of an image that was given to peer_send_snapshot: exactly once for each. */
+    /* The outcome of a peer_send_snapshot; exactly once for each call. */
     void (*snapshot_reported)(void *owner, uint64_t id, bool ok);
-    /* Another member says that this one was removed from the cluster: it stops for good. May come several times. */
+    /* A peer reports that this member was removed from the cluster, so it must stop. May be called repeatedly. */
     void (*removed)(void *owner);
     /* A member announces that it is about to stop cleanly (POST PEER_STOPPING_PATH). */
     void (*stopping)(void *owner, uint64_t id);
-    /* Was this id once a member, and removed? */
+    /* Returns true if `id` is a member that was removed. */
     bool (*was_removed)(void *owner, uint64_t id);
-    /* Appends a description of this member's history, of at most PEER_DESCRIPTION_BYTES, for a member of another one. */
+    /* Appends a description of this member's history for a conflicting peer, of at most PEER_DESCRIPTION_BYTES. */
     void (*describe)(void *owner, struct buffer *out);
-    /* A member's identity conflicts with this one's, and this is its description. Repeats while the conflict lasts. */
+    /* A peer's identity conflicts with this member's; `description` is the peer's. Repeats while the conflict lasts. */
     void (*conflict)(void *owner, struct bytes description);
 
-    /* An image arrives (POST /raft/snapshot). begin: image->message is the MsgSnap; 0 = go on; an error (of
-     * base/error.h) refuses it with 500. Then data as it comes, in order, valid during the call only; false = enough
-     * for now, nothing comes until peer_snapshot_more. When all is there, finish: save it (fsync, rename) and hand the
-     * message to raft; call peer_snapshot_done once that is done, in the callback or later. abort: the connection was lost
-     * or the transport closes before peer_snapshot_done: drop what was written; the image is gone when it returns. */
+    /* Receiving a snapshot (POST /raft/snapshot). begin: the MsgSnap has arrived; return 0, or an error to refuse it
+     * with status 500. data: the next bytes, valid only during the call; return false to pause until
+     * peer_snapshot_more. finish: all data has arrived; sync and rename the file, give the message to Raft, and call
+     * peer_snapshot_done, now or later. abort: the transfer broke off before peer_snapshot_done; discard the data and
+     * forget the snapshot. */
     int (*snapshot_begin)(void *owner, struct peer_snapshot *snapshot);
     bool (*snapshot_data)(void *owner, struct peer_snapshot *snapshot, struct bytes data);
     void (*snapshot_finish)(void *owner, struct peer_snapshot *snapshot);
     void (*snapshot_abort)(void *owner, struct peer_snapshot *snapshot);
 };
 
-/* An image on its way in. The transport's; gone after peer_snapshot_done, or snapshot_abort. */
+/* An incoming snapshot. The transport owns it. It is invalid after peer_snapshot_done or snapshot_abort. */
 struct peer_snapshot {
-    const struct raft_message *message; /* with position, configuration and the v2 JSON */
-    uint64_t received_bytes;            /* of the database so far */
-    void *state;                        /* the owner's */
+    const struct raft_message *message; /* has the position, the configuration and the v2 JSON */
+    uint64_t received_bytes;            /* database bytes so far */
+    void *state;                        /* for the owner's use */
 };
 
-void peer_snapshot_more(struct peer_snapshot *snapshot); /* after snapshot_data returned false: go on */
-/* The end: 0 = saved and handed to raft: 204. Otherwise 500, at any time since snapshot_begin returned 0. reason: what
- * could not be done ("no space left on device"), NULL = error_text(error). */
+void peer_snapshot_more(struct peer_snapshot *snapshot); /* resumes after snapshot_data returned false */
+/* Ends the transfer. Error 0 means saved and given to Raft, and responds with 204. Any other error responds with 500,
+ * and is allowed at any time after snapshot_begin returned 0. reason: the text to report; NULL = error_text(error). */
 void peer_snapshot_done(struct peer_snapshot *snapshot, int error, const char *reason);
 
-/* --- the object --------------------------------------------------------------------------------------------------- */
+/* --- the transport ------------------------------------------------------------------------------------------------ */
 
 struct peer_config {
     struct loop *loop;
     uint64_t member_id, cluster_id;
-    const char *version;     /* "3.7.1"; lives as long as the transport */
+    const char *version;     /* "3.7.1"; must outlive the transport */
     const char *min_version; /* "3.0.0" */
     const char *urls;        /* this member's peer URLs, comma-joined; copied (peer_set_urls changes them) */
-    uint64_t election_ms;    /* --election-timeout: a dial has this and a second */
+    uint64_t election_ms;    /* --election-timeout; a dial times out one second later */
     struct tls *tls;         /* for members with https URLs; NULL: they cannot be reached */
     const struct peer_events *events;
     void *owner;
 };
 
 struct peer_transport *peer_transport_new(const struct peer_config *config);
-/* Closes all connections; images under way are reported or aborted, sources closed, calls end with ERR_STOPPED. The
- * connections' memory goes with the loop's turn. After it nothing is called back. */
+/* Closes all connections. Outgoing snapshots are reported as failed and their sources closed, incoming ones are
+ * aborted, and calls fail with ERR_STOPPED. No callback runs afterwards. Memory is freed at the end of the
+ * iteration. */
 void peer_transport_free(struct peer_transport *t);
 void peer_set_urls(struct peer_transport *t, const char *urls);
 /* Members whose identities conflict refuse each other, even if their cluster IDs are equal. After a change, the members
  * that are connected are checked again. */
 void peer_set_identity(struct peer_transport *t, struct peer_identity identity);
 
-/* Members other than this one. Adding a known one updates its URLs; connections are made at once. urls: comma-joined
- * ("http://127.0.0.1:2380,https://h:2380"); what needs TLS is left out where there is none: nothing goes there in plain
- * text. A member that is removed is told so when it comes again (was_removed). */
+/* Add or remove another member. peer_add connects at once, or updates the URLs of a known member. urls is
+ * comma-separated ("http://127.0.0.1:2380,https://h:2380"). Without a TLS configuration, https URLs are skipped, never
+ * used in plain text. A removed member is notified when it reconnects (was_removed). */
 void peer_add(struct peer_transport *t, uint64_t id, const char *urls);
 void peer_remove(struct peer_transport *t, uint64_t id);
 bool peer_known(const struct peer_transport *t, uint64_t id);
-/* A remote. No effect on a member. Members that speak to this one and are unknown become remotes by themselves. */
+/* Adds a remote, unless `id` is known. Unknown members that contact this one become remotes automatically. */
 void peer_add_remote(struct peer_transport *t, uint64_t id, const char *urls);
 
-/* Sends messages in this order; references to entries' data are taken, the rest is copied. Never RAFT_MSG_SNAPSHOT.
- * Messages to nobody (0), to this member or to an unknown one are dropped silently, as etcd does. */
+/* Sends messages in order, except RAFT_MSG_SNAPSHOT, which is not allowed. Entry data is referenced, and the rest is
+ * copied. As in etcd, messages to ID 0, to this member or to an unknown member are dropped silently. */
 void peer_send(struct peer_transport *t, const struct raft_message *messages, size_t count);
 
-/* Since when this member reaches it without interruption: monotonic milliseconds of the loop (loop_now_ms), 0 = it does
- * not. From the first stream or POST that succeeded until a failure (peer.md). */
+/* Since when member `id` has been reachable without interruption (loop_now_ms); 0 = it is unreachable. A member is
+ * reachable from the first successful stream or POST until the next failure (peer.md). */
 uint64_t peer_active_since_ms(const struct peer_transport *t, uint64_t id);
 /* Why the last attempt to open a member's message stream failed. */
 struct peer_failure {
@@ -136,91 +137,91 @@ struct peer_failure {
     char text[256]; /* printable; "" if the last attempt succeeded */
 };
 const struct peer_failure *peer_last_failure(const struct peer_transport *t, uint64_t id); /* NULL = unknown member */
-/* What went between this member and another since the start, of messages. Zeroed for one that is not known. */
+/* Traffic statistics for one peer, since it was added. */
 struct peer_counts {
     uint64_t sent_bytes, received_bytes;
-    uint64_t sent_failures;     /* messages, or streams with such, that were lost */
-    uint64_t received_failures; /* messages that made no sense */
-    uint64_t disconnects;       /* how often it was reached no more */
-    struct histogram trips;     /* of probes */
+    uint64_t sent_failures;     /* lost messages, or broken streams that may have held some */
+    uint64_t received_failures; /* malformed messages */
+    uint64_t disconnects;       /* how often the peer became unreachable */
+    struct histogram trips;     /* round-trip times of probes */
     struct peer_snapshots {
         uint64_t good, failed, under_way;
-        struct histogram took; /* the good ones */
+        struct histogram took; /* durations of the successful transfers */
     } snapshots_out, snapshots_in;
 };
-const struct peer_counts *peer_counts(const struct peer_transport *t, uint64_t id); /* NULL = unknown */
+const struct peer_counts *peer_counts(const struct peer_transport *t, uint64_t id); /* NULL = unknown member */
 /* Round trip of the last probe in nanoseconds, 0 = none yet. */
 uint64_t peer_round_trip_ns(const struct peer_transport *t, uint64_t id);
 
-/* --- sending an image --------------------------------------------------------------------------------------------- */
+/* --- sending a snapshot ------------------------------------------------------------------------------------------- */
 
-/* Where a database file's bytes come from. Embedded in its owner, zeroed, then the first four set. */
+/* The source of a snapshot's database. Embed it in its owner, zero it, and set the first four fields. */
 struct peer_source {
-    /* Up to cap bytes into out: > 0 how many; 0 = the end; ERR_AGAIN = a worker is still at it: peer_source_ready says
-     * when; another error breaks the transfer off. Called on the loop as the connection takes them. */
+    /* Reads up to `cap` bytes into `out`, when the connection can take them. Returns their number; 0 at the end;
+     * ERR_AGAIN if none are ready (call peer_source_ready later); or another error, which aborts the transfer. */
     ssize_t (*read)(struct peer_source *source, uint8_t *out, size_t cap);
-    /* The transport is done with it, for better or worse. Exactly once, maybe inside peer_send_snapshot or
-     * peer_transport_free; snapshot_reported comes after it. */
+    /* The transfer has ended, successfully or not. Called exactly once, before snapshot_reported, and possibly from
+     * inside peer_send_snapshot or peer_transport_free. */
     void (*close)(struct peer_source *source);
     bool size_known;
-    uint64_t size_bytes; /* of the whole, if known; fewer or more bytes break the transfer off */
-    void *transfer;      /* the transport's */
+    uint64_t size_bytes; /* the total, if size_known; any other length aborts the transfer */
+    void *transfer;      /* private */
 };
 
-/* message: a RAFT_MSG_SNAPSHOT, copied. The source stays until close; snapshot_reported follows once. At most 16 at a
- * time (peer.md); more, or to a member that is not there, are reported as failed in the next turn. A receiver that
- * takes nothing for 30 s, or doesn't answer within 5 s after the last byte, has failed. */
+/* Sends a RAFT_MSG_SNAPSHOT, which is copied, and its database. `source` must live until its close callback. At most 16
+ * transfers run at a time (peer.md). Any more, and those to an unknown member, are reported as failed in the next
+ * iteration. A transfer also fails if the receiver reads nothing, or delays its response, for 30 s. */
 void peer_send_snapshot(struct peer_transport *t, const struct raft_message *message, struct peer_source *source);
 void peer_source_ready(struct peer_source *source);
-/* Breaks the transfer off in the next turn, whether or not the receiver takes anything. */
+/* Aborts the transfer in the next iteration, even if the receiver is not reading. */
 void peer_source_abort(struct peer_source *source);
 
-/* --- asking another member's peer port -------------------------------------------------------------------------------
+/* --- requests to another member's peer port --------------------------------------------------------------------------
  * POST /leases, /leases/internal, /members/promote/ID; GET /members, /version, /downgrade/enabled. */
 struct peer_call {
-    /* Set by the caller; the texts and the body stay valid until done. */
-    uint64_t to;              /* a member of the transport: its URLs are tried one after the other */
-    const char *urls;         /* not NULL: these are tried instead, whoever is there */
-    struct loop *loop;        /* with urls, before there is a transport (bootstrap): t may be NULL then */
+    /* Set by the caller. The strings and the body must stay valid until `done`. */
+    uint64_t to;              /* a known member, whose URLs are tried in order */
+    const char *urls;         /* if not NULL, these URLs are tried instead, and `to` is ignored */
+    struct loop *loop;        /* needed with `urls` if there is no transport yet (t is NULL at bootstrap) */
     const char *method;       /* "GET" */
     const char *path;         /* "/leases" */
     const char *content_type; /* NULL = none */
-    const char *token;        /* Authorization; NULL = none */
+    const char *token;        /* the Authorization header; NULL = none */
     struct bytes body;
-    uint64_t timeout_ms;   /* for all of it */
-    size_t max_body_bytes; /* of the answer; 0 = 1 MiB */
-    /* error 0: an answer came, whatever its status. ERR_TIMEOUT, ERR_ABSENT (no such member), ERR_IO (failure says
-     * what), ERR_STOPPED (transport freed). Answer and failure are valid until it returns; the call is the caller's
-     * again. Comes in a later turn than peer_call_start. */
+    uint64_t timeout_ms;   /* for the whole call */
+    size_t max_body_bytes; /* limit on the response body; 0 = 1 MiB */
+    /* Runs in a later iteration than peer_call_start. error is 0 for a response with any status, ERR_TIMEOUT,
+     * ERR_ABSENT (unknown member), ERR_IO (see `failure`) or ERR_STOPPED (the transport was freed). `answer` and
+     * `failure` are valid until it returns. The callback may reuse or free the call. */
     void (*done)(struct peer_call *call, int error);
     void *owner;
 
-    /* The answer. */
+    /* The response. */
     int status;
     struct bytes answer;
-    uint64_t cluster_id; /* its X-Etcd-Cluster-Id; 0 = none */
-    const char *failure; /* of ERR_IO: "dial tcp 127.0.0.1:2380: connect: connection refused" */
+    uint64_t cluster_id; /* from X-Etcd-Cluster-Id; 0 = absent */
+    const char *failure; /* with ERR_IO: "dial tcp 127.0.0.1:2380: connect: connection refused" */
 
-    void *exchange; /* the transport's */
+    void *exchange; /* private */
 };
 
 void peer_call_start(struct peer_transport *t, struct peer_call *call);
-void peer_call_cancel(struct peer_call *call); /* done does not come; no effect when none is under way */
+void peer_call_cancel(struct peer_call *call); /* `done` is not called; does nothing if the call is idle */
 
 /* --- the peer port ------------------------------------------------------------------------------------------------ */
 
 /* Checks a request's version and cluster ID (peer.md "Checks, in order" 2 and 3), and sets X-Etcd-Cluster-Id. False: the
  * request was refused. */
 bool peer_admit(struct peer_transport *t, struct http1_request *request);
-/* Parses an ID as the peer protocol's headers and paths have it. */
+/* Parses a hexadecimal ID from a header or path of the peer protocol. */
 bool peer_hexadecimal(struct bytes text, uint64_t *out);
 
 /* For http1_options.take; owner is the transport. It must see every request on the peer port, because it refuses senders
  * whose identity conflicts with this member's, and adds X-Kedge-History to the response. It takes the requests whose
  * bodies may be large (POST /raft, /raft/snapshot). */
 bool peer_take(void *owner, struct http1_request *request);
-/* /raft, /raft/snapshot, /raft/stream/KIND/ID and PEER_STOPPING_PATH; false if the path is none of these. owner is the
- * transport. */
+/* Serves /raft, /raft/snapshot, /raft/stream/KIND/ID and PEER_STOPPING_PATH. Returns false for any other path. owner is
+ * the transport. */
 bool peer_handle(void *owner, struct http1_request *request);
 
 #endif

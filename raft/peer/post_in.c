@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 struct post_in {
-    struct list node; /* of transport.posts_in */
+    struct list node; /* in transport.posts_in */
     struct peer_transport *transport;
     struct http1_request *request;
     struct buffer body;
@@ -45,7 +45,7 @@ static void on_body_end(struct http1_request *request)
     struct raft_message message;
     struct raft_message_owner owner = {0};
     int error = raft_message_decode(buffer_bytes(&post->body), &message, &owner);
-    bool readable = error != ERR_MALFORMED; /* be it a type that never travels */
+    bool readable = error != ERR_MALFORMED; /* a local message type still parses */
     error = error != 0 ? error : peer_deliver(t, &message);
     forget(post);
     if (!readable) {

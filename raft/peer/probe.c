@@ -5,7 +5,7 @@
 #include "base/text/rfc3339.h"
 #include "raft/peer/peer_impl.h"
 
-#define DRIFT_NS INT64_C(1000000000) /* that much is worth a warning */
+#define DRIFT_NS INT64_C(1000000000) /* more clock skew than this is logged */
 
 /* "Now":"2026-11-23T02:06:30.123456789Z"; false if it is missing, or not between 1970 and 2262. */
 static bool parse_now(const char *answer, int64_t *out_ns)

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #define SPARE_MAX 256
-#define SPARE_ENTRIES ((size_t)1024) /* an item that held more gives its array back */
+#define SPARE_ENTRIES ((size_t)1024) /* an item with a larger entry array is freed, not pooled */
 
 void peer_pool_init(struct peer_pool *pool)
 {

@@ -3,7 +3,7 @@
 #include "raft/peer/peer_impl.h"
 #include <stdlib.h>
 
-/* Somebody unknown speaks to this member: it becomes a remote. */
+/* Registers an unknown sender as a remote, so that it can be sent responses. */
 static void add_unknown_sender(struct peer_transport *t, const struct http1_request *request)
 {
     struct bytes from = http1_header(request, "x-server-from"), urls = http1_header(request, "x-peerurls");
@@ -18,7 +18,7 @@ static void add_unknown_sender(struct peer_transport *t, const struct http1_requ
 
 /* --- /raft/stream/ ------------------------------------------------------------------------------------------------ */
 
-/* /raft/stream/message/ID or …/msgapp/ID; *from is the last part. */
+/* Parses /raft/stream/message/ID or /raft/stream/msgapp/ID. *from is the ID. */
 static bool stream_path(struct bytes path, enum stream_kind *kind, struct bytes *from)
 {
     static const char *const kinds[STREAM_KINDS] = {
@@ -36,7 +36,7 @@ static bool stream_path(struct bytes path, enum stream_kind *kind, struct bytes 
     return false;
 }
 
-/* The member that asks, or NULL: refused and answered. */
+/* Returns the member that requests the stream, or NULL after responding with a refusal. */
 static struct peer *requesting_member(struct peer_transport *t, struct http1_request *request, struct bytes from)
 {
     uint64_t id, to;
@@ -94,7 +94,7 @@ static void stopping(struct peer_transport *t, struct http1_request *request)
     http1_respond_text(request, 200, NULL, "");
 }
 
-/* --- the table ---------------------------------------------------------------------------------------------------- */
+/* --- dispatch ----------------------------------------------------------------------------------------------------- */
 
 bool peer_take(void *owner, struct http1_request *request)
 {
@@ -104,7 +104,7 @@ bool peer_take(void *owner, struct http1_request *request)
     }
     bool post = bytes_equal(request->path, bytes_str("/raft"));
     if ((!post && !bytes_equal(request->path, bytes_str("/raft/snapshot"))) || !http1_method_is(request, "POST")) {
-        return false; /* peer_handle says what is wrong */
+        return false; /* peer_handle serves or refuses it */
     }
     if (peer_admit(t, request)) {
         add_unknown_sender(t, request);
@@ -117,7 +117,7 @@ bool peer_handle(void *owner, struct http1_request *request)
 {
     struct peer_transport *t = owner;
     if (bytes_equal(request->path, bytes_str("/raft")) || bytes_equal(request->path, bytes_str("/raft/snapshot"))) {
-        http1_is_only(request, "POST"); /* a POST was taken before it came here */
+        http1_is_only(request, "POST"); /* peer_take has handled every POST */
     } else if (bytes_has_prefix(request->path, bytes_str("/raft/stream/"))) {
         if (http1_is_only(request, "GET")) {
             stream(t, request);

@@ -7,15 +7,15 @@
 enum snapshot_in_state { SNAPSHOT_LENGTH, SNAPSHOT_MESSAGE, SNAPSHOT_DATA, SNAPSHOT_FINISHING };
 
 struct incoming_snapshot {
-    struct peer_snapshot snapshot; /* first: what the owner knows of it */
-    struct list node;              /* of transport.snapshots_in */
+    struct peer_snapshot snapshot; /* the part that the owner sees */
+    struct list node;              /* in transport.snapshots_in */
     struct peer_transport *transport;
     struct http1_request *request;
     enum snapshot_in_state state;
-    bool begun;          /* the owner knows of it */
-    bool counted, saved; /* by its sender's counts */
+    bool begun;          /* snapshot_begin has been called */
+    bool counted, saved; /* for the sender's peer_counts */
     uint64_t length;
-    struct buffer start; /* length and message, until they are whole */
+    struct buffer start; /* collects the length and the message */
     struct raft_message message;
     struct raft_message_owner owner;
     uint64_t started_ms;
@@ -35,7 +35,7 @@ static void free_snapshot(struct loop_later *later)
     free(in);
 }
 
-/* It is over; the request is answered or lost. */
+/* Ends the transfer. The caller responds to the request, unless its connection is lost. */
 static void forget(struct incoming_snapshot *in)
 {
     struct peer *from = in->counted ? peer_find(in->transport, in->message.from) : NULL;
@@ -77,7 +77,7 @@ static void not_saved(struct incoming_snapshot *in, const char *why)
     refuse(in, 500, arena_printf(&in->request->arena, "failed to save KV snapshot (%s)", why));
 }
 
-/* The message is whole: is it for us? */
+/* Decodes and validates the complete message, then notifies the owner. */
 static void accept_message(struct incoming_snapshot *in, struct bytes encoded)
 {
     struct peer_transport *t = in->transport;
@@ -88,7 +88,7 @@ static void accept_message(struct incoming_snapshot *in, struct bytes encoded)
         undecodable(in, "proto: cannot parse invalid wire-format data");
         return;
     }
-    if (error != 0 || m->type != RAFT_MSG_SNAPSHOT) { /* a type that never travels is no more wrong than another */
+    if (error != 0 || m->type != RAFT_MSG_SNAPSHOT) { /* a local type gets the same response as any other wrong type */
         refuse(in, 400, "wrong raft message type");
         return;
     }
@@ -129,7 +129,7 @@ static void deliver_data(struct incoming_snapshot *in, struct bytes data)
     }
 }
 
-/* Length and message may come in any pieces. Takes of *data what belongs to them. */
+/* Consumes the bytes of *data that belong to the length and the message, which may arrive in any number of parts. */
 static void take_start(struct incoming_snapshot *in, struct bytes *data)
 {
     uint64_t wanted = in->state == SNAPSHOT_LENGTH ? 8 : 8 + in->length;
@@ -172,7 +172,7 @@ static void on_body_end(struct http1_request *request)
         undecodable(in, in->start.len == 0 ? "EOF" : "unexpected EOF");
         return;
     }
-    if (fence_conflicts(in->transport, request)) { /* this member has learned its history meanwhile */
+    if (fence_conflicts(in->transport, request)) { /* this member may have learned its history during the transfer */
         not_saved(in, "the members have different histories");
         config->events->snapshot_abort(config->owner, &in->snapshot);
         return;

@@ -5,16 +5,16 @@
 #include <stdlib.h>
 
 struct outgoing_snapshot {
-    struct list node; /* of transport.snapshots_out */
+    struct list node; /* in transport.snapshots_out */
     struct peer_transport *transport;
     uint64_t to;
     struct raft_position at;
     struct http1_client client;
-    struct buffer envelope; /* length and message */
+    struct buffer envelope; /* the length and the encoded message */
     size_t envelope_sent;
     struct peer_source *source;
-    uint64_t sent_bytes; /* of the source */
-    uint64_t started_ms; /* 0 = it never was */
+    uint64_t sent_bytes; /* database bytes so far */
+    uint64_t started_ms; /* 0 = it never started */
     struct loop_timer refusal;
     struct loop_later freeing;
 };
@@ -24,7 +24,7 @@ static void free_snapshot(struct loop_later *later)
     free(container_of(later, struct outgoing_snapshot, freeing));
 }
 
-/* The end: the source goes back, then raft hears of it. */
+/* Ends the transfer: closes the source, then reports the outcome. */
 static void finish_transfer(struct outgoing_snapshot *snapshot, bool ok)
 {
     struct peer_transport *t = snapshot->transport;

@@ -8,10 +8,10 @@ enum frame_type { FRAME_HEARTBEAT = 0, FRAME_ENTRIES = 1, FRAME_MESSAGE = 2 };
 
 static const uint8_t empty_heartbeat[] = {0x08, RAFT_MSG_HEARTBEAT};
 
-/* Buffers that one message swelled are given back. */
+/* A buffer that has grown beyond this is freed after its message. */
 #define KEPT_BYTES ((size_t)64 * 1024)
 
-/* Where the log stands after a message that was sent whole. */
+/* The position that both ends of the stream remember after a complete message. */
 static struct stream_position after(const struct raft_message *m)
 {
     uint64_t index = m->entry_count > 0 ? m->entries[m->entry_count - 1].index : m->index;
@@ -61,7 +61,7 @@ static void make_back(struct stream_writer *w)
     w->head_len = 8;
 }
 
-/* The next piece of the message; false when there is none. */
+/* Prepares the next part of the message. Returns false if there is none. */
 static bool next_part(struct stream_writer *w)
 {
     size_t step = w->step++;
@@ -148,7 +148,7 @@ static uint64_t wanted_bytes(const struct stream_reader *r)
     }
 }
 
-/* What is wanted next, whole: a view into the input if it stands there in one piece. False: the input is used up. */
+/* Gets the next complete field, as a view into the input if it is contiguous there. False if more input is needed. */
 static bool take(struct stream_reader *r, struct bytes *in, struct bytes *unit)
 {
     uint64_t wanted = wanted_bytes(r);
@@ -180,7 +180,6 @@ static void drop_partial(struct stream_reader *r)
     }
 }
 
-/* The start of a frame. */
 static void begin_frame(struct stream_reader *r)
 {
     r->begun = true;
@@ -233,7 +232,7 @@ static int read_entry(struct stream_reader *r, struct bytes in)
     return error;
 }
 
-/* The end of a frame of entries. */
+/* Reads the commit index that ends a frame of type 1, and builds the MsgApp. */
 static int read_commit(struct stream_reader *r, uint64_t commit, struct raft_message *m)
 {
     *m = (struct raft_message){
@@ -265,7 +264,7 @@ static int read_message(struct stream_reader *r, struct bytes in, struct raft_me
     return m->type == RAFT_MSG_HEARTBEAT && m->from == RAFT_NONE && m->to == RAFT_NONE ? 0 : 1;
 }
 
-/* 1: a message is complete. */
+/* Returns 1 if a message is complete, 0 if not, or ERR_MALFORMED. */
 static int read_unit(struct stream_reader *r, struct bytes unit, struct raft_message *m)
 {
     switch (r->wanted) {

@@ -34,7 +34,7 @@ static void on_redial(struct loop_timer *timer)
     }
 }
 
-/* --- the answer --------------------------------------------------------------------------------------------------- */
+/* --- the response ------------------------------------------------------------------------------------------------- */
 
 static void established(struct stream_in *in)
 {
@@ -72,7 +72,7 @@ static void on_head(struct http1_client *client)
     if (!in->refused && !peer_has_streams(http1_client_header(client, "x-server-version"))) {
         in->refused = true;
         in->answer_len = (size_t)snprintf(in->answer, sizeof in->answer, "unsupported stream type");
-        http1_client_close(client); /* there is no end of such an answer */
+        http1_client_close(client); /* the response is a stream, so it would never end */
         refused(in);
         redial_later(in);
     } else if (!in->refused) {
@@ -138,7 +138,7 @@ static void on_done(struct http1_client *client, const char *failure)
         bool ended = failure == NULL || client->failure_kind == NET_FAILURE_EOF ||
                      client->failure_kind == NET_FAILURE_UNEXPECTED_EOF;
         lost(in, failure == NULL ? "EOF" : failure, !ended);
-    } else if (in->refused) { /* its text may be cut off */
+    } else if (in->refused) { /* the response body may be incomplete */
         refused(in);
     } else {
         const char *why = failure != NULL ? failure : "EOF";
@@ -157,7 +157,7 @@ static void on_done(struct http1_client *client, const char *failure)
         /* A dying process closes its sockets one by one, so its listener may still have accepted this dial. */
         loop_timer_set(in->client.loop, &in->redial, loop_now_ms(in->client.loop) + SECOND_DIAL_MS);
     }
-    if (!in->heard_from && in->redial_ms < PEER_REDIAL_NEW_MS) { /* a member is added before it is started */
+    if (!in->heard_from && in->redial_ms < PEER_REDIAL_NEW_MS) { /* a new member may not be running yet */
         in->redial_ms *= 2;
     }
     if (in->refused && client->status == 410) {
@@ -165,7 +165,7 @@ static void on_done(struct http1_client *client, const char *failure)
     }
 }
 
-/* --- asking ------------------------------------------------------------------------------------------------------- */
+/* --- dialing ------------------------------------------------------------------------------------------------------ */
 
 static void dial(struct stream_in *in)
 {

@@ -19,7 +19,7 @@ static void set_timer(struct stream_out *out)
     loop_timer_set(out->peer->transport->config.loop, &out->timer, now_ms(out) + PEER_LINK_HEARTBEAT_MS);
 }
 
-/* Forgets the connection and what was waiting for it. */
+/* Forgets the connection and drops its queued messages. */
 static void detach(struct stream_out *out)
 {
     struct peer_pool *pool = &out->peer->transport->pool;
@@ -30,7 +30,7 @@ static void detach(struct stream_out *out)
     peer_queue_clear(&out->queue, pool);
 }
 
-/* The connection is lost: what it had taken may be lost as well. */
+/* The connection broke, so messages that were already written may be lost too. */
 static void lost(struct stream_out *out, const char *why)
 {
     log_warn("lost TCP streaming connection with remote peer", log_str("stream-writer-type", kind_name(out->kind)),
@@ -45,7 +45,7 @@ static void on_abort(struct http1_request *request)
     lost(request->state, "EOF");
 }
 
-/* Is there anything to write but a heartbeat? Makes it the writer's. */
+/* Gives the writer the next queued message if it is idle. Returns false if there is nothing to write. */
 static bool next_message(struct stream_out *out)
 {
     if (!stream_write_done(&out->writer)) {
@@ -80,12 +80,12 @@ static size_t on_room(struct http1_request *request, uint8_t *buffer, size_t cap
     return n;
 }
 
-/* Each 5/3 s: a heartbeat if nothing else was said, and a look at whether the other side still takes anything. */
+/* Every 5/3 s, sends a link heartbeat if the stream was idle, and checks that the peer is still reading. */
 static void on_timer(struct loop_timer *timer)
 {
     struct stream_out *out = container_of(timer, struct stream_out, timer);
     uint64_t sent = http1_sent_bytes(out->request);
-    bool stopped = now_ms(out) > out->looked_ms + 2 * PEER_LINK_HEARTBEAT_MS; /* this process, for a while */
+    bool stopped = now_ms(out) > out->looked_ms + 2 * PEER_LINK_HEARTBEAT_MS; /* this process was paused */
     out->looked_ms = now_ms(out);
     if (sent != out->sent_bytes || !http1_blocked(out->request) || stopped) {
         out->sent_bytes = sent;

@@ -8,14 +8,14 @@
 
 /* --- members and remotes ------------------------------------------------------------------------------------------ */
 
-/* The URLs of a member; keeps the old ones when the new cannot be read. */
+/* Sets a peer's URLs. Keeps the old ones if the new ones are unusable. */
 static bool set_urls(struct peer *peer, const char *text)
 {
     struct arena arena = {0};
     struct url_list urls;
     const char *error = peer_parse_urls(peer->transport, &arena, text, &urls);
     if (error != NULL) {
-        if (!peer->remote) { /* strangers don't fill the log */
+        if (!peer->remote) { /* unknown senders must not fill the server log */
             log_warn("peer URLs cannot be used", log_hex("remote-peer-id", peer->id), log_str("urls", text),
                      log_str("error", error));
         }
@@ -48,7 +48,7 @@ static void free_peer(struct loop_later *later)
     free_memory(container_of(later, struct peer, freeing));
 }
 
-/* A member or a remote without connections yet; NULL: its URLs cannot be used. */
+/* Creates a member or a remote, without connecting to it. NULL if its URLs are unusable. */
 static struct peer *new_peer(struct peer_transport *t, uint64_t id, const char *urls, bool remote)
 {
     struct peer *peer = mem_zalloc(sizeof *peer);
@@ -98,8 +98,8 @@ static void become_member(struct peer *peer)
     probe_init(&peer->probe, peer);
 }
 
-/* A remote keeps its posts: a member that joins has sent its own name to the leader before it applies that the leader
- * is a member. */
+/* A remote that becomes a member keeps its queued POSTs. A joining member proposes its own name to the leader before it
+ * has applied the entry that adds the leader. */
 void peer_add(struct peer_transport *t, uint64_t id, const char *urls)
 {
     CHECK(id != RAFT_NONE && id != t->config.member_id, "a member cannot be its own peer");
@@ -140,7 +140,7 @@ void peer_add_remote(struct peer_transport *t, uint64_t id, const char *urls)
     }
 }
 
-/* --- messages that go out ----------------------------------------------------------------------------------------- */
+/* --- outgoing messages -------------------------------------------------------------------------------------------- */
 
 static void send_one(struct peer_transport *t, const struct raft_message *m)
 {
@@ -165,7 +165,7 @@ void peer_send(struct peer_transport *t, const struct raft_message *messages, si
     }
 }
 
-/* --- begin and end ------------------------------------------------------------------------------------------------ */
+/* --- lifecycle ---------------------------------------------------------------------------------------------------- */
 
 static void on_probe(struct loop_timer *timer)
 {
@@ -206,7 +206,7 @@ void peer_set_urls(struct peer_transport *t, const char *urls)
     peer_make_headers(t);
 }
 
-/* Reopening the streams instead would lose messages right after every bootstrap. */
+/* Probes check the new identity. Reopening the streams instead would lose messages right after every bootstrap. */
 void peer_set_identity(struct peer_transport *t, struct peer_identity identity)
 {
     if (identity.history == t->identity.history && identity.fingerprint == t->identity.fingerprint) {
@@ -223,7 +223,7 @@ void peer_set_identity(struct peer_transport *t, struct peer_identity identity)
     }
 }
 
-/* Peers that are freed later must not outlive what they point to. */
+/* Freeing is deferred, and the peers must be freed before the transport that they point to. */
 static void free_peers(struct peer_transport *t)
 {
     while (!list_empty(&t->peers)) {

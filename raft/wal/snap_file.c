@@ -10,13 +10,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* "tmp" first: etcd too removes such leftovers at its start (wal.md "Data dir"). Not all that begins with it is one: a
- * file of that kind may be an image that is being received (server/cluster/snapshot_receive.c). */
+/* The name starts with "tmp", so that etcd also removes leftovers at startup (wal.md "Data dir"). The hyphen tells it
+ * apart from a snapshot that is being received (server/cluster/snapshot_receive.c), which must not be purged. */
 #define TEMPORARY "tmp-"
 
 enum { SUFFIX_AT = 33, NAME_BYTES = 39 }; /* %016x-%016x.snap and the final NUL */
 
-/* --- bytes -------------------------------------------------------------------------------------------------------- */
+/* --- encoding and decoding ---------------------------------------------------------------------------------------- */
 
 /* raftpb.Snapshot{1 data, 2 metadata{1 conf_state, 2 index, 3 term}} in snappb.snapshot{1 crc, 2 data}. */
 void snap_file_encode(struct buffer *out, struct raft_position at, const struct raft_conf_state *conf,

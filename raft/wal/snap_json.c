@@ -12,8 +12,8 @@ enum { EVENTS = 1000 };
 
 struct row {
     char id[17];
-    const struct snap_file_member *member; /* NULL: a removed one */
-    size_t created, set;                   /* indexes of its writes; set 0 = none */
+    const struct snap_file_member *member; /* NULL = a removed member */
+    size_t created, set;                   /* the v2 store indexes of its two writes; set is 0 without attributes */
 };
 
 struct event {
@@ -101,7 +101,7 @@ static void begin_node(struct buffer *out, const char *name, const char *path, s
     buffer_printf(out, ",\"Children\":");
 }
 
-/* A node without children, which is written by one event. */
+/* Writes a node without children, from the event that created it. */
 static void put_leaf(struct document *d, const char *name, size_t index)
 {
     const struct event *e = &d->events[index - 1];
@@ -132,7 +132,7 @@ static size_t first_index(const struct row *rows, size_t count)
     return first;
 }
 
-/* The directories of members and removed members, and the version: the children of /0, by name. */
+/* Writes the node tree. The children of /0 are sorted by name: members, removed_members, version. */
 static void put_tree(struct document *d)
 {
     struct buffer *out = d->out;
@@ -164,7 +164,7 @@ static void put_tree(struct document *d)
     buffer_printf(out, "{}}}}");
 }
 
-/* The history is a ring: event n stands in slot (n - 1) mod 1000. */
+/* The event history is a ring: event n is in slot (n - 1) mod 1000. */
 static void put_events(struct document *d)
 {
     struct buffer *out = d->out;

@@ -104,7 +104,7 @@ uint64_t wal_catalog_recent(const struct wal_catalog *c, size_t bytes)
     uint64_t behind = 0;
     while (at > 0 && behind < bytes) {
         const struct wal_mark *mark = &c->marks[--at], *next = mark + 1;
-        /* The last stretch, and what a segment has behind its last mark, count for nothing. */
+        /* The size of each segment's last stretch is unknown, so it counts as 0. */
         bool known = at + 1 < c->mark_count && next->segment.sequence == mark->segment.sequence;
         behind += known ? next->offset - mark->offset : 0;
     }

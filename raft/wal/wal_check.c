@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "raft/wal/wal_impl.h"
 
-/* Reading begins at marks: in order of index, and of where they stand. */
+/* Marks are ordered both by index and by file position. */
 static void check_marks(const struct wal_catalog *c)
 {
     CHECK(c->first <= c->last + 1 && (c->mark_count > 0 || c->last < c->first), "entries %lu to %lu have no mark",
@@ -21,7 +21,7 @@ void wal_check(const struct wal *w)
     const struct wal_segment *tail = &w->segments[w->segment_count - 1];
     CHECK(w->waiting_bytes == 0 && w->part_count == 0 && !w->state_waits, "something was left out of a sync");
     CHECK(w->offset % 8 == 0, "the WAL position %lu is inside a frame", (unsigned long)w->offset);
-    /* Among old ones a gap may be: their removal isn't synced, so a power loss brings back whichever it likes. */
+    /* Old segments may have gaps: their removal is not synced, so a power loss can bring any of them back. */
     CHECK(w->segment_count == 1 || tail[-1].name.sequence < tail->name.sequence, "segments are out of order");
     CHECK(w->catalog.last <= w->last_index);
     check_marks(&w->catalog);

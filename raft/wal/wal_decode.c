@@ -4,11 +4,11 @@
 #include "raft/codec.h"
 #include "raft/wal/wal_impl.h"
 
-/* No log gets there; what counts on from here would wrap around. */
+/* No real log reaches these limits, and counting on from a higher value could overflow. */
 #define TERM_MAX INT64_MAX
 #define INDEX_MAX INT64_MAX
 
-/* Does the message consist of these fields, each once (bit n of fields: number n)? Optional ones may be missing. */
+/* True if the message has each of `fields` once, and otherwise only `optional` fields. Bit n means field number n. */
 static bool consists_of(struct bytes in, uint32_t fields, uint32_t optional)
 {
     struct wire_field f;
@@ -49,7 +49,7 @@ int wal_decode_entry(struct bytes data, struct raft_entry *entry, struct bytes *
         entry->index == 0 || entry->term == 0 || entry->term > TERM_MAX) {
         return ERR_MALFORMED;
     }
-    /* A change of members without content would be a hard state whose type was damaged. */
+    /* A configuration change without data is really a hard state whose record type is corrupt. */
     return entry->type != RAFT_ENTRY_NORMAL && content->data == NULL ? ERR_MALFORMED : 0;
 }
 

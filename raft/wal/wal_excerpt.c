@@ -7,7 +7,7 @@
 #include <inttypes.h>
 
 struct memory {
-    struct wal_file file; /* first */
+    struct wal_file file;
     struct bytes bytes;
 };
 

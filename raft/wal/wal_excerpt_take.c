@@ -15,12 +15,12 @@
 
 enum {
     HEAD_ROOM = 2 * WAL_FS_BLOCK,
-    HEAD_MIN = 256,        /* as long as it may be by itself */
-    FIRST_READ = 64 << 10, /* where little was written, little is read */
+    HEAD_MIN = 256,        /* an upper bound on the header without filler */
+    FIRST_READ = 64 << 10, /* reads start small, because there may be few new entries */
     LARGEST_READ = 1 << 20,
     END_ROOM = 64,
     LARGE_PAGE = 2 << 20,
-    SMALL_ROOM = 1 << 20, /* few sizes: the system clears what is new */
+    SMALL_ROOM = 1 << 20, /* few distinct buffer sizes, because the kernel must zero new memory */
     USUAL_ROOM = 12 << 20,
 };
 
@@ -29,16 +29,16 @@ struct taking {
     struct wal *w;
     char **reason;
 
-    struct wal_file *file; /* of this segment */
+    struct wal_file *file; /* the open file of `segment` */
     struct wal_name segment;
     uint64_t size;
-    uint64_t read_at; /* in the file: up to there it has been read */
+    uint64_t read_at; /* the file offset of the next read */
     size_t filled, read_bytes;
 
-    size_t at; /* in the room: the next frame */
+    size_t at; /* the buffer offset of the next frame */
     uint64_t offset;
     uint32_t crc;
-    size_t begin, end; /* of the entries that are taken */
+    size_t begin, end; /* the buffer range of the entries taken */
     uint32_t begin_crc, end_crc;
 };
 
@@ -50,7 +50,7 @@ static int fault(struct taking *t, int error, const char *why)
     return error;
 }
 
-/* --- head and end ------------------------------------------------------------------------------------------------- */
+/* --- header and trailer ------------------------------------------------------------------------------------------- */
 
 static void append_record(struct buffer *out, enum wal_record_type type, uint32_t crc, struct bytes data)
 {
@@ -61,16 +61,17 @@ static void append_record(struct buffer *out, enum wal_record_type type, uint32_
     buffer_append(out, "\0\0\0\0\0\0\0", pad);
 }
 
-/* So many bytes behind it leave a sum as it was: the polynomial's order. */
+/* The order of the CRC-32C polynomial: shifting a CRC by this many bytes leaves it unchanged. */
 #define CRC_CIRCLE ((UINT64_C(1) << 31) - 1)
 
-/* The sum that becomes `crc` over these bytes. */
+/* Computes the CRC backwards: returns the seed from which `data` yields `crc`. */
 static uint32_t crc_before(uint32_t crc, struct bytes data)
 {
     return crc32c_join(crc ^ crc32c(0, data.data, data.len), 0, CRC_CIRCLE - data.len);
 }
 
-/* The position's record has a field that nobody knows, which makes the head as long as it has to be. */
+/* Builds the header. Its snapshot record has an unknown field of `filling` bytes, which pads it to the required
+ * length. */
 static void make_head(const struct taking *t, struct wal_metadata metadata, size_t filling, struct buffer *out)
 {
     static const uint8_t zeroes[HEAD_ROOM];
@@ -89,8 +90,8 @@ static void make_head(const struct taking *t, struct wal_metadata metadata, size
     buffer_free(&position);
 }
 
-/* From a block's beginning up to the first entry, over what stands there: entries that are not wanted, or the room that was
- * left. */
+/* Writes the header so that it fills the buffer from a block boundary up to the first entry. It overwrites unwanted
+ * entries or reserved space. */
 static void put_head(struct taking *t, struct wal_metadata metadata)
 {
     struct buffer head = {0};
@@ -121,7 +122,7 @@ static void put_end(struct taking *t)
 
 /* --- frames ------------------------------------------------------------------------------------------------------- */
 
-/* The kernel looks at every page that the disk reads to or writes from: of a large room there are few. */
+/* A large buffer uses huge pages, because the kernel handles each page separately for direct I/O. */
 static uint8_t *allocate(size_t bytes)
 {
     size_t alignment = bytes < LARGE_PAGE ? WAL_FS_BLOCK : LARGE_PAGE;
@@ -172,7 +173,7 @@ static int ensure_buffered(struct taking *t, uint64_t len)
     return error;
 }
 
-/* Goes over the next frame. */
+/* Verifies the next frame and advances past it. */
 static int next_frame(struct taking *t, uint64_t *type)
 {
     struct wal_record record;
@@ -189,7 +190,7 @@ static int next_frame(struct taking *t, uint64_t *type)
         crc32c(t->crc, record.data.data, record.data.len) != record.crc) {
         return fault(t, ERR_CORRUPT_DATA, "a record's checksum doesn't match");
     }
-    if (!wal_record_parses(&record)) { /* its type is not under the checksum */
+    if (!wal_record_parses(&record)) { /* the checksum does not cover the type */
         return fault(t, ERR_CORRUPT_DATA, "a record can't be parsed");
     }
     *type = record.type;
@@ -222,7 +223,8 @@ static int open_segment(struct taking *t, const struct wal_mark *mark)
     return error == 0 ? 0 : fault(t, wal_read_error(error), strerror(-error));
 }
 
-/* From one stretch to the next only other records may stand, such as states: where entries were replaced it ends. */
+/* Advances to the next stretch, over records such as hard states. A replaced entry or a new segment ends the
+ * excerpt. */
 static int skip_to_mark(struct taking *t, const struct wal_mark *mark, bool *ends)
 {
     int error = 0;
@@ -255,7 +257,7 @@ static int take_stretch(struct taking *t, uint64_t due, uint64_t from, uint64_t 
     return error;
 }
 
-/* The stretch that has the entry, up to `to` at most, and the term of its last one. */
+/* Finds the stretch that contains `index`. *until is its last entry, or entry `to` if that comes first. */
 static bool find_stretch(struct taking *t, uint64_t index, uint64_t to, struct wal_mark *mark,
                          struct raft_position *until)
 {

@@ -21,7 +21,7 @@ static bool set_direct(struct wal_fs_append *a, int fd, bool direct)
     return true;
 }
 
-/* EINVAL is how a file system says that it has no direct I/O, or none with such blocks: then without. */
+/* EINVAL means that the file system has no direct I/O, or none with this alignment. Falls back to the page cache. */
 static bool refused(struct wal_fs_append *a, int fd)
 {
     if (errno != EINVAL || !a->direct) {
@@ -31,7 +31,8 @@ static bool refused(struct wal_fs_append *a, int fd)
     return set_direct(a, fd, false);
 }
 
-/* Linux 6.1 and later report it. Trying a small write would not do: btrfs silently sends it through the page cache. */
+/* Returns the direct I/O alignment, which Linux 6.1 and later report. Trying a small write would not work: btrfs
+ * silently sends it through the page cache. */
 static size_t sector_bytes(int fd)
 {
 #ifdef STATX_DIOALIGN
@@ -105,7 +106,7 @@ static int move_window(struct wal_fs_append *a, int fd, uint64_t to)
 
 struct parts {
     const struct iovec *next;
-    size_t used; /* of the next one */
+    size_t used; /* bytes of *next that are already copied */
 };
 
 static void gather(struct parts *parts, uint8_t *to, size_t len)
@@ -131,7 +132,7 @@ static uint64_t bytes_of_all(const struct iovec *iov, size_t count)
     return bytes;
 }
 
-/* --- the face ----------------------------------------------------------------------------------------------------- */
+/* --- writing ------------------------------------------------------------------------------------------------------ */
 
 static bool in_window(const struct wal_fs_append *a, uint64_t offset)
 {

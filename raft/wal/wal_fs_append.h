@@ -16,22 +16,21 @@
 
 enum { WAL_FS_WINDOW = 256 << 10 };
 
-/* Zeroed before. One thread at a time, as the file. */
+/* Zero it before use. Like the file, it is used by one thread at a time. */
 struct wal_fs_append {
-    bool direct, refused; /* the descriptor has O_DIRECT; the file system wants none of it */
+    bool direct, refused; /* the descriptor has O_DIRECT set; the file system does not support O_DIRECT */
     bool large_entries;   /* set by the caller before a write (wal_file.large_entries) */
     bool fresh;           /* the window has not been written to its end */
     size_t sector;        /* the alignment that direct writes need; set with the window */
-    uint8_t *window;      /* NULL: none */
-    size_t len;           /* of what is kept, in whole blocks */
-    uint64_t at;          /* where in the file it stands: a multiple of WAL_FS_WINDOW */
+    uint8_t *window;      /* NULL = none yet */
+    size_t len;           /* the window's length, in whole blocks */
+    uint64_t at;          /* the window's file offset, a multiple of WAL_FS_WINDOW */
 };
 
-/* True: all of it was written, or *error is a negative errno value. False: it is not inside of the file's whole blocks,
- * and not for here. */
+/* Returns true if it handled the write, with 0 or a negative errno value in *error. Returns false if the write extends
+ * past the file's last whole block, so the caller must write it normally. */
 bool wal_fs_append(struct wal_fs_append *a, int fd, const struct iovec *iov, size_t count, uint64_t offset, int *error);
-/* Before anything else is done to the file: it is written in the usual way from there on, and what the window holds is
- * forgotten. */
+/* Turns O_DIRECT off and discards the window. Call it before any other operation on the file, except a sync. */
 void wal_fs_append_end(struct wal_fs_append *a, int fd);
 
 #endif

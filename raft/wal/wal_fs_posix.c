@@ -20,11 +20,11 @@ struct posix_file {
     struct wal_file base;
     int fd;
     bool appended; /* WAL_FS_APPEND */
-    bool direct;   /* WAL_FS_DIRECT, as long as the file system has it */
+    bool direct;   /* WAL_FS_DIRECT, until the file system refuses it */
     struct wal_fs_append append;
 };
 
-/* For all but writing at the end and syncing: from here on the file goes through the page cache again. */
+/* Returns the descriptor after leaving direct append mode. Every operation except appending and syncing needs this. */
 static int plain_fd(struct wal_file *file)
 {
     struct posix_file *posix = (struct posix_file *)file;
@@ -85,8 +85,8 @@ static int posix_sync_dir(const struct wal_fs *fs, const char *path)
     return result(dir_sync(path));
 }
 
-/* btrfs writes to new blocks each time, also where some were allocated, unless a file is told otherwise while it is
- * empty. Other file systems don't know of it. */
+/* btrfs copies on write, even into allocated space, unless the file is marked NOCOW while it is still empty. Other file
+ * systems ignore or refuse the flag. */
 static void write_in_place(int fd)
 {
     int attributes;
@@ -131,8 +131,8 @@ static int posix_size(struct wal_file *file, uint64_t *out)
     return 0;
 }
 
-/* EINVAL is how a file system says that it has no direct I/O, or none with such blocks: then without. So it is behind the
- * last whole block of a file. */
+/* EINVAL means that direct I/O is unsupported or misaligned, as it is after the file's last whole block. Falls back to
+ * the page cache. */
 static bool refused(struct posix_file *file)
 {
     bool was_direct = file->direct && errno == EINVAL;
@@ -188,8 +188,8 @@ static int posix_write(struct wal_file *file, struct iovec *iov, size_t count, u
     return 0;
 }
 
-/* A file system gives a file all that is left before it says that it is too little. Meanwhile nobody else could write,
- * and the store's writes would fail without a reason that can be seen afterwards. */
+/* Checks the free space first, because a failing fallocate takes all that is left. The backend's writes could fail
+ * meanwhile, for no reason that is visible afterwards. */
 static bool room_for(int fd, uint64_t end)
 {
     struct stat st;
@@ -244,7 +244,7 @@ static int posix_lock(struct wal_file *file)
     if (fcntl(plain_fd(file), F_OFD_SETLK, &lock) == 0) {
         return 0;
     }
-    if (errno == EINVAL || errno == ENOLCK) { /* no OFD locks there: as etcd, the older kind */
+    if (errno == EINVAL || errno == ENOLCK) { /* no OFD locks here; fall back to flock, as etcd does */
         return flock(plain_fd(file), LOCK_EX | LOCK_NB) == 0 ? 0 : errno == EWOULDBLOCK ? -EAGAIN : -errno;
     }
     return errno == EACCES ? -EAGAIN : -errno;

@@ -19,13 +19,13 @@ struct opening {
     struct wal_contents *contents;
 
     struct wal_name *names;
-    struct wal_file **files; /* of the same place in names; NULL = not opened (yet) */
+    struct wal_file **files; /* parallel to `names`; NULL = not open */
     size_t count;
 
     size_t at;            /* the segment that is being read */
-    struct wal_scan scan; /* of it */
+    struct wal_scan scan; /* the scan of that segment */
     bool snapshot_met, head_met;
-    uint64_t records; /* read from this segment */
+    uint64_t records; /* records read from this segment */
     uint32_t head_crc;
 };
 
@@ -45,7 +45,7 @@ static int read_fault(struct opening *o, const char *what, struct wal_name name,
     return read_error_is_corruption(-negative_errno) ? ERR_CORRUPT_DATA : error;
 }
 
-/* Refuses the log for what stands at an offset of the segment that is being read. */
+/* Refuses the WAL as corrupt, at an offset in the current segment. */
 static int refuse(struct opening *o, uint64_t offset, const char *why)
 {
     char *path = wal_path(o->w, o->names[o->at]);
@@ -74,7 +74,6 @@ static int open_segment(struct opening *o, size_t i)
     return error == 0 ? 0 : system_fault(o, "lock", o->names[i], error);
 }
 
-/* Begins to read segment i. */
 static int start_scan(struct opening *o, size_t i, uint32_t crc)
 {
     int error = open_segment(o, i);
@@ -86,7 +85,7 @@ static int start_scan(struct opening *o, size_t i, uint32_t crc)
     return error == 0 ? 0 : read_fault(o, "read", o->names[i], error);
 }
 
-/* The next record: 1; 0 at the segment's end (a torn one included, if that may be: *torn); or an error. */
+/* Returns 1 for a record, 0 at the end, or an error. Only the last segment may end in a torn write (*torn). */
 static int next_record(struct opening *o, struct wal_record *record, bool *torn)
 {
     enum wal_scan_result result = wal_scan_next(&o->scan, record);
@@ -157,7 +156,7 @@ static int read_checkpoints(struct opening *o, size_t i, struct checkpoints *c)
     return more;
 }
 
-/* Finds the newest checkpoint at or below the last state's commit. */
+/* Finds the newest checkpoint at or below the commit index of the last hard state. */
 static int find_checkpoint(struct opening *o, struct raft_position *found)
 {
     bool has_commit = false;
@@ -206,8 +205,8 @@ static int take_metadata(struct opening *o, const struct wal_record *record, uin
     return 0;
 }
 
-/* Entries behind a checkpoint are never of an earlier term than it. Those that are were replaced by an image, and so
- * were those that followed them. */
+/* An entry past the checkpoint's index never has a lower term than the checkpoint. If one does, an installed snapshot
+ * superseded it, and also the entries that follow it. */
 static bool replaced_by_snapshot(const struct opening *o, const struct raft_entry *e)
 {
     const struct wal_contents *c = o->contents;
@@ -324,7 +323,7 @@ static int refuse_gap(struct opening *o, bool torn)
     return error;
 }
 
-/* Reads segment i through. At its end *offset and *crc tell where it ended. */
+/* Reads all of segment i. *offset and *crc receive the position and the running CRC at its end. */
 static int read_segment(struct opening *o, size_t i, uint32_t *crc, uint64_t *offset, bool *torn)
 {
     struct wal_record record;
@@ -393,11 +392,11 @@ static int read_all(struct opening *o, uint64_t *offset, bool *torn)
     return 0;
 }
 
-/* --- making the end fit to be written on -------------------------------------------------------------------------- */
+/* --- preparing the tail for writing ------------------------------------------------------------------------------- */
 
-/* Behind the last good record nothing but zeroes may stand. They are written over what is there, so that the blocks
- * stay ours. Then all that was read is synced: a process that was killed may have left it in memory only, and from now
- * on it counts as durable. */
+/* Only zeroes may follow the last good record. The tail is zeroed instead of truncated, so that its space stays
+ * allocated. Then the segment is synced: a killed process may have left records only in the page cache, and from now on
+ * they count as durable. */
 static int prepare_tail(struct opening *o, uint64_t offset)
 {
     struct wal *w = o->w;
@@ -477,7 +476,7 @@ static int make_writable(struct opening *o)
     return 0;
 }
 
-/* --- both together ------------------------------------------------------------------------------------------------ */
+/* --- entry points ------------------------------------------------------------------------------------------------- */
 
 static int list_segments(struct opening *o)
 {
@@ -488,7 +487,7 @@ static int list_segments(struct opening *o)
     return error;
 }
 
-/* What was read becomes the log's. */
+/* Moves the open segments and the state that was read into the WAL object. */
 static void adopt_segments(struct opening *o, uint64_t offset)
 {
     struct wal *w = o->w;

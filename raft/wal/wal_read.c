@@ -11,7 +11,7 @@ struct reading {
     char **reason;
     int (*entry)(void *arg, const struct raft_entry *e);
     void *arg;
-    struct wal_file *file; /* of this segment; NULL = none is open */
+    struct wal_file *file; /* the open segment, with this `sequence`; NULL = none */
     uint64_t sequence;
     struct wal_scan scan;
 };
@@ -24,7 +24,7 @@ static int fault(struct reading *r, const struct wal_mark *mark, uint64_t offset
     return error;
 }
 
-/* Hands on one record if it is the entry that is due. */
+/* If the record is an entry, verifies that its index is *due. Passes it to the callback unless it is before `from`. */
 static int take(struct reading *r, const struct wal_mark *mark, uint64_t offset, const struct wal_record *record,
                 uint64_t from, uint64_t *due)
 {
@@ -55,7 +55,7 @@ static void close_file(struct reading *r)
     }
 }
 
-/* Goes on where the stretch before this one ended, or begins at the mark. */
+/* Positions the scan at the mark. Nothing is reopened if the previous stretch ended there. */
 static int seek_to_mark(struct reading *r, const struct wal_mark *mark)
 {
     const struct wal_fs *fs = r->w->fs;
@@ -75,7 +75,7 @@ static int seek_to_mark(struct reading *r, const struct wal_mark *mark)
     return error == 0 ? 0 : fault(r, mark, 0, wal_read_error(error), strerror(-error));
 }
 
-/* Entries from `from` up to `until`, beginning to read at the mark. */
+/* Reads the entries from..until, starting at the mark. */
 static int read_stretch(struct reading *r, const struct wal_mark *mark, uint64_t from, uint64_t until)
 {
     uint64_t due = mark->index;

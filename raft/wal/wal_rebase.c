@@ -32,13 +32,13 @@ static int write_out(struct copying *c)
     return error == 0 ? 0 : system_fault(c->reason, "write a new segment in", c->to->dir, error);
 }
 
-/* The whole segment is synced before it gets its name, so a marker is true anywhere in it. */
+/* The whole segment is synced before it gets its name, so a sync marker is valid anywhere in it. */
 static int copy_entry(void *arg, const struct raft_entry *e)
 {
     struct copying *c = arg;
     wal_add_entry(c->to, e);
     wal_add_marker(c->to);
-    bool borrows_data = c->to->part_count > 1; /* which is freed when this returns */
+    bool borrows_data = c->to->part_count > 1; /* e's data is freed on return, so write it now */
     return borrows_data || c->to->waiting_bytes >= WRITE_BYTES ? write_out(c) : 0;
 }
 
@@ -73,13 +73,13 @@ static int write_segment(struct wal *old, struct wal *fresh, const struct wal_re
     int error = keeps_entries ? wal_replay(old, at.index + 1, copy_entry, &c, reason) : 0;
     error = error != 0 ? error : write_out(&c);
     if (error != 0) {
-        return c.write_failed ? error : ERR_CORRUPT_DATA; /* entries that cannot be read are damage too */
+        return c.write_failed ? error : ERR_CORRUPT_DATA; /* unreadable entries count as corruption */
     }
     error = fresh->fs->sync(wal_tail(fresh)->file);
     return error == 0 ? 0 : system_fault(reason, "sync a new segment in", fresh->dir, error);
 }
 
-/* `old` goes on as the new log. Other threads may hold a pointer to it. */
+/* Moves the new WAL's state into `old`, because other threads may hold a pointer to `old`. */
 static void adopt(struct wal *old, struct wal *fresh)
 {
     for (size_t i = 0; i < old->segment_count; i++) {
@@ -186,7 +186,7 @@ static int move_old_segments(struct wal *w, const char *dir, char **reason)
     return error == 0 ? 0 : system_fault(reason, "move the old segments out of", w->dir, error);
 }
 
-/* --- both --------------------------------------------------------------------------------------------------------- */
+/* --- entry points ------------------------------------------------------------------------------------------------- */
 
 static int rebase_log(struct wal *w, const struct wal_rebase *rebase, char **reason)
 {

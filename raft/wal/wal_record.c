@@ -34,7 +34,7 @@ bool wal_record_length(uint64_t word, uint64_t *record_bytes, uint64_t *pad_byte
     return (top == 0 || (top > 0x80 && top <= 0x87)) && (*record_bytes + *pad_bytes) % 8 == 0;
 }
 
-/* A number at *p; false if it is none that fits 32 bits. */
+/* Reads a varint at *p and advances past it. False if it is invalid or exceeds 32 bits. */
 static bool take_number(const uint8_t **p, const uint8_t *end, uint32_t *out)
 {
     uint64_t value = 0;
@@ -44,7 +44,7 @@ static bool take_number(const uint8_t **p, const uint8_t *end, uint32_t *out)
     return len > 0 && value <= UINT32_MAX;
 }
 
-/* A record with data as all writers have it: type, sum and data, each once. Nearly all that are read are such. */
+/* The fast path for nearly all records: type, CRC and data, in that order, once each. */
 static bool decode_usual(struct bytes in, struct wal_record *out)
 {
     const uint8_t *p = in.data, *end = p + in.len;

@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* Removes the oldest segment if nobody holds it. ERR_LOCKED: somebody does. */
+/* Removes the oldest segment. Returns ERR_LOCKED if it is locked, by this or another process. */
 static int remove_oldest(struct wal *w)
 {
     CHECK(w->segment_count > 1 && w->segments[1].name.index <= w->checkpoint_index,
@@ -25,7 +25,7 @@ static int remove_oldest(struct wal *w)
         w->fs->close(file);
     }
     if (error == -ENOENT) {
-        error = 0; /* somebody tidied up by hand */
+        error = 0; /* it was already removed by hand */
     }
     if (error != 0 && error != -EAGAIN) {
         wal_fail(&w->reason, 0, "remove %s: %s", path, strerror(-error));
@@ -34,8 +34,8 @@ static int remove_oldest(struct wal *w)
     return wal_error(error);
 }
 
-/* How many segments a checkpoint makes needless: those before the newest one that begins below it (as etcd; the entry
- * at the checkpoint itself stays, so that its term can be compared with the store's). */
+/* Counts the segments that a checkpoint at `index` makes obsolete: as in etcd, those before the newest one that starts
+ * below `index`. The entry at `index` stays, so that its term can be compared with the backend's. */
 static size_t obsolete_segments(const struct wal *w, uint64_t index)
 {
     size_t n = 0;
@@ -72,7 +72,7 @@ void wal_hold(struct wal *w, uint64_t from, uint64_t max_bytes)
     pthread_mutex_unlock(&w->lock);
 }
 
-/* Does somebody need the oldest segment? A disk without room for the next one needs it more. */
+/* True if wal_hold protects the oldest segment. A full disk overrides the hold. */
 static bool is_held(struct wal *w)
 {
     pthread_mutex_lock(&w->lock);

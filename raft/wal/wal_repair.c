@@ -6,7 +6,6 @@
 
 enum { COPY_CHUNK = 1 << 20 };
 
-/* *end = behind the last byte at or after offset that isn't zero; offset if there is none. */
 int wal_repair_find_stale(struct wal_file *file, uint64_t offset, uint64_t *end)
 {
     uint8_t *chunk = mem_alloc(COPY_CHUNK);
@@ -41,7 +40,6 @@ static int copy_file(struct wal_file *from, struct wal_file *to)
     return error != 0 ? error : to->fs->sync(to);
 }
 
-/* Keeps a damaged file as NAME.broken. */
 int wal_repair_keep_copy(struct wal_file *file, const char *path, const char *dir)
 {
     const struct wal_fs *fs = file->fs;
@@ -69,8 +67,7 @@ static int write_zeroes(struct wal_file *file, uint64_t from, uint64_t to)
     return error;
 }
 
-/* Makes everything from offset on read as zeroes. Where the file system can't just say so, only what isn't zero yet is
- * written over: most often that is nothing. */
+/* If the file system cannot zero a range, only the nonzero part is overwritten. Usually there is none. */
 int wal_repair_clear(struct wal_file *file, uint64_t offset, uint64_t size)
 {
     uint64_t stale_end;

@@ -1,4 +1,4 @@
-/* Reads what is left of a damaged WAL, in one pass over all segments (wal.md "Salvage and rebase"). After damage it
+/* Reads what is left of a corrupt WAL, in one pass over all segments (wal.md "Salvage and rebase"). After corruption it
  * resumes at the next sync marker or the next segment. The result is a read-only `struct wal` whose catalog holds the
  * last unbroken run of entries, and whose base is the position before that run. */
 #include "raft/wal/wal_salvage.h"
@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { FEW_BYTES = 4 }; /* far fewer than any two records differ in */
+enum { FEW_BYTES = 4 }; /* tolerated flipped bytes; any two records differ in far more */
 
 struct salvaging {
     struct wal *w;
@@ -17,19 +17,19 @@ struct salvaging {
 
     struct wal_name segment;
     struct wal_scan scan;
-    uint64_t records; /* read from this segment */
+    uint64_t records; /* records read from this segment */
     uint32_t head_crc;
 
-    bool chained;                 /* no damage lies between the last record that was read and the scan's position */
-    bool state_known, end_known;  /* w->state and w->end are up to date; damage may hide changes to both */
+    bool chained;                 /* no corruption between the last record read and the scan's position */
+    bool state_known, end_known;  /* w->state and w->end are up to date; corruption may hide changes to both */
     struct raft_position pending; /* a snapshot record that the commit index does not cover yet */
 
-    uint64_t after; /* of wal_salvage_after; UINT64_MAX = only the last run is wanted */
+    uint64_t after; /* the index given to wal_salvage_after; UINT64_MAX = only the last run is wanted */
     struct {
         bool found;
         struct wal_catalog catalog;
         struct raft_position base, end, snapshot;
-    } earlier; /* the latest run that has the entry after that index and does not end the log */
+    } earlier; /* the latest run that has entry `after` + 1 and does not end the log */
 };
 
 static void record_corruption(struct salvaging *s, uint64_t offset, const char *why)
@@ -97,12 +97,12 @@ static bool contradicts_run(const struct wal *w, struct raft_position at)
     if (term != 0) {
         return term != at.term;
     }
-    /* The damage hides that entry, but terms never fall after it. */
+    /* That entry is lost, but the terms after it cannot be lower than its term. */
     uint64_t later_term = w->base.term != 0 ? w->base.term : wal_term(w, w->base.index + 1);
     return later_term != 0 && later_term < at.term;
 }
 
-/* A snapshot from the leader replaces the whole log. A checkpoint of the member's own leaves it alone. */
+/* A snapshot from the leader replaces the whole log. A local checkpoint leaves the log unchanged. */
 static void accept_snapshot(struct salvaging *s)
 {
     struct raft_position at = s->pending;
@@ -196,7 +196,7 @@ static int take_marker(struct salvaging *s, const struct wal_marker *marker)
     struct wal *w = s->w;
     w->state = marker->state;
     s->state_known = true;
-    /* Two logs that end with the same index and term are equal, so in that case the damage hid no entry. */
+    /* Two logs that end with the same index and term are equal, so in that case the corruption hid no entry. */
     if (marker->last.index != w->end.index || marker->last.term != w->end.term) {
         begin_run(s, marker->last);
     }
@@ -204,7 +204,7 @@ static int take_marker(struct salvaging *s, const struct wal_marker *marker)
     return take_metadata(s, marker->metadata);
 }
 
-/* Returns 0, ERR_MALFORMED if the record is damaged in a way that its checksum does not show, or ERR_INVALID. */
+/* Returns 0, ERR_MALFORMED if the record is corrupt in a way that its checksum does not show, or ERR_INVALID. */
 static int take_record(struct salvaging *s, const struct wal_record *record, const struct wal_mark *place)
 {
     struct wal_metadata ids;
@@ -296,7 +296,7 @@ static bool hides_no_record(struct salvaging *s, const struct stop *stop)
     return not_marker <= FEW_BYTES || not_zero <= FEW_BYTES;
 }
 
-/* No marker follows the stop. */
+/* Handles the end of a segment's records when no sync marker follows them. */
 static void end_segment(struct salvaging *s, const struct stop *stop, bool last)
 {
     s->w->crc = stop->crc;
@@ -332,7 +332,7 @@ static int read_records(struct salvaging *s, bool last)
         s->scan.offset = marker.offset;
         s->scan.crc = marker.crc;
         s->scan.error = 0;
-        s->records += 3; /* past the head */
+        s->records += 3; /* the scan is now past the segment's three header records */
     }
 }
 

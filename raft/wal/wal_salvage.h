@@ -1,4 +1,4 @@
-/* Finds damage in a WAL, reads what is left of it, and replaces it with a log that begins at a later checkpoint
+/* Finds corruption in a WAL, reads what is left of it, and replaces it with a log that begins at a later checkpoint
  * (wal.md "Sync markers", "Salvage and rebase"). `reason` is as in wal.h. */
 #ifndef RAFT_WAL_WAL_SALVAGE_H
 #define RAFT_WAL_WAL_SALVAGE_H
@@ -8,29 +8,29 @@
 /* --- a closed log ------------------------------------------------------------------------------------------------- */
 
 struct wal_salvage {
-    char *damage; /* the first damage, with file and offset; NULL if there is none (a torn tail is not damage) */
+    char *damage; /* the first corruption, with file and offset; NULL if none (a torn tail does not count) */
     bool has_metadata;
     struct wal_metadata metadata;
 
-    /* The log still tells the member's term, vote and last index. If this is false, the member may have promised more
-     * than the fields below say: they describe the last readable part, and serve only for reports. */
+    /* The WAL still proves the member's term, vote and last index. If this is false, the member may have promised more
+     * than the fields below say. They then describe the last readable part, and serve only for reports. */
     bool end_intact;
     struct raft_hard_state hard_state; /* all zero for a member that has never had a term */
     /* The unbroken run of valid entries that ends the log. It is empty if first_index is last_index + 1. Entries below
-     * first_index were released, replaced by a snapshot, or lost to the damage. */
+     * first_index were released, replaced by a snapshot, or lost to corruption. */
     uint64_t first_index, last_index;
     /* The newest readable checkpoint that the commit index covers; index 0 if there is none. It may be below the run. */
     struct raft_position snapshot;
 
-    bool has_first_term_checkpoint; /* as a restore writes it: its data is in no entry */
+    bool has_first_term_checkpoint; /* a restore writes such a checkpoint, whose data no entry holds */
 
     struct wal *log; /* private */
 };
 
-/* Reads every segment of a log, damaged or not. It changes nothing and takes no lock. An unreadable block and a
- * missing or truncated segment count as damage. Returns 0 (free *out with wal_salvage_free), ERR_ABSENT if there is no
- * log, ERR_INVALID if the segments are of different members, or ERR_IO if a failure says nothing about the files,
- * such as EACCES. */
+/* Reads every segment of a log, corrupt or not. It changes nothing and takes no lock. An unreadable block and a missing
+ * or truncated segment count as corruption. Returns 0 (free *out with wal_salvage_free), ERR_ABSENT if there is no log,
+ * ERR_INVALID if the segments are of different members, or ERR_IO if a failure says nothing about the files, such as
+ * EACCES. */
 int wal_salvage(const struct wal_config *config, struct wal_salvage *out, char **reason);
 /* The same, but if a gap lies between entry `index` + 1 and the end of the log, the run and the checkpoint are those
  * before the gap, and end_intact is false. *end_index is the last index that the log mentions. */
@@ -67,8 +67,8 @@ int wal_rebase(struct wal_salvage *salvage, const struct wal_rebase *rebase, cha
 
 /* --- an open log -------------------------------------------------------------------------------------------------- */
 
-/* wal_rebase for an open log, on the thread that owns it. The hard state comes from memory, and only the entries after
- * the checkpoint are read. After a failure other than ERR_IO, the log remains usable. */
+/* wal_rebase for an open WAL, on the thread that owns it. The hard state comes from memory, and only the entries after
+ * the checkpoint are read. After a failure other than ERR_IO, the WAL remains usable. */
 int wal_rebase_open(struct wal *w, const struct wal_rebase *rebase, char **reason);
 
 struct wal_segment_file {
@@ -82,7 +82,7 @@ struct wal_segment_file {
 int wal_list_segments(struct wal *w, struct wal_segment_file **out, size_t *count, char **reason);
 void wal_segment_files_free(struct wal_segment_file *segments, size_t count);
 
-/* Verifies a listed segment. It opens the file through `fs` without flags, and reads forwards in pieces of about 1 MiB
+/* Verifies a listed segment. It opens the file through `fs` without flags, and reads forwards in chunks of about 1 MiB
  * that are not aligned. *crc carries the checksum from one segment to the next: pass 0 for the first one and after any
  * error. Any thread. Returns 0; ERR_CORRUPT_DATA, also for an unreadable block; ERR_ABSENT if the segment has been
  * released since; or ERR_IO for any other failure of `fs`, such as -ECANCELED. */

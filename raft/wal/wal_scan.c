@@ -23,7 +23,7 @@ void wal_scan_close(struct wal_scan *s)
     buffer_free(&s->window);
 }
 
-/* The len bytes at offset, which lie inside of the file. NULL: could not be read. */
+/* Returns the `len` bytes at `offset`, which must be inside the file. NULL if the read fails. */
 static const uint8_t *bytes_at(struct wal_scan *s, uint64_t offset, size_t len)
 {
     if (offset >= s->window_offset && offset + len <= s->window_offset + s->window.len) {
@@ -44,7 +44,7 @@ static const uint8_t *bytes_at(struct wal_scan *s, uint64_t offset, size_t len)
         s->error = s->file->fs->read(s->file, to, len, offset, &got);
     }
     if (s->error == 0 && got < len) {
-        s->error = -EIO; /* it became shorter under our hands */
+        s->error = -EIO; /* the file was truncated during the scan */
     }
     if (s->error != 0) {
         return NULL;
@@ -53,7 +53,7 @@ static const uint8_t *bytes_at(struct wal_scan *s, uint64_t offset, size_t len)
     return to;
 }
 
-/* Takes the frame at an offset apart, if a whole one fits. *end: behind its padding. */
+/* Decodes the frame at `offset`, if there is a plausible one. *end is the offset after its padding. */
 static bool frame_at(struct wal_scan *s, uint64_t offset, struct wal_record *record, uint64_t *end)
 {
     uint64_t n, pad;
@@ -66,7 +66,7 @@ static bool frame_at(struct wal_scan *s, uint64_t offset, struct wal_record *rec
         return false;
     }
     *end = offset + 8 + n + pad;
-    /* Look at the record's first fields before reading all of it: most of what is tried here is no record. */
+    /* Check the first fields before reading the whole record, because most offsets that are tried hold none. */
     p = n < 4 ? NULL : bytes_at(s, offset + 8, 4);
     if (p == NULL || p[0] != 0x08 || p[2] != 0x10) {
         return false;
@@ -76,7 +76,7 @@ static bool frame_at(struct wal_scan *s, uint64_t offset, struct wal_record *rec
            record->type <= WAL_RECORD_SNAPSHOT;
 }
 
-/* Do two records, of which the second continues the first's checksum, begin behind offset and before end? */
+/* True if a record starts between `offset` and region_end, and the record after it continues its CRC chain. */
 static bool records_follow(struct wal_scan *s, uint64_t offset, uint64_t region_end)
 {
     for (offset += 8; offset < region_end && s->error == 0; offset += 8) {
@@ -103,7 +103,7 @@ static enum wal_scan_result classify_overrun(struct wal_scan *s)
     return more ? WAL_SCAN_CORRUPT : WAL_SCAN_TORN;
 }
 
-/* The record is whole, but bad: a crash or damage? `in` is not valid any more afterwards. */
+/* Decides whether a complete but invalid record is a torn write or corruption. Invalidates `in`. */
 static enum wal_scan_result classify_bad_record(struct wal_scan *s, struct bytes in, const char *fault)
 {
     s->fault = fault;
@@ -118,7 +118,7 @@ static enum wal_scan_result classify_bad_record(struct wal_scan *s, struct bytes
     return more ? WAL_SCAN_CORRUPT : WAL_SCAN_TORN;
 }
 
-/* Has this type of record data exactly when it should? */
+/* A CRC record has no data, and every other type has some. */
 static bool has_its_data(const struct wal_record *r)
 {
     return (r->data.data != NULL) == (r->type != WAL_RECORD_CRC);

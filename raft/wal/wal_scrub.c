@@ -130,7 +130,7 @@ int wal_check_segment(const struct wal_fs *fs, const struct wal_segment_file *se
     }
     error = wal_scan_open(&scan, file, 0, segment->follows ? *crc : 0);
     if (segment->last && scan.size > segment->bytes) {
-        scan.size = segment->bytes; /* the writer is at work after this */
+        scan.size = segment->bytes; /* the WAL thread may be writing past this point */
     }
     error = error != 0 ? system_fault(segment, 0, error, reason) : check_records(&scan, segment, reason);
     *crc = error == 0 ? scan.crc : 0;

@@ -16,10 +16,10 @@
 #include <stdlib.h>
 
 enum {
-    COPY_BYTES = 4096, /* data up to here is copied: an iovec costs more */
+    COPY_BYTES = 4096, /* data up to this size is copied, which is cheaper than an iovec */
     FRAME_EXTRA = WAL_RECORD_HEAD_MAX + RAFT_ENTRY_HEAD_MAX + 8,
-    GROW_BYTES = 1 << 20,   /* a segment that must exceed its nominal size grows by this at least */
-    FLUSH_BYTES = 16 << 20, /* more than this doesn't wait for a sync */
+    GROW_BYTES = 1 << 20,   /* the minimum growth of a segment beyond its nominal size */
+    FLUSH_BYTES = 16 << 20, /* more pending data than this is written without waiting for a sync */
     RECENT_ENTRIES = 256,   /* the span of the moving average of entry sizes */
 };
 
@@ -34,7 +34,7 @@ static void add_part(struct wal *w, struct wal_part part)
     w->parts[w->part_count++] = part;
 }
 
-/* Room for len staged bytes, which become part of what waits. */
+/* Adds `len` staged bytes to the pending write, and returns them for the caller to fill. */
 static uint8_t *stage(struct wal *w, size_t len)
 {
     struct wal_part *last = w->part_count == 0 ? NULL : &w->parts[w->part_count - 1];
@@ -49,7 +49,7 @@ static uint8_t *stage(struct wal *w, size_t len)
     return p;
 }
 
-/* A record whose data is head followed by body. */
+/* Adds a record whose data is `head` followed by `body`. */
 static void add_record(struct wal *w, enum wal_record_type type, struct bytes head, struct bytes body)
 {
     uint8_t frame[WAL_RECORD_HEAD_MAX];
@@ -151,7 +151,7 @@ void wal_begin_segment(struct wal *w, uint32_t previous_crc, bool first)
 
 /* --- space -------------------------------------------------------------------------------------------------------- */
 
-/* Tells other threads how much room there is. */
+/* Publishes the remaining space for wal_space. */
 void wal_update_space(struct wal *w)
 {
     struct wal_space space = {UINT64_MAX, UINT64_MAX};
@@ -165,7 +165,7 @@ void wal_update_space(struct wal *w)
     pthread_mutex_unlock(&w->lock);
 }
 
-/* The log can't go on: what the file holds now is not known. */
+/* Makes every further write fail, because the file's contents are now unknown. */
 static int fail_permanently(struct wal *w, const char *what, struct wal_name name, uint64_t offset, int negative_errno)
 {
     char *path = wal_path(w, name);
@@ -177,7 +177,7 @@ static int fail_permanently(struct wal *w, const char *what, struct wal_name nam
 
 static int cut(struct wal *w);
 
-/* Makes the open segment long enough for `bytes` more behind what waits. */
+/* Allocates space for `bytes` more after the pending write. */
 static int make_room(struct wal *w, uint64_t bytes)
 {
     uint64_t end = w->offset + w->waiting_bytes + bytes;
@@ -201,7 +201,7 @@ static int make_room(struct wal *w, uint64_t bytes)
     if (w->next == NULL || w->offset + w->waiting_bytes == 0) {
         return ERR_DISK_FULL;
     }
-    /* The next segment has its space already: go over to it before this one is full. */
+    /* The next segment is already allocated, so switch to it early. */
     int status = wal_sync(w);
     if (status == 0 && w->next != NULL) {
         status = cut(w);
@@ -209,8 +209,8 @@ static int make_room(struct wal *w, uint64_t bytes)
     return status != 0 ? status : make_room(w, bytes);
 }
 
-/* Makes room for `bytes` and begins with the marker that is due. Only one marker may follow a sync: a second one
- * could survive a crash that loses the first, and would make that torn write look like corruption. */
+/* Allocates `bytes` and adds the sync marker if one is due. Only one marker may follow a sync: a second one could
+ * survive a crash that loses the first, and would make that torn write look like corruption. */
 static int begin_save(struct wal *w, uint64_t bytes)
 {
     int error = make_room(w, WAL_MARKER_MAX + bytes);
@@ -224,8 +224,8 @@ static int begin_save(struct wal *w, uint64_t bytes)
 
 /* --- saving ------------------------------------------------------------------------------------------------------- */
 
-/* A checkpoint may have gone by saves that wait for space, and then knows of more that is committed than they do:
- * readers believe only checkpoints that the last commit index covers. */
+/* The commit index never decreases here. A checkpoint may have overtaken saves that waited for disk space, and readers
+ * ignore a checkpoint that the last commit index does not cover. */
 static void take_state(struct wal *w, struct raft_hard_state state)
 {
     state.commit = state.commit > w->state.commit ? state.commit : w->state.commit;
@@ -240,7 +240,7 @@ int wal_save(struct wal *w, const struct raft_entry *entries, size_t count, cons
     if (w->dead) {
         return ERR_IO;
     }
-    uint64_t bytes = FRAME_EXTRA; /* of the state */
+    uint64_t bytes = FRAME_EXTRA; /* for the hard state */
     for (size_t i = 0; i < count; i++) {
         bytes += FRAME_EXTRA + raft_entry_bytes(&entries[i]);
     }
@@ -263,7 +263,7 @@ int wal_save(struct wal *w, const struct raft_entry *entries, size_t count, cons
     return w->waiting_bytes > FLUSH_BYTES ? wal_flush(w) : 0;
 }
 
-/* Carries what waits out to a file. */
+/* Writes the pending parts to `file`, without syncing. */
 int wal_write_waiting(struct wal *w, struct wal_file *file)
 {
     if (w->part_count == 0) {
@@ -336,7 +336,7 @@ int wal_write_marker(struct wal *w)
     if (w->marker_due) {
         wal_add_marker(w);
     }
-    return write_tail(w); /* a new commit index goes on waiting, so that the marker is the last record */
+    return write_tail(w); /* a pending hard state is left out, so that the marker is the last record */
 }
 
 static int sync_tail(struct wal *w)
@@ -389,8 +389,8 @@ int wal_save_snapshot(struct wal *w, struct raft_position at, const struct raft_
     pthread_mutex_lock(&w->lock);
     wal_catalog_snapshot(&w->catalog, at);
     pthread_mutex_unlock(&w->lock);
-    /* Readers believe only checkpoints that the log's commit covers; and a commit index only if the log reaches it, as
-     * behind an image it does by the record before. Torn between the two, the checkpoint is not there yet. */
+    /* Readers ignore a checkpoint above the commit index, and refuse a commit index past the end of the log. So the
+     * commit index is raised after the snapshot record. A torn write between the two only loses the checkpoint. */
     if (w->state.commit < at.index && w->state.term != 0) {
         w->state.commit = at.index;
         w->state_waits = true;
@@ -404,7 +404,7 @@ int wal_save_snapshot(struct wal *w, struct raft_position at, const struct raft_
 
 /* --- segments ----------------------------------------------------------------------------------------------------- */
 
-/* A new segment under its temporary name: allocated and locked. Failing harms nothing. ERR_DISK_FULL, ERR_IO. */
+/* Creates, allocates and locks a segment under its temporary name. A failure (ERR_DISK_FULL, ERR_IO) is harmless. */
 int wal_create_next(struct wal *w, struct wal_file **out)
 {
     char *path = mem_printf("%s/%" PRIu64 ".tmp", w->dir, w->prepared % 2);
@@ -448,9 +448,8 @@ int wal_prepare(struct wal *w)
     return error;
 }
 
-/* Goes over to the next segment (wal.md "Cut"): everything before is durable; the new one is complete under its
- * temporary name before it gets its own. As long as it can't be had the old one just
- * grows on. */
+/* Switches to the next segment (wal.md "Cut"). The old segment is synced first, and the new one gets its final name
+ * only when its header is durable. If no new segment can be created, the old one keeps growing. */
 static int cut(struct wal *w)
 {
     CHECK(w->waiting_bytes == 0 && w->offset == w->synced_bytes, "a segment must be synced before it is cut");

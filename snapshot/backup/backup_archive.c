@@ -9,12 +9,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define MUCH ((size_t)2 << 20) /* the next segment comes soon */
+#define MUCH ((size_t)2 << 20) /* after a segment this large the next comes soon, so the buffers are kept */
 
-/* Where more than so many bytes are written a second, the members need their time for other things than packing. */
+/* Above this write rate, in bytes per second, segments are not compressed, because the member needs its CPU. */
 #define PACKED_A_SECOND ((uint64_t)4 << 20)
 
-/* In percent of the size: the log's own frames alone bring it to three quarters. Of a small one nobody asks. */
+/* A segment above SMALL is compressed only if it shrinks to this percentage. The WAL's framing alone yields about
+ * 75. */
 #define WORTH_IT 66
 #define SMALL ((size_t)64 << 10)
 
@@ -24,7 +25,7 @@ void backup_archive_free(struct backup_archive *a)
     buffer_free(&a->packed);
 }
 
-/* --- where it ends ------------------------------------------------------------------------------------------------ */
+/* --- finding the end of the archive ------------------------------------------------------------------------------- */
 
 static void go_to_segment(struct backup_archive *a, const struct backup_segment *segment)
 {
@@ -49,7 +50,7 @@ static void set_need(struct backup_archive *a, enum backup_need need, uint64_t g
     snprintf(a->why, sizeof a->why, "%s", why);
 }
 
-/* After the last segment, if this member's log still has what follows it. Otherwise after the newest backup. */
+/* Continues after the last segment if this member's WAL has the next entry, and otherwise after the newest backup. */
 static void find_end(struct backup_archive *a, const struct backup_lineage *lineage,
                      const struct backup_manifest *backup)
 {
@@ -102,7 +103,7 @@ int backup_archive_find_end(struct backup_archive *a, uint64_t committed)
     return error;
 }
 
-/* --- a segment ---------------------------------------------------------------------------------------------------- */
+/* --- writing a segment -------------------------------------------------------------------------------------------- */
 
 static int log_failed(struct backup_archive *a, int error, char *reason)
 {
@@ -117,8 +118,8 @@ static bool is_packed(struct bytes segment, int64_t seconds)
            (segment.len <= PACKED_A_SECOND * (uint64_t)(1 + seconds) && zstd_percent(segment) <= WORTH_IT);
 }
 
-/* A restore that starts from a backup at the segment's start does not read the previous segment. Without this moment it
- * would go on to the next one, past the requested time. Returns a heap array. */
+/* Prepends the moment at which the segment starts, and returns a heap array. A restore from a backup at that point does
+ * not read the previous segment, and without this moment it would replay past the requested time. */
 static struct backup_moment *with_start(const struct backup_archive *a, const struct backup_moment *moments,
                                         size_t *count)
 {
@@ -130,7 +131,7 @@ static struct backup_moment *with_start(const struct backup_archive *a, const st
     return all;
 }
 
-/* The segment ends at the last moment that it has room for. */
+/* Stores the excerpt as a segment, with the moments that it covers. */
 static int put(struct backup_archive *a, uint32_t proof_before, const struct backup_moment *moments, size_t count)
 {
     const struct wal_excerpt *x = &a->excerpt;

@@ -17,27 +17,27 @@
 #include <stdlib.h>
 #include <time.h>
 
-#define OURS "kedge-" /* what all names here begin with */
+#define OURS "kedge-" /* the start of all of kedge's object names */
 
 enum {
     PART_BYTES = 16 << 20,
-    PARTS = 10000, /* that an upload may have */
+    PARTS = 10000, /* S3's limit per upload */
     LIST_MAX = 16 << 20,
-    PAGES = 10000,   /* of a list, a thousand names each */
+    PAGES = 10000,   /* limit on the pages of a listing, with 1,000 names each */
     TAIL_BYTES = 32, /* a snapshot ends in its SHA-256 */
     UPLOAD_BYTES = 2048,
-    COMPLETE_S = 900, /* a store may put the parts together before it answers */
-    OLD_S = 86400,    /* nobody writes for so long */
+    COMPLETE_S = 900, /* the server may assemble the parts before it responds */
+    OLD_S = 86400,    /* an upload this old has been abandoned */
     TIME_BYTES = 32,
     OWN_HEADERS = 4,
 };
 
 struct bucket {
-    struct backup_target target; /* first */
+    struct backup_target target; /* must be the first field */
     struct object_store *store;
-    char *name;                /* what is written; NULL = nothing is */
-    char upload[UPLOAD_BYTES]; /* "" = it is complete */
-    struct buffer part, parts; /* not sent yet; the list of those that are, as XML */
+    char *name;                /* the object being written; NULL = none */
+    char upload[UPLOAD_BYTES]; /* the upload ID; "" once the upload is complete */
+    struct buffer part, parts; /* the data not sent yet; the XML list of the parts sent */
     unsigned part_count;
     uint64_t written;
     uint8_t tail[TAIL_BYTES]; /* the last bytes written, right-aligned */
@@ -62,7 +62,7 @@ static int ask(struct bucket *b, const struct object_request *request)
     return error;
 }
 
-/* How a new object is kept: as the target's URL says. */
+/* Sets the encryption and object lock headers that the target's URL requests. Returns their number. */
 static size_t put_headers(const struct bucket *b, struct object_pair headers[OWN_HEADERS], char until[TIME_BYTES])
 {
     const struct object_url *url = object_store_url(b->store);
@@ -84,7 +84,7 @@ static size_t put_headers(const struct bucket *b, struct object_pair headers[OWN
     return count;
 }
 
-/* Something was stored: does the bucket keep what is removed? */
+/* After an upload, logs once if the bucket has versioning, because deleting a backup then frees no space. */
 static void look_for_versions(struct bucket *b)
 {
     struct bytes version = object_store_header(b->store, "x-amz-version-id");
@@ -98,7 +98,7 @@ static void look_for_versions(struct bucket *b)
 
 /* --- reading ------------------------------------------------------------------------------------------------------ */
 
-/* The name of an object of this folder in a <Key>; NULL if it is another's. */
+/* Strips the target's prefix from an object key. NULL if the object is not one of kedge's under that prefix. */
 static const char *name_in(const struct bucket *b, const char *key)
 {
     const char *path = object_store_url(b->store)->path;
@@ -231,7 +231,7 @@ static void close_source(struct backup_target *target, struct snapshot_source *s
     object_reader_close(&of(target)->reader);
 }
 
-/* --- small things ------------------------------------------------------------------------------------------------- */
+/* --- small objects ------------------------------------------------------------------------------------------------ */
 
 static int put(struct backup_target *target, const char *name, struct bytes content)
 {
@@ -253,7 +253,7 @@ static int remove_item(struct backup_target *target, const char *name)
     return error == ERR_ABSENT ? 0 : error;
 }
 
-/* --- a large thing ------------------------------------------------------------------------------------------------ */
+/* --- multipart uploads -------------------------------------------------------------------------------------------- */
 
 static void drop(struct bucket *b)
 {
@@ -289,11 +289,12 @@ static int create_upload(struct bucket *b, const char *name)
     b->name = mem_strdup(name);
     b->part_count = 0;
     b->written = 0;
-    buffer_reserve(&b->part, PART_BYTES); /* once: it doesn't grow */
+    buffer_reserve(&b->part, PART_BYTES); /* the buffer never has to grow */
     return 0;
 }
 
-/* Sets b->may_delete. If the server refuses to tell (it does without s3:ListBucket), the name is neither free nor taken. */
+/* Checks whether the name exists, and sets b->may_delete. Without s3:ListBucket the server may refuse to say, and the
+ * name then counts as neither free nor taken. */
 static int look_up(struct bucket *b, const char *name, bool *taken)
 {
     const struct object_request request = {.method = "HEAD", .name = name};
@@ -417,7 +418,7 @@ static int finish(struct backup_target *target)
         return error == ERR_ABSENT ? ERR_IO : error;
     }
     b->upload[0] = '\0';
-    buffer_free(&b->part); /* reading it back takes memory too */
+    buffer_free(&b->part); /* reading the object back needs memory too */
     return 0;
 }
 
@@ -428,7 +429,7 @@ static int commit(struct backup_target *target)
     return 0;
 }
 
-/* upload: NULL = the object itself. */
+/* Aborts a multipart upload, or deletes the object if `upload` is NULL. */
 static int give_up(struct bucket *b, const char *name, const char *upload)
 {
     struct object_pair query = {"uploadId", upload};
@@ -443,7 +444,7 @@ static void abort_writing(struct backup_target *target)
     if (b->name == NULL) {
         return;
     }
-    atomic_store(&target->stop, false); /* what was to be stopped has ended */
+    atomic_store(&target->stop, false); /* the canceled operation has ended, and the cleanup must run */
     bool complete = b->upload[0] == '\0';
     int error = complete && !b->may_delete && !CANARY(FAILED_SAVE_DELETES)
                     ? 0
@@ -455,7 +456,7 @@ static void abort_writing(struct backup_target *target)
     drop(b);
 }
 
-/* --- what died ---------------------------------------------------------------------------------------------------- */
+/* --- abandoned uploads -------------------------------------------------------------------------------------------- */
 
 static bool is_old(struct bytes upload)
 {
@@ -465,7 +466,7 @@ static bool is_old(struct bytes upload)
     return rfc3339_parse(text, &begun_s, &ignored) != NULL && begun_s < time(NULL) - OLD_S;
 }
 
-/* Its failure is no backup's: a store may not have such lists, or not show them. */
+/* Aborts old uploads. A failure does not fail the backup, because a server may not support or allow listing them. */
 static int sweep(struct backup_target *target)
 {
     struct bucket *b = of(target);

@@ -4,7 +4,7 @@
 
 #include "snapshot/backup/backup_target.h"
 
-/* As backup_bucket_new, but gives up sooner on a server that has never responded. */
+/* As backup_bucket_new, but fails sooner if the server has never responded. */
 struct backup_target *backup_bucket_new_interactive(const char *url, const char *credentials);
 
 /* As ops->begin, but the name may be taken: ops->finish then replaces that object atomically, and ops->abort never

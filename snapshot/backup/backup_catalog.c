@@ -83,7 +83,7 @@ static int compare_backups(const void *left, const void *right)
     return a->lineage.id != b->lineage.id ? COMPARE(a->lineage.id, b->lineage.id)
            : a->revision != b->revision   ? COMPARE(b->revision, a->revision)
            : a->index != b->index         ? COMPARE(b->index, a->index)
-                                          : strcmp(b->name, a->name); /* the same state: the later name first */
+                                          : strcmp(b->name, a->name); /* the same state: later name first */
 }
 
 static int compare_segments(const void *left, const void *right)

@@ -7,19 +7,19 @@
 #include "snapshot/backup/backup_segment.h"
 
 struct backup_lineage {
-    /* Its id and, if it has a manifest, its origin. Files of older releases get a lineage too (backup_legacy.h). */
+    /* The ID and, if there is a manifest, the origin. Files of older releases get a lineage too (backup_legacy.h). */
     struct kv_lineage about;
     uint64_t cluster_id;
-    /* Newest first, by their place in the log and never by the clock. A manifest without its snapshot is marked corrupt. */
+    /* Newest first, by log position and never by the clock. A manifest without its snapshot is marked corrupt. */
     struct backup_manifest *backups;
     size_t backup_count;
-    struct backup_segment *segments; /* by first entry */
+    struct backup_segment *segments; /* sorted by first entry */
     size_t segment_count;
     struct backup_point end; /* the highest index, revision and time that any of its files has */
 };
 
 struct backup_catalog {
-    struct backup_lineage *lineages; /* by start time, which only decides the order in which they are shown */
+    struct backup_lineage *lineages; /* sorted by start time, which matters only for display */
     size_t count;
     const char **unreadable; /* for each manifest that cannot be used: "NAME: why" */
     size_t unreadable_count;
@@ -29,7 +29,7 @@ struct backup_catalog {
     struct arena arena; /* private */
 };
 
-/* 0, or the error of the listing. Free the catalog in both cases. */
+/* Returns 0, or the error from listing the destination. Free the catalog in both cases. */
 int backup_catalog_read(struct backup_store *store, struct backup_catalog *out);
 void backup_catalog_free(struct backup_catalog *catalog);
 

@@ -13,7 +13,7 @@
 
 struct walk {
     struct backup_chain *chain;
-    struct raft_position at; /* within the segment, which may overlap what the chain has already */
+    struct raft_position at; /* the position in the segment, which may overlap what the chain already has */
     uint32_t proof;
     bool other_history, stopped;
 };
@@ -89,7 +89,7 @@ int backup_chain_read(struct backup_chain *chain, const struct backup_segment *s
     return error;
 }
 
-/* Without a key, the name says what the segment continues. */
+/* Advances over an encrypted segment without a key, using only the proofs and the CRC in its name. */
 static int step_over(struct backup_chain *chain, const struct backup_segment *segment)
 {
     if (segment->first == chain->at.index + 1 && backup_proofs_differ(segment->proof_before, chain->proof)) {

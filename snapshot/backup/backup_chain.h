@@ -9,13 +9,13 @@
 struct backup_chain {
     struct backup_store *store;
     const struct age_keys *keys; /* may be NULL */
-    /* Each may be NULL. `content` comes before the entries of its segment; `entry` gets each entry after `at` once, and
-     * stops the walk by returning something other than 0. */
+    /* Optional callbacks. `content` is called for each segment before its entries. `entry` is called once for each
+     * entry after `at`, and stops the walk by returning nonzero. */
     void (*content)(struct backup_chain *chain, const struct backup_content *content);
     int (*entry)(struct backup_chain *chain, const struct raft_entry *entry);
 
     struct raft_position at; /* the last entry so far; term 0 = unknown */
-    uint32_t proof;          /* of the history up to it */
+    uint32_t proof;          /* the proof of the history up to `at` (backup_proof.h) */
 };
 
 void backup_chain_start(struct backup_chain *chain, const struct backup_manifest *backup);
@@ -24,10 +24,10 @@ void backup_chain_start(struct backup_chain *chain, const struct backup_manifest
 int backup_chain_read(struct backup_chain *chain, const struct backup_segment *segment);
 
 struct backup_verified {
-    size_t segments;  /* that were read */
+    size_t segments;  /* how many were read */
     size_t encrypted; /* files of which only the stored bytes could be checked, for lack of a key */
     bool snapshot_good, snapshot_corrupt;
-    char damage[256]; /* of the snapshot */
+    char damage[256]; /* what is corrupt in the snapshot */
 };
 
 /* Reads the snapshot as a restore would and compares it with its manifest, then reads the segments up to the next backup.

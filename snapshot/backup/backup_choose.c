@@ -6,7 +6,7 @@
 
 /* --- ancestry ----------------------------------------------------------------------------------------------------- */
 
-/* Only a parent whose history this lineage is known to continue. */
+/* Returns the parent only if this lineage is known to continue its history; otherwise NULL. */
 static const struct backup_lineage *parent_of(const struct backup_catalog *catalog,
                                               const struct backup_lineage *lineage)
 {
@@ -43,13 +43,13 @@ static bool took_place_of(const struct backup_lineage *child, const struct backu
 static bool replaces(const struct backup_lineage *child, const struct backup_lineage *parent,
                      struct backup_restore_goal aim)
 {
-    if (child->about.origin == KV_LINEAGE_UPGRADE) { /* one log: older members wrote on until they were upgraded too */
+    if (child->about.origin == KV_LINEAGE_UPGRADE) { /* both share one log during a rolling upgrade */
         return child->end.index >= parent->end.index && child->end.revision >= parent->end.revision;
     }
     const struct backup_point *seen = &child->backups[0].parent_end;
     bool kept_running = parent->end.index > seen->index || parent->end.time_s > seen->time_s;
     bool has_more = parent->end.revision > child->about.fork_revision;
-    /* A revision after the fork exists in both. */
+    /* --force-new-cluster drops the parent's later revisions, but a request for one of them is ambiguous. */
     bool given_up =
         child->about.origin == KV_LINEAGE_FORCE_NEW && (aim.revision == 0 || aim.revision > parent->end.revision);
     return took_place_of(child, parent) && !kept_running && (!has_more || given_up);
@@ -79,7 +79,7 @@ static bool starts_after(const struct backup_lineage *lineage, struct backup_res
                            : aim.revision != 0 && aim.revision <= lineage->about.fork_revision;
 }
 
-/* From the head to the ancestor that the aim belongs to. Returns the length; `path` has room for all lineages. */
+/* Stores the lineages from `head` back to the one that contains `aim` in `path`, and returns their number. */
 static size_t path_to(const struct backup_catalog *catalog, const struct backup_lineage *head,
                       struct backup_restore_goal aim, const struct backup_lineage **path)
 {
@@ -117,7 +117,7 @@ uint64_t backup_bump(const struct backup_catalog *catalog, const struct backup_l
     return (((uint64_t)(highest - revision) + step / 2) / step + 1) * step;
 }
 
-/* --- texts -------------------------------------------------------------------------------------------------------- */
+/* --- messages ----------------------------------------------------------------------------------------------------- */
 
 const char *backup_origin_text(struct arena *arena, const struct backup_lineage *lineage)
 {
@@ -159,7 +159,8 @@ struct choosing {
     const struct backup_lineage **path;
 };
 
-/* If the ancestor cannot give the point, a descendant's backup may still have it in its own history. */
+/* Tries the oldest lineage on the path first. If that fails, a descendant's backup may have the point in its
+ * history. */
 static const char *plan_along(const struct choosing *c, const struct backup_lineage *head, struct backup_plan *out)
 {
     const struct backup_request *request = c->request;

@@ -1,13 +1,13 @@
-/* Which lineage of a destination a restore is about. The choice follows the ancestry if that leaves one answer. Otherwise
- * it fails and lists the lineages: a wrong guess would look like a successful restore.
+/* Chooses the lineage of a destination that a restore uses. The choice follows the ancestry if that leaves one
+ * candidate. Otherwise it fails and lists the lineages: a wrong guess would look like a successful restore.
  *
  * A lineage has replaced its parent if all of this holds:
- *   - It took the parent's place: it has the parent's cluster id, or one of its peer URLs. A drill runs elsewhere.
+ *   - It took the parent's place: it has the parent's cluster ID, or one of its peer URLs. A drill runs elsewhere.
  *   - The parent has written nothing to the destination since the lineage took its first backup.
- *   - The parent has no revisions after the fork. --force-new-cluster is exempt: it gives those up on purpose, and
+ *   - The parent has no revisions after the fork. --force-new-cluster is exempt: it drops those on purpose, and
  *     the restore warns of that.
- * The lineages that nothing has replaced are the heads. A point before a head started belongs to its ancestors, so several
- * heads can still agree on one answer. */
+ * The lineages that nothing has replaced are the heads. A point before a head started belongs to its ancestors, so
+ * several heads can still agree on one lineage. */
 #ifndef SNAPSHOT_BACKUP_BACKUP_CHOOSE_H
 #define SNAPSHOT_BACKUP_BACKUP_CHOOSE_H
 
@@ -17,10 +17,10 @@ struct backup_request {
     struct backup_restore_goal aim;
     uint64_t lineage;      /* 0 = follow the ancestry */
     const char *backup;    /* the name of the backup to start from; NULL = the best one */
-    bool allow_incomplete; /* go on despite unreadable manifests, and stop at a gap or a corrupt segment */
+    bool allow_incomplete; /* continue despite unreadable manifests, and stop at a gap or a corrupt segment */
 };
 
-/* NULL, or why the choice failed. The plan points into the catalog. */
+/* Returns NULL, or why the choice failed. The plan points into the catalog. */
 const char *backup_choose(struct arena *arena, const struct backup_catalog *catalog,
                           const struct backup_request *request, struct backup_plan *out);
 
@@ -32,14 +32,14 @@ const struct backup_lineage *backup_successor(const struct backup_catalog *catal
 bool backup_are_related(const struct backup_catalog *catalog, const struct backup_lineage *a,
                         const struct backup_lineage *b);
 
-/* "restore from 1f0c… at revision 7" */
+/* Describes a lineage's origin, such as "restore from 1f0c… at revision 7". */
 const char *backup_origin_text(struct arena *arena, const struct backup_lineage *lineage);
 /* One indented line for each lineage, each after a line break. */
 const char *backup_choices_text(struct arena *arena, const struct backup_catalog *catalog);
 const char *backup_no_such_lineage(struct arena *arena, const struct backup_catalog *catalog, uint64_t id);
 
-/* What --bump-revision=auto adds to `revision` of this lineage: a multiple of `step` that also leaves at least half a step
- * of room above every revision of its relatives, which clients may have seen after an earlier restore. */
+/* The amount that --bump-revision=auto adds to `revision`. It is a multiple of `step`, and puts the result at least
+ * half a step above every revision of the related lineages, which clients may have seen after an earlier restore. */
 uint64_t backup_bump(const struct backup_catalog *catalog, const struct backup_lineage *lineage, int64_t revision,
                      uint64_t step);
 

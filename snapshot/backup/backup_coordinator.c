@@ -5,7 +5,7 @@ _Static_assert(BACKUP_SILENT_MS > BACKUP_TRUST_MS + BACKUP_ANSWER_MS + BACKUP_PE
                "a permit must expire before the leader assigns another member");
 
 #define FIRST_POLL_MS 100
-#define SURVEY_MS 5000 /* how long a survey waits for members that are reached and say nothing */
+#define SURVEY_MS 5000 /* how long a survey waits for reachable members that do not respond */
 
 static struct backup_peer *peer_of(struct backup_coordinator *lead, uint64_t id)
 {
@@ -26,7 +26,7 @@ int64_t backup_coordinator_later_s(int64_t a_s, int64_t b_s, int64_t wall_s)
     return a_s > b_s ? a_s : b_s;
 }
 
-/* After it was put back: nothing that was in the future is to be waited for. */
+/* If the clock was set back, forgets the times that are now far in the future, so that no backup waits for them. */
 static void follow_clock(struct backup_coordinator *lead, int64_t wall_s)
 {
     lead->wall_s = wall_s;
@@ -37,7 +37,7 @@ static void follow_clock(struct backup_coordinator *lead, int64_t wall_s)
 
 /* --- the members -------------------------------------------------------------------------------------------------- */
 
-/* What is known of those who stay is kept. */
+/* Updates the peer list to the current membership, keeping the state of the members that stay. */
 static void align(struct backup_coordinator *lead, const struct backup_coordinator_facts *facts)
 {
     struct backup_peer now[BACKUP_PEERS];
@@ -113,14 +113,14 @@ static struct backup_order order_to(struct backup_coordinator *lead, struct back
                                  .last_s = lead->last_s};
 }
 
-/* Runs have numbers that no other leader gives: the term is in them. */
+/* A run's number includes the term, so no other leader can issue the same one. */
 static uint64_t new_run(struct backup_coordinator *lead)
 {
     lead->runs++;
     return lead->term << 20 | (lead->runs & 0xfffff);
 }
 
-/* --- a survey ----------------------------------------------------------------------------------------------------- */
+/* --- the survey: polling all members before a backup is assigned -------------------------------------------------- */
 
 static size_t ask_all(struct backup_coordinator *lead, struct backup_order *orders)
 {
@@ -144,7 +144,7 @@ static bool is_surveyed(const struct backup_coordinator *lead, uint64_t now_ms)
     return all_safe(lead, now_ms) && (!waits || now_ms >= lead->survey_ms + SURVEY_MS);
 }
 
-/* --- the choice --------------------------------------------------------------------------------------------------- */
+/* --- choosing a member -------------------------------------------------------------------------------------------- */
 
 static bool may_take(const struct backup_peer *peer)
 {
@@ -172,7 +172,7 @@ static void be_idle(struct backup_coordinator *lead)
     lead->slot_s = 0;
 }
 
-/* The next member for the slot, or nobody is left. */
+/* Assigns the slot to the next eligible member. If there is none, the slot is missed. */
 static size_t order_next(struct backup_coordinator *lead, uint64_t now_ms, struct backup_order *orders)
 {
     struct backup_peer *peer = choose(lead);
@@ -206,7 +206,7 @@ static size_t survey_turn(struct backup_coordinator *lead, const struct backup_c
     return order_next(lead, facts->now_ms, orders);
 }
 
-/* --- one is at work ----------------------------------------------------------------------------------------------- */
+/* --- while a backup runs ------------------------------------------------------------------------------------------ */
 
 static void adopt(struct backup_coordinator *lead, struct backup_peer *peer, const struct backup_report *report,
                   uint64_t now_ms)
@@ -221,7 +221,7 @@ static void adopt(struct backup_coordinator *lead, struct backup_peer *peer, con
     peer->tried = true;
 }
 
-/* It did not come to an end that anybody knows of. */
+/* The backup failed, or its member stopped responding. Once no permit can be valid, the next member is tried. */
 static size_t runner_lost(struct backup_coordinator *lead, const struct backup_coordinator_facts *facts,
                           struct backup_order *orders)
 {
@@ -235,7 +235,7 @@ static size_t runner_lost(struct backup_coordinator *lead, const struct backup_c
     return order_next(lead, facts->now_ms, orders);
 }
 
-/* Small backups take no time: a leader that asks every second would be all of it. */
+/* Polls often at first and then backs off, because polling once a second would delay a small backup. */
 static uint64_t poll_after_ms(uint64_t at_it_ms)
 {
     uint64_t ms = at_it_ms / 4 > FIRST_POLL_MS ? at_it_ms / 4 : FIRST_POLL_MS;
@@ -258,9 +258,9 @@ static size_t watch_turn(struct backup_coordinator *lead, const struct backup_co
     return 0;
 }
 
-/* --- nothing is under way ----------------------------------------------------------------------------------------- */
+/* --- while idle --------------------------------------------------------------------------------------------------- */
 
-/* The slot that is due, 0 = none: the newest since the last one that was taken, unless it was tried already. */
+/* The newest slot that is due, or 0 if it was already completed or attempted. */
 static int64_t due_s(const struct backup_coordinator *lead, int64_t wall_s)
 {
     int64_t newest_s = backup_schedule_last(lead->schedule, wall_s);
@@ -315,7 +315,7 @@ size_t backup_coordinator_tick(struct backup_coordinator *lead, const struct bac
     }
 }
 
-/* --- answers ------------------------------------------------------------------------------------------------------ */
+/* --- responses ---------------------------------------------------------------------------------------------------- */
 
 static void taken(struct backup_coordinator *lead)
 {
@@ -326,7 +326,7 @@ static void taken(struct backup_coordinator *lead)
     be_idle(lead);
 }
 
-/* Of the member that was ordered: what it says of the run. */
+/* Handles a response from the member that was assigned the backup. */
 static void runner_answered(struct backup_coordinator *lead, struct backup_peer *peer,
                             const struct backup_report *report, uint64_t now_ms)
 {
@@ -339,7 +339,7 @@ static void runner_answered(struct backup_coordinator *lead, struct backup_peer 
         taken(lead);
         return;
     }
-    /* It failed, it refused, or it was started anew and knows nothing of it. */
+    /* The backup failed, or the member declined it or has restarted. */
     lead->runner = 0;
     if (lead->slot_s == 0) {
         be_idle(lead);
@@ -387,7 +387,7 @@ uint64_t backup_coordinator_request(struct backup_coordinator *lead, uint64_t fr
         return 0;
     }
     if (lead->state == BACKUP_BEGUN || lead->state == BACKUP_WATCH) {
-        lead->poll_ms = now_ms; /* it may have finished by now */
+        lead->poll_ms = now_ms; /* poll at once: the backup may have finished */
         *busy = from != lead->runner ? lead->runner : 0;
         return 0;
     }
@@ -424,7 +424,7 @@ uint64_t backup_coordinator_wait_ms(const struct backup_coordinator *lead, int64
     if (tells || due_s(lead, wall_s) > 0) {
         return 0;
     }
-    /* Not far ahead: the wall clock may be set. */
+    /* Wait a minute at most, because the wall clock may be changed. */
     if (next_s == 0 || next_s - wall_s > 60) {
         return next_s == 0 ? UINT64_MAX : 60000;
     }

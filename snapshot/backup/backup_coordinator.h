@@ -41,12 +41,12 @@ struct backup_peer {
 
     /* private */
     bool asked;     /* a poll is in flight */
-    bool heard;     /* it answered since the survey began */
-    bool clear;     /* under this leader: it said that it is idle, and was not ordered since */
-    bool able;      /* from its last response */
-    bool tried;     /* in this slot */
-    bool tell;      /* it is to learn what came of a slot */
-    uint64_t at_ms; /* last sign of it being at work, or ordered */
+    bool heard;     /* it has responded since the survey (a poll of all members) started */
+    bool clear;     /* it told this leader that it is idle, and has had no order since */
+    bool able;      /* it can take a backup, according to its last response */
+    bool tried;     /* it was already assigned the current slot */
+    bool tell;      /* it must be notified of the last completed slot */
+    uint64_t at_ms; /* when it last got an order to start, or reported a running backup */
 };
 
 enum backup_order_kind { BACKUP_ASK, BACKUP_BEGIN };
@@ -54,37 +54,37 @@ enum backup_order_kind { BACKUP_ASK, BACKUP_BEGIN };
 struct backup_order {
     enum backup_order_kind kind;
     uint64_t to, term;
-    uint64_t number; /* of the leader's orders of this term: an older one that arrives late is refused */
-    uint64_t run;    /* the one that is meant; BACKUP_ASK: 0 = none of this leader's */
-    int64_t slot_s;  /* BACKUP_BEGIN */
-    int64_t last_s;  /* the last slot that was taken, as far as the leader knows; 0 = none */
+    uint64_t number; /* increases within a term, so that a delayed order can be refused */
+    uint64_t run;    /* identifies the backup attempt; in BACKUP_ASK, 0 = none of this leader's */
+    int64_t slot_s;  /* for BACKUP_BEGIN: the slot to back up */
+    int64_t last_s;  /* the last completed slot that the leader knows of; 0 = none */
 };
 
-/* What a member says of itself. */
+/* A member's response to an order. */
 struct backup_report {
     bool able;        /* its destination is responsive */
-    uint64_t running; /* the run it is at; 0 = idle */
+    uint64_t running; /* the run in progress; 0 = idle */
     int64_t running_slot_s;
-    uint64_t finished; /* the run it was at last; 0 = none since it started */
+    uint64_t finished; /* the last run that ended; 0 = none since the member started */
     bool finished_well;
-    int64_t last_s; /* the last slot that it knows to be taken */
+    int64_t last_s; /* the last completed slot that the member knows of */
     bool known;     /* false: no valid response */
 };
 
 struct backup_coordinator {
-    const struct backup_schedule *schedule; /* set by the caller, before the first turn */
+    const struct backup_schedule *schedule; /* set by the caller before the first tick */
     int64_t missed_s;                       /* the last slot that this leader could not assign; 0 = none */
 
     /* private */
     bool leads, idle_only; /* idle_only: no schedule, so members are polled only on request */
     uint64_t term, since_ms, survey_ms, orders;
-    int64_t since_s, wall_s; /* wall_s: of the last turn */
+    int64_t since_s, wall_s; /* wall_s: the time of the last tick */
     struct backup_peer peers[BACKUP_PEERS];
     size_t count;
     enum { BACKUP_IDLE, BACKUP_SURVEY, BACKUP_BEGUN, BACKUP_WATCH } state;
     bool surveyed;
     uint64_t runner, run, runs;
-    int64_t slot_s, last_s, tried_s; /* of what is under way; taken; tried, for better or worse */
+    int64_t slot_s, last_s, tried_s; /* the slot in progress; the last one completed; the last one attempted */
     uint64_t poll_ms, begun_ms;
 };
 
@@ -93,7 +93,7 @@ struct backup_coordinator_facts {
     int64_t wall_s;
     bool leads;
     uint64_t term;
-    const struct backup_peer *peers; /* id, self, voter, reached */
+    const struct backup_peer *peers; /* only id, self, voter and reached are read */
     size_t count;
 };
 
@@ -103,7 +103,7 @@ size_t backup_coordinator_tick(struct backup_coordinator *lead, const struct bac
                                struct backup_order *orders);
 void backup_coordinator_on_response(struct backup_coordinator *lead, uint64_t from, uint64_t term,
                                     const struct backup_report *report, uint64_t now_ms);
-/* What this member itself knows of the last slot. */
+/* Records a completed slot that this member itself knows of. */
 void backup_coordinator_learn(struct backup_coordinator *lead, int64_t last_s, int64_t wall_s);
 /* The later of two last slots, ignoring one that is in the future; 0 = none. */
 int64_t backup_coordinator_later_s(int64_t a_s, int64_t b_s, int64_t wall_s);
@@ -112,7 +112,7 @@ int64_t backup_coordinator_later_s(int64_t a_s, int64_t b_s, int64_t wall_s);
  * 0 to retry shortly. */
 uint64_t backup_coordinator_request(struct backup_coordinator *lead, uint64_t from, uint64_t now_ms, uint64_t *busy);
 
-/* When to call backup_coordinator_tick again if nothing happens: in so many milliseconds, UINT64_MAX = never. */
+/* The milliseconds until backup_coordinator_tick is due if nothing happens; UINT64_MAX = never. */
 uint64_t backup_coordinator_wait_ms(const struct backup_coordinator *lead, int64_t wall_s);
 
 #endif

@@ -22,16 +22,16 @@
 #include <unistd.h>
 
 #define PART ".part"
-#define STRIDE ((uint64_t)8 << 20) /* so much of what was read leaves memory at a time */
+#define STRIDE ((uint64_t)8 << 20) /* data that was read is dropped from the page cache in strides of this size */
 
 struct directory {
-    struct backup_target target; /* first */
+    struct backup_target target; /* must be the first field */
     char *path;
-    char *part, *name; /* what is written, and what it will be called; NULL = nothing is */
+    char *part, *name; /* the temporary and final names of the file being written; NULL = none */
     int fd;
-    off_t written, settled;         /* bytes; those that are on the disk */
-    struct snapshot_file file;      /* opened to read */
-    struct snapshot_source passing; /* the same, as it is given out */
+    off_t written, settled;         /* bytes written, and bytes written back to the disk */
+    struct snapshot_file file;      /* the file that is open for reading */
+    struct snapshot_source passing; /* wraps `file`, and drops what was read from the page cache */
 };
 
 static struct directory *of(struct backup_target *target)
@@ -39,7 +39,7 @@ static struct directory *of(struct backup_target *target)
     return container_of(target, struct directory, target);
 }
 
-/* errno as a result, with the reason: "could not write /backups/x: No space left on device". */
+/* Converts errno to an error code, and sets the reason: "could not write /backups/x: No space left on device". */
 static int failed(struct directory *d, const char *what, const char *name)
 {
     int number = errno;
@@ -156,7 +156,8 @@ static int get(struct backup_target *target, const char *name, size_t max, struc
     return error;
 }
 
-/* Whoever begins a stride lets those before the last one go: readers look back a little. Several threads may read. */
+/* A read that enters a new stride evicts older ones, but keeps the last, because readers look back a little.
+ * Thread-safe. */
 static int read_passing(struct snapshot_source *source, uint64_t offset, uint8_t *to, size_t len, int *error_number)
 {
     struct snapshot_file *file = &container_of(source, struct directory, passing)->file;
@@ -240,8 +241,8 @@ static bool has_name(int fd, const char *path)
     return fstat(fd, &is) != 0 || (is.st_ino == named.st_ino && is.st_dev == named.st_dev);
 }
 
-/* Opens and locks the temporary file; -1 with errno. Whoever held the lock before may have removed the file (sweep) or
- * given it its final name (another writer). Then it must not be written to. */
+/* Opens and locks the temporary file, or returns -1 with errno. The previous lock holder may have removed the file
+ * (sweep) or given it its final name (another writer). In that case it is opened again. */
 static int open_part(const char *path, int flags)
 {
     for (;;) {
@@ -249,7 +250,7 @@ static int open_part(const char *path, int flags)
         if (fd < 0) {
             return -1;
         }
-        /* a file system without locks: sweep leaves what it cannot lock */
+        /* A file system without locks is fine, because sweep skips the files that it cannot lock. */
         if (flock(fd, LOCK_EX) != 0 || has_name(fd, path)) {
             return fd;
         }
@@ -275,7 +276,7 @@ static int begin(struct backup_target *target, const char *name)
     return 0;
 }
 
-/* Piece by piece, for the log may be on the same disk. */
+/* Paces writeback in chunks, because the WAL may be on the same disk. */
 static int settle(struct directory *d)
 {
     if (d->written - d->settled < WRITEBACK_BYTES) {
@@ -359,7 +360,7 @@ static int remove_item(struct backup_target *target, const char *name)
     return error;
 }
 
-/* --- what died ---------------------------------------------------------------------------------------------------- */
+/* --- abandoned files ---------------------------------------------------------------------------------------------- */
 
 static bool is_part(const char *name)
 {

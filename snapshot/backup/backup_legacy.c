@@ -6,7 +6,7 @@
 
 #define CLOCK_SKEW_S 2 /* between the member that archived a segment and the one that took a backup */
 
-/* The files of one cluster id. */
+/* The files with one cluster ID. */
 struct cluster {
     struct backup_manifest **backups;
     struct backup_segment **segments;
@@ -18,7 +18,7 @@ static bool is_behind_backup(const struct backup_manifest *backup, const struct 
     return backup->revision < earlier->revision || (backup->index != 0 && backup->index < earlier->index);
 }
 
-/* Looks at the segments that were written from since_s until the backup was taken. */
+/* True if a segment that was written between since_s and the backup is ahead of the backup, or contradicts it. */
 static bool is_behind_archive(const struct backup_manifest *backup, const struct cluster *cluster, int64_t since_s)
 {
     for (size_t i = 0; i < cluster->segment_count && backup->index != 0; i++) {

@@ -1,10 +1,10 @@
-/* Releases without lineages marked their files with the cluster id alone, and that id repeats after a restore. Their files
- * are sorted into lineages by what they show: within one history, a later backup is never behind an earlier file. Where
- * one is, a new lineage starts, and a restore has to ask which one is meant. A wrong clock or a lagging member looks the
- * same, and asking is right for those too.
+/* Releases without lineages marked their files with the cluster ID alone, and that ID repeats after a restore. So their
+ * lineages are inferred: within one history, a later backup is never behind an earlier file. A backup that is behind
+ * starts a new lineage, and a restore then asks the user to choose. A wrong clock or a lagging member looks the same,
+ * and asking is right for those too.
  *
- * If a cluster's files form one history, the lineage's id is the cluster id, which an upgraded cluster names as its parent.
- * Otherwise each id comes from the name of the lineage's first backup. */
+ * If a cluster's files form one history, the lineage ID is the cluster ID, which an upgraded cluster names as its
+ * parent. Otherwise each ID is derived from the name of the lineage's first backup. */
 #ifndef SNAPSHOT_BACKUP_BACKUP_LEGACY_H
 #define SNAPSHOT_BACKUP_BACKUP_LEGACY_H
 

@@ -41,7 +41,7 @@ void backup_manifest_set_name(struct backup_manifest *note)
     char time[BACKUP_TIME_BYTES], member[MEMBER_LEN + 1] = "";
     backup_time_print(note->time_s, time);
     if (note->names_member) {
-        uint64_t writer = note->member_id ^ note->lineage.id; /* member ids repeat after a restore */
+        uint64_t writer = note->member_id ^ note->lineage.id; /* member IDs repeat after a restore */
         snprintf(member, sizeof member, "-m%08" PRIx32, (uint32_t)(writer ^ writer >> 32));
     }
     snprintf(note->name, sizeof note->name, PREFIX "%s-r%" PRId64 "%s" PLAIN "%s%s", time, note->revision, member,
@@ -88,7 +88,7 @@ bool backup_time_parse(const char *text, int64_t *time_s)
     return take_time(&text, time_s);
 }
 
-/* The length of the name without its ending; 0 = it is not the name of a backup or of a manifest. */
+/* The length of the name without its extensions; 0 if it is not the name of a backup or a manifest. */
 static size_t stem_of(const char *name, int64_t *time_s)
 {
     const char *p = name + strlen(PREFIX);
@@ -143,7 +143,7 @@ bool backup_manifest_add_moment(struct backup_manifest *note, int64_t time_s, in
     return true;
 }
 
-/* Takes the next older moment off the text. False: there is none. */
+/* Parses the next older moment and advances *text. False if there is none. */
 static bool next_moment(const struct backup_manifest *note, const char **text, int64_t *at_s, int64_t *revision)
 {
     char *rest;
@@ -195,7 +195,7 @@ int64_t backup_manifest_since_s(const struct backup_manifest *note)
     return since_s;
 }
 
-/* --- the JSON: one object of strings, numbers and truth values, as written here ----------------------------------- */
+/* --- the manifest: a flat JSON object ----------------------------------------------------------------------------- */
 
 static void print_text(struct buffer *out, const char *name, const char *text)
 {

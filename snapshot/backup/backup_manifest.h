@@ -19,27 +19,27 @@ struct backup_point {
 };
 
 struct backup_manifest {
-    char name[BACKUP_NAME_BYTES]; /* of the snapshot */
-    int64_t time_s;               /* when it was begun, since 1970 */
-    int64_t slot_s;               /* of the schedule; 0 = a manual backup */
+    char name[BACKUP_NAME_BYTES]; /* the snapshot's file name */
+    int64_t time_s;               /* when the backup started, in Unix seconds */
+    int64_t slot_s;               /* its slot in the schedule; 0 = a manual backup */
     int64_t revision;
-    uint64_t index;  /* of the log's last entry in it; 0 = an older release wrote this */
-    int64_t state_s; /* all of it was there when this second began; the same */
-    /* When was what in its own history: "SECONDS:REVISIONS,…", each before state_s and revision, the newest first. */
+    uint64_t index;  /* the last Raft index that it contains; 0 = written by an older release */
+    int64_t state_s; /* its whole state existed by the start of this second; 0 as for `index` */
+    /* Maps times to revisions: "SECONDS:REVISIONS,…", newest first, counted back from state_s and `revision`. */
     char moments[BACKUP_MOMENTS_BYTES];
-    uint32_t hash;        /* as etcdutl snapshot status says it */
+    uint32_t hash;        /* as `etcdutl snapshot status` prints it */
     uint64_t size;        /* bytes of the snapshot, its checksum included */
-    uint64_t stored_size; /* bytes of the file */
-    char version[32];     /* of the store, "3.7.0" */
+    uint64_t stored_size; /* bytes of the stored file */
+    char version[32];     /* the storage version, such as "3.7.0" */
     bool zstd;
-    char recipients[256]; /* whose keys open it (age_recipients.names); "" = it is not encrypted */
-    char sha256[65];      /* of an encrypted one, as it is stored */
-    bool names_member;    /* for backup_manifest_set_name; not stored in the manifest */
+    char recipients[256]; /* the keys that it is encrypted to (age_recipients.names); "" = not encrypted */
+    char sha256[65];      /* of the stored file, if it is encrypted */
+    bool names_member;    /* backup_manifest_set_name adds the writer to the name; not stored */
     uint64_t member_id, cluster_id;
-    char member[64]; /* its name, cut off if it is longer */
+    char member[64]; /* the member's name, truncated to fit */
     uint64_t duration_ms;
     struct kv_lineage
-        lineage; /* id 0 = an older release wrote this; only its id, origin, parent, fork and start are kept */
+        lineage; /* id 0 = written by an older release; only id, origin, parent, fork and start are stored */
     /* How far the parent lineage reached in the destination when this lineage took its first backup. If the parent
      * reaches further now, it kept running. The revision is not kept. */
     struct backup_point parent_end;
@@ -54,29 +54,29 @@ void backup_time_print(int64_t time_s, char *out);
 bool backup_time_parse(const char *text, int64_t *time_s);
 void backup_time_rfc3339(int64_t time_s, char *out);
 
-/* "kedge-20261123T030000Z-r123456.db" */
+/* Sets `name` from the other fields, such as "kedge-20261123T030000Z-r123456.db". */
 void backup_manifest_set_name(struct backup_manifest *note);
 /* The name of a snapshot's manifest; false if `name` is not a backup's name. out: BACKUP_NAME_BYTES. */
 bool backup_manifest_name_of(const char *name, char *out);
-/* Is this the name of a snapshot that kedge took? *time_s: when. */
+/* True if this is the name of a kedge backup's snapshot. *time_s is the time in the name. */
 bool backup_name_parse(const char *name, int64_t *time_s);
 bool backup_name_is_manifest(const char *name);
 
-/* Adds a point of the backup's history, older than those it has. False if the list is full. */
+/* Adds a moment, which must be older than those in the list. False if the list is full. */
 bool backup_manifest_add_moment(struct backup_manifest *note, int64_t time_s, int64_t revision);
-/* The revision that its store had when this second began, or a little before: *at_s (may be NULL) says when. 0 = the
- * backup's history does not reach that second. */
+/* The revision at the start of second time_s, from the nearest moment at or before it. *at_s (may be NULL) is that
+ * moment's time. Returns 0 if the backup's history does not cover time_s. */
 int64_t backup_manifest_revision_at(const struct backup_manifest *manifest, int64_t time_s, int64_t *at_s);
 /* The second in which a revision was written, or a little before it; 0 = not known. */
 int64_t backup_manifest_time_of(const struct backup_manifest *note, int64_t revision);
-int64_t backup_manifest_since_s(const struct backup_manifest *note); /* how far it reaches back */
+int64_t backup_manifest_since_s(const struct backup_manifest *note); /* the time of the oldest moment */
 
 static inline bool backup_manifest_is_good(const struct backup_manifest *manifest)
 {
     return manifest->damage[0] == '\0';
 }
 
-/* When the store was as it is in the backup. */
+/* The time of the state that the backup holds. */
 static inline int64_t backup_manifest_state_s(const struct backup_manifest *manifest)
 {
     return manifest->state_s != 0 ? manifest->state_s : manifest->time_s;

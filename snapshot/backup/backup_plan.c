@@ -144,7 +144,7 @@ static const char *refuse(const struct planning *p)
                         p->lineage->about.id, earlier != NULL ? earlier : "", later);
 }
 
-/* Of the files after the aim by the clock, the one that is earliest in the log; of those before it, the latest. */
+/* The earliest file in the log whose time is after the aim, and the latest one whose time is not. */
 struct crossing {
     struct backup_point after, before;
     const char *after_name, *before_name;
@@ -164,7 +164,7 @@ static void add_file(const struct planning *p, struct crossing *c, const char *n
     }
 }
 
-/* If a clock was wrong, the lineage passes the same time twice. */
+/* Refuses a time that the lineage passes twice because a clock was wrong. Returns NULL or the error. */
 static const char *check_clocks(const struct planning *p)
 {
     struct crossing c = {0};
@@ -207,7 +207,7 @@ static bool plan_replay(const struct planning *p, struct backup_plan *out)
     return false;
 }
 
-/* The oldest backup after the aim has compacted the least. */
+/* Looks for the aim in the history of a later backup. The oldest is tried first, because it has compacted the least. */
 static bool plan_cut(const struct planning *p, struct backup_plan *out)
 {
     for (size_t i = p->lineage->backup_count; i-- > 0 && p->aim.index == 0;) {
@@ -226,7 +226,7 @@ static bool plan_cut(const struct planning *p, struct backup_plan *out)
     return false;
 }
 
-/* NULL, or what the latest state of the plan lacks. */
+/* Returns NULL if the plan reaches the lineage's latest state, and otherwise a message that says why not. */
 static const char *find_shortfall(const struct planning *p, const struct backup_plan *plan)
 {
     const struct backup_lineage *lineage = p->lineage;

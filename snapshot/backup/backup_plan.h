@@ -1,18 +1,18 @@
-/* How a point in one lineage is reached: from which backup, and over which WAL segments. Works from the catalog; nothing
- * is read. backup_choose.h finds the lineage.
+/* Plans how to reach a point in one lineage: which backup to start from, and which WAL segments to replay. It uses only
+ * the catalog, and reads no file. backup_choose.h finds the lineage.
  *
- * A backup also has its own history since the last compaction. A point in that history is reached without the WAL, by
- * cutting the backup's store at a revision (kv/recovery/as_of_revision.h). */
+ * A backup also holds the history since its last compaction. A point in that history needs no WAL: the restore drops
+ * the later revisions (kv/recovery/as_of_revision.h). */
 #ifndef SNAPSHOT_BACKUP_BACKUP_PLAN_H
 #define SNAPSHOT_BACKUP_BACKUP_PLAN_H
 
 #include "snapshot/backup/backup_catalog.h"
 
-/* At most one is set. None: the latest state. */
+/* At most one field is set. If none is, the goal is the latest state. */
 struct backup_restore_goal {
     int64_t revision;
-    int64_t time_s; /* as it was when this second began */
-    uint64_t index; /* after this entry of the log */
+    int64_t time_s; /* the state at the start of this second */
+    uint64_t index; /* the state after this Raft entry */
 };
 
 static inline bool backup_restore_goal_is_latest(struct backup_restore_goal aim)
@@ -23,33 +23,33 @@ static inline bool backup_restore_goal_is_latest(struct backup_restore_goal aim)
 /* How far the archive continues a backup without a gap. */
 struct backup_reach {
     struct backup_point end;
-    size_t count; /* of the segments that lead there */
+    size_t count; /* the number of segments up to `end` */
 };
-/* segments (may be NULL) receives those segments; it has room for all of the lineage's. */
+/* `segments` (may be NULL) receives the segments to replay. It must have space for all of the lineage's segments. */
 struct backup_reach backup_reach(const struct backup_lineage *lineage, const struct backup_manifest *backup,
                                  const struct backup_segment **segments);
 
-/* Entries that are missing after a backup, although segments after them and before the next backup exist. Retention never
- * leaves that. Returns false if there are none. */
+/* Finds a gap in the archive between a backup and the next one, which retention never causes. Returns false if there is
+ * none; otherwise *first and *last are the missing entries. */
 bool backup_missing_after(const struct backup_lineage *lineage, const struct backup_manifest *backup, uint64_t *first,
                           uint64_t *last);
 
-/* Seconds that can all be restored, both ends included. */
+/* An inclusive range of seconds that can all be restored. */
 struct backup_span {
     int64_t from_s, to_s;
 };
-/* Ascending, with a gap between each two. `out` has room for one span for each backup. */
+/* Stores the lineage's disjoint spans in ascending order, and returns their number. `out` needs one span per backup. */
 size_t backup_spans(const struct backup_lineage *lineage, struct backup_span *out);
 
 struct backup_plan {
     const struct backup_lineage *lineage;
     const struct backup_manifest *backup;
-    const struct backup_segment **segments; /* in the arena; a replay stops at the aim, so it may not need all */
+    const struct backup_segment **segments; /* in the arena; the replay may reach `aim` before the last one */
     size_t segment_count;
     struct backup_restore_goal aim;
     int64_t cut_revision; /* not 0: the point is in the backup's own history, at this revision */
-    int64_t time_s;       /* of the state, unless segments are replayed; 0 = unknown */
-    /* The result must not be later than this, or it is not in the history of the lineage that was asked for. 0 = any. */
+    int64_t time_s;       /* the time of the restored state, unless segments are replayed; 0 = unknown */
+    /* The requested lineage forked at this revision, so the result must not be later. 0 = no limit. */
     int64_t last_revision;
     bool allow_incomplete;
     const char *warning; /* what the result lacks, or may lack; NULL = nothing */

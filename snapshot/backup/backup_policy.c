@@ -9,7 +9,7 @@
 
 static const char *const class_names[BACKUP_CLASSES] = {"last", "hourly", "daily", "weekly", "monthly", "yearly"};
 
-/* --- the text ----------------------------------------------------------------------------------------------------- */
+/* --- parsing ------------------------------------------------------------------------------------------------------ */
 
 static const char *parse_count(struct arena *arena, const char *text, uint32_t *out)
 {
@@ -62,9 +62,9 @@ const char *backup_policy_parse(struct arena *arena, const char *text, struct ba
     return sum > 0 ? NULL : "this policy would keep no backups";
 }
 
-/* --- the choice --------------------------------------------------------------------------------------------------- */
+/* --- choosing the backups to keep --------------------------------------------------------------------------------- */
 
-/* A number for the period of a class that a moment lies in: the same for the same period. */
+/* Numbers the hour, day, week, month or year that contains time_s. */
 static int64_t period_of(enum backup_class class, int64_t time_s)
 {
     int64_t day = time_s / DAY_S - (time_s % DAY_S < 0);
@@ -121,7 +121,7 @@ void backup_policy_choose(const struct backup_policy *keep, struct backup_age *i
         older_kept |= items[i].good && items[i].keep;
         items[i].keep |= !items[i].good && older_kept;
     }
-    if (!older_kept) { /* there is no good one at all: nothing is removed */
+    if (!older_kept) { /* without any good backup, nothing is removed */
         for (size_t i = 0; i < count; i++) {
             items[i].keep = true;
         }

@@ -29,12 +29,12 @@ struct backup_policy {
 const char *backup_policy_parse(struct arena *arena, const char *text, struct backup_policy *out);
 
 struct backup_age {
-    int64_t time_s; /* since 1970 */
+    int64_t time_s; /* in Unix seconds */
     bool good;      /* verified, and no corruption was found since */
-    bool keep;      /* out */
+    bool keep;      /* set by backup_policy_choose */
 };
 
-/* items: newest first. */
+/* Sets `keep` in each item. The items must be sorted newest first. */
 void backup_policy_choose(const struct backup_policy *keep, struct backup_age *items, size_t count);
 
 #endif

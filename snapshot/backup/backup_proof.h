@@ -9,7 +9,7 @@
 
 /* The proof after an entry, given the proof before it. */
 uint32_t backup_proof_after(uint32_t before, const struct raft_entry *entry);
-/* Of this member's log, at an index that is durable. 0 if the log cannot give the entry. Any thread. */
+/* The proof of this member's WAL at a durable index; 0 if the entry cannot be read. Any thread. */
 uint32_t backup_proof_at(struct wal *wal, uint64_t index);
 
 static inline bool backup_proofs_differ(uint32_t a, uint32_t b)
@@ -17,8 +17,9 @@ static inline bool backup_proofs_differ(uint32_t a, uint32_t b)
     return a != 0 && b != 0 && a != b;
 }
 
-/* Where the newest files of a lineage end, other than at the start of a WAL segment. A tip proves the whole chain before
- * it. If a copy of the cluster has written to the lineage too, its tip need not be the highest. */
+/* A tip is the index and proof at which a recent backup ends, or a segment that no other segment continues. It proves
+ * the whole chain before it. If a copy of the cluster has written to the lineage too, its tip need not be the
+ * highest. */
 enum { BACKUP_TIPS = 16 };
 struct backup_tips {
     struct {
@@ -27,8 +28,8 @@ struct backup_tips {
     } items[BACKUP_TIPS];
     size_t count;
 };
-struct backup_tips backup_tips_of(const struct backup_lineage *lineage); /* which may be NULL */
-/* True if this member's log has another history at one of those up to index `until`. Any thread. */
+struct backup_tips backup_tips_of(const struct backup_lineage *lineage); /* `lineage` may be NULL */
+/* True if this member's WAL has a different proof at any tip up to index `until`. Any thread. */
 bool backup_tips_differ(const struct backup_tips *tips, struct wal *wal, uint64_t until);
 
 #endif

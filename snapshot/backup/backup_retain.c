@@ -5,7 +5,7 @@
 #include "base/failpoint.h"
 #include <stdlib.h>
 
-#define ORPHAN_S 86400 /* a snapshot that has had no manifest for this long is not about to get one */
+#define ORPHAN_S 86400 /* a snapshot without a manifest for this long was abandoned */
 
 static int remove_file(struct backup_store *store, const char *name, struct backup_removal *removal)
 {
@@ -29,7 +29,7 @@ static int remove_backup(struct backup_store *store, const struct backup_manifes
     return error;
 }
 
-/* Oldest first, because a lock on an object expires. */
+/* Removes the oldest first, because their object locks expire first. */
 static int remove_backups(struct backup_store *store, const struct backup_lineage *lineage,
                           const struct backup_age *ages, struct backup_removal *removal)
 {
@@ -52,7 +52,7 @@ static bool is_needed(const struct backup_segment *segment, const struct backup_
             return true;
         }
     }
-    return index == UINT64_MAX; /* the first backup is still to come */
+    return index == UINT64_MAX; /* without any backup yet, every segment is kept */
 }
 
 static int remove_segments(struct backup_store *store, const struct backup_lineage *lineage,

@@ -9,7 +9,7 @@
 struct backup_removal {
     bool dry_run;
     void (*removed)(struct backup_removal *removal, const char *name); /* may be NULL */
-    size_t backups, segments;                                          /* out */
+    size_t backups, segments;                                          /* results: how many were removed */
 };
 
 /* Removes the backups that the policy does not keep; a segment goes with the backup that it follows. Also removes

@@ -11,12 +11,12 @@
 /* A 29 February that is a Sunday may be forty years away (2088, 2128). */
 #define FARTHEST_DAYS (40 * 366)
 
-/* --- one field ---------------------------------------------------------------------------------------------------- */
+/* --- parsing a cron field ----------------------------------------------------------------------------------------- */
 
 struct field {
     const char *what;
     unsigned min, max;
-    const char *const *names; /* of min, min + 1, … */
+    const char *const *names; /* the names of the values min, min + 1, … */
     unsigned name_count;
 };
 
@@ -51,7 +51,7 @@ static bool take_value(const struct field *field, const char **p, unsigned *out)
     return digits > 0;
 }
 
-/* One of a list: *, N, A-B, and /STEP; N/STEP goes to the field's end. */
+/* Parses one list item: *, N or A-B, with an optional /STEP. N/STEP runs to the field's maximum. */
 static bool take_range(const struct field *field, const char **p, uint64_t *bits)
 {
     unsigned from = field->min, to = field->max, step = 1;
@@ -103,7 +103,7 @@ static bool parse_field(const struct field *field, const char *text, uint64_t *b
     return false;
 }
 
-/* --- the whole text ----------------------------------------------------------------------------------------------- */
+/* --- parsing a schedule ------------------------------------------------------------------------------------------- */
 
 static const char *parse_cron(struct arena *arena, const char *text, struct backup_schedule *out)
 {
@@ -194,7 +194,7 @@ static bool minute_matches(const struct backup_schedule *s, int64_t minute)
     return (s->hours >> (minute / 60) & 1) != 0 && (s->minutes >> (minute % 60) & 1) != 0;
 }
 
-/* From `from`, a moment of the search's first day, on (step 1) or back (step -1). */
+/* Finds the first matching minute from `from` on, forwards (step 1) or backwards (step -1). 0 if there is none. */
 static int64_t search(const struct backup_schedule *s, int64_t from, int64_t step)
 {
     int64_t day = from / DAY_S, minute = from % DAY_S / 60;

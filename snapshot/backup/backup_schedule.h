@@ -16,10 +16,10 @@
 struct backup_schedule {
     enum { BACKUP_NEVER, BACKUP_EVERY, BACKUP_CRON } kind; /* zeroed: never */
     int64_t every_s;
-    uint64_t minutes; /* bit n = n */
+    uint64_t minutes; /* bit n is set if minute n matches */
     uint32_t hours, days, months;
     uint8_t weekdays;
-    bool any_day; /* one of the two days is enough */
+    bool any_day; /* a match of either day field is enough */
 };
 
 /* NULL, or what is wrong with the text (in the arena). "" = never. */

@@ -75,7 +75,7 @@ static void append_le64(struct buffer *out, uint64_t v)
     out->len += 8;
 }
 
-/* Behind version and checksum. */
+/* Appends the skippable frame: a version, a checksum, before_term and the moments. */
 static void append_notes(const struct backup_content *content, struct buffer *out)
 {
     struct buffer notes = {0};
@@ -105,7 +105,7 @@ static struct bytes pack(const struct backup_content *content, struct buffer *ou
     return buffer_bytes(out);
 }
 
-/* In place. Readers of a log stop at eight zeroes; who looks for the notes begins at the end. */
+/* Appends the trailer in place. WAL readers stop at its eight zeroes; the final length lets kedge find the moments. */
 static struct bytes end_plain(const struct backup_content *content)
 {
     struct buffer all = content->segment;
@@ -132,7 +132,7 @@ struct bytes backup_content_pack(const struct backup_content *content, const str
     return inside;
 }
 
-/* Of a later version only what this one has is read. */
+/* Parses the skippable frame. A frame of a later version is read as this version. */
 static const char *take_notes(struct bytes frame, struct backup_content *out)
 {
     static const char none[] = "its table of times is missing or corrupt";
@@ -222,7 +222,7 @@ int backup_segment_check(struct backup_store *store, const struct backup_segment
     return error;
 }
 
-/* Replaces the content of `file`. */
+/* Replaces the content of `file` with its plaintext. */
 static int decrypt(struct backup_store *store, const struct backup_segment *segment, const struct age_keys *keys,
                    struct buffer *file)
 {

@@ -1,16 +1,17 @@
 /* The WAL archive: segments of the log between the full backups. Each is a segment as etcd writes it
- * (raft/wal/wal_excerpt.h), compressed if the member has the time. Segments are never changed or merged. They may overlap,
- * because another member can take over at any time.
+ * (raft/wal/wal_excerpt.h), compressed unless the write rate is too high. Segments are never changed or merged. They
+ * may overlap, because another member can take over at any time.
  *
  *     kedge-CLUSTER-log-FIRST-LAST-TERM-rREVISION-20261123T030030Z-lLINEAGE-BEFORE-AFTER-CRC.wal[.zst][.age]
  *
- * FIRST and LAST are its entries, and TERM is the last one's. The store had at least REVISION at the time in the name.
- * BEFORE and AFTER prove the history before and after the segment (backup_proof.h). CRC covers the file as stored. All of
- * this is in the name, so that a listing describes the archive, and so that a member can check files that it cannot
- * decrypt. Everything but the revision and the time is hexadecimal. Older releases wrote no -lLINEAGE-BEFORE-AFTER-CRC.
+ * FIRST and LAST are its entries, and TERM is the last one's. The backend had reached at least REVISION at the time in
+ * the name. BEFORE and AFTER prove the history before and after the segment (backup_proof.h). CRC covers the file as
+ * stored. All of this is in the name, so that a listing describes the archive, and so that a member can check files
+ * that it cannot decrypt. Everything but the revision and the time is hexadecimal. Older releases wrote no
+ * -lLINEAGE-BEFORE-AFTER-CRC.
  *
- * `zstd -d` gives the segment. A frame that zstd skips follows it, with the log's position at each second. An uncompressed
- * segment ends with eight zero bytes, then that frame, then the segment's length. */
+ * `zstd -d` gives the segment. A skippable zstd frame follows it, with the log's position at each second. An
+ * uncompressed segment ends with eight zero bytes, then that frame, then the segment's length. */
 #ifndef SNAPSHOT_BACKUP_BACKUP_SEGMENT_H
 #define SNAPSHOT_BACKUP_BACKUP_SEGMENT_H
 
@@ -19,7 +20,7 @@
 
 enum {
     BACKUP_SEGMENT_NAME_BYTES = 192,
-    BACKUP_SEGMENT_BYTES = 8 << 20, /* of entries; one more may follow */
+    BACKUP_SEGMENT_BYTES = 8 << 20, /* limit on entry bytes, which the last entry may exceed */
     BACKUP_SEGMENT_MOMENTS = 7200,
 };
 
@@ -34,7 +35,7 @@ struct backup_segment {
     bool plain, sealed; /* uncompressed; encrypted */
 };
 
-/* How far log and store had come at a time. */
+/* The revision and Raft index that had been reached at a given time. */
 struct backup_moment {
     int64_t time_s, revision;
     uint64_t index;
@@ -43,11 +44,11 @@ struct backup_moment {
 void backup_segment_name(struct backup_segment *segment);
 bool backup_segment_parse(const char *name, struct backup_segment *out); /* false: not a segment's name */
 
-/* What is in one. Zeroed is empty. */
+/* The decoded content of a segment. A zeroed struct is empty. */
 struct backup_content {
     struct buffer segment; /* if uncompressed, with spare capacity for the trailer */
     bool plain;            /* uncompressed */
-    uint64_t before_term;  /* of the entry that it follows; 0 = it is not known */
+    uint64_t before_term;  /* the term of the entry before the segment; 0 = unknown */
     struct backup_moment *moments;
     size_t count;
 };
@@ -57,15 +58,15 @@ void backup_content_free(struct backup_content *content);
  * data; the caller frees it. */
 int backup_segment_put(struct backup_store *store, struct backup_segment *segment, const struct backup_content *content,
                        struct buffer *room);
-/* keys (may be NULL): of an encrypted one. ERR_CORRUPT_DATA: it is corrupt. ERR_PERMISSION_DENIED: no key
- * decrypts it. Or the target's error. */
+/* Reads and decodes a segment. `keys` may be NULL unless it is encrypted. Returns 0, ERR_CORRUPT_DATA,
+ * ERR_PERMISSION_DENIED if no key decrypts it, or the target's error. */
 int backup_segment_get(struct backup_store *store, const struct backup_segment *segment, const struct age_keys *keys,
                        struct backup_content *out);
 
 /* Compares the file with the CRC in its name; needs no key. ERR_CORRUPT_DATA, or the target's error. */
 int backup_segment_check(struct backup_store *store, const struct backup_segment *segment);
 
-/* The same in memory, without a target. The result is in *out, or is the content's own segment with a trailer. */
+/* Encode and decode a segment in memory. The encoded result is in *out, or in the content's own buffer. */
 struct bytes backup_content_pack(const struct backup_content *content, const struct age_recipients *recipients,
                                  struct buffer *out);
 const char *backup_content_unpack(struct bytes packed, bool plain,

@@ -31,8 +31,8 @@ int backup_store_put_manifest(struct backup_store *store, const struct backup_ma
     return backup_store_result(store, error);
 }
 
-/* Is there anything of this name already? Its note counts too: of a packed and a plain one of the same second and
- * revision it would be the same. */
+/* True if the name or its manifest's name exists. A compressed and an uncompressed backup of the same second and
+ * revision would share one manifest. */
 static bool is_taken(const struct backup_listing *listing, const char *name)
 {
     char beside[BACKUP_NAME_BYTES];
@@ -57,7 +57,7 @@ static int choose_name(struct backup_writer *writer)
     return error;
 }
 
-/* Packed, then sealed: what is encrypted cannot be packed any more. */
+/* Compression comes before encryption, because encrypted data does not compress. */
 static void begin_wrapping(struct backup_writer *writer)
 {
     if (writer->manifest.zstd) {
@@ -124,7 +124,7 @@ int backup_writer_write(struct backup_writer *writer, struct bytes part)
 static int compare(struct backup_writer *writer, const struct backup_found *found)
 {
     struct backup_store *store = writer->store;
-    if (found->revision > writer->manifest.revision) { /* lower, after a compaction of the last rows */
+    if (found->revision > writer->manifest.revision) { /* a compaction can make it lower */
         snprintf(store->reason, sizeof store->reason, "the written backup has revision %lld, expected %lld",
                  (long long)found->revision, (long long)writer->manifest.revision);
         return ERR_CORRUPT_DATA;

@@ -15,7 +15,7 @@
 enum { BACKUP_REASON_BYTES = 768 };
 
 struct backup_store {
-    struct backup_target *target;     /* the store's */
+    struct backup_target *target;     /* where the files are stored */
     struct age_recipients recipients; /* new files are encrypted to these; none = they are not encrypted */
     char reason[BACKUP_REASON_BYTES];
 };
@@ -24,23 +24,23 @@ struct backup_store {
 int backup_store_result(struct backup_store *store, int error);
 int backup_store_put_manifest(struct backup_store *store, const struct backup_manifest *manifest);
 
-/* --- a new one: begin, write …, finish, commit; or abort at any time ---------------------------------------------- */
+/* --- writing a backup: begin, write …, finish, commit; or abort at any time --------------------------------------- */
 struct backup_writer {
-    struct backup_store *store;      /* set by the caller, with these: */
-    struct backup_manifest manifest; /* time_s, slot_s, revision, version, zstd, member… */
+    struct backup_store *store;      /* set by the caller */
+    struct backup_manifest manifest; /* the caller sets time_s, slot_s, revision, version, zstd and the member */
 
     /* private */
     struct zstd_packer *packer;
     struct age_sealer *sealer;
     struct buffer packed, sealed;
-    EVP_MD_CTX *digest; /* of what is stored, if it is encrypted */
+    EVP_MD_CTX *digest; /* the SHA-256 of the stored bytes, for an encrypted backup */
     bool begun;
 };
 
-/* A name that is taken already gets another second. */
+/* Starts the file. If its name is taken, the time in the name is advanced until it is free. */
 int backup_writer_begin(struct backup_writer *writer);
 int backup_writer_write(struct backup_writer *writer, struct bytes part);
-/* All is durable, was read back by a dry restore, and is what was written. */
+/* Makes the data durable, then reads it back with a dry restore and compares it with what was written. */
 int backup_writer_finish(struct backup_writer *writer, const atomic_bool *cancel);
 /* Gives the backup its final name and writes its manifest. */
 int backup_writer_commit(struct backup_writer *writer);

@@ -15,9 +15,9 @@ struct backup_item {
     uint64_t size;
 };
 
-/* Zeroed is empty and valid. */
+/* A zeroed listing is empty and valid. */
 struct backup_listing {
-    struct backup_item *items; /* by name */
+    struct backup_item *items; /* sorted by name */
     size_t count, capacity;
 };
 void backup_listing_add(struct backup_listing *listing, const char *name, uint64_t size);
@@ -28,12 +28,12 @@ void backup_listing_free(struct backup_listing *listing);
 struct backup_target;
 
 struct backup_target_ops {
-    /* What is there under final names; the items are added. */
+    /* Adds every file that has its final name to *out. */
     int (*list)(struct backup_target *target, struct backup_listing *out);
     /* Small files. get appends at most max bytes to *out (ERR_IO for a larger file). put is atomic and durable. */
     int (*get)(struct backup_target *target, const char *name, size_t max, struct buffer *out);
     int (*put)(struct backup_target *target, const char *name, struct bytes content);
-    /* No error if it is not there. ERR_PERMISSION_DENIED: the target keeps it, for now or for good. */
+    /* Succeeds if the file does not exist. ERR_PERMISSION_DENIED: it is locked, or deleting is not allowed. */
     int (*remove)(struct backup_target *target, const char *name);
 
     /* Large files: begin, write …, finish (the data is durable, and open with NULL reads it), commit (the file gets
@@ -43,12 +43,12 @@ struct backup_target_ops {
     int (*write)(struct backup_target *target, struct bytes part);
     int (*finish)(struct backup_target *target);
     int (*commit)(struct backup_target *target);
-    void (*abort)(struct backup_target *target); /* no effect if nothing was begun */
+    void (*abort)(struct backup_target *target); /* does nothing if no file is being written */
 
     int (*open)(struct backup_target *target, const char *name, struct snapshot_source **out);
     void (*close)(struct backup_target *target, struct snapshot_source *source);
 
-    /* Removes what writers that died have left; what one still writes stays. */
+    /* Removes the partial files of writers that died. Files that are still being written stay. */
     int (*sweep)(struct backup_target *target);
     void (*free)(struct backup_target *target);
 };
@@ -56,8 +56,8 @@ struct backup_target_ops {
 struct backup_target {
     const struct backup_target_ops *ops;
     char reason[512];
-    bool overwrites; /* of two that write one name at the same time one is lost */
-    bool patient;    /* its calls end by themselves, however long they take: it has deadlines of its own */
+    bool overwrites; /* if two writers use the same name at the same time, one file is lost */
+    bool patient;    /* it has its own timeouts, so callers may wait much longer for it */
     /* For other threads: setting `stop` cancels the current operation, and `moved` grows while data is transferred. */
     atomic_bool stop;
     atomic_uint moved;
@@ -67,7 +67,8 @@ struct backup_target {
  * credentials: for a bucket (snapshot/s3/object_credentials.h). */
 struct backup_target *backup_target_new(const char *where, const char *credentials);
 
-/* A directory that exists (it is never made: a file system that is not mounted must not look like an empty target). */
+/* The directory must exist. It is never created, so that an unmounted file system does not look like an empty
+ * target. */
 struct backup_target *backup_directory_new(const char *path);
 struct backup_target *backup_bucket_new(const char *url, const char *credentials);
 

@@ -9,12 +9,12 @@ enum { SNAPSHOT_CHECKSUM_BYTES = 32, SNAPSHOT_CHECKSUM_TEXT = 640 };
 
 struct snapshot_checksum;
 
-/* Over all of the source but its last 32 bytes. The source is read by two threads: a file or memory, and outlives this.
- * NULL: there can be no thread now. */
+/* Starts hashing all but the last 32 bytes of `source`, which must allow concurrent reads (a file or memory) and
+ * outlive the result. NULL if no thread can be started. */
 struct snapshot_checksum *snapshot_checksum_begin(struct snapshot_source *source);
-/* Waits for it and frees it. 0; ERR_CORRUPT_DATA, ERR_IO: reason says more. */
+/* Waits for the result and frees `c`. Returns 0, or ERR_CORRUPT_DATA or ERR_IO with a message in `reason`. */
 int snapshot_checksum_end(struct snapshot_checksum *c, char reason[SNAPSHOT_CHECKSUM_TEXT]);
-/* Frees it, whatever it would have found. NULL is allowed. */
+/* Cancels the verification and frees `c`. NULL is allowed. */
 void snapshot_checksum_abandon(struct snapshot_checksum *c);
 
 /* "expected sha256 [1 2 …], got [3 4 …]": etcd's words. */

@@ -4,7 +4,7 @@
 #define MAGIC 0xed0cdaedu
 #define VERSION 2u
 
-/* Where things are in a page. */
+/* Byte offsets within a page. */
 enum {
     HEAD_ID = 0,
     HEAD_FLAGS = 8,
@@ -99,7 +99,7 @@ void page_bucket_put(uint8_t *out, uint64_t root)
     put_le64(out + 8, 0);
 }
 
-/* FNV-1a over the meta before its checksum. */
+/* FNV-1a over the meta fields that precede the checksum. */
 static uint64_t meta_checksum(const uint8_t *page)
 {
     uint64_t h = UINT64_C(0xcbf29ce484222325);

@@ -6,21 +6,21 @@
 #include "base/bytes.h"
 
 enum {
-    PAGE_BYTES = 4096,     /* of files that we write */
-    PAGE_BYTES_MIN = 1024, /* of files that we read: powers of two between these */
+    PAGE_BYTES = 4096,     /* the page size that kedge writes */
+    PAGE_BYTES_MIN = 1024, /* the reader accepts any power of two from MIN to MAX */
     PAGE_BYTES_MAX = 1 << 24,
-    PAGE_HEAD = 16,     /* id, flags, count, overflow */
-    PAGE_ELEMENT = 16,  /* of a leaf and of a branch */
-    PAGE_META_END = 80, /* head and meta */
-    PAGE_BUCKET = 16,   /* value of a bucket: root page, sequence */
+    PAGE_HEAD = 16,     /* the page header: id, flags, count, overflow */
+    PAGE_ELEMENT = 16,  /* a leaf or branch element */
+    PAGE_META_END = 80, /* the page header plus the meta fields */
+    PAGE_BUCKET = 16,   /* a bucket's value: root page, sequence */
     PAGE_KEY_MAX = 32768,
-    PAGE_COUNT_LIST = 0xffff, /* a freelist's count that means: see the first number of the list */
+    PAGE_COUNT_LIST = 0xffff, /* as a freelist's count: the real count is the list's first number */
 };
 
 enum page_flags { PAGE_BRANCH = 0x01, PAGE_LEAF = 0x02, PAGE_META = 0x04, PAGE_FREELIST = 0x10 };
 
 #define PAGE_NO_FREELIST UINT64_MAX
-#define PAGE_ELEMENT_BUCKET 1u /* flags of a leaf element */
+#define PAGE_ELEMENT_BUCKET 1u /* in a leaf element's flags */
 
 struct page_head {
     uint64_t id;
@@ -30,7 +30,7 @@ struct page_head {
 
 struct page_meta {
     uint32_t page_bytes;
-    uint64_t root, sequence; /* of the bucket of buckets */
+    uint64_t root, sequence; /* of the root bucket, which lists all buckets */
     uint64_t freelist;       /* page, or PAGE_NO_FREELIST */
     uint64_t high_water;     /* the first page never used */
     uint64_t txid;
@@ -38,7 +38,7 @@ struct page_meta {
 
 struct page_leaf_element {
     uint32_t flags;
-    uint32_t pos; /* of the key, from the element's own beginning; the value follows the key */
+    uint32_t pos; /* the key's offset from this element; the value follows the key */
     uint32_t key_len, value_len;
 };
 
@@ -55,9 +55,9 @@ void page_branch_put(uint8_t *out, struct page_branch_element e); /* PAGE_ELEMEN
 struct page_branch_element page_branch_get(const uint8_t *in);
 void page_bucket_put(uint8_t *out, uint64_t root); /* PAGE_BUCKET bytes, sequence 0 */
 
-/* Head and meta of page `id`, PAGE_META_END bytes. */
+/* Writes the header and meta fields of page `id`: PAGE_META_END bytes. */
 void page_meta_put(uint8_t *out, uint64_t id, const struct page_meta *meta);
-/* PAGE_META_END bytes in. NULL, or what is wrong with it: magic, version, checksum. */
+/* Parses PAGE_META_END bytes. Returns NULL, or an error text for a wrong magic number, version or checksum. */
 const char *page_meta_get(const uint8_t *in, struct page_meta *meta);
 
 #endif

@@ -8,18 +8,18 @@ enum { ELEMENTS = PAGE_BYTES / PAGE_ELEMENT };
 
 struct tree_element {
     uint32_t flags, key_len, value_len;
-    uint64_t child; /* of a branch */
+    uint64_t child; /* only in a branch */
 };
 
-/* The open page of a level. A leaf has at least one element and a branch at least two; beyond that, what would make it
- * longer than a page begins the next one. */
+/* The open page of a level. A leaf gets at least one element and a branch at least two. After that, an element that
+ * does not fit starts the next page. */
 struct page_tree_level {
     struct tree_element elements[ELEMENTS];
     unsigned count;
-    struct buffer data; /* keys and values; in a count of pages only its length means something for leaves */
+    struct buffer data; /* keys and values; left empty for leaves when pages are only counted */
     size_t data_len;
     struct buffer first_key;
-    uint64_t pages; /* given out on this level */
+    uint64_t pages; /* pages written on this level so far */
 };
 
 void page_tree_begin(struct page_tree *tree, struct page_tree_sink *sink)
@@ -61,7 +61,7 @@ static struct page_tree_level *level_at(struct page_tree *tree, unsigned number)
     return tree->levels[number];
 }
 
-/* --- giving pages out --------------------------------------------------------------------------------------------- */
+/* --- writing pages ------------------------------------------------------------------------------------------------ */
 
 static void put(struct page_tree_sink *sink, const void *data, size_t len)
 {
@@ -76,7 +76,7 @@ static void put_padding(struct page_tree_sink *sink, size_t len)
     put(sink, zeroes, (PAGE_BYTES - len % PAGE_BYTES) % PAGE_BYTES);
 }
 
-/* Takes page numbers for a page of so many bytes, and puts its head. */
+/* Allocates page IDs for `len` bytes, writes the page header, and returns the first ID. */
 static uint64_t page_begin(struct page_tree_sink *sink, enum page_flags flags, unsigned count, size_t len)
 {
     uint64_t id = sink->next_page, pages = (len + PAGE_BYTES - 1) / PAGE_BYTES;
@@ -124,7 +124,7 @@ static uint64_t level_put(struct page_tree *tree, struct page_tree_level *level,
 
 static void branch_add(struct page_tree *tree, unsigned number, struct bytes key, uint64_t child);
 
-/* The open page of a level is full: its parent learns of it. */
+/* Writes the open page of a level, and adds it to its parent. */
 static void level_close(struct page_tree *tree, unsigned number)
 {
     struct page_tree_level *level = tree->levels[number];
@@ -157,7 +157,7 @@ static void branch_add(struct page_tree *tree, unsigned number, struct bytes key
     level_add(level, (struct tree_element){.key_len = (uint32_t)key.len, .child = child}, key);
 }
 
-/* A row that is longer than a page has one of its own, and goes out without a copy. */
+/* A record that exceeds a page gets a leaf of its own, and is written without being copied. */
 static void add_alone(struct page_tree *tree, struct page_tree_level *level, struct tree_element element,
                       struct bytes key, struct bytes value)
 {
@@ -195,12 +195,12 @@ void page_tree_add(struct page_tree *tree, struct bytes key, struct bytes value,
 
 uint64_t page_tree_end(struct page_tree *tree)
 {
-    level_at(tree, 0); /* a tree without a row is an empty leaf */
+    level_at(tree, 0); /* an empty tree is one empty leaf */
     for (unsigned number = 0;; number++) {
         struct page_tree_level *level = tree->levels[number];
         bool top = number + 1 == tree->height;
         if (top && number > 0 && level->pages == 0 && level->count == 1) {
-            return level->elements[0].child; /* no branch over one page */
+            return level->elements[0].child; /* a single page needs no branch above it */
         }
         if (top && level->pages == 0) {
             return level_put(tree, level, number == 0);

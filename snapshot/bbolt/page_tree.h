@@ -5,11 +5,11 @@
 
 #include "snapshot/bbolt/page.h"
 
-enum { PAGE_TREE_LEVELS = 40 }; /* a branch has at least two children: more than 2^39 leaves never come */
+enum { PAGE_TREE_LEVELS = 40 }; /* enough for 2^39 leaves, because a branch has at least two children */
 
-/* Where pages go to. */
+/* Receives the finished pages. */
 struct page_tree_sink {
-    uint64_t next_page; /* id of the next one */
+    uint64_t next_page; /* the ID of the next page */
     /* Appends bytes to the file. NULL: pages are only counted. */
     void (*put)(struct page_tree_sink *sink, const void *data, size_t len);
 };
@@ -22,11 +22,11 @@ struct page_tree {
     unsigned height;                                  /* levels in use */
 };
 
-/* A new tree: what the one before left is forgotten. The first time on a zeroed struct. */
+/* Starts a new tree, reusing the memory of any previous one. Zero the struct before the first call. */
 void page_tree_begin(struct page_tree *tree, struct page_tree_sink *sink);
-/* key: 1 to PAGE_KEY_MAX bytes, above the one before. */
+/* Adds a record. Its key has 1 to PAGE_KEY_MAX bytes, and must be greater than the previous key. */
 void page_tree_add(struct page_tree *tree, struct bytes key, struct bytes value, bool bucket);
-/* Gives out what is open, and returns the root page. */
+/* Writes the remaining open pages, and returns the root page. */
 uint64_t page_tree_end(struct page_tree *tree);
 void page_tree_free(struct page_tree *tree);
 

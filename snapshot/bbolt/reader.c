@@ -42,8 +42,8 @@ int reader_refuse(struct snapshot_reader *r, uint64_t offset, const char *format
     return ERR_CORRUPT_DATA;
 }
 
-/* Who goes on behind the window reads twice as much as before, who jumps begins small: a tree's branches stand between
- * its leaves, and each jump to one and back would read a whole window. */
+/* The read-ahead doubles while reads are sequential, and starts small after a jump. Branch pages lie between the
+ * leaves, and each jump to one and back would otherwise read a whole window. */
 static size_t next_window(const struct snapshot_reader *r, uint64_t offset)
 {
     bool goes_on = offset >= r->window_offset && offset <= r->window_offset + r->window.len;
@@ -116,7 +116,7 @@ static int next_bucket(struct snapshot_reader *r, struct snapshot_visitor *visit
     return error != 0 ? error : SNAPSHOT_MORE;
 }
 
-/* SNAPSHOT_DONE: the bucket has no more rows. */
+/* Visits up to *rows records. Returns SNAPSHOT_DONE at the end of the bucket. */
 static int bucket_rows(struct snapshot_reader *r, struct snapshot_visitor *visitor, size_t *rows)
 {
     while (*rows > 0) {
@@ -146,7 +146,7 @@ static int root_open(struct snapshot_reader *r)
     return reader_tree_open(r, &r->root, r->meta.root);
 }
 
-/* One piece of work: SNAPSHOT_MORE or an error; SNAPSHOT_DONE: all is over. */
+/* Runs one step of the current phase. Returns SNAPSHOT_MORE, SNAPSHOT_DONE after the last phase, or an error. */
 static int advance(struct snapshot_reader *r, struct snapshot_visitor *visitor, size_t *rows)
 {
     int result = 0;
@@ -191,7 +191,7 @@ int snapshot_reader_step(struct snapshot_reader *r, struct snapshot_visitor *vis
     return result;
 }
 
-/* --- facts -------------------------------------------------------------------------------------------------------- */
+/* --- getters ------------------------------------------------------------------------------------------------------ */
 
 const char *snapshot_reader_reason(const struct snapshot_reader *r)
 {

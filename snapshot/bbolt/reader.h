@@ -32,7 +32,7 @@ void snapshot_reader_free(struct snapshot_reader *r); /* NULL is allowed */
  * and is valid; ERR_CORRUPT_DATA or ERR_IO (see snapshot_reader_reason); or the visitor's result. */
 int snapshot_reader_step(struct snapshot_reader *r, struct snapshot_visitor *visitor, size_t rows);
 
-/* "offset N: what is wrong", after an error of its own. The caller knows the file's name. */
+/* "offset N: what is wrong" after an error of the reader, as opposed to the visitor. The caller adds the file name. */
 const char *snapshot_reader_reason(const struct snapshot_reader *r);
 /* etcd's message if the trailing SHA-256 is wrong, otherwise NULL. */
 const char *snapshot_reader_checksum_mismatch(const struct snapshot_reader *r);

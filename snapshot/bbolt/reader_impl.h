@@ -7,7 +7,7 @@
 #include <openssl/evp.h>
 
 enum {
-    READER_DEPTH = 64, /* levels of branches: no file of any size needs more than a third of it */
+    READER_DEPTH = 64, /* limit on branch levels; no real file needs more than a third of it */
     READER_WINDOW = 1 << 20,
     READER_WINDOW_LEAST = 16 << 10,
 };
@@ -16,8 +16,8 @@ enum {
 struct reader_branch {
     uint64_t offset;
     struct buffer page;
-    unsigned count, next; /* next: the child to go to */
-    size_t data_end;      /* of the elements looked at so far: they don't overlap */
+    unsigned count, next; /* next: the child to visit next */
+    size_t data_end;      /* where the checked elements' data ends, to detect overlaps */
 };
 
 /* The leaf that is being read: a page, or an inline bucket. */
@@ -28,14 +28,14 @@ struct reader_leaf {
     size_t data_end;
 };
 
-/* The way through one tree. */
+/* A cursor over one tree. */
 struct reader_tree {
     struct reader_branch branches[READER_DEPTH];
     unsigned depth;
     struct reader_leaf leaf;
-    bool keeps;              /* its leaf is needed while other pages are read: */
-    struct buffer leaf_page; /* a copy */
-    struct buffer last;      /* the key before */
+    bool keeps;              /* copy each leaf, because other pages are read while it is in use */
+    struct buffer leaf_page; /* that copy */
+    struct buffer last;      /* the previous key */
     bool has_last;
 };
 
@@ -67,7 +67,7 @@ struct snapshot_reader {
     char checksum_mismatch[SNAPSHOT_CHECKSUM_TEXT]; /* "" unless the trailing SHA-256 is wrong */
 };
 
-/* ERR_CORRUPT_DATA, with the reason. */
+/* Sets the reason and returns ERR_CORRUPT_DATA. */
 int reader_refuse(struct snapshot_reader *r, uint64_t offset, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Buffers len bytes at offset, which must be within the file. They are valid until the next call. 0 or ERR_IO. */
@@ -77,19 +77,19 @@ int reader_fetch(struct snapshot_reader *r, uint64_t offset, size_t len, struct 
 int reader_open(struct snapshot_reader *r);
 int reader_checksum_step(struct snapshot_reader *r); /* SNAPSHOT_MORE, SNAPSHOT_DONE or an error */
 int reader_freelist(struct snapshot_reader *r);
-int reader_pages_accounted(struct snapshot_reader *r); /* at the end: each page is reached or free, and once */
+int reader_pages_accounted(struct snapshot_reader *r); /* checks that each page is either in use or free */
 /* Marks a page and its overflow as visited, and checks its header: right ID, below the high water mark, not seen
  * before. */
 int reader_page_head(struct snapshot_reader *r, uint64_t id, struct page_head *head, size_t *len);
 
 /* --- reader_tree.c ------------------------------------------------------------------------------------------------ */
 int reader_tree_open(struct snapshot_reader *r, struct reader_tree *tree, uint64_t root);
-/* A tree of one leaf page, which is at this offset in the file. */
+/* Opens a tree that consists of one leaf page, which is at `offset` in the file. */
 int reader_tree_open_leaf(struct snapshot_reader *r, struct reader_tree *tree, struct bytes page, uint64_t offset);
-/* image: the leaf's bytes, which are at this offset in the file */
+/* Opens an inline bucket. `contents` is its leaf page, which is at `offset` in the file. */
 int reader_tree_open_inline(struct snapshot_reader *r, struct reader_tree *tree, struct bytes contents,
                             uint64_t offset);
-/* The next row: 1; 0 at the end; or an error. *offset: of the value. */
+/* Returns 1 with the next record, 0 at the end, or an error. *offset is the value's position in the file. */
 int reader_tree_next(struct snapshot_reader *r, struct reader_tree *tree, struct bytes *key, struct bytes *value,
                      bool *is_bucket, uint64_t *offset);
 void reader_tree_close(struct reader_tree *tree);

@@ -29,7 +29,7 @@ static bool page_size_is_one(uint32_t bytes)
     return bytes >= PAGE_BYTES_MIN && bytes <= PAGE_BYTES_MAX && (bytes & (bytes - 1)) == 0;
 }
 
-/* The page size is what meta 0 says; when that is damaged, meta 1 is looked for where it may stand. */
+/* Takes the page size from meta page 0. If that is corrupt, looks for meta page 1 at every possible page size. */
 static int find_page_size(struct snapshot_reader *r, uint32_t *page_bytes)
 {
     struct page_meta meta;
@@ -245,7 +245,7 @@ int reader_freelist(struct snapshot_reader *r)
     return error;
 }
 
-/* Without a stored freelist, what no tree reaches is free. */
+/* Without a stored freelist, every unreachable page counts as free. */
 int reader_pages_accounted(struct snapshot_reader *r)
 {
     for (uint64_t i = 2; r->freed != NULL && i < r->meta.high_water; i++) {

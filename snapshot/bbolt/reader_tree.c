@@ -7,8 +7,7 @@
 
 /* --- elements ----------------------------------------------------------------------------------------------------- */
 
-/* Where an element's data are: right behind those of the one before, as every bbolt packs them, and inside of the
- * page. */
+/* An element's data must lie inside the page, and directly follow the previous element's, as bbolt always writes it. */
 static int check_data(struct snapshot_reader *r, uint64_t offset, size_t element, uint32_t pos, uint64_t len,
                       size_t page_len, size_t *data_end)
 {
@@ -53,7 +52,7 @@ uint64_t reader_branch_child(const struct reader_branch *b, unsigned i)
 
 /* --- pages -------------------------------------------------------------------------------------------------------- */
 
-/* All of a branch's elements are looked at when it is entered: the bounds of its children come from them. */
+/* Checks all of a branch's elements when it is entered, because they bound the keys of its children. */
 static int check_branch(struct snapshot_reader *r, struct reader_branch *b)
 {
     b->data_end = PAGE_HEAD + (size_t)b->count * PAGE_ELEMENT;
@@ -135,7 +134,7 @@ static int enter(struct snapshot_reader *r, struct reader_tree *tree, uint64_t i
     }
 }
 
-/* --- the way ------------------------------------------------------------------------------------------------------ */
+/* --- the cursor --------------------------------------------------------------------------------------------------- */
 
 static void tree_reset(struct reader_tree *tree)
 {
@@ -171,7 +170,7 @@ int reader_tree_open_inline(struct snapshot_reader *r, struct reader_tree *tree,
     return reader_tree_open_leaf(r, tree, contents, offset);
 }
 
-/* To the next leaf. 1, 0 at the end, or an error. */
+/* Advances to the next leaf. Returns 1, 0 at the end, or an error. */
 static int next_leaf(struct snapshot_reader *r, struct reader_tree *tree)
 {
     while (tree->depth > 0) {
@@ -192,7 +191,7 @@ static int next_leaf(struct snapshot_reader *r, struct reader_tree *tree)
     return 0;
 }
 
-/* Does the key lie between what each branch above says of the child on the way and of the one behind it? */
+/* True if the key is within the range that every branch above it assigns to the current child. */
 static bool in_its_place(const struct reader_tree *tree, struct bytes key)
 {
     for (unsigned i = 0; i < tree->depth; i++) {
@@ -210,7 +209,7 @@ static int check_order(struct snapshot_reader *r, struct reader_tree *tree, stru
     if (tree->has_last && bytes_compare(buffer_bytes(&tree->last), key) >= 0) {
         return reader_refuse(r, offset, "keys are out of order");
     }
-    /* Only a leaf's first and last keys need to be compared with the branches: those between lie between. */
+    /* The keys are sorted, so only a leaf's first and last keys need to be compared with the branches. */
     bool edge = tree->leaf.next == 1 || tree->leaf.next == tree->leaf.count;
     if (edge && !in_its_place(tree, key)) {
         return reader_refuse(r, offset, "a key is outside the range given by its branch pages");

@@ -13,14 +13,14 @@ enum { MOST_SUBTREES = 1024, MOST_OVERFLOW = (64 << 20) / PAGE_BYTES };
 struct subtree {
     uint64_t id;
     unsigned depth;            /* levels of branches */
-    struct buffer first, last; /* keys; both empty if it has none */
+    struct buffer first, last; /* its lowest and highest keys; both empty if it has none */
 };
 
 struct stream_check {
     enum stream_check_state state;
     struct snapshot_reader *reader; /* has no source: it is given one page at a time */
     uint64_t next_id;
-    struct buffer partial; /* the start of a page that the last piece ended in */
+    struct buffer partial; /* the start of a page whose rest has not arrived */
     /* A branch takes the place of its children, so the subtrees of one bucket stay in key order. */
     struct subtree subtrees[MOST_SUBTREES];
     size_t count;
@@ -167,9 +167,9 @@ static void take_page(struct stream_check *c, struct bytes page)
     c->state = !valid ? STREAM_CHECK_UNKNOWN : is_root ? STREAM_CHECK_VALID : STREAM_CHECK_MORE;
 }
 
-/* --- pieces ------------------------------------------------------------------------------------------------------- */
+/* --- splitting the input into pages ------------------------------------------------------------------------------- */
 
-/* The length of the page that starts with these bytes, as far as they tell. 0 if its header is unacceptable. */
+/* The length of the page that starts with these bytes: PAGE_HEAD while its header is incomplete, 0 if it is invalid. */
 static size_t page_length(const struct stream_check *c, struct bytes start)
 {
     if (start.len < PAGE_HEAD) {

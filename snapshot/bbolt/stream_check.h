@@ -20,7 +20,7 @@ struct stream_check;
 
 struct stream_check *stream_check_new(void);
 void stream_check_free(struct stream_check *c); /* NULL is allowed */
-/* Takes the next bytes of the file, in pieces of any size. */
+/* Takes the next bytes of the file, in chunks of any size. */
 enum stream_check_state stream_check_feed(struct stream_check *c, struct bytes data);
 
 #endif

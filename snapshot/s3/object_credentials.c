@@ -17,7 +17,7 @@ enum {
     FILE_MAX = 1 << 20
 };
 
-/* --- for all of them ---------------------------------------------------------------------------------------------- */
+/* --- shared helpers ----------------------------------------------------------------------------------------------- */
 
 int credentials_refuse(struct object_credentials *c, int error, const char *format, ...)
 {
@@ -175,7 +175,7 @@ static int from_shared_file(struct object_credentials *c, struct credentials_key
     return error;
 }
 
-/* --- the source --------------------------------------------------------------------------------------------------- */
+/* --- choosing the source ------------------------------------------------------------------------------------------ */
 
 static const char file_prefix[] = "file:";
 
@@ -247,8 +247,8 @@ static bool is_one_word(const char *text)
     return *text == '\0';
 }
 
-/* The id and the token go into headers. The secret is only an HMAC key, and MinIO's is a password with any characters;
- * but a line break in it comes from `echo`. */
+/* The ID and the token go into headers. The secret is only an HMAC key, and MinIO allows any characters in it. A line
+ * break in the secret is still refused, because it most likely comes from `echo`. */
 static int validate(struct object_credentials *c, const struct credentials_keys *keys)
 {
     if (!is_one_word(keys->id) || !is_one_word(keys->token)) {

@@ -24,8 +24,8 @@ struct credentials_keys {
 };
 
 struct object_credentials {
-    struct object_http *http; /* the owner's; set with the source */
-    const char *source;       /* "" or one of those above */
+    struct object_http *http; /* the owner sets this and `source`, and owns both */
+    const char *source;       /* "" or one of the sources listed above */
 
     /* private */
     struct credentials_keys keys;
@@ -33,9 +33,9 @@ struct object_credentials {
     char reason[700];
 };
 
-/* NULL, or what is wrong with a name of a source. */
+/* Validates the name of a source. Returns NULL or an error text. */
 const char *object_credentials_check(const char *source);
-/* For tools: the source that KEDGE_BACKUP_CREDENTIALS names; "" without it. As above. */
+/* For the tools: reads the source from KEDGE_BACKUP_CREDENTIALS ("" if unset). Returns NULL or an error text. */
 const char *object_credentials_chosen(const char **source);
 
 /* 0: *key is valid until the next call. ERR_AGAIN: a service did not respond, and a retry may help. ERR_INVALID: the

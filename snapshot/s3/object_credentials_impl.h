@@ -27,7 +27,7 @@ bool credentials_read(struct object_credentials *c, const char *path, struct buf
 /* False if the text does not fit. */
 bool credentials_copy(char *to, size_t size, const char *from);
 
-/* "" if it is not set. */
+/* The value of an environment variable, or "" if it is not set. */
 const char *credentials_variable(const char *name);
 
 #endif

@@ -10,7 +10,7 @@
 
 enum { HTTP_PORT = 80, HTTPS_PORT = 443, MAX_PORT = 65535 };
 
-/* --- places ------------------------------------------------------------------------------------------------------- */
+/* --- endpoints ---------------------------------------------------------------------------------------------------- */
 
 static const char *parse_authority(struct arena *arena, const char *text, const char *authority,
                                    struct object_endpoint *out)
@@ -103,7 +103,7 @@ static bool in_domain(const char *host, const char *domain)
     return end != NULL && len > 0 && strcasecmp(end, domain) == 0 && (end == host || *domain == '.' || end[-1] == '.');
 }
 
-/* One entry of NO_PROXY, which is modified. */
+/* True if one entry of NO_PROXY matches the endpoint. Modifies `entry`. */
 static bool matches(const struct object_endpoint *to, char *entry)
 {
     char *bracket = *entry == '[' ? strchr(entry, ']') : NULL;

@@ -12,14 +12,14 @@ struct object_endpoint {
     int port;                     /* 443 or 80 if none was given */
 };
 
-/* *rest: the path and what follows, "" = none; a view into the text. NULL, or what is wrong with it. */
+/* Parses a URL's scheme, host and port. *rest points to the remainder ("" = none). Returns NULL or an error text. */
 const char *object_endpoint_parse(struct arena *arena, const char *text, struct object_endpoint *out,
                                   const char **rest);
 
-/* As the Host header has it: without a port that goes without saying. */
+/* Prints the endpoint as in a Host header, without the scheme's default port. */
 void object_endpoint_print(const struct object_endpoint *place, struct buffer *out);
 
-/* This machine itself, by name or address. */
+/* True for "localhost" and for loopback addresses. */
 bool object_endpoint_is_loopback(const struct object_endpoint *place);
 
 struct object_proxy {

@@ -10,30 +10,30 @@
 #include <stdlib.h>
 
 enum {
-    LOOK_MS = 200, /* how often it is seen that it should stop */
+    LOOK_MS = 200, /* how often `stop` is checked */
     DIAL_MS = 10000,
     SILENCE_MS = 20000,
     PATIENT_S = 60,
     BRIEF_MS = 3000,
-    LEAST_BYTES_PER_MS = 32, /* a line that carries less is none */
+    LEAST_BYTES_PER_MS = 32, /* the slowest transfer rate that the overall timeout allows for */
 };
 
 struct object_http {
     struct loop loop;
     struct http1_client client;
-    struct tls *tls; /* made when it is needed */
+    struct tls *tls; /* created on first use */
     const atomic_bool *stop;
     atomic_uint *moved;
 
     const struct object_http_request *question;
-    struct arena arena; /* of the question */
+    struct arena arena; /* for the current request */
     struct buffer answer;
-    uint64_t taken; /* bytes of an answer that somebody takes */
+    uint64_t taken; /* response bytes passed to `take` so far */
     bool done, refused;
     char failure[512];
 };
 
-/* --- the answer --------------------------------------------------------------------------------------------------- */
+/* --- the response ------------------------------------------------------------------------------------------------- */
 
 static void fail(struct object_http *http, const char *why)
 {
@@ -78,7 +78,7 @@ static void on_done(struct http1_client *client, const char *failure)
                     kind == NET_FAILURE_PROXY_DENIED;
 }
 
-/* --- the question ------------------------------------------------------------------------------------------------- */
+/* --- the request -------------------------------------------------------------------------------------------------- */
 
 static const char *make_tls(struct object_http *http)
 {
@@ -179,7 +179,7 @@ const char *object_http_send(struct object_http *http, const struct object_http_
     http->failure[0] = '\0';
     http->done = http->refused = false;
     http->client.status = 0;
-    loop_step(&http->loop, 0); /* a connection that was closed meanwhile is noticed, and what time it is */
+    loop_step(&http->loop, 0); /* notices a connection that was closed meanwhile, and updates the loop's clock */
     const char *error = object_http_stopped(http) ? "the operation was canceled" : begin(http, question);
     if (error != NULL && error != http->failure) {
         fail(http, error);
@@ -191,7 +191,7 @@ const char *object_http_send(struct object_http *http, const struct object_http_
     return http->failure[0] == '\0' ? NULL : http->failure;
 }
 
-/* --- what is known of it ------------------------------------------------------------------------------------------ */
+/* --- getters ------------------------------------------------------------------------------------------------------ */
 
 bool object_http_refused(const struct object_http *http)
 {
@@ -226,7 +226,7 @@ void object_http_pause(struct object_http *http, uint64_t ms)
     }
 }
 
-/* --- life --------------------------------------------------------------------------------------------------------- */
+/* --- lifecycle ---------------------------------------------------------------------------------------------------- */
 
 struct object_http *object_http_new(const atomic_bool *stop, atomic_uint *moved)
 {
@@ -247,7 +247,7 @@ void object_http_free(struct object_http *http)
         return;
     }
     http1_client_close(&http->client);
-    loop_step(&http->loop, 0); /* what is freed at a turn's end */
+    loop_step(&http->loop, 0); /* runs the deferred frees */
     loop_close(&http->loop);
     tls_free(http->tls);
     buffer_free(&http->answer);

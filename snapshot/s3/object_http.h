@@ -11,11 +11,11 @@
 struct object_http_request {
     const struct object_endpoint *place;
     const char *method, *target; /* target: "/path?query", escaped */
-    struct bytes headers;        /* lines, without Host and the length */
+    struct bytes headers;        /* header lines, without Host and Content-Length */
     struct bytes body;
     size_t most;        /* the size limit of the response body */
-    bool direct;        /* through no proxy */
-    unsigned patient_s; /* how long the other may think; 0 = a minute */
+    bool direct;        /* bypass any proxy */
+    unsigned patient_s; /* how long the server may take to respond; 0 = a minute */
     bool brief;         /* best effort: time out after a few seconds in total */
     /* May be NULL. Receives the body of a 2xx response in chunks, without a size limit. offset: within the body.
      * Returns NULL, or the reason to abort. */
@@ -36,11 +36,11 @@ const char *object_http_send(struct object_http *http, const struct object_http_
 bool object_http_refused(const struct object_http *http);
 
 /* These describe the last response. */
-int object_http_status(const struct object_http *http); /* 0 = none has begun */
+int object_http_status(const struct object_http *http); /* 0 = no response has started */
 struct bytes object_http_body(const struct object_http *http);
 struct bytes object_http_header(const struct object_http *http, const char *name); /* data NULL = none */
 
-/* Waits, for less if it is stopped. */
+/* Sleeps for `ms`, or until `stop` is set. */
 void object_http_pause(struct object_http *http, uint64_t ms);
 bool object_http_stopped(const struct object_http *http);
 

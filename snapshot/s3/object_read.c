@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* The number behind the slash of "bytes 0-4194303/345678901"; false if it is not known. */
+/* Parses the total size from Content-Range: "bytes 0-4194303/345678901". False if it is not known. */
 static bool whole_size(const struct object_store *store, uint64_t *out)
 {
     struct bytes range = object_store_header(store, "content-range");
@@ -23,9 +23,9 @@ static bool whole_size(const struct object_store *store, uint64_t *out)
     return true;
 }
 
-/* --- here and there ----------------------------------------------------------------------------------------------- */
+/* --- random access ------------------------------------------------------------------------------------------------ */
 
-/* As many bytes as there are. An answer without ranges is the whole object, if that is no longer. */
+/* Reads one block; the last may be shorter. A server that ignores ranges works only for objects of one block. */
 static int fetch(struct snapshot_blocks *blocks, uint64_t number, struct buffer *out, int *error_number)
 {
     struct object_reader *r = (struct object_reader *)blocks;
@@ -76,22 +76,21 @@ void object_reader_close(struct object_reader *reader)
     reader->name = NULL;
 }
 
-/* --- into a file -------------------------------------------------------------------------------------------------- */
+/* --- downloading to a file ---------------------------------------------------------------------------------------- */
 
-enum { STRETCH = 64 << 20 }; /* what is fetched again at most when a connection breaks */
+enum { STRETCH = 64 << 20 }; /* the range of one request, which bounds what a broken connection loses */
 
 struct download {
     struct object_store *store;
     int fd;
-    uint64_t from, size; /* of the stretch under way; of what has come */
+    uint64_t from, size; /* the start of the current range; the bytes received so far */
     int error_number;
 };
 
 static const char *take(void *owner, uint64_t offset, struct bytes piece)
 {
     struct download *d = owner;
-    bool is_range =
-        object_store_status(d->store) == 206; /* else it is the object from its beginning, whatever was asked */
+    bool is_range = object_store_status(d->store) == 206; /* otherwise the server ignored the range */
     uint64_t at = (is_range ? d->from : 0) + offset;
     while (piece.len > 0) {
         ssize_t n = pwrite(d->fd, piece.data, piece.len, (off_t)at);
@@ -109,7 +108,7 @@ static const char *take(void *owner, uint64_t offset, struct bytes piece)
     return NULL;
 }
 
-/* The next stretch. *whole: how long the object is; etag: which one it is, "" = the first stretch, or it has none. */
+/* Downloads the next range, and sets *whole to the object's size. `etag` pins the version after the first range. */
 static int stretch(struct object_store *store, const char *name, struct download *d, char etag[128], uint64_t *whole)
 {
     char range[64];
@@ -126,7 +125,7 @@ static int stretch(struct object_store *store, const char *name, struct download
         return error;
     }
     struct bytes tag = object_store_header(store, "etag");
-    if (*etag == '\0' && tag.len > 0 && tag.len < 128 && tag.data[0] == '"') { /* a weak one matches nothing */
+    if (*etag == '\0' && tag.len > 0 && tag.len < 128 && tag.data[0] == '"') { /* If-Match needs a strong ETag */
         snprintf(etag, 128, "%.*s", (int)tag.len, (const char *)tag.data);
     }
     if (object_store_status(store) != 206 || !whole_size(store, whole)) {

@@ -46,7 +46,7 @@ enum object_retry object_retry(int status, const char *code)
     case 408:
     case 429:
         return OBJECT_WAIT;
-    case 501: /* what it can't do now it can't do later */
+    case 501: /* Not Implemented is permanent */
         return OBJECT_FINAL;
     default:
         return status >= 500 ? OBJECT_WAIT : OBJECT_FINAL;

@@ -4,12 +4,12 @@
 #define SNAPSHOT_S3_OBJECT_RETRY_H
 
 enum object_retry {
-    OBJECT_FINAL, /* do not retry; report the error verbatim */
-    OBJECT_WAIT,  /* the same again, later */
-    OBJECT_CARRY, /* bytes changed on the way: again, but not for ever, for then this machine's memory changes them */
-    OBJECT_CLOCK, /* the store's time in place of this machine's */
-    OBJECT_KEYS,  /* new credentials */
-    OBJECT_ELSEWHERE /* another region, or another address */
+    OBJECT_FINAL,    /* do not retry; report the error verbatim */
+    OBJECT_WAIT,     /* retry after a pause */
+    OBJECT_CARRY,    /* data was corrupted in transit: retry only a few times, because local memory may be at fault */
+    OBJECT_CLOCK,    /* retry with the server's time instead of the local clock */
+    OBJECT_KEYS,     /* retry with new credentials */
+    OBJECT_ELSEWHERE /* retry in another region, or at another address */
 };
 
 enum object_retry object_retry(int status, const char *code);

@@ -10,7 +10,7 @@
 
 enum { HASH_BYTES = 32, TIME_BYTES = 17, OWN_HEADERS = 4 };
 
-/* --- text --------------------------------------------------------------------------------------------------------- */
+/* --- encoding ----------------------------------------------------------------------------------------------------- */
 
 static bool stays(uint8_t c, bool slashes_stay)
 {
@@ -71,7 +71,7 @@ static void sign(uint8_t key[HASH_BYTES], size_t key_len, const uint8_t *from, c
     memcpy(key, out, sizeof out);
 }
 
-/* The key of a day, a region and a service, and with it the text's signature. */
+/* Derives the signing key for the day, region and service, and signs `text` with it. */
 static void sign_text(const struct object_signed *r, const struct object_key *key, const char *day, const char *text,
                       char out[OBJECT_HASH_HEX])
 {
@@ -87,7 +87,7 @@ static void sign_text(const struct object_signed *r, const struct object_key *ke
     buffer_free(&first);
 }
 
-/* All that is signed, in order. The Host header is sent by who sends the request. */
+/* Collects the headers to sign, sorted by name. Host is signed here, but the HTTP client sends it. */
 static size_t gather(const struct object_signed *r, const struct object_key *key, const char *time,
                      struct object_pair *out)
 {

@@ -10,7 +10,7 @@
 
 enum { OBJECT_HASH_HEX = 65, OBJECT_HEADERS = 16 };
 
-/* A query's parameter, or a header with its name in lower case. */
+/* A query parameter, or a header whose name is in lowercase. */
 struct object_pair {
     const char *name, *value;
 };
@@ -21,8 +21,8 @@ struct object_key {
 };
 
 struct object_signed {
-    const char *method, *host; /* host: as the Host header has it */
-    const char *path, *query;  /* escaped: object_escape, object_query */
+    const char *method, *host; /* host: as in the Host header */
+    const char *path, *query;  /* escaped with object_escape and object_query */
     const struct object_pair *headers;
     size_t header_count;      /* at most OBJECT_HEADERS */
     const char *content_hash; /* object_hash of the body */
@@ -30,16 +30,16 @@ struct object_signed {
     int64_t time_s;
 };
 
-/* Percent-escapes all but letters, digits and -._~, and slashes if they are to stay. */
+/* Percent-escapes everything but letters, digits and -._~, and also keeps slashes if slashes_stay is set. */
 void object_escape(struct buffer *out, struct bytes text, bool slashes_stay);
-/* "a=1&b=": escaped, in the order in which it is signed. Sorts the parameters. */
+/* Sorts the parameters into signing order, and appends them as an escaped query string: "a=1&b=". */
 void object_query(struct buffer *out, struct object_pair *parameters, size_t count);
 
 /* SHA-256 in hex. */
 void object_hash(struct bytes content, char out[OBJECT_HASH_HEX]);
 
-/* Appends the request's header lines, but for Host: those that were given, x-amz-date, x-amz-content-sha256, the token,
- * and the signature over all of it. */
+/* Appends the request's header lines except Host: the given ones, x-amz-date, x-amz-content-sha256, the token, and the
+ * Authorization header that signs them. */
 void object_sign(const struct object_signed *request, const struct object_key *key, struct buffer *lines);
 
 #endif

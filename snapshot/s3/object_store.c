@@ -28,38 +28,38 @@ enum {
 struct object_store {
     struct arena arena;
     struct object_url url;
-    struct object_http *http;     /* NULL if there is a server */
-    struct object_server *server; /* the simulator's, */
-    struct buffer response;       /* and its last body */
+    struct object_http *http;     /* NULL if `server` is set */
+    struct object_server *server; /* the simulator's server, or NULL */
+    struct buffer response;       /* the body of its last response */
     struct object_credentials credentials;
     struct random random;
     const char *region;
-    bool awaited, answered;       /* answered: ever */
-    int64_t ahead_s;              /* of the store's clock */
-    struct object_endpoint place; /* of https://: where it leads to */
+    bool awaited, answered;       /* answered: the server has responded at least once */
+    int64_t ahead_s;              /* how far the server's clock is ahead */
+    struct object_endpoint place; /* for an https:// URL: the endpoint, after any redirects */
     const char *target;
-    int status; /* of the last answer by the store; 0 = there was none */
+    int status; /* the HTTP status of the last response; 0 = none */
     char code[64], reason[1024];
 };
 
 static struct object_server *simulated_server;
 
-/* A question that is ready to be asked, and what its texts lie in. */
+/* A prepared request, and the memory of its strings. */
 struct ready {
     struct object_endpoint place;
     struct buffer target, lines;
     struct arena arena;
 };
 
-/* What was tried for one request. */
+/* The retries of one request so far. */
 struct tries {
     unsigned all, carried, redirected;
     bool clock, keys;
 };
 
-/* --- a question --------------------------------------------------------------------------------------------------- */
+/* --- preparing a request ------------------------------------------------------------------------------------------ */
 
-/* before: "/" or "/BUCKET/". */
+/* Prints the request path. `before` is "/" or "/BUCKET/". */
 static void print_path(const struct object_store *store, const struct object_request *r, const char *before,
                        struct buffer *out)
 {
@@ -80,7 +80,7 @@ static const char *text_of(struct buffer *b)
     return (const char *)b->data;
 }
 
-/* The headers that were given, and the body's MD5, which some stores ask for beside its SHA-256. */
+/* Collects the caller's headers and Content-MD5, which some servers require in addition to the SHA-256. */
 static size_t gather(const struct object_request *r, struct object_pair *out, char md5[MD5_TEXT])
 {
     uint8_t hash[EVP_MAX_MD_SIZE];
@@ -127,7 +127,7 @@ static void sign(struct object_store *store, const struct object_request *r, con
     buffer_free(&query);
 }
 
-/* 0; ERR_AGAIN: it may be possible later; ERR_INVALID. */
+/* Builds and signs the request. Returns 0, or ERR_AGAIN (worth a retry) or ERR_INVALID if there are no credentials. */
 static int make_ready(struct object_store *store, const struct object_request *r, struct ready *out)
 {
     struct object_key key;
@@ -146,19 +146,19 @@ static int make_ready(struct object_store *store, const struct object_request *r
         return error;
     }
     const char *wrong = object_url_place(&out->arena, &store->url, store->region, &out->place, &before);
-    CHECK(wrong == NULL, "%s", wrong); /* object_url_parse has looked */
+    CHECK(wrong == NULL, "%s", wrong); /* object_url_parse has validated the URL */
     sign(store, r, &key, before, out);
     return 0;
 }
 
-/* --- the answer --------------------------------------------------------------------------------------------------- */
+/* --- the response ------------------------------------------------------------------------------------------------- */
 
-/* "PUT s3://bucket/folder/name: " and what went wrong. */
+/* Sets the reason to the request and the error: "PUT s3://bucket/prefix/name: what". */
 static void say(struct object_store *store, const struct object_request *r, const char *what)
 {
     const struct object_url *url = &store->url;
     const char *name = r->name == NULL ? "" : r->name, *path = r->name == NULL ? "" : url->path;
-    char copy[600]; /* it may be the reason itself */
+    char copy[600]; /* `what` may point to store->reason */
     snprintf(copy, sizeof copy, "%s", what);
     if (url->bucket == NULL) {
         snprintf(store->reason, sizeof store->reason, "https://%s: %s", store->place.host, copy);
@@ -168,7 +168,7 @@ static void say(struct object_store *store, const struct object_request *r, cons
     }
 }
 
-/* A completed upload may be an error behind a head that says 200. */
+/* CompleteMultipartUpload can return status 200 with an error in the body. */
 static bool is_good(const struct object_store *store, const struct object_request *r)
 {
     struct bytes rest = object_http_body(store->http), inner;
@@ -212,7 +212,7 @@ static void read_error(struct object_store *store, const struct object_request *
     say(store, r, text);
 }
 
-/* --- remedies ----------------------------------------------------------------------------------------------------- */
+/* --- retries ------------------------------------------------------------------------------------------------------ */
 
 static bool take_clock(struct object_store *store)
 {
@@ -229,7 +229,7 @@ static bool take_clock(struct object_store *store)
     return true;
 }
 
-/* The region that the answer names. */
+/* Switches to the region that the response names. False if it names no new, valid one. */
 static bool take_region(struct object_store *store)
 {
     struct bytes header = object_http_header(store->http, "x-amz-bucket-region");
@@ -249,7 +249,7 @@ static bool take_region(struct object_store *store)
     return true;
 }
 
-/* Where an https:// address leads to. */
+/* Follows the redirect of an https:// URL. False if there is no usable one. */
 static bool take_location(struct object_store *store)
 {
     struct bytes header = object_http_header(store->http, "location");
@@ -269,7 +269,7 @@ static bool take_location(struct object_store *store)
     return true;
 }
 
-/* Whether it should be asked again; waits if that helps. */
+/* Prepares a retry, pausing first if that helps. Returns false if the request should fail instead. */
 static bool remedied(struct object_store *store, enum object_retry remedy, struct tries *t)
 {
     uint64_t pause_ms = t->all < 6 ? (uint64_t)FIRST_PAUSE_MS << t->all : LONGEST_PAUSE_MS;
@@ -299,9 +299,9 @@ static bool remedied(struct object_store *store, enum object_retry remedy, struc
     return !object_http_stopped(store->http);
 }
 
-/* --- a request ---------------------------------------------------------------------------------------------------- */
+/* --- sending ------------------------------------------------------------------------------------------------------ */
 
-/* Once. True: it was done. */
+/* Makes one attempt. Returns true on success, and otherwise sets *remedy. */
 static bool attempt(struct object_store *store, const struct object_request *r, enum object_retry *remedy)
 {
     struct ready ready = {0};
@@ -383,7 +383,7 @@ bool object_store_was_rejected(const struct object_store *store)
     return store->status / 100 == 4;
 }
 
-/* --- what is known ------------------------------------------------------------------------------------------------ */
+/* --- getters ------------------------------------------------------------------------------------------------------ */
 
 const char *object_store_reason(const struct object_store *store)
 {
@@ -415,7 +415,7 @@ const struct object_url *object_store_url(const struct object_store *store)
     return &store->url;
 }
 
-/* --- life --------------------------------------------------------------------------------------------------------- */
+/* --- lifecycle ---------------------------------------------------------------------------------------------------- */
 
 void object_store_simulate(struct object_server *server)
 {

@@ -14,9 +14,9 @@
 struct object_store;
 
 struct object_store_config {
-    const char *url;         /* object_url_parse has taken it */
-    const char *credentials; /* object_credentials_check too */
-    const atomic_bool *stop; /* as object_http_new has them */
+    const char *url;         /* must be valid for object_url_parse */
+    const char *credentials; /* must be valid for object_credentials_check */
+    const atomic_bool *stop; /* this and `moved` are as for object_http_new */
     atomic_uint *moved;
     bool awaited; /* a user is waiting: fail fast if the server has never responded */
 };
@@ -27,7 +27,7 @@ const struct object_url *object_store_url(const struct object_store *store);
 
 struct object_request {
     const char *method;
-    const char *name; /* of the object below the URL's path; "" = the path itself; NULL = the bucket */
+    const char *name; /* the object's name below the URL's path; "" = the path itself; NULL = the bucket */
     struct object_pair *query;
     size_t query_count;
     const struct object_pair *headers;
@@ -35,20 +35,21 @@ struct object_request {
     struct bytes body;
     const char *result; /* the XML element that a successful response must contain; NULL = any body will do */
     size_t most;        /* the size limit of the response */
-    unsigned patient_s; /* see object_http_request, as what follows */
-    bool brief;         /* and there is one try */
+    unsigned patient_s; /* this and the fields below are as in object_http_request */
+    bool brief;         /* also disables retries */
     const char *(*take)(void *owner, uint64_t offset, struct bytes piece);
     void *owner;
 };
 
-/* 0; ERR_ABSENT (the object or upload does not exist; a missing bucket is ERR_IO), ERR_PERMISSION_DENIED (403), ERR_STOPPED, or ERR_IO: then see object_store_reason. */
+/* Returns 0, ERR_ABSENT (no such object or upload), ERR_PERMISSION_DENIED (403), ERR_STOPPED or ERR_IO (which includes
+ * a missing bucket). After an error, see object_store_reason. */
 int object_store_send(struct object_store *store, const struct object_request *request);
 
 /* After an error: the server responded with a 4xx status, as opposed to being unreachable or failing. */
 bool object_store_was_rejected(const struct object_store *store);
 
 const char *object_store_reason(const struct object_store *store);
-/* Of the last error: the store's name for it, "" = none. */
+/* The S3 error code of the last failure, such as "NoSuchKey"; "" = none. */
 const char *object_store_code(const struct object_store *store);
 /* These describe the last response, or the one that `take` is receiving. Valid until the next request. */
 int object_store_status(const struct object_store *store);
@@ -57,11 +58,11 @@ struct bytes object_store_header(const struct object_store *store, const char *n
 
 /* For the simulator: a server in this process. Each request gets one attempt, without credentials, HTTP or headers. */
 struct object_server {
-    /* Returns the HTTP status, or 0 if no response arrives. `body` is empty before. */
+    /* Appends the response to `body`, which is empty. Returns the HTTP status, or 0 if no response arrives. */
     int (*respond)(struct object_server *server, const struct object_url *url, const struct object_request *request,
                    struct buffer *body);
 };
-/* Stores that are created from now on talk to this server only. NULL = to the network again. */
+/* Makes the object_stores that are created from now on use this server. NULL = use the network again. */
 void object_store_simulate(struct object_server *server);
 
 #endif

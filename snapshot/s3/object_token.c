@@ -11,9 +11,9 @@
 
 enum { ANSWER_MAX = 1 << 18, PATIENT_S = 10 };
 
-/* --- answers ------------------------------------------------------------------------------------------------------ */
+/* --- responses ---------------------------------------------------------------------------------------------------- */
 
-/* 0 = it is no time. */
+/* Parses an RFC 3339 time. Returns 0 if it is invalid. */
 static int64_t time_of(const char *text)
 {
     int64_t time_s, ignored;
@@ -57,9 +57,9 @@ static int take_keys(struct object_credentials *c, bool (*parse)(struct bytes, s
                : credentials_refuse(c, ERR_INVALID, "%s: the response contains no valid credentials", from);
 }
 
-/* --- questions ---------------------------------------------------------------------------------------------------- */
+/* --- requests ----------------------------------------------------------------------------------------------------- */
 
-/* 0 if the answer is a 200. */
+/* Sends a request. Returns 0 for status 200, ERR_AGAIN for a transient failure, or ERR_INVALID. */
 static int ask(struct object_credentials *c, const struct object_http_request *question, const char *from)
 {
     const char *failure = object_http_send(c->http, question);
@@ -93,7 +93,7 @@ static void print_exchange(struct buffer *out, const char *role, struct bytes to
     const char *session = credentials_variable("AWS_ROLE_SESSION_NAME");
     buffer_printf(out, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleSessionName=");
     object_escape(out, bytes_str(*session == '\0' ? "kedge" : session), false);
-    if (*role != '\0') { /* a store's own service knows the role from the token */
+    if (*role != '\0') { /* an S3-compatible server's own STS derives the role from the token */
         buffer_printf(out, "&RoleArn=");
         object_escape(out, bytes_str(role), false);
     }
@@ -217,7 +217,7 @@ int credentials_container(struct object_credentials *c, struct credentials_keys 
     return error;
 }
 
-/* --- the machine's metadata --------------------------------------------------------------------------------------- */
+/* --- instance metadata -------------------------------------------------------------------------------------------- */
 
 #define ROLES "/latest/meta-data/iam/security-credentials/"
 
@@ -248,7 +248,7 @@ int credentials_imds(struct object_credentials *c, struct credentials_keys *out)
         error = ask(c, &question, url);
     }
     if (error == 0) {
-        struct bytes roles = object_http_body(c->http); /* one a line; a machine has one */
+        struct bytes roles = object_http_body(c->http); /* one role per line; an instance has only one */
         size_t len = 0;
         while (len < roles.len && roles.data[len] > ' ') {
             len++;

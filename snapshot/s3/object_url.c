@@ -76,7 +76,7 @@ static const char *take_parameters(struct arena *arena, const char *query, struc
     return error;
 }
 
-/* --- the whole ---------------------------------------------------------------------------------------------------- */
+/* --- whole URLs --------------------------------------------------------------------------------------------------- */
 
 static const char *variable(const char *first, const char *second, const char *preset)
 {
@@ -85,7 +85,7 @@ static const char *variable(const char *first, const char *second, const char *p
     return value != NULL && *value != '\0' ? value : preset;
 }
 
-/* What would go into a host's name or a header as it stands. */
+/* True if the text can go into a host name or a header without escaping. */
 static bool is_plain(const char *text)
 {
     size_t len = strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._:/");
@@ -144,7 +144,7 @@ const char *object_url_parse(struct arena *arena, const char *text, struct objec
     if (*out->region == '\0') {
         out->region = variable("AWS_REGION", "AWS_DEFAULT_REGION", "us-east-1");
     }
-    if (!style_given) { /* a certificate for *.s3.… is not for names with a dot */
+    if (!style_given) { /* a wildcard certificate does not match a bucket name with a dot */
         out->path_style = *out->endpoint != '\0' || strchr(out->bucket, '.') != NULL;
     }
     error = error != NULL ? error : check(arena, out);
@@ -185,7 +185,7 @@ const char *object_url_place(struct arena *arena, const struct object_url *url, 
     return NULL;
 }
 
-/* --- folders ------------------------------------------------------------------------------------------------------ */
+/* --- prefixes ----------------------------------------------------------------------------------------------------- */
 
 const char *object_url_parent(struct arena *arena, const char *url, const char **name)
 {

@@ -11,18 +11,18 @@
 #include "snapshot/s3/object_endpoint.h"
 
 struct object_url {
-    const char *bucket;   /* NULL: https:// */
-    const char *path;     /* without slashes at its ends; https://: with all that follows the host */
+    const char *bucket;   /* NULL for an https:// URL */
+    const char *path;     /* without leading or trailing slashes; for https://, everything after the host */
     const char *endpoint; /* "" = AWS */
     const char *region;
     bool path_style;
-    const char *sse, *kms_key; /* "" = the bucket's own way */
-    int64_t lock_s;            /* each object can't be removed for so long; 0 = it can */
+    const char *sse, *kms_key; /* server-side encryption; "" = the bucket's default */
+    int64_t lock_s;            /* the object lock period of new objects; 0 = none */
 };
 
-/* Is this a URL, and not the name of a file? */
+/* True if the text is a URL, not a file name. */
 bool object_url_is_remote(const char *text);
-/* NULL, or what is wrong and what would be right. All texts are the arena's. */
+/* Returns NULL, or an error text that says what is expected. All strings are in the arena. */
 const char *object_url_parse(struct arena *arena, const char *text, struct object_url *out);
 /* Splits an object's URL into the URL of its prefix, with the same parameters, and its name. */
 const char *object_url_parent(struct arena *arena, const char *url, const char **name);
@@ -30,8 +30,7 @@ const char *object_url_parent(struct arena *arena, const char *url, const char *
 const char *object_url_inside(struct arena *arena, const char *folder, const char *name);
 /* AWS's endpoint for a service ("s3", "sts") in a region. The domain depends on the region's partition. */
 const char *object_url_of_service(struct arena *arena, const char *service, const char *region);
-/* Where requests for the bucket go in this region, and what comes before an object's name in their path: "/" or "/BUCKET/".
- */
+/* Computes the bucket's endpoint in `region`, and the path prefix: "/" or "/BUCKET/". Returns NULL or an error text. */
 const char *object_url_place(struct arena *arena, const struct object_url *url, const char *region,
                              struct object_endpoint *out, const char **before);
 

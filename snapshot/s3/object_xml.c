@@ -3,20 +3,20 @@
 
 #include <stdlib.h>
 
-/* Where the text begins; len if it is not there. */
+/* The offset of `text` in `in`, or in.len if it is absent. */
 static size_t find(struct bytes in, const char *text, size_t len)
 {
     const uint8_t *at = in.len == 0 ? NULL : memmem(in.data, in.len, text, len);
     return at == NULL ? in.len : (size_t)(at - in.data);
 }
 
-/* The tag that begins here is this name's: behind it comes what cannot be a part of a name. */
+/* True if `in` starts with exactly this tag name, not with a longer one. */
 static bool is_tag(struct bytes in, const char *name, size_t len)
 {
     return in.len > len && memcmp(in.data, name, len) == 0 && memchr("> \t\r\n/", in.data[len], 6) != NULL;
 }
 
-/* Behind the next beginning tag of this name. *empty: it is the whole element. */
+/* Advances past the next opening tag with this name. *empty is set if it is self-closing. */
 static bool skip_to(struct bytes *rest, const char *name, size_t len, bool *empty)
 {
     for (;;) {
@@ -74,7 +74,7 @@ static char numeric_entity(struct bytes in, size_t *len)
     return *end == ';' && code > 0 && code < 0x80 ? (char)code : '\0';
 }
 
-/* One character of the text; *len: how long it was. What is no entity that is known here stands for itself. */
+/* Decodes one character or entity, and sets *len to the bytes consumed. An unknown entity is left as it is. */
 static char take(struct bytes in, size_t *len)
 {
     static const struct {

@@ -16,9 +16,9 @@
 enum {
     AGE_KEY_BYTES = 32,
     AGE_FILE_KEY_BYTES = 16,
-    AGE_RECIPIENTS = 14,  /* of one file */
-    AGE_IDENTITIES = 64,  /* that are tried */
-    AGE_SHORT_BYTES = 16, /* of a recipient, where it is only named */
+    AGE_RECIPIENTS = 14,  /* limit per file */
+    AGE_IDENTITIES = 64,  /* limit on the identities that are tried */
+    AGE_SHORT_BYTES = 16, /* the length of an abbreviated recipient */
     AGE_NAMES_BYTES = 256,
     AGE_REASON_BYTES = 160,
 };
@@ -31,7 +31,7 @@ struct age_recipients {
     char names[AGE_NAMES_BYTES]; /* abbreviated: "age1ql3z7hjy54pw,age1…" */
 };
 
-/* What may open a file: identities, or the file's own key. Zeroed: nothing. */
+/* The keys that may decrypt a file: identities, or its file key. A zeroed struct has none. */
 struct age_keys {
     uint8_t secrets[AGE_IDENTITIES][AGE_KEY_BYTES];
     size_t count;
@@ -41,23 +41,23 @@ struct age_keys {
 
 /* A new key pair, as age-keygen prints it. Both strings are in the arena. */
 void age_key_generate(struct arena *arena, const char **identity, const char **recipient);
-/* "age1…,age1…". NULL, or what is wrong (in the arena). */
+/* Parses "age1…,age1…". Returns NULL, or an error text in the arena. */
 const char *age_recipients_parse(struct arena *arena, const char *text, struct age_recipients *out);
-/* An identity file: one a line, empty lines and those with # in front are passed over. No text of it is in the
- * reason. */
+/* Parses an identity file: one key per line, skipping empty lines and # comments. Returns NULL or an error text, which
+ * never quotes the file. */
 const char *age_identities_parse(struct arena *arena, struct bytes text, struct age_keys *out);
 
-/* --- sealing ------------------------------------------------------------------------------------------------------ */
+/* --- encryption --------------------------------------------------------------------------------------------------- */
 
 struct age_sealer;
-/* What comes out is appended. */
+/* These functions append their output to `out`. */
 struct age_sealer *age_sealer_new(const struct age_recipients *recipients, struct buffer *out);
 void age_sealer_add(struct age_sealer *sealer, struct bytes part, struct buffer *out);
 void age_sealer_end(struct age_sealer *sealer, struct buffer *out);
-void age_sealer_keys(const struct age_sealer *sealer, struct age_keys *out); /* the file's own */
+void age_sealer_keys(const struct age_sealer *sealer, struct age_keys *out); /* returns the file key */
 void age_sealer_free(struct age_sealer *sealer);                             /* NULL is allowed */
 
-/* --- opening: a source over a source, which outlives it ----------------------------------------------------------- */
+/* --- decryption: a source that wraps the encrypted source, which must outlive it ---------------------------------- */
 
 /* Detects an age file by its first bytes. Returns as snapshot_source_starts_with. */
 int age_is_sealed(struct snapshot_source *source, int *error_number);

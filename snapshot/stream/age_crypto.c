@@ -23,7 +23,7 @@ void age_derive(struct bytes secret, struct bytes salt, const char *info, uint8_
     size_t len = strlen(info);
     CHECK(len < sizeof text);
     memcpy(text, info, len);
-    text[len] = 1; /* the first block is all that is needed */
+    text[len] = 1; /* HKDF's block counter; one block is enough */
     age_authenticate(salt, secret, extracted);
     age_authenticate(bytes_of(extracted, sizeof extracted), bytes_of(text, len + 1), out);
     OPENSSL_cleanse(extracted, sizeof extracted);

@@ -23,7 +23,7 @@ static void put_text(struct buffer *out, const uint8_t *data, size_t len)
     buffer_append(out, text, (size_t)all);
 }
 
-/* 32 bytes, as all that is read here are. False for any other way to write them than ours. */
+/* Decodes exactly 32 bytes, the size of every value that is parsed here. False unless the encoding is canonical. */
 static bool take_text(struct bytes text, uint8_t out[32])
 {
     uint8_t decoded[KEY_TEXT];
@@ -43,7 +43,7 @@ static bool take_text(struct bytes text, uint8_t out[32])
     return good;
 }
 
-/* --- sealing ------------------------------------------------------------------------------------------------------ */
+/* --- writing ------------------------------------------------------------------------------------------------------ */
 
 static void seal_header(const uint8_t file_key[AGE_FILE_KEY_BYTES], struct bytes header, uint8_t out[MAC])
 {
@@ -53,7 +53,7 @@ static void seal_header(const uint8_t file_key[AGE_FILE_KEY_BYTES], struct bytes
     OPENSSL_cleanse(key, sizeof key);
 }
 
-/* The key under which a recipient's copy of the file's key is sealed: of what both can reckon, and both public keys. */
+/* Derives the key that wraps the file key for one recipient, from the shared secret and both public keys. */
 static void wrap_key(const uint8_t shared[AGE_KEY_BYTES], const uint8_t share[AGE_KEY_BYTES],
                      const uint8_t recipient[AGE_KEY_BYTES], uint8_t out[AGE_KEY_BYTES])
 {
@@ -71,7 +71,7 @@ static void put_stanza(const uint8_t file_key[AGE_FILE_KEY_BYTES], const uint8_t
     EVP_CIPHER_CTX *context = EVP_CIPHER_CTX_new();
     age_random(secret, sizeof secret);
     age_public_of(secret, share);
-    CHECK(age_agree(secret, recipient, shared)); /* age_recipients_parse takes no key of another kind */
+    CHECK(age_agree(secret, recipient, shared)); /* age_recipients_parse refuses keys for which this fails */
     wrap_key(shared, share, recipient, key);
     age_seal(context, key, nonce, bytes_of(file_key, AGE_FILE_KEY_BYTES), wrapped);
     buffer_printf(out, "-> " KIND " ");
@@ -103,9 +103,9 @@ void age_header_write(const uint8_t file_key[AGE_FILE_KEY_BYTES], const struct a
     buffer_free(&header);
 }
 
-/* --- opening ------------------------------------------------------------------------------------------------------ */
+/* --- parsing ------------------------------------------------------------------------------------------------------ */
 
-/* Without its end. False: there is none, or it has what no header has. */
+/* Takes the next line, without its newline. False if there is none, or if it is not printable ASCII. */
 static bool take_line(struct bytes *rest, struct bytes *line)
 {
     const uint8_t *end = rest->len == 0 ? NULL : memchr(rest->data, '\n', rest->len);
@@ -122,7 +122,7 @@ static bool take_line(struct bytes *rest, struct bytes *line)
     return true;
 }
 
-/* The lines behind a stanza's first one, up to one that is short. *body: the first. */
+/* Consumes a stanza's body, which ends with its first short line. *body is its first line. */
 static bool take_body(struct bytes *rest, struct bytes *body, size_t *lines)
 {
     struct bytes line;
@@ -137,7 +137,7 @@ static bool take_body(struct bytes *rest, struct bytes *body, size_t *lines)
     return true;
 }
 
-/* Does one of the identities open it? */
+/* Tries to unwrap the file key with each identity. True if one succeeds. */
 static bool unwrap(const struct age_keys *keys, const uint8_t share[AGE_KEY_BYTES], const uint8_t wrapped[WRAPPED],
                    uint8_t file_key[AGE_FILE_KEY_BYTES])
 {
@@ -158,7 +158,7 @@ static bool unwrap(const struct age_keys *keys, const uint8_t share[AGE_KEY_BYTE
     return found;
 }
 
-/* One recipient's part. False: it makes no sense. */
+/* Parses one recipient's stanza, and sets *found if it yields the file key. False if it is malformed. */
 static bool take_stanza(struct bytes first, struct bytes *rest, const struct age_keys *keys, bool *found,
                         uint8_t file_key[AGE_FILE_KEY_BYTES])
 {

@@ -8,7 +8,7 @@
 enum {
     AGE_TAG = 16,
     AGE_NONCE = 12,
-    AGE_SALT = 16, /* before the first chunk */
+    AGE_SALT = 16, /* the salt precedes the first chunk */
     AGE_CHUNK = 64 << 10,
     AGE_HEADER_MAX = 64 << 10,
 };
@@ -23,7 +23,7 @@ void age_authenticate(struct bytes key, struct bytes text, uint8_t out[AGE_KEY_B
 /* HKDF with SHA-256, 32 bytes. */
 void age_derive(struct bytes secret, struct bytes salt, const char *info, uint8_t out[AGE_KEY_BYTES]);
 void age_public_of(const uint8_t secret[AGE_KEY_BYTES], uint8_t out[AGE_KEY_BYTES]);
-/* X25519. False: the other's key is one that makes every secret the same. */
+/* X25519. False if `other` is a low-order point, which yields the same result for every secret. */
 bool age_agree(const uint8_t secret[AGE_KEY_BYTES], const uint8_t other[AGE_KEY_BYTES], uint8_t out[AGE_KEY_BYTES]);
 
 /* ChaCha20-Poly1305. seal: out needs AGE_TAG extra bytes. unseal: sealed.len >= AGE_TAG; false if authentication

@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
-enum { CHECKSUM = 6, KEY_DIGITS = 52 }; /* of five bits each: 32 bytes, and four bits that are zero */
+enum { CHECKSUM = 6, KEY_DIGITS = 52 }; /* in 5-bit digits; a key is 32 bytes plus 4 zero bits */
 
 static uint32_t add_digit(uint32_t sum, uint8_t digit)
 {
@@ -17,7 +17,7 @@ static uint32_t add_digit(uint32_t sum, uint8_t digit)
     return sum;
 }
 
-/* What the key's kind adds to the checksum. */
+/* The checksum state after Bech32's human-readable part, `kind`. */
 static uint32_t begin_sum(const char *kind)
 {
     uint32_t sum = 1;
@@ -66,7 +66,7 @@ void age_key_generate(struct arena *arena, const char **identity, const char **r
     *recipient = format_key(arena, "age", public_key);
 }
 
-/* KIND1DATA, all of it in the case of `kind`. */
+/* Parses `kind`, "1" and the Bech32 data, which must all be in the letter case of `kind`. */
 static bool take_key(struct bytes text, const char *kind, uint8_t out[AGE_KEY_BYTES])
 {
     const char *alphabet = alphabet_of(kind);
@@ -96,7 +96,7 @@ static bool take_key(struct bytes text, const char *kind, uint8_t out[AGE_KEY_BY
     return sum == 1;
 }
 
-/* One with which any secret gives the same would seal for everybody. */
+/* Rejects a low-order point: its shared secret is constant, so anyone could decrypt the file. */
 static bool is_of_use(const uint8_t recipient[AGE_KEY_BYTES])
 {
     uint8_t secret[AGE_KEY_BYTES], shared[AGE_KEY_BYTES];

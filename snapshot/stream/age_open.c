@@ -11,11 +11,11 @@
 #include <stdlib.h>
 
 struct age_opener {
-    struct snapshot_blocks blocks; /* first; of each chunk one */
+    struct snapshot_blocks blocks; /* must be the first field; one block per chunk */
     struct snapshot_source *sealed;
     EVP_CIPHER_CTX *context;
     uint8_t key[AGE_KEY_BYTES];
-    uint64_t begin, chunks; /* where the first one is, how many there are */
+    uint64_t begin, chunks; /* the offset of the first chunk, and the number of chunks */
     uint8_t in[AGE_CHUNK + AGE_TAG];
     char damage[96];
 };
@@ -55,7 +55,7 @@ int age_is_sealed(struct snapshot_source *source, int *error_number)
     return snapshot_source_starts_with(source, "age-encryption.org/", error_number);
 }
 
-/* How the rest of the file is cut into chunks. Only an only one may be empty. */
+/* Computes the number of chunks and the plaintext size. A chunk may be empty only if it is the only one. */
 static bool measure(struct age_opener *o)
 {
     uint64_t rest = o->sealed->size < o->begin ? 0 : o->sealed->size - o->begin;

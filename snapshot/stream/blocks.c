@@ -5,7 +5,7 @@
 #include "base/error.h"
 #include <errno.h>
 
-/* The one that was not used for the longest gives its place. */
+/* On a miss, the least recently used block is replaced. */
 int snapshot_blocks_get(struct snapshot_blocks *b, uint64_t number, struct bytes *out, int *error_number)
 {
     struct snapshot_block *chosen = &b->blocks[0];
@@ -35,7 +35,7 @@ int snapshot_blocks_read(struct snapshot_source *source, uint64_t offset, uint8_
 {
     struct snapshot_blocks *b = (struct snapshot_blocks *)source;
     CHECK(offset <= source->size && len <= source->size - offset);
-    *error_number = EIO; /* of a block that is shorter than it should be */
+    *error_number = EIO; /* for a block that is too short */
     while (len > 0) {
         struct bytes block;
         uint64_t begin, number = b->find(b, offset, &begin);

@@ -8,22 +8,22 @@
 enum { SNAPSHOT_BLOCKS = 4 };
 
 struct snapshot_blocks {
-    struct snapshot_source source; /* first; snapshot_blocks_read reads it */
+    struct snapshot_source source; /* must be the first field; its `read` is snapshot_blocks_read */
 
-    /* Which block a byte is in, and where that one begins. */
+    /* Returns the number of the block that contains `offset`, and that block's start in *begin. */
     uint64_t (*find)(const struct snapshot_blocks *blocks, uint64_t offset, uint64_t *begin);
-    /* Makes one; out is empty. 0, or an error and *error_number. */
+    /* Produces a block into `out`, which is empty. Returns 0, or an error with *error_number. */
     int (*make)(struct snapshot_blocks *blocks, uint64_t number, struct buffer *out, int *error_number);
 
     /* private */
     struct snapshot_block {
         struct buffer bytes;
-        uint64_t number, used; /* used: when; 0 = it is empty */
+        uint64_t number, used; /* used: the value of `uses` at its last use; 0 = empty */
     } blocks[SNAPSHOT_BLOCKS];
     uint64_t uses;
 };
 
-/* One of them: 0, or the error of `make`. Valid until the next call. */
+/* Gets a block, which is valid until the next call. Returns 0 or the error of `make`. */
 int snapshot_blocks_get(struct snapshot_blocks *blocks, uint64_t number, struct bytes *out, int *error_number);
 /* For source.read. */
 int snapshot_blocks_read(struct snapshot_source *source, uint64_t offset, uint8_t *to, size_t len, int *error_number);

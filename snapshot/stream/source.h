@@ -17,19 +17,19 @@ struct snapshot_source {
 int snapshot_source_starts_with(struct snapshot_source *source, const char *text, int *error_number);
 
 struct snapshot_memory {
-    struct snapshot_source source; /* first */
+    struct snapshot_source source; /* must be the first field */
     struct bytes bytes;
 };
 void snapshot_memory_init(struct snapshot_memory *memory, struct bytes bytes);
 
 struct snapshot_file {
-    struct snapshot_source source; /* first */
+    struct snapshot_source source; /* must be the first field */
     int fd;
-    struct lmdb_guard *guard; /* of the map */
+    struct lmdb_guard *guard; /* reports faults in the memory map */
 };
 /* 0 or a negative errno. */
 int snapshot_file_open(struct snapshot_file *file, const char *path);
-int snapshot_file_take(struct snapshot_file *file, int fd); /* the same of one that is open, which becomes the file's */
+int snapshot_file_take(struct snapshot_file *file, int fd); /* the same for an open fd, which `file` then owns */
 /* Memory-maps the file if possible, to avoid copies. If the file is then truncated or a read fails, the process
  * exits with a message that names the file. For the command-line tools, not for the server. */
 void snapshot_file_map(struct snapshot_file *file, const char *path);

@@ -16,11 +16,10 @@ struct snapshot_wrapping {
     struct zstd_unpacker *zstd;
 };
 
-/* The stored one outlives it. keys: NULL = none. 0, ERR_CORRUPT_DATA, or the error of a read that
- * failed, with the reason. */
+/* `stored` must outlive `w`; `keys` may be NULL. Returns 0, or ERR_CORRUPT_DATA or a read error with w->reason. */
 int snapshot_wrapping_open(struct snapshot_wrapping *w, struct snapshot_source *stored, const struct age_keys *keys);
 /* After a failed read of `inside`: what is corrupt, or NULL for an I/O error. */
 const char *snapshot_wrapping_corruption(const struct snapshot_wrapping *w);
-void snapshot_wrapping_close(struct snapshot_wrapping *w); /* also after an error; zeroed is allowed */
+void snapshot_wrapping_close(struct snapshot_wrapping *w); /* also after an error, or on a zeroed struct */
 
 #endif

@@ -10,8 +10,8 @@
 
 #define LEVEL 3
 #define SAMPLE ((size_t)64 << 10)
-#define WORTH_IT 90                   /* percent */
-#define FRAME_MAX ((uint32_t)8 << 20) /* of a frame that is read: what others may have chosen */
+#define WORTH_IT 90                   /* a frame that does not shrink below this percentage gets the fastest level */
+#define FRAME_MAX ((uint32_t)8 << 20) /* limit when reading; other writers may use larger frames */
 #define TABLE_MAGIC 0x184D2A5Eu
 #define FOOTER_MAGIC 0x8F92EAB1u
 #define ENTRY 8
@@ -29,11 +29,11 @@ static void append_le32(struct buffer *out, uint32_t v)
     buffer_append(out, bytes, sizeof bytes);
 }
 
-/* --- packing ------------------------------------------------------------------------------------------------------ */
+/* --- compression -------------------------------------------------------------------------------------------------- */
 
 struct zstd_packer {
     ZSTD_CCtx *context;
-    struct buffer waiting; /* less than a frame */
+    struct buffer waiting; /* input that does not fill a frame yet */
     struct buffer table;
     uint32_t frames;
 };
@@ -71,7 +71,7 @@ unsigned zstd_percent(struct bytes content)
     return sample.len == 0 ? 100 : (unsigned)(len * 100 / sample.len);
 }
 
-/* To look for what is not there takes longest: encrypted values, keys, pictures. */
+/* Incompressible data, such as encrypted values, would waste the most CPU time, so it gets the fastest level. */
 static void choose_level(struct zstd_packer *packer)
 {
     int level = zstd_percent(buffer_bytes(&packer->waiting)) < WORTH_IT ? LEVEL : ZSTD_minCLevel();
@@ -117,19 +117,19 @@ void zstd_packer_end(struct zstd_packer *packer, struct buffer *out)
     append_le32(out, FOOTER_MAGIC);
 }
 
-/* --- unpacking ---------------------------------------------------------------------------------------------------- */
+/* --- decompression ------------------------------------------------------------------------------------------------ */
 
 struct zstd_unpacker {
-    struct snapshot_blocks blocks; /* first; of each frame one */
+    struct snapshot_blocks blocks; /* must be the first field; one block per frame */
     struct snapshot_source *packed;
     ZSTD_DCtx *context;
-    uint64_t *from, *at; /* of each frame, and the end: offset packed and unpacked */
+    uint64_t *from, *at; /* each frame's compressed and decompressed offset, plus those of the end */
     uint32_t frames;
     struct buffer in;
     const char *damage;
 };
 
-/* Is this a frame of just so many bytes? */
+/* Decompresses a frame. False unless it yields exactly `wanted` bytes. */
 static bool unpack_frame(ZSTD_DCtx *context, struct bytes frame, uint8_t *out, size_t wanted)
 {
     return ZSTD_decompressDCtx(context, out, wanted, frame.data, frame.len) == wanted;
@@ -169,7 +169,7 @@ static uint64_t find_frame(const struct snapshot_blocks *blocks, uint64_t offset
     return low;
 }
 
-/* Sums the entries up; they must fill the file exactly, up to the table. */
+/* Computes the frames' offsets. The frames must fill the file exactly, up to the table. */
 static const char *take_table(struct zstd_unpacker *u, const uint8_t *table, uint64_t table_at)
 {
     u->from = mem_alloc(((size_t)u->frames + 1) * sizeof *u->from);

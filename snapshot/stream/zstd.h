@@ -11,21 +11,21 @@
 
 enum { ZSTD_PIECE = 1 << 20, ZSTD_TABLE_MAX = 1 << 26 };
 
-/* To how many percent of its size it would shrink, judged by a sample. */
+/* Estimates the compressed size as a percentage of the original, from a sample. */
 unsigned zstd_percent(struct bytes content);
 
-/* --- packing ------------------------------------------------------------------------------------------------------ */
+/* --- compression -------------------------------------------------------------------------------------------------- */
 struct zstd_packer;
 struct zstd_packer *zstd_packer_new(void);
 void zstd_packer_free(struct zstd_packer *packer); /* NULL is allowed */
-/* What comes out is appended. */
+/* These functions append their output to `out`. */
 void zstd_packer_add(struct zstd_packer *packer, struct bytes part, struct buffer *out);
 void zstd_packer_end(struct zstd_packer *packer, struct buffer *out);
 
-/* --- unpacking: a source over a source, which outlives it --------------------------------------------------------- */
+/* --- decompression: a source that wraps the compressed source, which must outlive it ------------------------------ */
 struct zstd_unpacker;
-/* 0; ERR_CORRUPT_DATA: it has no such table, or the table makes no sense; or the source's error. Then *reason (constant
- * text) says why. */
+/* Returns 0, ERR_CORRUPT_DATA if the table of frames is missing or invalid, or the source's error. After an error,
+ * *reason is a static string. */
 int zstd_unpacker_open(struct snapshot_source *packed, struct zstd_unpacker **out, const char **reason);
 struct snapshot_source *zstd_unpacker_source(struct zstd_unpacker *unpacker);
 void zstd_unpacker_free(struct zstd_unpacker *unpacker); /* NULL is allowed */
