@@ -12,11 +12,11 @@
 
 enum state { STATE_DECODE, STATE_START, STATE_DELETE, STATE_BULK_DELETE, STATE_TXN, STATE_REVOKE, STATE_AUTHORIZE };
 
-/* Longer entries are decoded in slices, by so many fields for each unit of budget. */
+/* Longer entries are decoded in slices. One unit of budget pays for FIELDS_PER_BUDGET fields. */
 #define LONG_ENTRY_BYTES ((size_t)16 * 1024)
 #define FIELDS_PER_BUDGET 4
 
-/* Of an entry that takes more than one slice; in the entry's arena. */
+/* The state of an entry that takes more than one slice. It is in the entry's arena. */
 struct work {
     struct txn_delete del;
     struct txn_run *txn;
@@ -54,7 +54,7 @@ static void decoded(struct kv_apply *apply, ProtobufCMessage *message, const str
     }
 }
 
-/* At most `fields` of a long entry. */
+/* Decodes at most `fields` more fields of a long entry. */
 static void decode(struct kv_apply *apply, size_t fields)
 {
     struct pb_fault fault = {0};
@@ -121,7 +121,7 @@ void kv_apply_begin(struct kv *kv, struct kv_apply *apply)
     }
 }
 
-/* --- answers ------------------------------------------------------------------------------------------------------ */
+/* --- responses ---------------------------------------------------------------------------------------------------- */
 
 Etcdserverpb__ResponseHeader *kv_header(struct arena *arena, int64_t revision)
 {
@@ -131,7 +131,7 @@ Etcdserverpb__ResponseHeader *kv_header(struct arena *arena, int64_t revision)
     return header;
 }
 
-/* response_new(apply, PutResponse, put_response) */
+/* Allocates a response, as in response_new(apply, PutResponse, put_response). */
 #define response_new(apply, Type, name)                                                                                \
     ({                                                                                                                 \
         Etcdserverpb__##Type *message_ = arena_alloc((apply)->arena, sizeof *message_);                                \
@@ -151,7 +151,7 @@ static int refuse(struct kv_apply *apply, int error)
     return KV_DONE;
 }
 
-/* Executed over quota: done, but told as an error, and the alarm is raised (mvcc.md "Quota"). */
+/* A request over quota is still executed, but the client gets an error and the alarm is raised (mvcc.md "Quota"). */
 static int quota_after(struct kv *kv, struct kv_apply *apply, bool over)
 {
     if (over && apply->error == 0) {
@@ -216,7 +216,7 @@ static int start_delete(struct kv *kv, struct kv_apply *apply)
     return KV_MORE;
 }
 
-/* Everything that the answer says is true when it is made; what is left to be done is kv_bulk_delete_step's. */
+/* The response is final as soon as the bulk delete takes effect. kv_bulk_delete_step writes the tombstones later. */
 static int continue_bulk_delete(struct kv *kv, struct kv_apply *apply, size_t *budget)
 {
     if (bulk_delete_decide(kv, apply->request->delete_range, budget) == KV_MORE) {
@@ -356,7 +356,7 @@ static int start_checkpoint(struct kv *kv, struct kv_apply *apply)
     return respond(apply, response);
 }
 
-/* --- cluster facts ------------------------------------------------------------------------------------------------ */
+/* --- cluster metadata --------------------------------------------------------------------------------------------- */
 
 static int start_alarm(struct kv *kv, struct kv_apply *apply)
 {
@@ -367,7 +367,7 @@ static int start_alarm(struct kv *kv, struct kv_apply *apply)
     return respond(apply, response);
 }
 
-/* 1300 to 1302. store false: the entry's rows are in the store already, only memory follows. */
+/* Applies the request fields 1300 to 1302. If the backend already has the entry's effects, only memory changes. */
 static int start_cluster(struct kv *kv, struct kv_apply *apply, bool store)
 {
     const Etcdserverpb__InternalRaftRequest *request = apply->request;
@@ -420,7 +420,7 @@ static int start_allowed(struct kv *kv, struct kv_apply *apply)
     return KV_DONE; /* a range in the log changes nothing, and no member of today waits for one */
 }
 
-/* Judged by what the log says of users up to here, whoever proposed it at which member. */
+/* Permissions are those at this position in the log, so every member decides alike. */
 static int continue_authorization(struct kv *kv, struct kv_apply *apply, size_t *budget)
 {
     int progress = authorize_step(apply->work, budget);
@@ -452,7 +452,7 @@ static int start_key_request(struct kv *kv, struct kv_apply *apply)
 
 /* --- users and roles ---------------------------------------------------------------------------------------------- */
 
-/* All answers but one are a header alone. */
+/* Except for Authenticate, every auth response contains only a header. */
 static const ProtobufCMessageDescriptor *auth_response(const Etcdserverpb__InternalRaftRequest *r)
 {
     return r->auth_enable != NULL                  ? &etcdserverpb__auth_enable_response__descriptor
@@ -521,7 +521,7 @@ static int start_conf_change(struct kv *kv, struct kv_apply *apply)
     return KV_DONE;
 }
 
-/* The store has this entry's effects already. */
+/* The backend already has this entry's effects. */
 static int start_stored(struct kv *kv, struct kv_apply *apply)
 {
     return apply->request == NULL ? KV_DONE : start_cluster(kv, apply, false);
@@ -586,7 +586,7 @@ int kv_apply_step(struct kv *kv, struct kv_apply *apply, size_t budget)
         bool starting = apply->state == STATE_START || apply->state == STATE_AUTHORIZE;
         progress = proceed(kv, apply, &budget);
         if (progress == KV_MORE && !starting) {
-            break; /* it stopped for a bound of its own, such as bytes read */
+            break; /* the step reached a limit of its own, such as bytes read */
         }
     }
     if (progress == KV_DONE) {

@@ -4,7 +4,7 @@
 #include "base/canary.h"
 #include "kv/mvcc/op.h"
 
-/* A txn on the way through it: its compares, then what it does on success, then on failure. */
+/* The position in one txn. The order is its compares, its success branch, then its failure branch. */
 struct frame {
     struct frame *around; /* the txn that this one is nested in */
     const Etcdserverpb__TxnRequest *txn;
@@ -15,9 +15,9 @@ struct authorization {
     struct kv *kv;
     struct auth_who who;
     struct arena *arena;
-    struct frame *frame;                 /* the innermost */
-    const Etcdserverpb__PutRequest *put; /* its lease's keys come first, then what it reads */
-    int64_t lease;                       /* whose keys are looked at; 0 = none */
+    struct frame *frame;                 /* the innermost txn */
+    const Etcdserverpb__PutRequest *put; /* check its lease's keys first, then its read of prev_kv */
+    int64_t lease;                       /* the lease whose keys are being checked; 0 = none */
     size_t lease_left;
 };
 
@@ -33,7 +33,7 @@ static void begin_txn(struct authorization *j, const Etcdserverpb__TxnRequest *t
     j->frame = frame;
 }
 
-/* Who may not write all keys of a lease may not end it, and so may not tie other keys to it. */
+/* Revoking a lease, or attaching a key to it, requires write permission on all of the lease's keys. */
 static void begin_lease(struct authorization *j, int64_t id)
 {
     bool asks = id != 0 && lease_exists(j->kv->leases, id) && auth_root(&j->kv->auth, &j->who) != 0;
@@ -76,7 +76,7 @@ static int operation(struct authorization *j, const Etcdserverpb__RequestOp *op)
     }
 }
 
-/* The next compare or operation of the innermost txn, or its end. */
+/* Checks the next compare or operation of the innermost txn, or leaves that txn at its end. */
 static int next(struct authorization *j)
 {
     struct frame *frame = j->frame;

@@ -2,8 +2,8 @@
 #include "base/check.h"
 #include "kv/kv_impl.h"
 
-/* Rows that are not stored yet, revision by revision. Those of a purge are put in place while others come behind them:
- * of its revision only the first purge.sub are there. */
+/* Pending records are consecutive within each revision. A bulk delete fills in its records while later revisions are
+ * added, so only its first `sub` records exist. */
 static void check_pending_rows(const struct kv *kv)
 {
     const struct pending *p = &kv->pending;
@@ -39,7 +39,7 @@ static void check_batches(const struct kv *kv)
     CHECK(kv->stored_index <= kv->applied_index && kv->stored_term <= kv->applied_term);
 }
 
-/* What is held is the sum of the batches' parts, and each brings the store further than the one before it. */
+/* The byte counts equal the sums over the batches, and no batch ends before the previous one. */
 static void check_batch_queue(const struct kv *kv)
 {
     size_t held = 0, bulk_bytes = 0;
@@ -83,8 +83,8 @@ static void check_bulk_delete(const struct kv *kv)
     CHECK(p->main == 0 || (p->main <= kv->revision && p->sub <= p->keys));
 }
 
-/* The tally of the store's rows, carried on from batch to batch, is that of the index and of what a compaction under way
- * has taken out of it. */
+/* The digest of the backend plus its batches equals the digest of the index plus the changes that the running
+ * compaction has removed from it. */
 static void check_digest(const struct kv *kv)
 {
     struct index_digest stored = kv->stored_digest, now = index_digest(kv->index);

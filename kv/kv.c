@@ -27,7 +27,7 @@ int64_t kv_oldest_pin(const struct kv *kv)
     return list_empty(&kv->pins) ? INT64_MAX : list_first(&kv->pins, struct kv_pin, node)->revision;
 }
 
-/* --- rows --------------------------------------------------------------------------------------------------------- */
+/* --- records ------------------------------------------------------------------------------------------------------ */
 
 static int row_from_backend(struct kv *kv, struct row_reader *rows, struct revision revision, struct bytes *row)
 {
@@ -125,7 +125,7 @@ static void publish_event(struct kv *kv, const struct row *row, bool created)
     }
 }
 
-/* Puts the row where it is found from now on, and on its way to the store. */
+/* Adds the record to the pending records and the index, and publishes its watch event. */
 static void add_row(struct kv *kv, struct index_key *key, const struct row *row, const struct index_change *change)
 {
     CHECK(kv->applying && change->main == kv->revision + 1, "a key is written outside a write transaction");
@@ -139,12 +139,12 @@ static void add_row(struct kv *kv, struct index_key *key, const struct row *row,
     publish_event(kv, row, change->version == 1);
 }
 
-/* The key's lease becomes this one. */
+/* Attaches the key to this lease, or detaches it if the lease is 0. */
 static void move_lease(struct kv *kv, bool existed, struct bytes key, int64_t lease)
 {
     if (lease != 0) {
         lease_attach(kv->leases, lease,
-                     key); /* a lease kept from the old value may be gone: then it is only a number */
+                     key); /* with ignore_lease, the old lease may no longer exist; the error is ignored */
     } else if (existed && lease_count(kv->leases) > 0) {
         lease_detach(kv->leases, key);
     }

@@ -18,8 +18,9 @@
 #include "kv/recovery/index_cache_write.h"
 #include "kv/usage/quota.h"
 
-/* The write transaction of the entry being applied: its changes get revision main, sub 0, 1, 2 … They are in index and
- * pending at once, but readers go by kv->revision, which moves when the transaction ends. */
+/* The write transaction of the entry being applied. Its changes get the revision `main`, with sub 0, 1, 2 … They enter
+ * the index and the pending records at once, but readers see them only when kv->revision advances at the transaction's
+ * end. */
 struct kv_write {
     int64_t main; /* kv->revision + 1 */
     int64_t sub;  /* changes so far */
@@ -31,29 +32,29 @@ struct kv {
     struct index *index;
     struct lease_table *leases;
     struct members members;
-    struct members replacements; /* kv/cluster/replacements.h */
+    struct members replacements; /* unfinished ones; see kv/cluster/replacements.h */
     enum kv_provenance provenance;
     struct alarms alarms;
     struct versions versions;
     struct auth auth;
     struct kv_lineage lineage;
-    bool lineage_disputed; /* kv_lineage_disputed */
-    bool history_wanted;   /* kv_history_wanted */
+    bool lineage_disputed; /* see kv_lineage_disputed */
+    bool history_wanted;   /* see kv_history_wanted */
 
     int64_t revision;         /* current: of the last finished write transaction */
     int64_t compact_revision; /* -1 = never compacted */
     uint64_t applied_index, applied_term;
     uint64_t stored_index, stored_term;
-    struct index_digest stored_digest; /* of the rows in the store, without those that compactions are done with */
+    struct index_digest stored_digest; /* of the committed records, less those of finished compactions */
 
     struct kv_write write;
     bool applying;    /* an entry is between begin and done */
-    bool client_read; /* a step of a client's read is running, which a corrupt record fails */
+    bool client_read; /* a client's read is running, so a corrupt record fails only that read */
 
     struct pending pending;
     struct batches batches;
     struct list pins;  /* of struct kv_pin, ascending revision */
-    size_t kept_bytes; /* of the copies that open ranges keep of partly sent records */
+    size_t kept_bytes; /* memory that open ranges use for copies of partly sent records */
     struct compactions compactions;
     struct bulk_delete bulk_delete;
     struct index_cache_writer index_cache;
@@ -72,21 +73,21 @@ void lineage_member_removed(struct kv *kv);
 int provenance_load(struct kv *kv, struct backend_read *read);
 int replacements_load(struct kv *kv, struct backend_read *read);
 
-/* --- pins: readers that may still look at a revision -------------------------------------------------------------- */
+/* --- pins: revisions that open reads still need ------------------------------------------------------------------- */
 void kv_pin_take(struct kv *kv, struct kv_pin *pin, int64_t revision);
 void kv_pin_drop(struct kv_pin *pin);
 int64_t kv_oldest_pin(const struct kv *kv); /* INT64_MAX = none */
 
-/* --- rows --------------------------------------------------------------------------------------------------------- */
+/* --- records ------------------------------------------------------------------------------------------------------ */
 
-/* Gives rows out as views, from pending or through one read transaction that lasts until row_reader_end. Zeroed at
- * first. Short: within one step. */
+/* Reads records without copying them, from the pending records or through one read transaction that lasts until
+ * row_reader_end. Zero it first, and end it within the same step. */
 struct row_reader {
     struct backend_read *read;
     size_t bytes; /* read from the backend so far */
-    bool hurried; /* backend_waited is asked after rows */
+    bool hurried; /* the caller checks backend_waited after each record */
 };
-/* 0 or ERR_CORRUPT_DATA (not there, or its checksum is wrong: both mean damage). */
+/* 0, or ERR_CORRUPT_DATA if the record is missing or its checksum is wrong. */
 int row_reader_get(struct kv *kv, struct row_reader *rows, struct revision revision, struct bytes *row);
 void row_reader_end(struct row_reader *rows);
 
@@ -101,26 +102,26 @@ static inline bool kv_write_dirty(const struct kv *kv)
 {
     return kv->write.sub > 0;
 }
-/* The newest revision that the index knows: inside a write transaction that has changed something, that one. */
+/* The newest revision in the index. It includes the open write transaction, once that has changed something. */
 static inline int64_t kv_write_revision(const struct kv *kv)
 {
     return kv->revision + (kv_write_dirty(kv) ? 1 : 0);
 }
 void kv_write_begin(struct kv *kv);
-/* key NULL = new (index_find). lease: the key's from now on, must exist or be 0. */
+/* key: the result of index_find, NULL for a new key. lease: the key's new lease, or 0. */
 void kv_write_put(struct kv *kv, struct index_key *key, struct bytes key_bytes, struct bytes value, int64_t lease);
-/* The key must be live. keep_lease: the caller detaches (or has detached) it itself. */
+/* The key must be live. keep_lease: the caller detaches the key from its lease itself. */
 void kv_write_delete(struct kv *kv, struct index_key *key, bool keep_lease);
-/* Makes the changes visible and hands their events out. */
+/* Makes the changes visible to readers, and publishes their watch events. */
 void kv_write_end(struct kv *kv);
 
-/* What a row that is looked at costs a slice, with so many bytes. */
+/* Charges the budget for reading a record of this size. */
 static inline void kv_spend_row(size_t *budget, size_t bytes)
 {
     budget_spend(budget, 4 + bytes / KV_BUDGET_BYTES);
 }
 
-/* The header of an answer; core/core.h fills in the rest. */
+/* A response header with only the revision. The core fills in the rest. */
 Etcdserverpb__ResponseHeader *kv_header(struct arena *arena, int64_t revision);
 
 static inline struct revision index_change_revision(const struct index_change *change)

@@ -29,7 +29,7 @@ static ProtobufCBinaryData text(const char *s)
     return (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)s, .len = strlen(s)};
 }
 
-/* --- roles of a user: sorted texts -------------------------------------------------------------------------------- */
+/* --- a user's roles: sorted strings ------------------------------------------------------------------------------- */
 
 static void add_role(Authpb__User *user, const char *role, struct arena *arena)
 {
@@ -60,12 +60,12 @@ static bool remove_role(Authpb__User *user, const char *role)
     return removed;
 }
 
-/* Whoever has a token of that user's has to authenticate again. */
+/* Invalidates all of the user's tokens. */
 static void end_tokens(struct auth *auth, const char *name)
 {
     struct auth_row *user = auth_find(auth, BACKEND_AUTH_USERS, bytes_str(name));
     user->tokens_after = auth->tokens == NULL ? 0 : tokens_serial(auth->tokens);
-    user->password_revision = auth->revision + 1; /* the revision that this entry makes */
+    user->password_revision = auth->revision + 1; /* the revision that this entry creates */
     user->estimated = false;
 }
 
@@ -143,7 +143,7 @@ static int user_change_password(struct auth *auth, const Etcdserverpb__AuthUserC
     return error;
 }
 
-/* A role that the user has already changes nothing, not even the revision: *changed. */
+/* Granting a role that the user already has leaves *changed false, so the auth revision stays the same. */
 static int user_grant(struct auth *auth, const Etcdserverpb__AuthUserGrantRoleRequest *r, struct arena *arena,
                       bool *changed)
 {
@@ -230,7 +230,7 @@ static bool valid_range(const Authpb__Permission *p)
     return key.len > 0 && (end.len == 0 || to_infinity || bytes_compare(key, end) < 0);
 }
 
-/* Of several ranges that begin with this key only the first is looked at, as in etcd. */
+/* The first permission at or after this key. As in etcd, a grant ignores any later ones with the same key. */
 static Authpb__Permission *first_of(const Authpb__Role *role, struct bytes key)
 {
     for (size_t i = 0; i < role->n_keypermission; i++) {
@@ -299,7 +299,7 @@ static int role_revoke(struct auth *auth, const Etcdserverpb__AuthRoleRevokePerm
     return 0;
 }
 
-/* --- on and off --------------------------------------------------------------------------------------------------- */
+/* --- enabling and disabling --------------------------------------------------------------------------------------- */
 
 static int enable(struct auth *auth, struct arena *arena, bool *changed)
 {
@@ -334,8 +334,8 @@ static bool disable(struct auth *auth)
 
 /* --- tokens ------------------------------------------------------------------------------------------------------- */
 
-/* The password was checked before this was proposed. The token ends in the index before its entry's, as at all members of
- * etcd's: each makes it for itself, and it must be the same. */
+/* The password was checked before the proposal. As in etcd, the token ends with the previous entry's index, because
+ * every member builds it independently and all must agree. */
 static int authenticate(struct auth *auth, struct auth_entry *entry)
 {
     const Etcdserverpb__InternalAuthenticateRequest *r = entry->request->authenticate;
@@ -354,7 +354,7 @@ static int authenticate(struct auth *auth, struct auth_entry *entry)
     return 0;
 }
 
-/* --- all together ------------------------------------------------------------------------------------------------- */
+/* --- dispatch ----------------------------------------------------------------------------------------------------- */
 
 static int change(struct auth *auth, const Etcdserverpb__InternalRaftRequest *r, struct arena *arena, bool *changed)
 {
@@ -369,7 +369,7 @@ static int change(struct auth *auth, const Etcdserverpb__InternalRaftRequest *r,
                                                    : role_revoke(auth, r->auth_role_revoke_permission, arena);
 }
 
-/* A question in the log changes nothing, and no member of today waits for one. */
+/* A read in the log changes nothing, and no current release waits for one. */
 static bool is_read(const Etcdserverpb__InternalRaftRequest *r)
 {
     return r->auth_status != NULL || r->auth_user_get != NULL || r->auth_user_list != NULL ||
@@ -383,7 +383,7 @@ int auth_apply(struct auth *auth, struct auth_entry *entry)
         return r->authenticate != NULL ? authenticate(auth, entry) : 0;
     }
     const struct auth_who who = {.name = r->header == NULL ? "" : r->header->username};
-    bool changed = true, moves = r->auth_enable == NULL; /* the revision; not when it is enabled (backend.md "auth") */
+    bool changed = true, moves = r->auth_enable == NULL; /* enabling auth keeps the revision (backend.md "auth") */
     int error = auth_root(auth, &who);
     if (error != 0) {
         return error;

@@ -7,16 +7,16 @@
 
 /* NULL if there is none. */
 struct auth_row *auth_find(const struct auth *auth, enum backend_table table, struct bytes name);
-/* The same for a user who asks for something: most often one who has just asked. */
+/* The same for a request's user, with a cache, because the same few users send most requests. */
 struct auth_row *auth_find_asker(struct auth *auth, struct bytes name);
-/* In memory alone: what the store has. */
+/* Sets a record in memory only. */
 struct auth_row *auth_set(struct auth *auth, enum backend_table table, struct bytes name, struct bytes value);
 void auth_rows_free(struct auth_rows *rows);
-/* In memory and in the store. */
+/* These change both the memory and the backend. */
 void auth_put(struct auth *auth, enum backend_table table, struct bytes name, const ProtobufCMessage *row);
 void auth_delete(struct auth *auth, enum backend_table table, struct bytes name);
 
-/* For auth_take_change: begin before the request is applied, keep (and free) after that. */
+/* Queue a change for auth_take_change. Call begin before the request is applied, and keep (then free) afterwards. */
 void auth_change_begin(struct auth *auth, const Etcdserverpb__InternalRaftRequest *r, struct auth_change *change);
 void auth_change_keep(struct auth *auth, const Etcdserverpb__InternalRaftRequest *r, struct auth_change *change);
 
@@ -32,8 +32,8 @@ static inline bool auth_ends_before(struct bytes end, struct bytes other)
     return end.len != 0 && (other.len == 0 || bytes_compare(end, other) < 0);
 }
 
-/* Ranges in the order in which roles have them, and whether etcd would allow one that ends before it begins (or there).
- * NULL = there are none. The tree lives as long as the arena and the ranges' bytes. */
+/* Decides, as etcd does, whether a range with end <= key is permitted (kv/auth/backwards.c). Build it from the ranges
+ * in the order of the user's roles; NULL = no ranges. It is valid as long as the arena and the ranges' bytes. */
 struct auth_tree;
 struct auth_tree *auth_tree_new(const struct auth_range *ranges, size_t count, struct arena *arena);
 bool auth_tree_allows(const struct auth_tree *tree, struct bytes key, struct bytes end);

@@ -10,7 +10,7 @@ struct auth_tree {
     bool red;
 };
 
-/* The child on the other side takes the node's place, which goes down to this side. */
+/* Rotates `node` down to this side. Its child on the other side takes its place. */
 static void rotate(struct auth_tree **root, struct auth_tree *node, bool side)
 {
     struct auth_tree *up = node->child[!side];

@@ -3,10 +3,10 @@
 
 #include "base/bytes.h"
 
-#define INSERTION_MOST 12 /* so many are sorted by insertion */
-#define SHIFTED_LEAST 50  /* from here on a single one that is out of order is only shifted */
+#define INSERTION_MOST 12 /* up to this length, insertion sort is used */
+#define SHIFTED_LEAST 50  /* from this length on, Go just shifts a single misplaced element */
 
-/* [from, to) is to be sorted; what stands before it is not greater. */
+/* The slice [from, to) to sort. No element before it is greater than any in it. */
 struct part {
     Authpb__Permission **items;
     size_t from, to;
@@ -43,7 +43,7 @@ static bool is_sorted(const struct part *p)
     return at >= p->to;
 }
 
-/* --- when pivots were bad too often -------------------------------------------------------------------------------- */
+/* --- fallbacks after bad pivots ----------------------------------------------------------------------------------- */
 
 static void sink(const struct part *p, size_t root, size_t size)
 {
@@ -69,7 +69,7 @@ static void heap_sort(const struct part *p)
     }
 }
 
-/* Three in the middle change places with others, the same for each length. */
+/* Swaps the three middle elements with pseudo-random others. The choice depends only on the length. */
 static void scatter(const struct part *p)
 {
     size_t len = p->to - p->from, middle = p->from + len / 4 * 2;
@@ -99,7 +99,7 @@ static bool put_in_order(const struct part *p, size_t *a, size_t *b)
     return true;
 }
 
-/* The median of three; *rising: they were in order. */
+/* Picks the median of three elements as the pivot. *rising: the three were already in order. */
 static size_t choose(const struct part *p, bool *rising)
 {
     size_t quarter = (p->to - p->from) / 4;
@@ -111,8 +111,8 @@ static size_t choose(const struct part *p, bool *rising)
     return b;
 }
 
-/* Changes the places of those that stand on the wrong side of the pivot, which is the first; `equal`: those equal to it
- * belong to the left, too. Returns the last place of the left side; *moved: how many pairs changed. */
+/* Partitions around the pivot, which is the first element. With `equal`, elements equal to it go to the left too.
+ * Returns the last index of the left side, and the number of swaps in *moved. */
 static size_t divide(const struct part *p, bool equal, size_t *moved)
 {
     size_t left = p->from + 1, right = p->to - 1;
@@ -130,7 +130,7 @@ static size_t divide(const struct part *p, bool equal, size_t *moved)
     }
 }
 
-/* --- */
+/* --- sorting ------------------------------------------------------------------------------------------------------ */
 
 static void sort(struct part p, unsigned bad_pivots_left)
 {
@@ -149,7 +149,7 @@ static void sort(struct part p, unsigned bad_pivots_left)
         if (balanced && parted && rising && is_sorted(&p)) {
             return;
         }
-        bool equal = p.from > 0 && !less(&p, p.from - 1, pivot); /* nothing here is less than the pivot */
+        bool equal = p.from > 0 && !less(&p, p.from - 1, pivot); /* no element of this part is less than the pivot */
         swap(&p, p.from, pivot);
         size_t middle = divide(&p, equal, &moved);
         if (equal) {

@@ -6,7 +6,7 @@
 
 #include "kv/auth.pb-c.h"
 
-/* All but the last are in order. */
+/* Sorts the permissions. All but the last must already be in order. */
 void auth_order(Authpb__Permission **permissions, size_t count);
 
 #endif

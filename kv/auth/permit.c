@@ -13,8 +13,8 @@ struct ranges {
 
 struct auth_rights {
     bool root;
-    struct ranges may[2];          /* by enum auth_right */
-    struct auth_tree *as_given[2]; /* the same before they were merged */
+    struct ranges may[2];          /* indexed by enum auth_right */
+    struct auth_tree *as_given[2]; /* the unmerged ranges, for checks of inverted ranges */
     struct arena arena;
 };
 
@@ -26,14 +26,14 @@ void auth_rights_free(struct auth_rights *rights)
     }
 }
 
-/* --- what roles permit, merged ------------------------------------------------------------------------------------ */
+/* --- merging the permissions of roles ----------------------------------------------------------------------------- */
 
 static bool to_infinity(struct bytes end)
 {
     return end.len == 1 && end.data[0] == 0;
 }
 
-/* A single key is the range up to the key that follows it at once. */
+/* A single key becomes the range [key, key + "\0"). */
 static struct auth_range range_of(const Authpb__Permission *p, struct arena *arena)
 {
     struct auth_range range = {auth_bytes(p->key), auth_bytes(p->range_end)};
@@ -126,7 +126,7 @@ static const struct auth_rights *rights_of(struct auth *auth, const char *name)
     return row == NULL ? NULL : row->rights;
 }
 
-/* --- questions ---------------------------------------------------------------------------------------------------- */
+/* --- checks ------------------------------------------------------------------------------------------------------- */
 
 static bool covers(const struct ranges *ranges, struct bytes key, struct bytes end)
 {

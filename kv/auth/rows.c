@@ -5,7 +5,7 @@
 #include "base/pb/pb.h"
 #include <stdlib.h>
 
-/* --- rows in memory ----------------------------------------------------------------------------------------------- */
+/* --- records in memory -------------------------------------------------------------------------------------------- */
 
 static size_t place(const struct auth_rows *rows, struct bytes name)
 {
@@ -38,7 +38,7 @@ struct auth_row *auth_find(const struct auth *auth, enum backend_table table, st
     return find(rows_of(auth, table), name);
 }
 
-/* Rows move when others come and go, so the name tells whether it still is the one. */
+/* Records move when others are added or removed, so a cached position is verified by name. */
 struct auth_row *auth_find_asker(struct auth *auth, struct bytes name)
 {
     size_t *at = &auth->askers[name.len == 0 ? 0 : (name.len + name.data[name.len - 1]) % AUTH_ASKERS];

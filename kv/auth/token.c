@@ -4,7 +4,7 @@
 #include "base/containers/list.h"
 #include <stdlib.h>
 
-#define TIDY_AT_ONCE 16 /* each call makes at most one */
+#define TIDY_AT_ONCE 16 /* more than the one token that an entry can add */
 #define RECENT 256
 
 struct token {
@@ -18,9 +18,9 @@ struct token {
 
 struct tokens {
     struct keymap by_text;
-    struct list by_use; /* the one that was used last is last: it is the last to go */
+    struct list by_use; /* least recently used first, which is also the order of expiry */
     uint64_t ttl_ms, serial;
-    struct token *recent[RECENT]; /* clients show theirs with each call: found without the table */
+    struct token *recent[RECENT]; /* a cache in front of by_text: clients send a token with every call */
 };
 
 struct tokens *tokens_new(uint64_t ttl_ms, uint64_t hash_seed)
@@ -32,7 +32,7 @@ struct tokens *tokens_new(uint64_t ttl_ms, uint64_t hash_seed)
     return tokens;
 }
 
-/* Texts end in an index, which tells them apart. */
+/* The token's cache slot, chosen by its last bytes, which contain a unique log index. */
 static struct token **recent(struct tokens *tokens, struct bytes text)
 {
     uint64_t end = 0;
@@ -93,7 +93,7 @@ void tokens_tidy(struct tokens *tokens, uint64_t now_ms)
     }
 }
 
-/* Its text ends in an index that no other entry gives, so there is no other one of the same text. */
+/* A token ends with its entry's unique log index, so it cannot be in the table already. */
 void tokens_assign(struct tokens *tokens, struct bytes text, const char *user, uint64_t now_ms)
 {
     struct token *token = mem_zalloc(sizeof *token + text.len);
@@ -117,7 +117,7 @@ const char *tokens_use(struct tokens *tokens, struct bytes text, uint64_t now_ms
     if (token == NULL || token->expires_ms <= now_ms) {
         return NULL;
     }
-    if (token->expires_ms != now_ms + tokens->ttl_ms) { /* not used in this millisecond yet */
+    if (token->expires_ms != now_ms + tokens->ttl_ms) { /* move it at most once per millisecond */
         token->expires_ms = now_ms + tokens->ttl_ms;
         list_remove(&token->by_use);
         list_push_back(&tokens->by_use, &token->by_use);

@@ -14,14 +14,14 @@ struct tokens;
 struct tokens *tokens_new(uint64_t ttl_ms, uint64_t hash_seed); /* ttl_ms 0 = TOKEN_TTL_MS */
 void tokens_free(struct tokens *tokens);                        /* NULL is allowed */
 
-/* Each gets the next serial number; 0 = there is none yet. */
+/* The serial number of the newest token; 0 = none was assigned yet. */
 uint64_t tokens_serial(const struct tokens *tokens);
 void tokens_assign(struct tokens *tokens, struct bytes text, const char *user, uint64_t now_ms);
 bool tokens_have(struct tokens *tokens, struct bytes text);
-/* Whose it is, valid until something changes, and its serial number; from now on it lives for the whole time again.
- * NULL: nobody's (any more). */
+/* Returns the token's user (valid until the table changes) and its serial number, and restarts its TTL. NULL if the
+ * token is unknown or expired. */
 const char *tokens_use(struct tokens *tokens, struct bytes text, uint64_t now_ms, uint64_t *serial);
-/* Forgets some of those whose time is over. */
+/* Removes a few expired tokens. */
 void tokens_tidy(struct tokens *tokens, uint64_t now_ms);
 
 #endif

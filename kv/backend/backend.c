@@ -73,7 +73,7 @@ void backend_read_end(struct backend_read *r)
     CHECK(!r->view);
     struct backend *b = r->backend;
     b->driver->read_end(r);
-    atomic_fetch_sub(&b->reads, 1); /* last: another thread may close a store that is not read any more */
+    atomic_fetch_sub(&b->reads, 1); /* last, because another thread may close the backend once this is 0 */
 }
 
 static int get_stored(struct backend_read *r, enum backend_table table, struct bytes key, struct bytes *value)

@@ -5,7 +5,7 @@
 #include "base/error.h"
 #include <stdlib.h>
 
-enum { HEAD = 3, OP_COST = 64 /* of a row in a commit, beside its bytes */ };
+enum { HEAD = 3, OP_COST = 64 /* a record's share of the budget, besides its bytes */ };
 
 void backend_follow_note(struct backend_follow *f, const struct backend_batch *batch)
 {
@@ -23,7 +23,7 @@ void backend_follow_note(struct backend_follow *f, const struct backend_batch *b
     }
 }
 
-/* What the store has of a row, as the change that makes the copy have it too. */
+/* Turns the op into a put of the record's current value, or into a delete if the record is gone. */
 static int change(struct backend_read *read, struct backend_op *op)
 {
     int error = backend_get(read, (enum backend_table)op->table, op->key, &op->value);
@@ -64,7 +64,7 @@ int backend_follow_step(struct backend_follow *f, struct backend *from, struct b
     }
     error = collect(f, read, budget_bytes, &batch);
     *same = f->done == f->keys.len;
-    if (*same) { /* the rows of one moment: now they have its position too */
+    if (*same) { /* the copy has caught up, so it gets the log position too */
         batch.index = f->index;
         batch.term = f->term;
     }

@@ -9,19 +9,19 @@
 #include "kv/backend/backend.h"
 
 struct backend_follow {
-    struct buffer keys; /* table (1 byte), length (2 bytes), key: of each row that was changed */
-    size_t done;        /* of these bytes */
+    struct buffer keys; /* for each changed record: table (1 byte), key length (2 bytes), key */
+    size_t done;        /* bytes of `keys` that are already processed */
     uint64_t index, term;
 };
 
-/* This was committed to the store after the copy was asked for. */
+/* Call it for each batch that is committed to the live backend after the copy was requested. */
 void backend_follow_note(struct backend_follow *f, const struct backend_batch *batch);
 
-/* Takes over rows of about so many bytes as one durable commit. *same: then the two have the same rows and the same
- * position. 0 or an error of either. */
+/* Copies about budget_bytes of changed records in one durable commit. Sets *same once both backends have the same
+ * records and log position. Returns 0 or an error of either backend. */
 int backend_follow_step(struct backend_follow *f, struct backend *from, struct backend *to, size_t budget_bytes,
                         bool *same);
 
-void backend_follow_free(struct backend_follow *f); /* ready for another copy */
+void backend_follow_free(struct backend_follow *f); /* the struct can then be reused */
 
 #endif

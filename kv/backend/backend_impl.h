@@ -9,7 +9,7 @@ struct backend_driver {
     int (*read_begin)(struct backend *b, struct backend_read **out);
     void (*read_end)(struct backend_read *r);
     int (*get)(struct backend_read *r, enum backend_table table, struct bytes key, struct bytes *value);
-    int (*missing)(struct backend *b, enum backend_table table); /* reports it; ERR_CORRUPT_DATA */
+    int (*missing)(struct backend *b, enum backend_table table); /* reports it; returns ERR_CORRUPT_DATA */
     bool (*waited)(struct backend_read *r);
     bool (*fetch)(struct backend_read *r, const struct bytes *keys, size_t count);
     int (*scan)(struct backend_read *r, enum backend_table table, struct bytes from,
@@ -27,20 +27,20 @@ struct backend_driver {
 /* First member of an implementation's own struct. */
 struct backend {
     const struct backend_driver *driver;
-    atomic_int views; /* open ones; at most BACKEND_VIEWS */
-    atomic_int reads; /* open ones, views too: none may be left at the end */
+    atomic_int views; /* open views; at most BACKEND_VIEWS */
+    atomic_int reads; /* open reads, including views; must be 0 at the close */
 };
 
 struct backend_read {
     struct backend *backend;
     bool view;
-    bool may_fail;                   /* backend_read_may_fail */
+    bool may_fail;                   /* set by backend_read_may_fail */
     struct backend_overlay *overlay; /* only in a view; NULL = none */
 };
 
 enum { BACKEND_VIEWS = 2 };
 
-/* The two rows of table `meta` that a commit writes itself (backend.md "meta"). */
+/* The two records of table `meta` that a commit writes itself (backend.md "meta"). */
 #define BACKEND_CONSISTENT_INDEX "consistent_index"
 #define BACKEND_TERM "term"
 

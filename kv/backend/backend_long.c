@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 enum {
-    KEPT = BACKEND_KEY_MAX - SHA256_DIGEST_LENGTH, /* of a long key, in front */
+    KEPT = BACKEND_KEY_MAX - SHA256_DIGEST_LENGTH, /* leading bytes of a long key that are kept */
     LENGTH_BYTES = 4,
 };
 
@@ -28,7 +28,7 @@ static struct bytes row_key(struct bytes key, uint8_t out[BACKEND_KEY_MAX])
     return bytes_of(out, BACKEND_KEY_MAX);
 }
 
-/* A row as the caller knows it. False: damaged. */
+/* Recovers the caller's key and value from a stored record. False if it is corrupt. */
 static bool open_row(struct bytes stored_key, struct bytes stored, struct bytes *key, struct bytes *value)
 {
     *key = stored_key;
@@ -59,7 +59,7 @@ static size_t extra_bytes(const struct backend_batch *batch)
     return bytes;
 }
 
-/* `to` has room enough. Returns the place behind what was written. */
+/* Rewrites the op into `to`, which must be large enough. Returns the end of what was written. */
 static uint8_t *shorten(struct backend_op *op, uint8_t *to)
 {
     struct bytes key = op->key, value = op->value;
@@ -117,10 +117,10 @@ int backend_long_get(struct backend_read *r, enum backend_table table, struct by
 }
 
 struct long_row {
-    size_t key_at, key_len, value_at, value_len; /* in the buffer */
+    size_t key_at, key_len, value_at, value_len; /* offsets and lengths in long_scan.bytes */
 };
 
-/* Rows that begin with the same KEPT bytes, on their way. */
+/* A scan buffers each run of records that share their first KEPT bytes, to sort it. */
 struct long_scan {
     struct bytes from;
     bool (*visit)(void *arg, struct bytes key, struct bytes value);
@@ -152,7 +152,7 @@ static bool give(struct long_scan *s, struct bytes key, struct bytes value)
 
 static bool give_run(struct long_scan *s)
 {
-    if (s->count > 1) { /* without rows there is no array */
+    if (s->count > 1) { /* the array is NULL while it is empty */
         qsort_r(s->rows, s->count, sizeof s->rows[0], compare, s);
     }
     for (size_t i = 0; i < s->count && !s->stopped; i++) {

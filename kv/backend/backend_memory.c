@@ -14,32 +14,32 @@
 struct row {
     atomic_uint refs;
     uint32_t priority;
-    struct bytes key, value; /* in the same allocation, behind this */
+    struct bytes key, value; /* they follow this struct in the same allocation */
 };
 
 struct node {
     atomic_uint refs;
-    uint64_t commit; /* that made it: only that one may still change it */
-    uint64_t count;  /* rows of this subtree */
+    uint64_t commit; /* the commit that created it; only that commit may change it */
+    uint64_t count;  /* records of this subtree */
     struct row *row;
     struct node *left, *right;
 };
 
 struct version {
     atomic_uint refs;
-    uint64_t bytes; /* of all rows, as stats count them */
+    uint64_t bytes; /* of all records, as stats count them */
     struct node *roots[BACKEND_TABLES];
 };
 
 struct memory {
     struct backend base;
-    pthread_mutex_t lock;     /* of history's last element against read_begin */
+    pthread_mutex_t lock;     /* protects `history` and `commits` against read_begin */
     struct version **history; /* [0] = as opened, [n] = after n commits */
     size_t commits, capacity;
-    uint64_t serial; /* number of the newest commit, going on over crashes: nodes of lives before are never changed */
+    uint64_t serial; /* numbers the commits, also across crashes, so that old nodes stay immutable */
     atomic_uint_fast64_t size, size_in_use, largest;
     int fail;
-    atomic_uint looks; /* of backend_waited */
+    atomic_uint looks; /* calls of backend_waited */
 };
 
 struct memory_read {
@@ -47,7 +47,7 @@ struct memory_read {
     struct version *version;
 };
 
-/* --- rows and nodes ----------------------------------------------------------------------------------------------- */
+/* --- records and nodes -------------------------------------------------------------------------------------------- */
 
 static struct row *row_new(struct bytes key, struct bytes value)
 {
@@ -107,7 +107,7 @@ static struct node *node_new(struct row *row, uint64_t commit, struct node *left
     return n;
 }
 
-/* Takes the caller's reference and gives back one to a node that this commit may change. */
+/* Consumes the caller's reference, and returns one to a node that this commit may change. */
 static struct node *node_own(struct node *n, uint64_t commit)
 {
     if (n->commit == commit) {
@@ -129,9 +129,9 @@ static void recount(struct node *n)
     n->count = 1 + count_of(n->left) + count_of(n->right);
 }
 
-/* --- the treap: each function takes the caller's reference to the tree and gives back one to the changed tree ----- */
+/* --- the treap: each function consumes a reference to the tree, and returns one to the changed tree --------------- */
 
-/* Rows below key to *left, rows above to *right; there is none with the key itself. */
+/* Splits into the records below `key` (*left) and above it (*right). The key itself must not be in the tree. */
 static void split(struct node *n, struct bytes key, uint64_t commit, struct node **left, struct node **right)
 {
     if (n == NULL) {
@@ -166,7 +166,7 @@ static struct node *join(struct node *left, struct node *right, uint64_t commit)
     return top;
 }
 
-/* The row with this key becomes `row` (whose reference is taken). */
+/* Inserts `row`, or replaces the record with the same key. Consumes the reference to `row`. */
 static struct node *put(struct node *n, struct row *row, uint64_t commit)
 {
     int order = n == NULL ? 0 : bytes_compare(row->key, n->row->key);
@@ -191,7 +191,7 @@ static struct node *put(struct node *n, struct row *row, uint64_t commit)
     return n;
 }
 
-/* The row must be there. */
+/* Removes a record, which must exist. */
 static struct node *cut(struct node *n, struct bytes key, uint64_t commit)
 {
     n = node_own(n, commit);
@@ -248,7 +248,7 @@ static void version_unref(struct version *v)
     }
 }
 
-/* What a row counts in stats: its bytes and about what a page spends on it. */
+/* A record's size in the stats: its bytes, plus a typical page overhead. */
 static uint64_t weight(struct bytes key, struct bytes value)
 {
     return key.len + value.len + 16;
@@ -362,7 +362,7 @@ static int memory_get(struct backend_read *read, enum backend_table table, struc
     return 0;
 }
 
-/* Rows have to be fetched now and then, so that whoever runs on this store knows how. */
+/* Sometimes pretends to have waited for the disk, so that tests and the simulator exercise prefetching. */
 static bool memory_waited(struct backend_read *r)
 {
     struct memory *m = (struct memory *)r->backend;
@@ -382,7 +382,7 @@ static int memory_missing(struct backend *b, enum backend_table table)
     return ERR_CORRUPT_DATA;
 }
 
-/* In order, from `from` on. Returns false once visit did. Depth is that of a treap: 2 ln n or so. */
+/* Visits the records from `from` on, in order, until `visit` returns false. The depth is about 2 ln n. */
 static bool walk(const struct node *n, struct bytes from, bool (*visit)(void *, struct bytes, struct bytes), void *arg)
 {
     while (n != NULL) {

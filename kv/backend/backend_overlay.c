@@ -9,11 +9,11 @@
 
 struct change {
     struct bytes key, value;
-    size_t order; /* of two changes to a row, the later one counts */
+    size_t order; /* the later of two changes to a record wins */
     bool deleted;
 };
 
-/* Of one table. In a view they are sorted by key, with one change for each row. */
+/* The changes to one table. In a view they are sorted by key, with one change per record. */
 struct changes {
     struct change *items;
     size_t count, capacity;
@@ -141,7 +141,7 @@ struct merge {
     size_t next;
     backend_visit *visit;
     void *arg;
-    bool more; /* the visitor wants more rows */
+    bool more; /* the visitor wants more records */
 };
 
 static void visit_next_change(struct merge *m)

@@ -1,4 +1,4 @@
-/* Changes that are not in the store yet, laid over a view of it. With them a member whose disk is full still has a view of
+/* Uncommitted changes, laid over a view of the backend. With them a member whose disk is full still has a view of
  * everything that it has applied. kv/backend/backend.c sends the reads of such a view here.
  *
  * One thread builds an overlay. After backend_view_overlay it belongs to the view and never changes. */
@@ -23,12 +23,12 @@ typedef int backend_scanner(struct backend_read *r, enum backend_table table, st
                             void *arg);
 typedef int backend_getter(struct backend_read *r, enum backend_table table, struct bytes key, struct bytes *value);
 
-/* Each reads the rows under the overlay with the function that it is given. */
+/* Each of these reads the underlying records with the function that it is given. */
 int backend_overlay_get(struct backend_read *r, backend_getter *get, enum backend_table table, struct bytes key,
                         struct bytes *value);
 int backend_overlay_scan(struct backend_read *r, backend_scanner *scan, enum backend_table table, struct bytes from,
                          backend_visit *visit, void *arg);
-/* `stored` is the number of rows under the overlay. Looks up every changed row of the table. */
+/* `stored` is the number of records under the overlay. Looks up every changed record of the table. */
 uint64_t backend_overlay_count(struct backend_read *r, backend_getter *get, enum backend_table table, uint64_t stored);
 
 #endif

@@ -66,9 +66,9 @@ void alarm_free(struct alarms *alarms)
     *alarms = (struct alarms){0};
 }
 
-/* --- rows --------------------------------------------------------------------------------------------------------- */
+/* --- records ------------------------------------------------------------------------------------------------------ */
 
-/* The row's key is an AlarmMember as protobuf: 08 member, 10 type; zero fields are left out. */
+/* The record's key is a protobuf AlarmMember (tag 0x08: member, 0x10: type), with zero fields omitted. */
 static size_t alarm_row(struct alarm alarm, uint8_t out[22])
 {
     uint8_t *p = out;
@@ -108,7 +108,7 @@ int alarm_load(struct alarms *alarms, struct bytes row_key)
     return 0;
 }
 
-/* --- answers ------------------------------------------------------------------------------------------------------ */
+/* --- responses ---------------------------------------------------------------------------------------------------- */
 
 static Etcdserverpb__AlarmMember *alarm_message(struct alarm alarm, struct arena *arena)
 {

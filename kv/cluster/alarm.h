@@ -10,7 +10,7 @@ struct kv;
 
 struct alarm {
     uint64_t member_id;
-    int32_t type; /* Etcdserverpb__AlarmType; etcd takes any number */
+    int32_t type; /* Etcdserverpb__AlarmType; etcd accepts any number */
 };
 
 struct alarms {
@@ -18,15 +18,15 @@ struct alarms {
     size_t count, capacity;
 };
 
-bool alarm_add(struct alarms *alarms, struct alarm alarm);    /* false = was there */
-bool alarm_remove(struct alarms *alarms, struct alarm alarm); /* false = was not there */
+bool alarm_add(struct alarms *alarms, struct alarm alarm);    /* false if it was already active */
+bool alarm_remove(struct alarms *alarms, struct alarm alarm); /* false if it was not active */
 bool alarm_any(const struct alarms *alarms, int32_t type);
 void alarm_free(struct alarms *alarms);
 
-/* Row of table `alarm`: 0 or ERR_CORRUPT_DATA. */
+/* Loads a record of table `alarm`: 0 or ERR_CORRUPT_DATA. */
 int alarm_load(struct alarms *alarms, struct bytes row_key);
 
-/* Applies an AlarmRequest; the answer is etcd's. *changed = the set is another one now. */
+/* Applies an AlarmRequest, and returns the same response as etcd. *changed: the set of alarms has changed. */
 Etcdserverpb__AlarmResponse *alarm_apply(struct kv *kv, const Etcdserverpb__AlarmRequest *request, struct arena *arena,
                                          bool *changed);
 

@@ -6,8 +6,8 @@
 #include "base/arena.h"
 #include "kv/raft_internal.pb-c.h"
 
-/* True: the entry is a request to the v2 store. *out is what a later etcd would have proposed in its place, in the
- * arena, or NULL: it concerns the v2 store alone, which is no more. A dropped write to a user key is logged. */
+/* True if the entry is a v2 request. *out is then its v3 equivalent, in the arena, or NULL if it affects only the v2
+ * store, which kedge does not have. A dropped write to a user key is logged. */
 bool apply_v2_read(struct bytes entry, struct arena *arena, const Etcdserverpb__InternalRaftRequest **out);
 
 #endif

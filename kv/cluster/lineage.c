@@ -120,7 +120,7 @@ static void set_history(struct kv *kv, uint64_t history, uint64_t forced_from)
     }
 }
 
-/* Keeps the history. */
+/* Switches to this lineage, but keeps the current history ID. */
 static void adopt(struct kv *kv, struct kv_lineage lineage)
 {
     lineage.history = kv->lineage.history;
@@ -141,7 +141,7 @@ static bool has_never_served(const struct kv *kv)
     return true;
 }
 
-/* The proposer may have been behind, so the state at the entry decides how the cluster came to be. */
+/* Starts the first lineage. The proposer may have lagged, so the origin is derived from the state at this entry. */
 static void start_first(struct kv *kv, struct kv_lineage first)
 {
     bool is_new = has_never_served(kv);
@@ -156,7 +156,7 @@ static void start_first(struct kv *kv, struct kv_lineage first)
     adopt(kv, first);
     if (is_new) {
         set_history(kv, first.id, 0);
-        kv->history_wanted = false; /* every member applies this entry */
+        kv->history_wanted = false; /* every member learns the history from this entry */
     }
 }
 
@@ -203,14 +203,15 @@ static void apply_lineage(struct kv *kv, struct kv_lineage published, uint64_t i
     } else if (!proposal && wins_against(&published, own)) {
         adopt(kv, published);
     } else if (ties_with(&published, own)) {
-        /* An older release breaks no tie, and would answer every answer. */
+        /* An older release does not break ties. It would reply to every correction with its own, forever. */
         kv->lineage_disputed = kv->history_wanted = false;
     } else {
         kv->lineage_disputed = published.id != own->id;
     }
 }
 
-/* A member that knows a history publishes it. So if all have published one lineage without, none of them knows any. */
+/* A member that knows a history ID publishes it. So once all have published the same lineage without one, that
+ * lineage's id can safely become the history ID. */
 static void settle_if_unanimous(struct kv *kv)
 {
     const struct members *members = &kv->members;

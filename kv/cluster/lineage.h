@@ -4,7 +4,7 @@
  * The members agree on the id through the log, in an extra field of the entry that publishes a member's attributes. A
  * member that knows no lineage proposes one, and the first proposal wins. A member can miss that entry, because it ran an
  * older release or received a Raft snapshot. It then proposes a lineage too; the others see that and publish theirs, which
- * wins because it is older. The store keeps the lineage in the table `kedge`, which no hash and no snapshot includes.
+ * wins because it is older. The backend keeps the lineage in the table `kedge`, which no hash and no snapshot includes.
  *
  * Members of one log can therefore hold different lineage IDs for a while, and must not refuse each other for that. They
  * compare the history ID instead (core/fence.h): a lineage ID that is "settled", because no member can have another one.
@@ -22,7 +22,7 @@
 #include "kv/backend/backend.h"
 #include "kv/lineage.pb-c.h"
 
-/* The numbers are stored. */
+/* These numbers are stored, and must not change. */
 enum kv_lineage_origin {
     KV_LINEAGE_LEGACY = 0,    /* backups of a release without lineages */
     KV_LINEAGE_BOOTSTRAP = 1, /* a new, empty cluster */
@@ -41,12 +41,12 @@ struct kv_lineage {
     uint64_t parent;       /* 0 = none, or unknown */
     int64_t fork_revision; /* the last revision that it shares with its parent; 0 = unknown */
     int64_t start_s;       /* by the clock of the member that proposed it */
-    /* Of the data that the cluster started from: KV_FINGERPRINT_EMPTY, a restore's, or 0 = unknown. */
+    /* Identifies the data that the cluster started from: KV_FINGERPRINT_EMPTY, a restore's value, or 0 = unknown. */
     uint64_t fingerprint;
     uint64_t index;       /* of the entry that started it; 0 in a proposal */
-    uint64_t epoch;       /* the same if it replaced another lineage in the same log, else 0 */
+    uint64_t epoch;       /* equals `index` if it replaced another lineage in the same log, else 0 */
     uint64_t history;     /* 0 = not settled yet */
-    uint64_t forced_from; /* the history that --force-new-cluster left for this one; 0 = none, or unknown */
+    uint64_t forced_from; /* the history that --force-new-cluster replaced; 0 = none, or unknown */
 };
 
 struct kv;
@@ -56,13 +56,13 @@ const struct kv_lineage *kv_lineage(const struct kv *kv);
 bool kv_lineage_disputed(const struct kv *kv);
 /* True if some member may not know the history, and no member has published it since. */
 bool kv_history_wanted(const struct kv *kv);
-/* The history of a member that has this database and knew `known` so far (0 = none). The database counts only if it lists
- * the member, and replaces a known history only with one that was forced from it. */
+/* The history ID that a member should use, given this database and the ID `known` that it has so far (0 = none). The
+ * database counts only if it lists the member. It replaces a known history only with one that was forced from it. */
 uint64_t kv_history_of(const struct kv *kv, uint64_t known, uint64_t member_id);
 
 Kedgepb__Lineage kv_lineage_message(const struct kv_lineage *lineage);
 struct backend_op kv_lineage_row(const struct kv_lineage *lineage, struct arena *arena);
 
-const char *kv_lineage_origin_name(enum kv_lineage_origin origin); /* "force-new-cluster" */
+const char *kv_lineage_origin_name(enum kv_lineage_origin origin); /* such as "force-new-cluster" */
 
 #endif

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* --- the set itself ----------------------------------------------------------------------------------------------- */
+/* --- the member list ---------------------------------------------------------------------------------------------- */
 
 static void strings_free(char *const *texts, size_t count)
 {
@@ -69,7 +69,7 @@ static struct kv_member *member_find(const struct members *members, uint64_t id)
     return at < members->count && members->items[at].id == id ? &members->items[at] : NULL;
 }
 
-/* Copies everything. */
+/* Inserts a deep copy of the member. */
 static struct kv_member *member_add(struct members *members, const struct kv_member *from)
 {
     size_t at = member_place(members, from->id);
@@ -155,7 +155,7 @@ const uint64_t *kv_members_removed(const struct kv *kv, size_t *count)
     return kv->members.removed;
 }
 
-/* --- rows --------------------------------------------------------------------------------------------------------- */
+/* --- records ------------------------------------------------------------------------------------------------------ */
 
 static struct bytes row_id(uint64_t id, char out[17])
 {
@@ -404,7 +404,7 @@ static void change_remove(struct kv *kv, struct kv_member *there, struct bytes c
     lineage_member_removed(kv);
 }
 
-/* A learner stays one, though the context of an update never says so (seen with etcd 3.7.1). */
+/* A learner stays a learner, although an update's context never says so (observed with etcd 3.7.1). */
 static void change_update(struct kv *kv, struct kv_member *there, const struct members_json *json)
 {
     set_peer_urls(there, json->member.peer_urls, json->member.peer_url_count);
@@ -430,8 +430,8 @@ static void ids_json(struct buffer *out, const char *name, const struct members 
     }
 }
 
-/* meta/confState, as JSON of raftpb.ConfState. etcd proposes simple changes only, so that voters and learners are all
- * that there is. */
+/* Stores meta/confState, a raftpb.ConfState in JSON. etcd never uses joint consensus, so it has only voters and
+ * learners. */
 static void conf_state_store(struct kv *kv)
 {
     struct buffer json = {0};
@@ -500,7 +500,7 @@ void members_set_attributes(struct kv *kv, const Membershippb__ClusterMemberAttr
     struct kv_member *member = member_find(&kv->members, request->member_id);
     const Membershippb__Attributes *attributes = request->member_attributes;
     if (member == NULL) {
-        return; /* it was removed meanwhile */
+        return; /* the member has been removed since it proposed this */
     }
     set_name(member, attributes == NULL ? "" : attributes->name);
     set_client_urls(member, attributes == NULL ? NULL : attributes->client_urls,
@@ -510,7 +510,7 @@ void members_set_attributes(struct kv *kv, const Membershippb__ClusterMemberAttr
     }
 }
 
-/* --- answers ------------------------------------------------------------------------------------------------------ */
+/* --- responses ---------------------------------------------------------------------------------------------------- */
 
 Etcdserverpb__Member **kv_member_list(const struct kv *kv, struct arena *arena, size_t *count)
 {
@@ -547,7 +547,7 @@ void kv_conf_state(const struct kv *kv, struct arena *arena, uint64_t **voters, 
     }
 }
 
-/* As etcd writes it at bootstrap: 10 00 18 id 22 len json (raft.md "Configuration changes"). */
+/* The same bytes as etcd writes at bootstrap: 10 00 18 id 22 len json (raft.md "Configuration changes"). */
 struct bytes kv_bootstrap_conf_change(uint64_t id, const char *name, const char *const *peer_urls, size_t count,
                                       struct arena *arena)
 {

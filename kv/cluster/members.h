@@ -6,15 +6,15 @@
 #include "kv/kv.h"
 
 struct members {
-    struct kv_member *items; /* ascending id; strings and arrays owned */
+    struct kv_member *items; /* by ascending id; owns the strings and arrays */
     size_t count, capacity;
-    uint64_t *removed; /* ids that were members once, ascending */
+    uint64_t *removed; /* ids of removed members, ascending */
     size_t removed_count, removed_capacity;
 };
 
 void members_free(struct members *members);
 
-/* Rows of tables members and members_removed at start: 0 or ERR_CORRUPT_DATA. */
+/* Load the records of the tables `members` and `members_removed` at startup: 0 or ERR_CORRUPT_DATA. */
 int members_load(struct members *members, struct bytes key, struct bytes value);
 int members_load_removed(struct members *members, struct bytes key);
 
@@ -25,7 +25,7 @@ int members_apply_conf_change(struct kv *kv, int type, uint64_t node_id, struct 
  * as it does after a restart, even if the entry's type says otherwise. */
 struct kv_conf_change members_raft_change(const struct kv *kv, int type, uint64_t node_id);
 
-/* Entry 1301. store false = only in memory. */
+/* Applies request field 1301. If the backend already has the entry's effects, pass false to change only memory. */
 void members_set_attributes(struct kv *kv, const Membershippb__ClusterMemberAttrSetRequest *request, bool store);
 
 #endif

@@ -11,7 +11,7 @@
 
 /* --- reading ------------------------------------------------------------------------------------------------------ */
 
-/* Opens an array, and returns room for its items. NULL if the text is no array. */
+/* Opens a JSON array, and allocates memory for its items. NULL if the input is not an array. */
 static void *open_array(struct json_reader *reader, struct bytes text, size_t item_size, struct arena *arena)
 {
     size_t count = 0;
@@ -56,7 +56,7 @@ static bool read_field(const char *name, struct bytes value, struct arena *arena
     if (strcasecmp(name, "clientURLs") == 0) {
         return read_urls(value, arena, &member->client_urls, &member->client_url_count);
     }
-    if (json_is(value, "null")) { /* leaves a scalar as it is */
+    if (json_is(value, "null")) { /* in Go, null leaves a scalar field unchanged */
         return true;
     }
     if (strcasecmp(name, "id") == 0) {

@@ -31,7 +31,7 @@ void kv_set_provenance(struct kv *kv, enum kv_provenance provenance)
     kv->provenance = provenance;
 }
 
-/* A value of a later release counts as the most cautious one. */
+/* An unknown value, from a later release, counts as the least trusted provenance. */
 int provenance_load(struct kv *kv, struct backend_read *read)
 {
     struct bytes value;

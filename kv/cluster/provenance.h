@@ -1,6 +1,6 @@
 /* Where a member's database came from. A copy of a wrong database is wrong too, so only an independent database counts
- * as evidence against another member's (core/repair_evidence.c). The store keeps this in the table `kedge`, which no hash
- * and no snapshot includes. It is a local fact, not one of the log. */
+ * as evidence against another member's (core/repair_evidence.c). The backend keeps this in the table `kedge`, which no
+ * hash or snapshot includes. It is local, not replicated. */
 #ifndef KV_CLUSTER_PROVENANCE_H
 #define KV_CLUSTER_PROVENANCE_H
 
@@ -9,7 +9,7 @@
 enum kv_provenance {
     KV_INDEPENDENT, /* built from the log, or confirmed by a comparison */
     KV_COPIED,      /* from a peer's snapshot */
-    KV_ADOPTED,     /* from etcd or an older release: it may belong to another history than the one that it joined */
+    KV_ADOPTED,     /* from etcd or an older release, so its history may differ from its cluster's */
 };
 
 struct kv;

@@ -1,9 +1,9 @@
-/* The replacements that members asked for (core/repair.h) and that have not finished. They tell such a removal from an
- * operator's, which is final.
+/* Unfinished replacements, in which a repair (core/repair.h) removes a member in order to add it again. They
+ * distinguish such a removal from an operator's, which is final.
  *
  * The removal's ConfChange has KV_REPLACEMENT_CONTEXT, which etcd and older releases ignore. A member that applies it
- * keeps a record in the table `kedge`. No snapshot includes that table, so a member can lack a record. Records therefore
- * never affect the result of an entry. */
+ * keeps a record in the table `kedge`. No snapshot includes that table, so a member can lack a record. Records
+ * therefore never affect the result of an entry. */
 #ifndef KV_CLUSTER_REPLACEMENTS_H
 #define KV_CLUSTER_REPLACEMENTS_H
 

@@ -17,7 +17,7 @@ struct v2_keys {
     size_t count;
 };
 
-/* Each of these ignores input that is not what it expects. */
+/* These functions ignore malformed or unrelated input. */
 void v2_keys_add_store(struct v2_keys *keys, struct bytes json);   /* the data of a .snap file or a Raft snapshot */
 void v2_keys_add_listing(struct v2_keys *keys, struct bytes json); /* the response to GET /v2/keys?recursive=true */
 void v2_keys_apply(struct v2_keys *keys, uint64_t index, struct bytes entry); /* a normal Raft entry */

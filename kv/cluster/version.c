@@ -8,8 +8,7 @@
 
 #include <stdio.h>
 
-/* The version whose storage format this is; what a member is before its first migration (backend.md "Storage
- * version"). */
+/* The storage version of a backend without meta/storageVersion (backend.md "Storage version"). */
 #define STORAGE_BEFORE "3.5.0"
 
 static bool take_number(struct bytes *text, unsigned *out)
@@ -68,7 +67,7 @@ static bool set_cluster(struct versions *versions, struct bytes text)
 
 /* --- loading ------------------------------------------------------------------------------------------------------ */
 
-/* {"target-version":"3.6.0","enabled":true} */
+/* Parses JSON such as {"target-version":"3.6.0","enabled":true}. */
 static int load_downgrade(struct versions *versions, struct bytes value)
 {
     struct arena arena = {0};
@@ -97,7 +96,7 @@ int version_load_storage(struct versions *versions, struct bytes value)
                : ERR_CORRUPT_DATA;
 }
 
-/* --- the log's ---------------------------------------------------------------------------------------------------- */
+/* --- applying ----------------------------------------------------------------------------------------------------- */
 
 bool version_set_cluster(struct kv *kv, const Membershippb__ClusterVersionSetRequest *request, bool store)
 {
@@ -130,7 +129,7 @@ bool version_set_downgrade(struct kv *kv, const Membershippb__DowngradeInfoSetRe
     return true;
 }
 
-/* --- questions ---------------------------------------------------------------------------------------------------- */
+/* --- queries ------------------------------------------------------------------------------------------------------ */
 
 bool kv_parse_version_response(struct bytes page, const char *field, unsigned *major, unsigned *minor)
 {
@@ -175,7 +174,7 @@ bool version_lowers_cluster(const struct kv *kv, const Membershippb__ClusterVers
     return version_parse(bytes_str(request->ver), &major, &minor) && version_cluster_at_least(kv, major, minor + 1);
 }
 
-/* The rows of 3.5, 3.6 and 3.7 differ only in the presence of this field, so all steps are taken at once. */
+/* The formats of 3.5, 3.6 and 3.7 differ only in this record, so any migration is a single step. */
 void kv_update_storage_version(struct kv *kv)
 {
     unsigned major, minor, have_major, have_minor;

@@ -12,27 +12,28 @@ struct kv;
 
 struct versions {
     char cluster[VERSION_TEXT_MAX];          /* "" = not set */
-    char storage[VERSION_TEXT_MAX];          /* meta/storageVersion; "" = not there */
+    char storage[VERSION_TEXT_MAX];          /* meta/storageVersion; "" = not set */
     char downgrade_target[VERSION_TEXT_MAX]; /* "" = none */
     bool downgrade_enabled;
-    bool too_new; /* cluster is of a later version than this program */
+    bool too_new; /* the cluster version is newer than this program */
 };
 
-/* "3.7.0" -> 3, 7. False if it is no version of two or three numbers. */
+/* "3.7.0" -> 3, 7. False unless the string starts with two or three dot-separated numbers. */
 bool version_parse(struct bytes text, unsigned *major, unsigned *minor);
 
-/* What a downgrade may name: "3.6", "3.6.0", "3.6.0-rc.1+build". */
+/* Parses a downgrade's target version, such as "3.6", "3.6.0" or "3.6.0-rc.1+build". */
 bool version_parse_target(const char *text, int64_t *major, int64_t *minor);
 
-/* Rows of tables cluster and meta at start: 0 or ERR_CORRUPT_DATA. */
+/* Load the records of the tables `cluster` and `meta` at startup: 0 or ERR_CORRUPT_DATA. */
 int version_load_cluster(struct versions *versions, struct bytes key, struct bytes value);
 int version_load_storage(struct versions *versions, struct bytes value);
 
-/* Is it below the one that is set? An older etcd that takes this member's place would not start from a log with the
- * entry that set that one. */
+/* Does the request lower the cluster version? That calls for a checkpoint: an older etcd that takes over this member's
+ * data would refuse to replay the entry that set the higher version. */
 bool version_lowers_cluster(const struct kv *kv, const Membershippb__ClusterVersionSetRequest *request);
 
-/* Applies entries 1300 and 1302. store false = only in memory. True = something changed. */
+/* Apply request fields 1300 and 1302, and return true if something changed. If the backend already has the entry's
+ * effects, pass false to change only memory. */
 bool version_set_cluster(struct kv *kv, const Membershippb__ClusterVersionSetRequest *request, bool store);
 bool version_set_downgrade(struct kv *kv, const Membershippb__DowngradeInfoSetRequest *request, bool store);
 

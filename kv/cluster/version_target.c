@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-/* What stands behind the first `mark` is a name of letters, digits, '-' and '.', or empty; it is cut off. */
+/* Removes the suffix from the first `mark` on. False unless it has only letters, digits, '-' and '.'. */
 static bool cut_off(struct bytes *text, char mark)
 {
     const uint8_t *at = text->len == 0 ? NULL : memchr(text->data, mark, text->len);

@@ -88,7 +88,7 @@ static void history_begin(struct index *index, struct index_key *key)
     index_past_add(index, key);
 }
 
-/* Makes room for one more chunk. */
+/* Ensures capacity for one more chunk. */
 static struct index_history *history_reserve(struct index *index, struct index_key *key)
 {
     struct index_history *history = key->history;
@@ -136,8 +136,8 @@ void index_key_change(struct index *index, struct index_key *key, const struct i
     key->newest = *change;
 }
 
-/* A key's history lies two pointers away, and of many keys none of it is in the processor's cache: a third of an
- * apply's time went into waiting for it. So it is asked for while the row is made. */
+/* A key's history is two pointers away, and with many keys it is rarely in the CPU cache. Those misses took a third of
+ * apply's time, so the history is prefetched while the record is encoded. */
 void index_expect_put(const struct index_key *key)
 {
     if (key != NULL) {
@@ -156,8 +156,8 @@ void index_next(const struct index_key *key, int64_t main, int64_t *created, int
 {
     *created = main;
     *version = 1;
-    /* A branch, not `live ? key->newest.version + 1 : 1`: gcc 14 makes that a product with live, and reads a key that
-     * is not there. */
+    /* Keep this a branch. gcc 14 compiles `live ? key->newest.version + 1 : 1` to a multiplication, which dereferences
+     * `key` even if it is NULL. */
     if (key != NULL && index_change_live(&key->newest)) {
         *created = key->newest.created;
         *version += key->newest.version;
@@ -167,7 +167,7 @@ void index_next(const struct index_key *key, int64_t main, int64_t *created, int
 static void ring_add(struct index *index, int64_t main, const struct index_key *key, bool created)
 {
     if (main <= index->ring_floor) {
-        return; /* the ring knows only what is newer */
+        return; /* the ring only holds revisions above ring_floor */
     }
     struct transition *slot = &index->ring[index->transitions % INDEX_RING];
     if (index->transitions >= INDEX_RING) {
@@ -267,7 +267,7 @@ const struct index_change *index_change_before(const struct index_key *key, int6
     return index_change_at(key, main - 1);
 }
 
-/* --- a range that died at once ------------------------------------------------------------------------------------ */
+/* --- the range tombstone ------------------------------------------------------------------------------------------ */
 
 void index_range_delete(struct index *index, const struct index_range *range, int64_t main)
 {
@@ -295,7 +295,7 @@ const struct index_change *index_at(const struct index *index, const struct inde
                                                                                                               : NULL;
 }
 
-/* The key's last change before `at`, dead or alive. */
+/* The key's last change before `at`, whether a put or a tombstone. */
 static const struct index_change *change_before_sub(const struct index_key *key, struct revision at)
 {
     if (revision_compare((struct revision){key->newest.main, key->newest.sub}, at) < 0) {
@@ -341,7 +341,7 @@ static struct index_sum sum_less(struct index_sum a, struct index_sum b)
     return (struct index_sum){a.keys - b.keys, a.bytes - b.bytes};
 }
 
-/* What the tree counts of the doomed range before this key; NULL = all of it. */
+/* The tree's sum over the keys that the range tombstone hides: those below `key`, or all if `key` is NULL. */
 static struct index_sum deleted_before(const struct index *index, const struct bytes *key)
 {
     const struct index_range *range = &index->range_tombstone.range;
@@ -413,7 +413,7 @@ struct index_sum index_measure_first(const struct index *index, const struct ind
     return sum_less(end, start);
 }
 
-/* How many births and deaths came after main; the ring must reach back so far. */
+/* The number of key creations and deletions after `main`. The ring must reach back that far. */
 static uint64_t transitions_since(const struct index *index, int64_t main)
 {
     uint64_t low = index->transitions < INDEX_RING ? 0 : index->transitions - INDEX_RING, high = index->transitions;
@@ -441,7 +441,7 @@ enum index_counted index_count_at(const struct index *index, const struct index_
         }
         *count = (struct index_count){index->transitions, (int64_t)live, true};
     }
-    /* What was overwritten meanwhile is at or below ring_floor, so at or below main. */
+    /* Entries overwritten since the last slice were at or below ring_floor, so they do not matter. */
     while (count->next > 0 && index->transitions - count->next < INDEX_RING) {
         const struct transition *transition = &index->ring[(count->next - 1) % INDEX_RING];
         if (transition->main <= main) {
@@ -465,7 +465,7 @@ void index_walk_range(struct index_walk *walk, const struct index *index, const 
     walk->unbounded = end_is_open(range->end);
 }
 
-/* Finds the place again: behind the last key given, or at the start. */
+/* Seeks to the key after the last one returned, or to the range's start. */
 static void walk_seek(struct index_walk *walk)
 {
     struct bytes from = walk->paused ? buffer_bytes(&walk->place) : walk->start;

@@ -17,7 +17,7 @@ void index_cache_head(uint8_t head[INDEX_CACHE_HEAD], int64_t revision)
     put_be32(head + sizeof name + 8, crc32c(0, head, sizeof name + 8));
 }
 
-/* --- the tally ---------------------------------------------------------------------------------------------------- */
+/* --- the digest --------------------------------------------------------------------------------------------------- */
 
 static uint64_t change_hash(uint64_t hash, const struct index_change *change)
 {
@@ -123,7 +123,7 @@ static void put_change(struct buffer *to, const struct index_change *change, int
     }
 }
 
-/* How many of a chunk's changes are not behind this revision. */
+/* The number of the chunk's changes at or before this revision. */
 static uint32_t chunk_until(const struct chunk *chunk, int64_t revision)
 {
     uint32_t count = chunk->count;
@@ -133,7 +133,7 @@ static uint32_t chunk_until(const struct chunk *chunk, int64_t revision)
     return count;
 }
 
-/* Returns the last one, of so many up to the revision. */
+/* Encodes the key's `count` changes up to the revision, and returns the last of them. */
 static struct index_change put_changes(struct buffer *to, const struct index_key *key, uint64_t count, int64_t revision)
 {
     const struct index_history *history = key->history;
@@ -164,7 +164,7 @@ static uint64_t count_changes(const struct index_key *key, int64_t revision)
     return count;
 }
 
-/* What is known is the lease that the key has now. */
+/* The lease table has only a key's current lease. For a key that has changed since, the loader must read the record. */
 static void put_lease(struct index_writing *w, const struct index_key *key)
 {
     if (key->newest.main > w->revision) {
@@ -183,7 +183,7 @@ static void put_key(struct index_writing *w, const struct index_key *key)
     struct bytes bytes = index_key_bytes(key);
     uint64_t count = count_changes(key, w->revision);
     if (count == 0) {
-        return; /* it came later */
+        return; /* the key was created after the cache's revision */
     }
     size_t shared = 0, most = bytes.len < w->before.len ? bytes.len : w->before.len;
     while (shared < most && bytes.data[shared] == w->before.data[shared]) {
@@ -199,7 +199,7 @@ static void put_key(struct index_writing *w, const struct index_key *key)
     w->before = bytes;
 }
 
-/* Keys of a leaf lie anywhere in memory: those of the next one are fetched meanwhile. */
+/* Prefetches the keys of the next leaf, which are scattered in memory. */
 static void fetch_next(const struct index_walk *walk)
 {
     const struct tree_leaf *leaf = walk->leaf, *next = leaf == NULL || walk->slot != 1 ? NULL : leaf->next;
@@ -212,11 +212,11 @@ static void fetch_next(const struct index_walk *walk)
 static bool emit_chunk(struct index_writing *w, struct buffer *piece)
 {
     block_end(&w->block);
-    if (w->over && w->block.len > INDEX_CACHE_FRAME) { /* the one without content comes behind it */
+    if (w->over && w->block.len > INDEX_CACHE_FRAME) { /* add the empty block that ends the keys */
         memset(buffer_reserve(&w->block, INDEX_CACHE_FRAME), 0, INDEX_CACHE_FRAME);
         w->block.len += INDEX_CACHE_FRAME;
     }
-    if (piece->len == 0) { /* a copy would touch all pages of new memory in one turn */
+    if (piece->len == 0) { /* swap the buffers: a copy would fault in many new pages at once */
         const struct buffer empty = *piece;
         *piece = w->block;
         w->block = empty;

@@ -19,17 +19,17 @@
 
 #include "kv/index/index.h"
 
-/* Changes in any order. What a version of kedge reckons is stored, and compared by later ones. */
+/* An order-independent digest of a set of changes. It is stored, so later releases must compute the same value. */
 struct index_digest {
     uint64_t changes;
-    uint64_t sum; /* of a hash of each with its key */
+    uint64_t sum; /* of the hashes of each change with its key */
 };
 
 /* hash: index_hash of the key */
 void index_digest_add(struct index_digest *digest, uint64_t hash, const struct index_change *change);
 void index_digest_remove(struct index_digest *digest, uint64_t hash, const struct index_change *change);
 
-struct index_digest index_digest(const struct index *index); /* of all that it has; looks at each change */
+struct index_digest index_digest(const struct index *index); /* of the whole index; visits every change */
 
 static inline bool index_digest_same(const struct index_digest *a, const struct index_digest *b)
 {
@@ -50,39 +50,39 @@ static inline void index_digest_part(struct index_digest *from, const struct ind
 
 /* --- writing ------------------------------------------------------------------------------------------------------ */
 
-/* Meanwhile puts are welcome, and nothing may be compacted. */
+/* Writes a cache in steps. Between the steps, the index may take puts but must not be compacted. */
 struct index_writing {
-    int64_t (*lease)(void *arg, struct bytes key); /* of a live key, 0 = none; NULL: no key has one */
+    int64_t (*lease)(void *arg, struct bytes key); /* a live key's lease, or 0; NULL = no key has a lease */
     void *arg;
     /* private */
     int64_t revision;
     struct index_walk walk;
     struct buffer block;
     struct bytes before; /* the last key of the block */
-    bool over;           /* there are no more keys */
+    bool over;           /* all keys are written */
 };
 
 void index_writing_begin(struct index_writing *writing, const struct index *index, int64_t revision);
-/* Adds to the image's next piece; *budget is reduced by the keys looked at. True: it is whole, and piece (empty before)
- * has it. index_writing_done then says whether it was the last one. */
+/* Builds the cache's next chunk; each key costs one unit of *budget. True: the chunk is complete, and is in `piece`,
+ * which must start empty. index_writing_done then says whether it was the last. */
 bool index_writing_step(struct index_writing *writing, size_t *budget, struct buffer *piece);
 static inline bool index_writing_done(const struct index_writing *writing)
 {
     return writing->over;
 }
-void index_writing_end(struct index_writing *writing); /* at any time; harmless twice, or when zeroed */
+void index_writing_end(struct index_writing *writing); /* at any time; safe to repeat, or when zeroed */
 
-/* Notes a death for a block behind the image. block: empty at first. */
+/* Adds a tombstone to a block that will be appended to the cache. The block starts empty. */
 void index_tombstone_add(struct buffer *block, struct bytes key, const struct index_change *tombstone);
-void index_tombstones_end(struct buffer *block); /* it is whole, and may be written */
+void index_tombstones_end(struct buffer *block); /* completes the block, so that it can be written */
 
 /* --- reading ------------------------------------------------------------------------------------------------------ */
 
-/* A key that names a lease, with the change that did it. */
+/* A key's lease, and the change that attached the key to it. */
 struct index_cache_lease {
     struct index_key *key;
     struct index_change at;
-    int64_t lease; /* 0 = only its row tells */
+    int64_t lease; /* 0 = unknown: read it from the change's record */
 };
 
 struct index_cache {
@@ -92,19 +92,19 @@ struct index_cache {
     struct index_cache_lease *lent;
     size_t lent_count, lent_capacity;
     struct buffer tombstones;
-    uint64_t bytes;    /* so many were understood: what comes behind them is of no use */
-    uint64_t since;    /* changes that it was given later */
-    int64_t last_main; /* of all changes that it ever had */
+    uint64_t bytes;    /* length of the file's valid part; anything after it is useless */
+    uint64_t since;    /* changes added after it was read */
+    int64_t last_main; /* the highest revision of any change that it has had */
 };
 
-/* Makes one of what read gives: exactly len bytes, or false. NULL: this is no whole image of this version. Any
- * thread. */
+/* Parses a cache. `read` must supply exactly `len` bytes or return false. Returns NULL if the cache is incomplete,
+ * corrupt or of another version. Any thread. */
 struct index_cache *index_cache_read(bool (*read)(void *arg, uint8_t *to, size_t len), void *arg);
-/* Its index, the caller's, when that was brought up to date: until then it takes memory as a start does (slabs_filling). */
+/* Passes the updated index to the caller, and ends its bulk allocation mode (slabs_filling). */
 struct index *index_cache_take(struct index_cache *cache);
-void index_cache_free(struct index_cache *cache); /* NULL is allowed. The index too, if it is still there */
-void index_cache_add_lease(struct index_cache *cache, struct index_key *key, int64_t lease); /* by its newest change */
-/* Takes the first death off. False: there is none. */
+void index_cache_free(struct index_cache *cache); /* NULL is allowed. Also frees an index that was not taken */
+void index_cache_add_lease(struct index_cache *cache, struct index_key *key, int64_t lease); /* as of key->newest */
+/* Decodes and consumes the first tombstone. False if there is none. */
 bool index_tombstone_next(struct bytes *tombstones, struct bytes *key, struct index_change *tombstone);
 
 #endif

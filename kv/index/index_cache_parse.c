@@ -12,7 +12,7 @@ struct reading {
     void *arg;
     struct index_cache *cache;
     struct buffer block;
-    const uint8_t *at, *end; /* the rest of the block */
+    const uint8_t *at, *end; /* the unread part of the block */
     bool wrong;
     struct buffer name; /* of the key that was read last */
     struct tree_building building;
@@ -23,7 +23,7 @@ static size_t left_of(const struct reading *r)
     return (size_t)(r->end - r->at);
 }
 
-/* At most `most`, or it is all wrong. */
+/* Reads a varint. One that is missing or above `most` makes the cache invalid. */
 static inline uint64_t number(struct reading *r, uint64_t most)
 {
     uint64_t value = 0;
@@ -109,7 +109,7 @@ static void read_key(struct reading *r, bool first_of_block)
             index_key_change(index, key, &change);
         }
     }
-    if (key != NULL) { /* a wrong one too: the tree frees it */
+    if (key != NULL) { /* even an invalid key, so that it is freed with the tree */
         tree_build_add(&r->building, key);
     }
     if (!r->wrong && index_change_live(&change)) {
@@ -119,7 +119,7 @@ static void read_key(struct reading *r, bool first_of_block)
 
 /* --- blocks ------------------------------------------------------------------------------------------------------- */
 
-/* False: there was none, or the last one. A length is believed as far as bytes come. */
+/* Reads a block. False on an error or at the empty end block. The length is untrusted, so memory grows in steps. */
 static bool next_block(struct reading *r)
 {
     uint8_t frame[INDEX_CACHE_FRAME];
@@ -149,7 +149,7 @@ static void read_head(struct reading *r)
     r->cache->bytes = sizeof head;
 }
 
-/* --- deaths ------------------------------------------------------------------------------------------------------- */
+/* --- tombstones --------------------------------------------------------------------------------------------------- */
 
 bool index_tombstone_next(struct bytes *tombstones, struct bytes *key, struct index_change *tombstone)
 {
@@ -171,7 +171,7 @@ bool index_tombstone_next(struct bytes *tombstones, struct bytes *key, struct in
     return !r.wrong;
 }
 
-/* A crash may have cut the last one short. */
+/* Reads the appended blocks up to the first invalid one, which a crash may have cut short. */
 static void read_tombstones(struct reading *r)
 {
     while (next_block(r)) {
@@ -179,7 +179,7 @@ static void read_tombstones(struct reading *r)
     }
 }
 
-/* --- the whole ---------------------------------------------------------------------------------------------------- */
+/* --- the whole file ----------------------------------------------------------------------------------------------- */
 
 struct index_cache *index_cache_read(bool (*read)(void *arg, uint8_t *to, size_t len), void *arg)
 {
@@ -187,7 +187,7 @@ struct index_cache *index_cache_read(bool (*read)(void *arg, uint8_t *to, size_t
     r.cache->index = index_new();
     r.building.tree = &r.cache->index->tree;
     slabs_filling(&r.cache->index->tree.slabs, true);
-    buffer_reserve(&r.name, 1); /* not NULL, so that there is something to look behind */
+    buffer_reserve(&r.name, 1); /* read_name does pointer arithmetic on the data, so it must not be NULL */
     read_head(&r);
     while (next_block(&r)) {
         for (bool first = true; left_of(&r) > 0 && !r.wrong; first = false) {

@@ -14,7 +14,7 @@ struct compaction_pass {
     void *arg;
 };
 
-/* Drops the history's changes up to this one, oldest first. False: the budget did not reach. */
+/* Drops the history's changes before `keep_from`, oldest first. False if the budget ran out. */
 static bool history_drop(struct compaction_pass *pass, const struct index_key *key,
                          const struct index_change *keep_from)
 {
@@ -40,7 +40,7 @@ static bool history_drop(struct compaction_pass *pass, const struct index_key *k
     return true;
 }
 
-/* The change behind this one, which index_change_at found. */
+/* The change after this one, which must be a result of index_change_at. */
 static const struct index_change *history_after(const struct index_key *key, const struct index_change *change)
 {
     const struct index_history *history = key->history;
@@ -53,8 +53,8 @@ static const struct index_change *history_after(const struct index_key *key, con
     return n < history->count ? history->chunks[n]->changes : &key->newest;
 }
 
-/* Drops what goes of one key, which was taken off the list of those due: it is put back on one if there may be more to
- * drop at a later compaction. False: the budget did not reach. */
+/* Compacts one key from the list index->due. The key returns to index->past if a later compaction may have more to
+ * drop. False if the budget ran out. */
 static bool compact_key(struct compaction_pass *pass, struct index_key *key)
 {
     struct index *index = pass->index;
@@ -79,10 +79,10 @@ static bool compact_key(struct compaction_pass *pass, struct index_key *key)
     return true;
 }
 
-/* Nobody counts below a compaction: a ring that has nothing newer needs no memory. */
+/* Counts below the compacted revision are never needed. So if the ring has nothing newer, its memory is released. */
 static void trim_ring(struct index *index, int64_t main)
 {
-    enum { PAGE = 64 * 1024 }; /* the largest that there is */
+    enum { PAGE = 64 * 1024 }; /* the largest system page size */
     index->ring_floor = main > index->ring_floor ? main : index->ring_floor;
     if (index->transitions > 0 && index->ring[(index->transitions - 1) % INDEX_RING].main <= main) {
         uintptr_t from = ((uintptr_t)index->ring + PAGE - 1) / PAGE * PAGE;

@@ -11,9 +11,9 @@ struct chunk {
     struct index_change changes[];
 };
 
-/* Oldest chunk first; no chunk is empty. There may be none, for a key that is dead and has nothing else. */
+/* A key's older changes, oldest chunk first. No chunk is empty. A key with only a tombstone has no chunks. */
 struct index_history {
-    struct index_key *next; /* all keys with a history are in a list: index->past or index->due */
+    struct index_key *next; /* every key with a history is in the list index->past or index->due */
     uint32_t count, capacity;
     struct chunk *chunks[];
 };
@@ -21,7 +21,7 @@ struct index_history {
 struct transition {
     int64_t main;
     const struct index_key *key;
-    bool created; /* else died */
+    bool created; /* otherwise the key was deleted */
 };
 
 struct index_range_delete {
@@ -33,35 +33,35 @@ struct index {
     struct tree tree;
     struct index_range_delete range_tombstone;
     uint64_t revisions;
-    struct index_key *past; /* the keys that a compaction has to look at */
-    struct index_key *due;  /* those of them that the one under way has not looked at yet */
+    struct index_key *past; /* the keys that the next compaction must visit */
+    struct index_key *due;  /* the keys that the running compaction has yet to visit */
     bool compacting;
-    uint64_t transitions; /* ever put into the ring */
-    int64_t ring_floor;   /* the ring knows all births and deaths with main > this */
+    uint64_t transitions; /* total number of key creations and deletions added to the ring */
+    int64_t ring_floor;   /* the ring has all creations and deletions above this revision */
     struct transition ring[INDEX_RING];
 };
 
-/* One number goes into a hash, and none is lost: for each state, different numbers lead to different states. */
+/* Mixes one number into a hash. For a given state, different numbers always give different results. */
 static inline uint64_t index_hash_word(uint64_t state, uint64_t number)
 {
     state = (state ^ number) * 0xff51afd7ed558ccdULL;
     return state ^ state >> 32;
 }
 
-/* Not in the tree yet. */
+/* Allocates a key, without inserting it into the tree. */
 struct index_key *index_key_new(struct index *index, struct bytes bytes, const struct index_change *change);
 void index_key_free(struct tree *tree, struct index_key *key);
-void index_history_free(struct tree *tree, struct index_key *key); /* the key has none then */
+void index_history_free(struct tree *tree, struct index_key *key); /* sets key->history to NULL */
 void index_chunk_free(struct tree *tree, struct chunk *chunk);
-/* The newest change with main <= this, dead or alive. */
+/* The key's newest change at or before `main`, whether a put or a tombstone. */
 const struct index_change *index_change_at(const struct index_key *key, int64_t main);
-/* How many chunks begin at or before main: the last of them has the newest change up to it. */
+/* The number of chunks that begin at or before `main`. The last of them has the newest change up to `main`. */
 uint32_t index_chunks_until(const struct index_history *history, int64_t main);
-/* A compaction is to look at this key, which has a history. */
+/* Adds a key that has a history to the list for the next compaction. */
 void index_past_add(struct index *index, struct index_key *key);
-/* The key's newest change becomes this one. */
+/* Makes this the key's newest change, and moves the previous one into its history. */
 void index_key_change(struct index *index, struct index_key *key, const struct index_change *change);
-/* Into ascending order. */
+/* Sorts the keys in byte order. */
 void index_sort(struct index_key **keys, size_t count);
 
 #endif

@@ -1,8 +1,8 @@
-/* Loading: changes come in the order of the store, by revision; a hash table finds their keys, and in the end all keys
- * are sorted once and the tree is built from them.
+/* Builds the index at startup. Changes arrive in revision order, and a hash table finds their keys. At the end, all
+ * keys are sorted once and the tree is built from them.
  *
- * With a million keys each look into the table misses the cache, so index_load_expect has the slot fetched some rows
- * ahead of index_load_add. The hash's high bits are the slot, so that a table that grows is copied in order. */
+ * With a million keys, every lookup in the table misses the CPU cache, so index_load_expect prefetches the slot. The
+ * hash's high bits select the slot, so a growing table is copied sequentially. */
 #include "base/check.h"
 #include "base/os/memory.h"
 #include "kv/index/index_impl.h"
@@ -11,7 +11,7 @@
 
 struct index_loader {
     struct index *index;
-    struct index_key **keys; /* in the order in which they came */
+    struct index_key **keys; /* in order of first appearance */
     size_t count, capacity;
     struct loader_slot *table; /* of positions in keys, open addressing */
     size_t mask;
@@ -55,7 +55,7 @@ uint64_t index_hash(struct bytes key)
     return index_hash_word(state, rest) * 0xbf58476d1ce4e5b9ULL;
 }
 
-/* What the table keeps. */
+/* The part of the hash that the table stores. */
 static uint32_t high_bits(uint64_t hash)
 {
     return (uint32_t)(hash >> 32);
@@ -90,7 +90,7 @@ static void loader_grow(struct index_loader *loader)
     loader->mask = mask;
 }
 
-/* The key's slot: where it is, or the free one where it belongs. */
+/* The slot that holds the key, or the free slot where it belongs. */
 static struct loader_slot *loader_slot(struct index_loader *loader, struct bytes key, uint32_t hash)
 {
     size_t at = first_slot(hash, loader->mask);
@@ -128,7 +128,7 @@ struct index_key *index_load_add(struct index_loader *loader, struct bytes key_b
     return key;
 }
 
-/* In their order keys lie anywhere in memory: those of the next leaf are fetched while this one is made. */
+/* Sorted keys are scattered in memory, so those of the next leaf are prefetched while this one is built. */
 static void build_tree(struct tree *tree, struct index_key *const *keys, size_t count)
 {
     struct tree_building building = {.tree = tree};

@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-/* Groups are compared key by key when they are small, or so deep that only keys made for it get there. */
+/* A group falls back to qsort if it is small, or at a recursion depth that only crafted keys reach. */
 enum { GROUP_LEAST = 48, DEPTH_MOST = 64, FETCH_AHEAD = 12 };
 
 struct sort_item {
@@ -34,7 +34,7 @@ static struct bytes key_ahead(const struct sort_item *items, size_t count, size_
     return index_key_bytes(items[i].key);
 }
 
-/* How many bytes all keys share; `known` of them for certain. */
+/* The length of the keys' common prefix, which is at least `known`. */
 static size_t shared_prefix(const struct sort_item *items, size_t count, size_t known)
 {
     struct bytes first = index_key_bytes(items[0].key);
@@ -60,7 +60,7 @@ static void read_heads(struct sort_item *items, size_t count, size_t skip)
     }
 }
 
-/* By one byte of the heads, keeping the order of those that are equal in it. False: it is the same in all. */
+/* A stable counting sort by one byte of the heads. Returns false, and does nothing, if that byte is the same in all. */
 static bool sort_by_byte(const struct sort_item *from, struct sort_item *to, size_t count, unsigned shift)
 {
     size_t places[256] = {0}, place = 0;
@@ -102,7 +102,7 @@ static int compare_keys(const void *a, const void *b)
     return bytes_compare(index_key_bytes(x->key), index_key_bytes(y->key));
 }
 
-/* room: as many items. known: so many bytes all keys share, at least. */
+/* `scratch` holds `count` items. All keys share at least `known` bytes. */
 static void sort_group(struct sort_item *items, struct sort_item *scratch, size_t count, size_t known, unsigned depth)
 {
     if (count < GROUP_LEAST || depth == DEPTH_MOST) {

@@ -11,7 +11,7 @@ uint64_t tree_head(struct bytes key, unsigned skip)
     if (key.len >= skip + 8) {
         return get_be64(key.data + skip);
     }
-    if (key.len >= 8 && key.len > skip) { /* neighbours often differ in their last bytes alone */
+    if (key.len >= 8 && key.len > skip) { /* a fast path for short suffixes, which are common */
         return get_be64(key.data + key.len - 8) << 8 * (skip + 8 - key.len);
     }
     for (size_t i = skip; i < skip + 8; i++) {
@@ -29,7 +29,6 @@ static unsigned common_length(struct bytes a, struct bytes b)
     return n;
 }
 
-/* Works out the prefix and all heads anew. */
 void tree_rehead(struct tree_node *node)
 {
     unsigned first = node->inner;
@@ -45,7 +44,7 @@ void tree_rehead(struct tree_node *node)
     }
 }
 
-/* The i-th key is new in this node: its head, or all of them if it does not share the prefix. */
+/* Sets the head of a newly inserted key. Recomputes all heads if the key does not share the node's prefix. */
 static void node_head_added(struct tree_node *node, unsigned i)
 {
     struct bytes key = tree_node_key(node, i);
@@ -57,7 +56,6 @@ static void node_head_added(struct tree_node *node, unsigned i)
     }
 }
 
-/* How many of the node's keys are < key (<= key with `equal`), the missing separator of an inner node included. */
 unsigned tree_rank(const struct tree_node *node, struct bytes key, bool equal)
 {
     unsigned low = node->inner, high = node->count;
@@ -94,8 +92,7 @@ unsigned tree_child(const struct tree_node *node, struct bytes key)
 
 /* --- reading ------------------------------------------------------------------------------------------------------ */
 
-/* A search in a node looks at three or four of its cache lines one after the other: better to have all of them come at
- * once. */
+/* A binary search would miss three or four of the node's cache lines in turn, so all are prefetched at once. */
 static void node_prefetch(const struct tree_node *node)
 {
     for (size_t at = 0; at < sizeof *node; at += 64) {
@@ -228,7 +225,6 @@ struct tree_inner *tree_inner_new(void)
     return inner;
 }
 
-/* The shortest string that is > low and <= high. */
 struct tree_separator *tree_separator_between(struct bytes low, struct bytes high)
 {
     size_t n = 0;
@@ -288,7 +284,7 @@ static struct tree_leaf *leaf_split(struct tree *tree, struct tree_leaf *leaf, u
     return right;
 }
 
-/* The same for children; *separator gets the one that stood between. */
+/* The same for an inner node. *separator gets the separator between the two halves. */
 static struct tree_inner *inner_split(struct tree_inner *inner, unsigned at, struct tree_separator **separator)
 {
     struct tree_inner *right = tree_inner_new();
@@ -305,8 +301,8 @@ static struct tree_inner *inner_split(struct tree_inner *inner, unsigned at, str
     return right;
 }
 
-/* Splits the full child at `at`. `last` = the key to come goes behind everything: leave the left one full, so that keys
- * that come in order fill the tree. */
+/* Splits the full child at `at`. last: the insertion is at the tree's right edge. The left node then stays nearly full,
+ * so that keys inserted in order fill the tree. */
 static void child_split(struct tree *tree, struct tree_inner *parent, unsigned at, bool last)
 {
     struct tree_node *child = parent->children[at];
@@ -356,7 +352,7 @@ void tree_insert(struct tree *tree, struct index_key *key)
     if (tree->root->count == TREE_FANOUT) {
         root_grow(tree);
     }
-    bool last = true; /* so far the way went along the right edge */
+    bool last = true; /* the path has followed the tree's right edge so far */
     struct tree_node *node = tree->root;
     while (node->inner) {
         struct tree_inner *inner = tree_as_inner(node);

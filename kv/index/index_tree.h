@@ -9,8 +9,8 @@
 #define TREE_FANOUT 64
 #define TREE_PREFIX_MAX 52
 
-/* All keys (or separators) of a node begin with its prefix; heads[i] is the next 8 bytes of the i-th as a big-endian
- * number, zero-padded: most comparisons are decided by heads alone, without a look at the key. */
+/* All keys (or separators) of a node begin with its prefix. heads[i] has the next 8 bytes of the i-th one, as a
+ * zero-padded big-endian number. The heads decide most comparisons without reading the key itself. */
 struct tree_node {
     uint16_t count;
     uint8_t inner;
@@ -29,38 +29,38 @@ struct tree {
     struct tree_node *root;  /* NULL = empty */
     struct tree_leaf *first; /* leaves are chained in order */
     uint64_t keys;
-    uint64_t shape;     /* changes whenever a key changes its place */
-    struct slabs slabs; /* holds leaves, and for the index the keys and their histories */
+    uint64_t shape;     /* incremented whenever keys move, which invalidates cached positions */
+    struct slabs slabs; /* allocates the leaves, and also the index's keys and histories */
 };
 
-void tree_free(struct tree *tree); /* not the keys */
+void tree_free(struct tree *tree); /* does not free the keys */
 void tree_each(struct tree *tree, void (*visit)(struct tree *tree, struct index_key *key));
 
 struct index_key *tree_find(const struct tree *tree, struct bytes key);
-void tree_insert(struct tree *tree, struct index_key *key);       /* must not be there yet; its live sum is counted */
-void tree_remove(struct tree *tree, const struct index_key *key); /* must be dead */
-/* The live sum of this key changes by so much. */
+void tree_insert(struct tree *tree, struct index_key *key);       /* the key must be new; updates the sums */
+void tree_remove(struct tree *tree, const struct index_key *key); /* its newest change must be a tombstone */
+/* Adds these differences to the sums on the path to the key. */
 void tree_adjust(struct tree *tree, const struct index_key *key, int64_t keys, int64_t bytes);
 
-/* Where the first key >= `key` (or > `key`, after = true) stands: leaf NULL = behind the last. */
+/* The position of the first key >= `key` (with `after`, > `key`). leaf NULL = past the last key. */
 struct tree_place {
     struct tree_leaf *leaf;
     unsigned slot;
 };
 struct tree_place tree_seek(const struct tree *tree, struct bytes key, bool after);
 
-/* Sums over all keys < key, over all keys, over the first n live keys. */
+/* Sums over the live keys: those below `key`, all of them, and the first `keys`. */
 struct index_sum tree_sum_before(const struct tree *tree, struct bytes key);
 struct index_sum tree_sum_all(const struct tree *tree);
 struct index_sum tree_sum_first(const struct tree *tree, uint64_t keys);
 
-/* Builds an empty tree from keys in ascending order, leaves filled to nine tenths. A key has all its changes when it is added,
- * and is looked at while it is in the processor's cache. Begins as {.tree = tree}. */
+/* Fills an empty tree from keys in ascending order, with leaves nine tenths full. A key must have all its changes when
+ * it is added, because its sum is taken while it is in the CPU cache. Initialize this as {.tree = tree}. */
 struct tree_building {
     struct tree *tree;
-    struct tree_leaf *leaf; /* the last one */
+    struct tree_leaf *leaf; /* the leaf being filled */
     struct tree_built *built;
-    size_t count, capacity; /* of the leaves that are complete */
+    size_t count, capacity; /* of `built`, which has the completed leaves */
 };
 void tree_build_add(struct tree_building *building, struct index_key *key);
 void tree_build_end(struct tree_building *building);

@@ -8,7 +8,7 @@
 struct tree_built {
     struct tree_node *node;
     struct tree_separator *separator; /* lower bound; NULL for the first */
-    struct index_sum sum;             /* of the node, taken while its keys are in the cache */
+    struct index_sum sum;             /* of the node, computed while its keys are in the CPU cache */
 };
 
 static void leaf_end(struct tree_building *b)
@@ -41,7 +41,7 @@ void tree_build_add(struct tree_building *b, struct index_key *key)
     b->tree->keys++;
 }
 
-/* One level up, in place. */
+/* Replaces a level's nodes with their new parents, and returns the number of those. */
 static size_t build_level(struct tree_built *level, size_t count)
 {
     size_t n = 0;

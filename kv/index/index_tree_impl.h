@@ -9,8 +9,8 @@ struct tree_separator {
     uint8_t data[];
 };
 
-/* child[i] holds the keys in [separators[i], separators[i + 1]); separators[0] does not exist and counts as "before
- * everything", so heads[0] is never looked at. */
+/* children[i] holds the keys in [separators[i], separators[i + 1]). separators[0] does not exist and counts as lower
+ * than every key, so heads[0] is never read. */
 struct tree_inner {
     struct tree_node node;
     struct tree_node *children[TREE_FANOUT];
@@ -37,11 +37,11 @@ static inline struct bytes tree_node_key(const struct tree_node *node, unsigned 
     return index_key_bytes(tree_as_leaf(node)->keys[i]);
 }
 
-/* The 8 bytes behind the first `skip` as a big-endian number, zero-padded. */
+/* The 8 bytes after the first `skip`, as a zero-padded big-endian number. */
 uint64_t tree_head(struct bytes key, unsigned skip);
-/* Works out the prefix and all heads anew. */
+/* Recomputes the node's prefix and all its heads. */
 void tree_rehead(struct tree_node *node);
-/* How many of the node's keys are < key (<= key with `equal`), the missing separator of an inner node included. */
+/* Counts the node's keys < key (<= key with `equal`), including an inner node's missing first separator. */
 unsigned tree_rank(const struct tree_node *node, struct bytes key, bool equal);
 /* Which child of an inner node has the key. */
 unsigned tree_child(const struct tree_node *node, struct bytes key);

@@ -18,7 +18,7 @@ static void inner_erase(struct tree_inner *inner, unsigned at)
     memmove(&inner->node.heads[at], &inner->node.heads[at + 1], tail * sizeof inner->node.heads[0]);
     inner->node.count--;
     if (at == 0 && inner->node.count > 0) {
-        free(inner->separators[0]); /* the first child's lower bound is never looked at */
+        free(inner->separators[0]); /* the first child needs no lower bound */
         inner->separators[0] = NULL;
     }
 }
@@ -56,7 +56,7 @@ static void inner_merge(struct tree_inner *left, struct tree_inner *right, const
     free(right);
 }
 
-/* Joins children at and at + 1 if both fit well into one. */
+/* Merges the children `at` and `at + 1` if the result is at most three quarters full. */
 static bool children_merge(struct tree *tree, struct tree_inner *parent, unsigned at)
 {
     if (at + 1U >= parent->node.count) {
@@ -77,7 +77,7 @@ static bool children_merge(struct tree *tree, struct tree_inner *parent, unsigne
     return true;
 }
 
-/* The child at `at` lost a key or a child: drop it when empty, join it when small. */
+/* Call it after the child at `at` has lost an element. Frees the child if it is empty, or merges it if it is small. */
 static void child_shrunk(struct tree *tree, struct tree_inner *parent, unsigned at)
 {
     struct tree_node *child = parent->children[at];

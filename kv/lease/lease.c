@@ -118,14 +118,14 @@ int lease_load(struct lease_table *t, struct bytes row_key, struct bytes row_val
     return 0;
 }
 
-/* --- questions ---------------------------------------------------------------------------------------------------- */
+/* --- queries ------------------------------------------------------------------------------------------------------ */
 
 static int64_t seconds_left(const struct lease_table *t, struct lease *l, uint64_t now_ms)
 {
     if (!t->primary) {
         return l->ttl_s;
     }
-    /* Promoted, but its turn has not come: at least this much. */
+    /* If lease_promote_step has not reached this lease yet, compute the expiry that it will set. */
     uint64_t expiry = lease_clock(t, l)->expiry_ms;
     if (expiry == LEASE_FOREVER) {
         expiry = t->promote_base_ms + (uint64_t)lease_run_s(l) * 1000;

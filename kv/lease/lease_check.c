@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "kv/lease/lease_impl.h"
 
-/* Each key knows where it stands. While a lease is revoked its array is being sorted and handed out. */
+/* Each key points back to its lease and slot. That does not hold during a revocation, which sorts the array. */
 static size_t check_keys(const struct lease *l)
 {
     if (l->revocation != NULL) {

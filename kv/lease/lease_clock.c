@@ -65,7 +65,7 @@ bool lease_promote_step(struct lease_table *t, size_t budget)
     for (; t->cursor != NULL && t->cursor != &t->all && budget > 0; budget--) {
         struct lease *l = container_of(t->cursor, struct lease, all);
         t->cursor = t->cursor->next;
-        if (lease_clock(t, l)->expiry_ms == LEASE_FOREVER) { /* else granted or renewed since */
+        if (lease_clock(t, l)->expiry_ms == LEASE_FOREVER) { /* otherwise it was granted or renewed since */
             lease_set_expiry(t, l, t->promote_base_ms + (uint64_t)lease_run_s(l) * 1000);
             lease_schedule_checkpoint(t, l, t->promote_base_ms);
         }
@@ -116,8 +116,8 @@ int lease_renew(struct lease_table *t, int64_t id, uint64_t now_ms, int64_t *ttl
     if (l->revocation != NULL || clock->expiry_ms < now_ms) {
         return ERR_AGAIN;
     }
-    /* The next leader would go by it. One that is on its way would be applied behind this renewal; and one may be left
-     * from a time when there were checkpoints. */
+    /* A checkpoint must be cleared first, or the next leader would shorten the renewed lease to it. That includes one
+     * in flight, which would be applied after this renewal, and one left from when checkpoints were enabled. */
     if (clear_checkpoint != NULL && (l->remaining_ttl_s > 0 || clock->checkpoint_out)) {
         *clear_checkpoint = true;
         clock->clears_out++;
@@ -150,7 +150,7 @@ void lease_unwait(struct lease_waiter *waiter)
     list_remove(&waiter->all);
 }
 
-/* --- what is due -------------------------------------------------------------------------------------------------- */
+/* --- deadlines ---------------------------------------------------------------------------------------------------- */
 
 size_t lease_expired(struct lease_table *t, uint64_t now_ms, int64_t *ids, size_t max)
 {
@@ -175,13 +175,13 @@ size_t lease_checkpoints(struct lease_table *t, uint64_t now_ms, struct lease_ch
     struct heap_node *node;
     while (n < max && (node = heap_min(&t->checkpoints)) != NULL && node->key <= now_ms) {
         struct lease *l = container_of(node, struct lease, clock.checkpoint);
-        struct lease_clock *clock = &l->clock; /* of this reign: it is in the heap */
+        struct lease_clock *clock = &l->clock; /* it is in the heap, so its epoch is current */
         heap_update(&t->checkpoints, node, now_ms + t->config.checkpoint_interval_ms);
         if (clock->expiry_ms <= now_ms || clock->expiry_ms == LEASE_FOREVER) {
             continue;
         }
         int64_t remaining_s = (int64_t)((clock->expiry_ms - now_ms + 999) / 1000);
-        if (remaining_s < l->ttl_s && clock->clears_out == 0) { /* else it has just been renewed, or is about to be */
+        if (remaining_s < l->ttl_s && clock->clears_out == 0) { /* otherwise it was just renewed, or is about to be */
             out[n++] = (struct lease_checkpoint_due){.id = l->id, .remaining_ttl_s = remaining_s};
             clock->checkpoint_out = true;
         }

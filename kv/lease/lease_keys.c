@@ -17,7 +17,7 @@ static struct lease_key *find_key(const struct lease_table *t, struct bytes key)
     return node == NULL ? NULL : container_of(node, struct lease_key, by_key);
 }
 
-/* Takes the key out of its lease's array; the last one fills the hole. */
+/* Removes the key from its lease's array. The last key takes its slot. */
 static void unbind(struct lease_key *k)
 {
     struct lease *l = k->lease;
@@ -83,7 +83,7 @@ int64_t lease_detach(struct lease_table *t, struct bytes key)
     return id;
 }
 
-/* From the last key to the first: the last one fills the hole of one that goes. */
+/* Iterates backwards, because a removed key's slot is filled with the last key, which was already visited. */
 static bool unbind_some(struct lease_table *t, struct lease *l, size_t *left, bool (*has)(void *arg, struct bytes key),
                         void *arg, size_t *budget)
 {
@@ -115,13 +115,13 @@ bool lease_unbind_some(struct lease_table *t, struct lease_unbinding *at, bool (
     return true;
 }
 
-/* From the last key to the first: the last one fills the hole of one that goes, and was asked about already. */
+/* Iterates backwards, so that a removal between two slices cannot move an unchecked key into the checked part. */
 int lease_authorize_keys(const struct lease_table *t, int64_t id, size_t *left, int (*may)(void *arg, struct bytes key),
                          void *arg, size_t *budget)
 {
     const struct lease *l = lease_find(t, id);
     if (l == NULL || l->revocation != NULL) {
-        return 0; /* one that is being revoked has no keys any more */
+        return 0; /* a lease that is being revoked counts as having no keys */
     }
     *left = *left < l->key_count ? *left : l->key_count;
     for (; *left > 0; --*left, --*budget) {

@@ -15,16 +15,16 @@ enum stage { STAGE_COPY, STAGE_SORT, STAGE_UNIQUE, STAGE_DONE };
 
 struct lease_query {
     struct list node;          /* in the table's queries */
-    struct lease_table *table; /* NULL = lost */
-    bool keys;                 /* of lease `id`; else all leases */
+    struct lease_table *table; /* NULL once the table is freed */
+    bool keys;                 /* it lists the keys of lease `id`; otherwise all leases */
     int64_t id;
     enum stage stage;
-    struct list *cursor; /* leases: the next one */
-    uint64_t last;       /* leases: those granted later are not looked at */
-    size_t at;           /* keys: those below are still to be copied */
+    struct list *cursor; /* listing leases: the next one */
+    uint64_t last;       /* listing leases: those with a higher sequence number are skipped */
+    size_t at;           /* listing keys: the slots below this are still to be copied */
     void *items;         /* struct lease_entry or struct bytes */
     size_t count, capacity;
-    size_t read; /* while duplicates are dropped */
+    size_t read; /* read position while duplicates are dropped */
     struct sort sort;
     struct arena arena; /* the keys' bytes */
 };
@@ -60,7 +60,7 @@ struct lease_query *lease_query_keys(struct lease_table *t, int64_t id)
     return q;
 }
 
-/* --- what the table tells ----------------------------------------------------------------------------------------- */
+/* --- called by the table ------------------------------------------------------------------------------------------ */
 
 bool lease_table_asked(const struct lease_table *t)
 {
@@ -186,7 +186,7 @@ bool lease_query_lost(const struct lease_query *q)
     return q->table == NULL;
 }
 
-/* --- what was found ----------------------------------------------------------------------------------------------- */
+/* --- results ------------------------------------------------------------------------------------------------------ */
 
 const struct lease_entry *lease_query_entries(const struct lease_query *q, size_t *count)
 {

@@ -13,22 +13,22 @@ struct lease_entry {
     uint64_t expiry_ms;
 };
 
-/* By expiry; ties, and all of them on a member that is not primary, by id. */
+/* All leases, sorted by expiry time and then by id. Only the primary has expiry times. */
 struct lease_query *lease_query_leases(struct lease_table *table);
-/* In byte order. A lease that is not there, or is being revoked, has none. */
+/* The lease's keys in byte order. A lease that does not exist or is being revoked has none. */
 struct lease_query *lease_query_keys(struct lease_table *table, int64_t id);
 void lease_query_free(struct lease_query *query);
 
 /* true = done. budget: entries copied or moved. */
 bool lease_query_step(struct lease_query *query, size_t budget);
-bool lease_table_asked(const struct lease_table *table); /* is a question open? */
-/* The table was freed under the question (a generation was exchanged): ask the new one. */
+bool lease_table_asked(const struct lease_table *table); /* is a query open? */
+/* True if a new generation has replaced the table during the query. Repeat the query on the new table. */
 bool lease_query_lost(const struct lease_query *query);
 
-/* What was found, when done; it lives until lease_query_free. */
+/* The results of a finished query, valid until lease_query_free. */
 const struct lease_entry *lease_query_entries(const struct lease_query *query, size_t *count);
 const struct bytes *lease_query_found_keys(const struct lease_query *query, size_t *count);
-/* Instead of lease_query_free, where that could take long: frees a slice's worth. true = all is freed. */
+/* Like lease_query_free, but in slices, for large results. True once the query is freed. */
 bool lease_query_free_some(struct lease_query *query);
 
 #endif

@@ -14,7 +14,7 @@ static void start_revocation(struct lease *l)
 {
     l->revocation = mem_zalloc(sizeof *l->revocation);
     sort_begin(&l->revocation->sort, l->keys, l->key_count, sizeof l->keys[0], compare);
-    l->keys = NULL; /* the sort's until it ends */
+    l->keys = NULL; /* the sort owns the array until it ends */
 }
 
 static bool sort_some(struct lease *l, size_t *budget)
@@ -26,7 +26,7 @@ static bool sort_some(struct lease *l, size_t *budget)
     return l->revocation->sorted;
 }
 
-/* Back to an ordinary array of the keys that were not handed out. */
+/* Cancels a revocation. The lease keeps the keys that were not returned yet. */
 static void abandon(struct lease *l)
 {
     struct lease_revocation *r = l->revocation;
@@ -73,7 +73,7 @@ enum lease_revoke lease_revoke_next(struct lease_table *t, int64_t id, size_t *b
     if (sorted && r->next == l->key_count) {
         free(r);
         l->revocation = NULL;
-        l->key_count = 0; /* all of them are freed */
+        l->key_count = 0; /* all keys are already freed */
         lease_remove(t, l);
         t->stats.revoked++;
         return LEASE_END;

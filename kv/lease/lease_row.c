@@ -1,5 +1,5 @@
-/* Rows of the table `lease`: 8-byte big endian id -> leasepb.Lease {1 ID, 2 TTL, 3 RemainingTTL}. Three integers:
- * written and read here by hand, so that a start with many leases unpacks nothing. */
+/* Records of the table `lease`: 8-byte big endian id -> leasepb.Lease {1 ID, 2 TTL, 3 RemainingTTL}. The three integers
+ * are encoded and decoded by hand, so that a start with many leases avoids the protobuf decoder. */
 #include "kv/lease/lease_impl.h"
 
 static size_t put_field(uint8_t *p, uint8_t field, int64_t value)
@@ -34,7 +34,7 @@ bool lease_row(const struct lease_table *t, int64_t id, struct lease_row *out)
     return l != NULL;
 }
 
-/* Unknown fields would be lost when the row is written again, so they are refused like any other damage. */
+/* Unknown fields would be lost when the record is rewritten, so they count as corruption. */
 int lease_row_decode(struct bytes key, struct bytes value, int64_t *id, int64_t *ttl_s, int64_t *remaining_ttl_s)
 {
     int64_t fields[4] = {0};

@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 
-/* ERR_CORRUPT_DATA, or 0 with the three fields. */
+/* Decodes the three fields. 0 or ERR_CORRUPT_DATA. */
 int lease_row_decode(struct bytes key, struct bytes value, int64_t *id, int64_t *ttl_s, int64_t *remaining_ttl_s);
 
 #endif

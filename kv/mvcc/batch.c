@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #define FREE_BLOCKS 16
-#define FREE_OPS 32768 /* a mebibyte */
+#define FREE_OPS 32768 /* 1 MiB of ops */
 
 static struct batch *open_batch(struct kv *kv)
 {
@@ -52,7 +52,7 @@ void batch_free(struct kv *kv)
     }
 }
 
-/* The batch to add to. One that is lent out never grows. */
+/* The batch that takes new changes. A batch that is lent to the store thread must not change. */
 static struct batch *writable_batch(struct kv *kv)
 {
     struct batch *batch = open_batch(kv);
@@ -75,7 +75,7 @@ static void hold(struct kv *kv, struct batch *batch, size_t bytes)
     kv->batches.held += bytes;
 }
 
-/* Returns what it takes of memory. */
+/* Returns the memory that the record takes. */
 static size_t add_row(struct batch *batch, const struct row *row)
 {
     struct backend_op op = {
@@ -105,7 +105,7 @@ const struct row *batch_add_row(struct kv *kv, struct revision revision, bool to
     struct batch *batch = writable_batch(kv);
     const struct row *row = row_new(&batch->arena, revision, tombstone, fields);
     kv->index_cache.changes +=
-        1 + fields->value.len / 1024; /* to read a KiB takes a start as long as to add a change */
+        1 + fields->value.len / 1024; /* at startup, reading 1 KiB costs as much as indexing one change */
     add_to_digest(batch, row, fields);
     hold(kv, batch, add_row(batch, row));
     return row;
@@ -115,7 +115,7 @@ struct batch *batch_keep(struct kv *kv, size_t rows)
 {
     struct batch *batch = writable_batch(kv);
     batch->capacity = batch->count + rows + 64;
-    batch->ops = mem_realloc(batch->ops, batch->capacity * sizeof batch->ops[0]); /* growing it later would take long */
+    batch->ops = mem_realloc(batch->ops, batch->capacity * sizeof batch->ops[0]); /* growing it later is slow */
     return batch;
 }
 
@@ -161,7 +161,7 @@ static void set_drops(struct kv *kv, const struct compaction_progress *drops)
     kv->batches.drops = open_batch(kv)->drops = *drops;
 }
 
-/* One that goes on after a start begins with what was deleted before. */
+/* A compaction that resumes after a restart repeats earlier deletes, so the recorded position must not move back. */
 static void record_compaction_progress(struct kv *kv, struct revision revision)
 {
     struct revision before = kv->batches.drops.deleted;
@@ -249,7 +249,7 @@ static void add_mark(struct kv *kv, struct batch *batch)
         uint8_t *value = arena_alloc(&batch->arena, KV_ENTRY_MARK_SIZE);
         add(batch, kv_entry_mark_row(batch->mark, value));
         hold(kv, batch, KV_ENTRY_MARK_SIZE);
-        batch->mark.index = 0; /* once, if a full disk gives the batch back */
+        batch->mark.index = 0; /* do not add it again in a retry after a full disk */
     }
 }
 
@@ -335,7 +335,7 @@ void kv_batch_done(struct kv *kv, int error)
     }
 }
 
-/* The list of a purge's rows is long as well: the system takes its end back, piece by piece. */
+/* A bulk delete's array of ops is large too, so it is freed in steps, from its end. */
 static bool shorten_ops(struct batch *batch)
 {
     if (batch->capacity <= FREE_OPS) {
@@ -346,7 +346,7 @@ static bool shorten_ops(struct batch *batch)
     return true;
 }
 
-/* Freeing 16 MiB takes the system a millisecond or two. */
+/* Works in steps, because freeing 16 MiB takes a millisecond or two. */
 bool kv_free_committed(struct kv *kv)
 {
     bool more = pending_tidy(&kv->pending);

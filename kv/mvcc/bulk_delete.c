@@ -15,12 +15,11 @@ bool bulk_delete_fits(const struct kv *kv, const Etcdserverpb__DeleteRangeReques
 {
     const struct index_range range = range_of(request);
     uint64_t least = kv->config.bulk_delete_keys == 0 ? BULK_DELETE_KEYS : kv->config.bulk_delete_keys;
-    bool free =
-        kv->bulk_delete.main == 0 && kv->batches.bulk_bytes == 0; /* their rows are in no limit: one at a time */
+    bool free = kv->bulk_delete.main == 0 && kv->batches.bulk_bytes == 0; /* one at a time: their memory is unbounded */
     return free && range.end.len > 0 && index_measure(kv->index, &range).keys >= least;
 }
 
-/* --- deciding ----------------------------------------------------------------------------------------------------- */
+/* --- starting ----------------------------------------------------------------------------------------------------- */
 
 static bool in_range(void *arg, struct bytes key)
 {
@@ -63,14 +62,14 @@ int bulk_delete_decide(struct kv *kv, const Etcdserverpb__DeleteRangeRequest *re
     return KV_DONE;
 }
 
-/* --- waiting ------------------------------------------------------------------------------------------------------ */
+/* --- entries that must wait --------------------------------------------------------------------------------------- */
 
 static bool puts_into(const struct kv *kv, const Etcdserverpb__PutRequest *put)
 {
     return index_range_deleted(kv->index, op_bytes(put->key));
 }
 
-/* Do both ranges have a key in common? The purge's has an end. */
+/* Does the request's range overlap the bulk delete's, which always has a range end? */
 static bool overlaps(const struct kv *kv, const Etcdserverpb__DeleteRangeRequest *request)
 {
     const struct index_range range = range_of(request), *deleted = &kv->bulk_delete.range;
@@ -85,7 +84,7 @@ static bool op_blocked(const struct kv *kv, const Etcdserverpb__RequestOp *op)
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
         return overlaps(kv, op->request_delete_range);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
-        return true; /* rare: not looked into */
+        return true; /* nested txns are rare, so they always wait */
     default:
         return false;
     }
@@ -101,7 +100,7 @@ static bool ops_blocked(const struct kv *kv, Etcdserverpb__RequestOp *const *ops
     return false;
 }
 
-/* A revoked lease has no keys in the range any more. */
+/* A lease revocation need not wait, because the keys in the range are already detached from their leases. */
 bool bulk_delete_blocks(const struct kv *kv, const Etcdserverpb__InternalRaftRequest *request)
 {
     if (kv->bulk_delete.main == 0 || request == NULL) {
@@ -114,7 +113,7 @@ bool bulk_delete_blocks(const struct kv *kv, const Etcdserverpb__InternalRaftReq
             (ops_blocked(kv, txn->success, txn->n_success) || ops_blocked(kv, txn->failure, txn->n_failure)));
 }
 
-/* --- carrying out ------------------------------------------------------------------------------------------------- */
+/* --- writing the tombstones --------------------------------------------------------------------------------------- */
 
 static void write_tombstone(struct kv *kv, struct index_key *key)
 {
@@ -150,7 +149,7 @@ void bulk_delete_step(struct kv *kv, size_t *budget)
             end(kv);
         } else if (index_change_live(&key->newest)) {
             write_tombstone(kv, key);
-            budget_spend(budget, 1); /* a row and a history are made */
+            budget_spend(budget, 1); /* extra cost of allocating a record and a history */
         }
     }
     index_walk_pause(&p->walk);

@@ -7,9 +7,10 @@
 
 #include <stdlib.h>
 
-/* Deletes wait while more than this is on its way to the store. */
+/* Deletes pause while more than this many bytes wait to be committed. */
 #define PENDING_BYTES (32u << 20)
-/* Repacking reads all rows, from the disk if need be. It is worth so many for each that went, and a few more. */
+/* A repack reads all records, possibly from disk. It is worth REPACK_READS reads per deleted record, plus
+ * REPACK_FEW_ROWS. */
 #define REPACK_READS 16
 #define REPACK_FEW_ROWS 16384
 
@@ -74,7 +75,7 @@ void compact_go_on(struct kv *kv, struct interrupted_compaction *begun, int64_t 
     begun->drops = (struct compact_deletes){0};
 }
 
-/* Does anything still read the rows that a compaction at this revision removes? */
+/* Does anything still read the records that a compaction at this revision removes? */
 static bool rows_are_needed(struct kv *kv, int64_t revision)
 {
     return kv_oldest_pin(kv) < revision || (kv_bulk_deleting(kv) && kv->bulk_delete.main <= revision) ||
@@ -95,7 +96,7 @@ enum kv_compact_state kv_compact_state(struct kv *kv)
     return held || kv->applying ? KV_COMPACT_WAIT : KV_COMPACT_RUN;
 }
 
-/* One batch is being committed, and the next one is ready. */
+/* Two batches are enough: one is being committed, and the next one is ready. */
 bool kv_compact_backlogged(const struct kv *kv)
 {
     return kv->compactions.phase == COMPACTION_DELETE && batch_closed_with_deletes(kv) >= 2;
@@ -210,7 +211,7 @@ static void delete_some(struct kv *kv, size_t budget)
         finish(kv);
         FAILPOINT(compactAfterSetFinishedCompact);
     }
-    batch_entry_end(kv, (struct bytes){0}); /* a batch of deletes is bounded as well */
+    batch_entry_end(kv, (struct bytes){0}); /* lets the batch close when it is full */
 }
 
 int kv_compact_step(struct kv *kv, size_t budget)

@@ -15,21 +15,21 @@ struct drop {
     int64_t main;
     uint32_t sub;
     bool tombstone;
-    bool large; /* the value has pages of its own, and deleting it reads the first of them */
+    bool large; /* the value is in overflow pages, and deleting it reads the first of them */
 };
 
 struct compact_deletes {
-    struct drop **blocks; /* those before `first` are given back */
+    struct drop **blocks; /* the blocks before `first` are freed */
     size_t block_capacity;
-    size_t first, end; /* positions of the first and behind the last */
+    size_t first, end; /* positions [first, end) are still to be deleted */
 };
 
 void compact_deletes_add(struct compact_deletes *drops, const struct drop *drop);
 /* Any thread. */
 void compact_deletes_sort(struct compact_deletes *drops);
-/* NULL: there is none behind this position. */
+/* NULL if the position is at or after the end. */
 const struct drop *compact_deletes_at(const struct compact_deletes *drops, size_t position);
-/* The first one leaves. */
+/* Removes the first element. */
 void compact_deletes_shift(struct compact_deletes *drops);
 void compact_deletes_free(struct compact_deletes *drops); /* empty and valid afterwards */
 

@@ -8,9 +8,9 @@
 #include <stdlib.h>
 
 #define STRETCH_ROWS 64
-#define STRETCH_COST 4 /* of one that is taken over, in rows */
+#define STRETCH_COST 4 /* budget for reusing one cached stretch, in records */
 
-/* SURVIVORS: is there any? OLD: the stretches. ROWS: those that no stretch holds. */
+/* SURVIVORS checks whether any record survives. OLD goes through the cached stretches. ROWS reads the other records. */
 enum pass { PASS_SORT, PASS_SURVIVORS, PASS_OLD, PASS_ROWS, PASS_DONE };
 
 /* --- stretches ---------------------------------------------------------------------------------------------------- */
@@ -54,9 +54,9 @@ void stretches_free(struct stretches *stretches)
     *stretches = (struct stretches){0};
 }
 
-/* --- rows --------------------------------------------------------------------------------------------------------- */
+/* --- records ------------------------------------------------------------------------------------------------------ */
 
-/* The first row that goes from here on. Asked in ascending order. */
+/* The first drop at or after `from`. Calls must come in ascending order. */
 static const struct drop *next_drop(struct compact_hash_job *job, struct revision from)
 {
     const struct drop *drop;
@@ -73,8 +73,8 @@ static bool is_dropped(struct compact_hash_job *job, struct revision revision)
     return drop != NULL && revision_compare(drop_revision(drop), revision) == 0;
 }
 
-/* Of what lies below the compaction before this one, etcd hashes the rows that live on. Where none does it leaves out
- * nothing. Tombstones of that compaction's own revision never count. */
+/* Up to the previous compaction, etcd hashes only the records that survive this one. If no record survives, it hashes
+ * all of them. Tombstones at exactly the previous compaction's revision are never hashed. */
 static void hash_record(struct compact_hash_job *job, struct revision revision, bool tombstone, struct bytes key,
                         struct bytes value)
 {
@@ -114,7 +114,7 @@ static bool visit(void *arg, struct bytes key, struct bytes value)
     return true;
 }
 
-/* Looks at the rows from `next` to before `end`. */
+/* Visits the records in [job->next, job->end). */
 static int scan(struct compact_hash_job *job)
 {
     uint8_t from[ROW_REVISION_MAX];
@@ -133,9 +133,9 @@ static void set_scan_range(struct compact_hash_job *job, struct revision next, s
     job->end = end;
 }
 
-/* --- the old ones ------------------------------------------------------------------------------------------------- */
+/* --- cached stretches --------------------------------------------------------------------------------------------- */
 
-/* Takes the next stretch over as it is. False: it loses a row, and its rows are to be looked at. */
+/* Reuses the next cached stretch. False if it loses a record, so that its records must be read. */
 static bool reuse_stretch(struct compact_hash_job *job)
 {
     const struct stretches *old = job->stretches;

@@ -1,9 +1,9 @@
-/* The hash that etcd keeps of each compaction (bbolt.md "Compaction hash cache"): over the rows that the compaction
- * before left and this one keeps, and over all rows since, in their order.
+/* The hash that etcd keeps for each compaction (bbolt.md "Compaction hash cache"). In revision order, it covers the
+ * records that survive both the previous compaction and this one, and then all records between the two.
  *
- * The rows that stay are most of the store, and the next compaction wants them again. So CRC and length are remembered
- * for each stretch of some neighbours; only stretches that lose a row, and what is new, are read. The first compaction
- * of a process reads everything. */
+ * The surviving records are most of the database, and the next compaction hashes them again. So the CRC and length of
+ * each "stretch", a run of adjacent records, are cached. Only new records and stretches that lose a record are read.
+ * The first compaction after a start reads everything. */
 #ifndef KV_MVCC_COMPACT_HASH_H
 #define KV_MVCC_COMPACT_HASH_H
 
@@ -11,7 +11,7 @@
 #include "kv/mvcc/compact_deletes.h"
 
 struct stretch {
-    int64_t main; /* revision of its first row */
+    int64_t main; /* revision of its first record */
     uint32_t sub;
     uint32_t crc;
     uint64_t bytes; /* keys and values */
@@ -21,28 +21,28 @@ struct stretch {
 struct stretches {
     struct stretch *all; /* by revision */
     size_t count, capacity;
-    int64_t revision; /* they hold what the compaction at this one left; 0 = nothing is known */
+    int64_t revision; /* they cover the survivors of the compaction at this revision; 0 = none */
 };
 
-/* A job over a view that has the compaction's entry and none of its deletes. It sorts the drops, which the deletes want
- * as well. Drops and stretches are the job's until it is freed. */
+/* The job's view must include the compaction's entry, but none of its deletes. The job also sorts `drops`, for the
+ * deletes that follow. It owns `drops` and `stretches` until it is freed. */
 struct compact_hash_job {
     int64_t revision, previous;
-    bool wanted; /* otherwise it only sorts */
+    bool wanted; /* false: only sort, without a hash */
     struct compact_deletes *drops;
     struct stretches *stretches;
     struct backend_read *view;
 
     /* private */
     uint8_t pass;
-    size_t drop;            /* the first one that is not below the row looked at */
-    size_t stretch;         /* the next of the old ones */
-    struct revision next;   /* the first row to look at */
-    struct revision end;    /* the first row behind those to look at */
-    struct stretches fresh; /* what stays */
+    size_t drop;            /* position of the first drop at or after the current record */
+    size_t stretch;         /* the next cached stretch */
+    struct revision next;   /* the next record to read */
+    struct revision end;    /* the scan stops before this revision */
+    struct stretches fresh; /* the stretches of this compaction's survivors */
     bool nothing_stays;
     bool corrupt, more;
-    size_t budget; /* in rows */
+    size_t budget; /* in records */
     uint32_t hash; /* out */
 };
 

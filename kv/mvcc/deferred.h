@@ -9,8 +9,8 @@ struct deferred_read {
     struct deferred_read *next;       /* in the order of execution */
     const ProtobufCMessage *response; /* the Range, Put or DeleteRange response that lacks the records */
     const Etcdserverpb__RangeRequest *request;
-    int64_t revision;    /* that it reads */
-    int64_t own_changes; /* it also sees this many changes of the next revision, which its txn made before it */
+    int64_t revision;    /* the revision to read */
+    int64_t own_changes; /* the read also sees this many changes that its own txn made before it */
 
     /* Set when the response is measured. */
     uint64_t kvs_bytes;
@@ -26,7 +26,7 @@ bool deferred_range_fits(struct kv_deferred *deferred, struct kv_range *range, s
 
 /* Records a read. It is copied into the arena. */
 void deferred_add(struct kv *kv, struct kv_deferred *deferred, struct arena *arena, struct deferred_read read);
-/* Records a read of these keys as they are now, before the operation that is being applied changes them. */
+/* Records a deferred read of these keys' current values, before the operation being applied changes them. */
 void deferred_add_previous(struct kv *kv, struct kv_deferred *deferred, struct arena *arena,
                            const ProtobufCMessage *response, ProtobufCBinaryData key, ProtobufCBinaryData end);
 

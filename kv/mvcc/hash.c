@@ -1,10 +1,10 @@
-/* Hash and HashKV (bbolt.md "Hash RPC", "HashKV at revision R"), over a view, in slices, on any thread. Nothing but the
- * view is read: it holds the compact revision and the position that belong to its rows.
+/* Computes Hash and HashKV (bbolt.md "Hash RPC", "HashKV at revision R") in slices, on any thread. It reads only a
+ * view, which has the compact revision and log position that match its records.
  *
- * HashKV needs to know of each row up to the compact revision C whether it is the newest of its key up to R. A first
- * pass notes the newest revision of each key (as a 128-bit hash of the key, 32 bytes a key, gone with the job), a
- * second one hashes. Where no key lives at R, etcd leaves out nothing and takes every row that its compaction left;
- * here the physical deletes come later, so those rows are told by a second look: the newest of their key up to C. */
+ * Up to the compact revision C, HashKV includes a record only if it is its key's newest as of R. So a first pass notes
+ * each key's newest revision (by a 128-bit hash of the key, 32 bytes per key), and a second pass hashes. If no key
+ * exists at R, etcd hashes every record that its compaction left. kedge may not have deleted the others yet, so it
+ * repeats the first pass up to C to identify those records. */
 #include "base/crc32c.h"
 #include "base/hash128.h"
 #include "base/text/json_field.h"
@@ -33,15 +33,15 @@ struct kv_hash {
     int64_t revision; /* R */
     int64_t compact;  /* C */
     bool revision_given;
-    struct buffer cursor; /* the first row of the table that was not looked at */
-    bool stopped;         /* the last scan stopped for the budget */
+    struct buffer cursor; /* the key at which the scan resumes */
+    bool stopped;         /* the last scan ran out of budget */
     unsigned table;       /* KV_HASH_ALL: position in hashed_tables */
 
-    struct compact_hash_job compaction; /* KV_HASH_COMPACTION: all of it happens there */
+    struct compact_hash_job compaction; /* all the state of KV_HASH_COMPACTION */
 
     struct note *notes;
     size_t mask, count, kept;
-    int64_t note_to; /* newest up to here: R, or C where nothing lives at R */
+    int64_t note_to; /* the first pass stops here: at R, or at C if no key exists at R */
 };
 
 struct kv_hash *kv_hash_new(enum kv_hash_kind kind, int64_t revision, struct backend_read *view)
@@ -74,7 +74,7 @@ struct kv_hash_result kv_hash_result(const struct kv_hash *hash)
     return hash->result;
 }
 
-/* --- notes -------------------------------------------------------------------------------------------------------- */
+/* --- the newest revision of each key ------------------------------------------------------------------------------ */
 
 static struct note *note_slot(const struct kv_hash *hash, const uint64_t key[2])
 {
@@ -123,7 +123,7 @@ static void note_row(struct kv_hash *hash, struct bytes key, struct revision rev
     *note = fresh;
 }
 
-/* Is this row the newest of its key up to note_to, and no tombstone? */
+/* Is this record its key's newest as of note_to, and not a tombstone? */
 static bool row_kept(const struct kv_hash *hash, struct bytes key, struct revision revision)
 {
     uint64_t h[2];
@@ -142,7 +142,7 @@ static void feed(struct kv_hash *hash, struct bytes b)
     hash->result.hash = crc32c(hash->result.hash, b.data, b.len);
 }
 
-/* True = this row is for the next step: the scan stops here. */
+/* Charges the budget for one record. True if it is used up: the next step resumes at this key. */
 static bool used_up(struct kv_hash *hash, struct bytes key)
 {
     if (hash->budget > 0) {
@@ -155,7 +155,7 @@ static bool used_up(struct kv_hash *hash, struct bytes key)
     return true;
 }
 
-/* KV_DONE when the table's end, or the visitor's, was reached. */
+/* KV_DONE if the table ended or the visitor stopped the scan, and KV_MORE if the budget ran out. */
 static int scan(struct kv_hash *hash, enum backend_table table,
                 bool (*visit)(void *arg, struct bytes key, struct bytes value))
 {
@@ -227,7 +227,7 @@ static bool visit_hash(void *arg, struct bytes key, struct bytes value)
     return true;
 }
 
-/* --- what a view is ----------------------------------------------------------------------------------------------- */
+/* --- the start of HashKV ------------------------------------------------------------------------------------------ */
 
 static int begin_kv(struct kv_hash *hash)
 {
@@ -253,7 +253,7 @@ static int begin_kv(struct kv_hash *hash)
 
 /* --- all tables --------------------------------------------------------------------------------------------------- */
 
-/* By name, as bbolt has its buckets. */
+/* Sorted by name, like bbolt's buckets. */
 static const enum backend_table hashed_tables[] = {
     BACKEND_ALARM, BACKEND_AUTH,  BACKEND_AUTH_ROLES, BACKEND_AUTH_USERS,      BACKEND_CLUSTER,
     BACKEND_KEY,   BACKEND_LEASE, BACKEND_MEMBERS,    BACKEND_MEMBERS_REMOVED, BACKEND_META,
@@ -347,8 +347,8 @@ static struct kv_hash_result left_by(const struct kv *kv, const struct compact_h
                                    .bare = compaction->bare};
 }
 
-/* In etcd's order: the cache is asked first, so that a finished compaction's hash is given even for a revision that was
- * compacted since, and revision 0 is looked up as such. */
+/* As in etcd, the cache is searched before the revision is validated. So a finished compaction's hash is returned even
+ * if its revision has since been compacted, and revision 0 is looked up literally. */
 int kv_hash_cached(const struct kv *kv, int64_t revision, struct kv_hash_result *result)
 {
     for (size_t i = 0; i < kv->compactions.hash_count; i++) {

@@ -5,7 +5,7 @@
 
 struct scan {
     struct watch_position *from;
-    int64_t to_main; /* the last main wanted from the store */
+    int64_t to_main; /* the last main revision to read from the backend */
     size_t budget, bytes;
     watch_visit *visit;
     void *visit_arg;
@@ -13,7 +13,7 @@ struct scan {
     enum watch_rows result;
 };
 
-/* Hands one row on; false = stop for now. */
+/* Passes one record to the visitor. False = stop for now. */
 static bool visit_record(struct scan *scan, struct revision revision, bool tombstone, struct bytes row)
 {
     bool more = scan->visit(scan->visit_arg, revision.main, revision.sub, tombstone, row);
@@ -39,7 +39,7 @@ static bool visit_stored(void *arg, struct bytes key, struct bytes value)
     if (revision.main > scan->to_main) {
         return false;
     }
-    if (value.len == 0 && !tombstone) { /* etcdutl's bump of revisions: a key of no name, that nobody can watch */
+    if (value.len == 0 && !tombstone) { /* etcdutl's revision bump: an empty key, which cannot be watched */
         *scan->from = (struct watch_position){revision.main, revision.sub + 1};
         return true;
     }
@@ -63,7 +63,7 @@ static void scan_pending(struct kv *kv, struct scan *scan, int64_t to_main)
 {
     const struct pending *pending = &kv->pending;
     struct revision from = {scan->from->main, scan->from->sub};
-    uint64_t end = pending_seek(pending, (struct revision){to_main + 1, 0}); /* behind it rows may still be missing */
+    uint64_t end = pending_seek(pending, (struct revision){to_main + 1, 0}); /* later ones may not be filled in */
     for (uint64_t at = pending_seek(pending, from); at < end; at++) {
         const struct row *row = pending_row(pending, at);
         if (!visit_record(scan, row->revision, row_tombstone(row), row_bytes(row))) {

@@ -25,7 +25,7 @@ int kv_check_range_stream(const Etcdserverpb__RangeRequest *request)
     if (error != 0) {
         return error;
     }
-    /* A target without an order passes, and is then ignored. */
+    /* A sort target without a sort order is accepted and ignored. */
     bool by_key = request->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY &&
                   request->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND;
     bool sorted = request->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE && !by_key;
@@ -104,7 +104,7 @@ static uint64_t ops_cost(Etcdserverpb__RequestOp *const *ops, size_t count)
     return cost;
 }
 
-/* Depth is bounded by the scan that every message goes through before it is unpacked. */
+/* The recursion is bounded by the depth limit of the protobuf decoder. */
 static uint64_t txn_cost(const Etcdserverpb__TxnRequest *txn)
 {
     uint64_t success = ops_cost(txn->success, txn->n_success);
@@ -123,7 +123,7 @@ uint64_t kv_request_cost(const Etcdserverpb__InternalRaftRequest *request)
     return request->lease_grant != NULL ? LEASE_COST : 0;
 }
 
-/* What the CORRUPT layer stands before (mvcc.md "Applier layers"). */
+/* Does the CORRUPT alarm block this type of request (mvcc.md "Applier layers")? */
 static bool corrupt_refuses(const Etcdserverpb__InternalRaftRequest *request)
 {
     return request->put != NULL || request->range != NULL || request->delete_range != NULL || request->txn != NULL ||
@@ -163,7 +163,7 @@ int kv_check_size(const struct kv *kv, size_t encoded_bytes)
     return encoded_bytes > limit ? ERR_REQUEST_TOO_LARGE : 0;
 }
 
-/* --- txn, shape --------------------------------------------------------------------------------------------------- */
+/* --- txn validation ----------------------------------------------------------------------------------------------- */
 
 static int check_op(const Etcdserverpb__RequestOp *op, uint32_t max_ops);
 
@@ -178,7 +178,7 @@ static int check_ops(Etcdserverpb__RequestOp *const *ops, size_t count, uint32_t
     return 0;
 }
 
-/* The shape of one txn and of those in it; duplicates are looked for afterwards. */
+/* Validates the size and the operations of a txn and its nested txns. Duplicate keys are checked separately. */
 static int check_shape(const Etcdserverpb__TxnRequest *txn, uint32_t max_ops)
 {
     size_t ops = txn->n_compare;
@@ -209,7 +209,7 @@ static int check_op(const Etcdserverpb__RequestOp *op, uint32_t max_ops)
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
         return check_shape(op->request_txn, max_ops);
     default:
-        return ERR_KEY_NOT_FOUND; /* etcd's answer to an op without a request */
+        return ERR_KEY_NOT_FOUND; /* etcd's error for an op without a request */
     }
 }
 

@@ -21,7 +21,7 @@ int op_check_duplicates(const Etcdserverpb__TxnRequest *txn);
 /* With this cost added, would the bytes in use stay below the quota, and the file within a margin above it? Cost 0
  * always passes. */
 bool op_within_quota(const struct kv *kv, uint64_t cost);
-/* The layers CORRUPT and NOSPACE: 0, ERR_CORRUPT, ERR_NO_SPACE. */
+/* Rejects the request if the CORRUPT or NOSPACE alarm forbids it: 0, ERR_CORRUPT, ERR_NO_SPACE. */
 int op_alarm_gate(const struct kv *kv, const Etcdserverpb__InternalRaftRequest *request);
 
 #endif

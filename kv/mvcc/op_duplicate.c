@@ -58,7 +58,7 @@ static void key_set_add(struct key_set *set, struct bytes key)
 /* --- a set of intervals ------------------------------------------------------------------------------------------- */
 
 struct interval {
-    struct bytes begin, end; /* point = the key alone is in it, then end is not looked at */
+    struct bytes begin, end; /* with `point`, the interval is the single key `begin` */
     bool point;
 };
 
@@ -70,7 +70,7 @@ struct run {
 #define RUNS_MAX 48
 
 struct interval_set {
-    struct run runs[RUNS_MAX]; /* each longer than the next */
+    struct run runs[RUNS_MAX]; /* each run is longer than the next */
     unsigned count;
 };
 
@@ -87,7 +87,7 @@ static int interval_compare(const void *a, const void *b)
     return bytes_compare(((const struct interval *)a)->begin, ((const struct interval *)b)->begin);
 }
 
-/* Is nothing of b outside of a, given that b does not begin before a? */
+/* Does a contain all of b? b must not begin before a. */
 static bool interval_covers(const struct interval *a, const struct interval *b)
 {
     if (a->point) {
@@ -130,7 +130,7 @@ static struct run run_merge(struct run a, struct run b)
     return out;
 }
 
-/* Takes the run over. */
+/* Takes ownership of the run. */
 static void interval_set_add(struct interval_set *set, struct run run)
 {
     if (run.count == 0) {
@@ -216,8 +216,8 @@ static void collect_deletes(Etcdserverpb__RequestOp *const *ops, size_t count, s
     interval_set_add(deletes, run);
 }
 
-/* May these puts of a nested txn's branch stand beside what was collected so far? `besides`, if not NULL: puts that
- * exclude these and so do not count. */
+/* Adds the puts of a nested txn's branch, or returns ERR_DUPLICATE_KEY. `besides`, if not NULL, has the puts of that
+ * txn's other branch. They are no conflict, because only one branch runs. */
 static int add_puts(struct branch *to, const struct key_set *puts, const struct key_set *besides)
 {
     for (size_t i = 0; puts->slots != NULL && i <= puts->mask; i++) {

@@ -6,7 +6,7 @@
 
 #define RING_KEPT ((size_t)1 << 18)
 
-/* Room for so many more. */
+/* Grows the ring until `more` additional records fit. */
 static void reserve_capacity(struct pending *p, uint64_t more)
 {
     uint64_t count = p->end - p->first + more;
@@ -45,7 +45,7 @@ static uint64_t start_of(const struct pending *p, int64_t main)
     return i >= p->main_count ? p->end : p->starts[(p->starts_first + i) & p->starts_mask];
 }
 
-/* The rows of this main, the next one, begin here. */
+/* Starts the next main revision at the ring's current end. */
 static void main_begin(struct pending *p, int64_t main)
 {
     if (p->main_count == 0) {
@@ -118,7 +118,7 @@ void pending_drop(struct pending *p, int64_t main)
     p->starts_first += mains;
     p->first_main += (int64_t)mains;
     p->main_count -= mains;
-    if (p->first == p->end && p->mask >= RING_KEPT) { /* a purge needed it that large */
+    if (p->first == p->end && p->mask >= RING_KEPT) { /* only a bulk delete makes it this large */
         free(p->old);
         p->old = p->rows;
         p->old_count = p->mask + 1;
@@ -132,7 +132,7 @@ bool pending_tidy(struct pending *p)
     if (p->old == NULL) {
         return false;
     }
-    p->old_count -= RING_KEPT / 2; /* a mebibyte */
+    p->old_count -= RING_KEPT / 2; /* 1 MiB */
     if (p->old_count > 0) {
         p->old = mem_realloc(p->old, p->old_count * sizeof p->old[0]);
         return true;

@@ -6,14 +6,14 @@
 #include "kv/mvcc/row.h"
 
 struct pending {
-    /* Ring of rows; positions count up for ever, slot = position & mask. */
+    /* A ring of records. Positions only increase; slot = position & mask. */
     const struct row **rows;
     uint64_t first, end;
     size_t mask; /* capacity - 1; 0 = nothing allocated */
-    /* A ring that a purge made very long, on its way back to the system: pending_tidy. */
+    /* A ring that a bulk delete made very large. pending_tidy frees it gradually. */
     const struct row **old;
     size_t old_count;
-    /* Ring of the positions at which each main begins, for mains first_main … first_main + main_count - 1. */
+    /* A ring with the first position of each main revision, from first_main to first_main + main_count - 1. */
     uint64_t *starts;
     size_t starts_mask;
     uint64_t starts_first;
@@ -21,26 +21,26 @@ struct pending {
     size_t main_count;
 };
 
-/* Revisions come in order: sub 0, 1, 2 … of main, then of main + 1. */
+/* Add records in order: sub 0, 1, 2 … of one main revision, then those of the next. */
 void pending_add(struct pending *pending, const struct row *row);
-/* The next main has so many rows, which come later, in order, while others are added behind them: pending_fill. Until a
- * row is there nobody may ask for it. */
+/* Reserves `count` positions for the next main revision. pending_fill fills them in order, while later revisions are
+ * added. A position must not be read before it is filled. */
 void pending_reserve(struct pending *pending, int64_t main, uint64_t count);
 void pending_fill(struct pending *pending, const struct row *row);
-/* NULL if it is not here. */
+/* NULL if the record is not pending. */
 const struct row *pending_find(const struct pending *pending, struct revision revision);
-/* Lets go of all rows with main <= this. */
+/* Removes all records up to and including this main revision. */
 void pending_drop(struct pending *pending, int64_t main);
-bool pending_tidy(struct pending *pending); /* gives memory back, a slice a call; true = there is more */
+bool pending_tidy(struct pending *pending); /* frees part of `old`; true = call again */
 void pending_free(struct pending *pending);
 
-/* Rows of the lowest main that is here and up; INT64_MAX when empty. */
+/* The lowest pending main revision; INT64_MAX if nothing is pending. */
 static inline int64_t pending_first_main(const struct pending *pending)
 {
     return pending->main_count == 0 ? INT64_MAX : pending->first_main;
 }
 
-/* The first row at or after this revision: its position, to walk on to pending->end with pending_row. */
+/* The position of the first record at or after this revision. Iterate up to pending->end with pending_row. */
 uint64_t pending_seek(const struct pending *pending, struct revision revision);
 
 static inline const struct row *pending_row(const struct pending *pending, uint64_t position)

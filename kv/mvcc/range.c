@@ -1,8 +1,8 @@
-/* Range reads (mvcc.md "Range"). Three shapes of answer:
- *   - in key order with values: nothing is collected; counts come from the tree or a walk, and the keys are walked
- * again when the bytes are pulled (the pinned revision makes both walks see the same);
- *   - in key order with keys only: the same, rows made from the index;
- *   - sorted or filtered: the keys are collected and sorted first. */
+/* Range reads (mvcc.md "Range"). A response is built in one of three ways:
+ *  - In key order with values: nothing is collected. Counts come from the tree or from a walk. The keys are walked
+ *    again when the bytes are read, and the pinned revision makes both walks agree.
+ *  - In key order with keys only: the same, but the records are built from the index.
+ *  - Sorted or filtered: the keys are collected and sorted first. */
 #include "kv/mvcc/op.h"
 #include "kv/mvcc/range_impl.h"
 
@@ -45,8 +45,8 @@ static void open_range(struct kv *kv, const Etcdserverpb__RangeRequest *request,
     work->tag = KVS_TAG;
     work->chunk_left = UINT64_MAX;
     work->collected = !request->count_only && (is_sorted(request) || range_has_filter(request));
-    /* A sort order asked for, or a filter: all keys are fetched and the limit comes last. A sort target alone sorts
-     * what the limit left, and one more. */
+    /* As in etcd, with a sort order or a filter all keys are fetched and the limit is applied last. With only a sort
+     * target, the first limit + 1 keys are fetched and sorted. */
     bool fetch_all = request->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE || range_has_filter(request);
     work->limit = request_limit(request);
     if (work->collected && work->limit != UINT64_MAX) {
@@ -145,7 +145,6 @@ struct row_fields range_item_fields(const struct range_item *item)
     };
 }
 
-/* Length of this kv in the answer, tag and length included. */
 uint64_t range_item_bytes(const Etcdserverpb__RangeRequest *r, const struct range_item *item)
 {
     uint64_t len = item->len;
@@ -171,7 +170,7 @@ static void ready(struct kv_range *range)
     work->stage = STAGE_READY;
 }
 
-/* The present as the tree has it: count and length of the answer at once. True = nothing is left to do. */
+/* At the newest revision, the tree's sums give the count and the response's length. True = no walk is needed. */
 static bool measure_present(struct kv_range *range)
 {
     struct kv_range_work *work = range->work;
@@ -189,7 +188,7 @@ static bool measure_present(struct kv_range *range)
     return true;
 }
 
-/* The past: its count from recent births and deaths, if they reach back so far. KV_MORE, or KV_DONE: go on. */
+/* Tries to count the keys at an older revision from the ring of recent creations and deletions. KV_MORE or KV_DONE. */
 static int count_past(struct kv_range *range, size_t *budget)
 {
     struct kv_range_work *work = range->work;
@@ -231,7 +230,7 @@ static int count(struct kv_range *range, size_t *budget)
     return KV_DONE;
 }
 
-/* Walks the range for what the tree could not tell: count, and the length of the answer. */
+/* Walks the range to find the count and the response's length, where the tree's sums could not. True when done. */
 static bool walk_and_measure(struct kv_range *range, size_t *budget)
 {
     struct kv_range_work *work = range->work;
@@ -269,7 +268,7 @@ static uint64_t number_order(int64_t v)
     return (uint64_t)v ^ 1ULL << 63;
 }
 
-/* Fills what the item is sorted by. */
+/* Sets the item's sort key. */
 static int item_order(struct kv_range *range, struct range_item *item, size_t *budget)
 {
     struct kv_range_work *work = range->work;
@@ -291,14 +290,14 @@ static int item_order(struct kv_range *range, struct range_item *item, size_t *b
             return ERR_CORRUPT_DATA;
         }
         item->order = value_order(fields.value);
-        item->lease = fields.lease; /* an answer sorted by value is made from rows even with keys only */
+        item->lease = fields.lease; /* sorting by value returns the lease even with keys_only */
         return 0;
     default:
         return 0;
     }
 }
 
-/* KV_DONE when all keys are in. */
+/* KV_DONE once all keys are collected. */
 static int collect(struct kv_range *range, size_t *budget)
 {
     struct kv_range_work *work = range->work;
@@ -326,7 +325,7 @@ static int collect(struct kv_range *range, size_t *budget)
     return KV_MORE;
 }
 
-/* Both values begin alike: compare all of them. */
+/* Compares two values in full, after their first 8 bytes were equal. */
 static int compare_values(struct kv_range *range, const struct range_item *a, const struct range_item *b)
 {
     struct kv_range_work *work = range->work;

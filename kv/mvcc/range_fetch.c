@@ -6,7 +6,7 @@
 enum { FETCH_ROWS = 1000, FETCH_BYTES = 1 << 20 };
 
 struct kv_fetch {
-    struct backend_read *read; /* keeps the store open, whatever becomes of the range */
+    struct backend_read *read; /* keeps the backend open even if the range ends */
     size_t count;
     bool waited;
     struct bytes keys[FETCH_ROWS];
@@ -38,7 +38,7 @@ struct kv_fetch *kv_range_fetch(struct kv_range *range)
     index_walk_end(&walk);
     work->fetched = fetch->count;
     if (backend_read_begin(range->kv->backend, &fetch->read) != 0) {
-        fetch->read = NULL; /* whoever reads the rows finds out why */
+        fetch->read = NULL; /* the range's own read will report the error */
     }
     return fetch;
 }
@@ -55,7 +55,7 @@ void kv_fetch_run(struct kv_fetch *fetch)
 void kv_fetch_end(struct kv_fetch *fetch, struct kv_range *range)
 {
     if (range != NULL) {
-        range->work->cold = fetch->waited; /* else the rest is read as usual */
+        range->work->cold = fetch->waited; /* stop prefetching once the records are in memory */
     }
     if (fetch->read != NULL) {
         backend_read_end(fetch->read);

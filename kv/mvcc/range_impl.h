@@ -9,25 +9,25 @@ enum range_stage { STAGE_COUNT, STAGE_COLLECT, STAGE_SORT, STAGE_MEASURE, STAGE_
 
 struct kv_range_work {
     struct index_range range;
-    int64_t current;     /* the present for this reader: a write transaction's own changes count for it */
-    int64_t own_changes; /* it also sees this many changes of the revision after its own (range_start_deferred) */
-    uint8_t tag;         /* of the response's field that holds the records */
+    int64_t current;     /* the reader's current revision, including its own transaction's changes */
+    int64_t own_changes; /* as in struct deferred_read */
+    uint8_t tag;         /* protobuf tag of the response's field for the records */
     const Etcdserverpb__RangeRequest *request;
     enum range_stage stage;
-    bool collected; /* the answer is a list of items */
+    bool collected; /* the keys are collected in `items`, to be sorted or filtered */
     struct index_count counting;
     bool counted;   /* range->count is known before the walk */
     uint64_t limit; /* of keys to fetch; UINT64_MAX = none */
     struct index_walk walk;
     struct range_items items;
     struct range_sort sort;
-    size_t looked;          /* bytes of rows that the last comparison had to look at */
+    size_t looked;          /* bytes of records that the last comparison read */
     bool corrupt;           /* a comparison could not read a record */
-    struct row_reader rows; /* for a step */
-    size_t at;              /* items: measured or read so far */
+    struct row_reader rows; /* open during one step */
+    size_t at;              /* the next item to measure or read */
     uint64_t read_left;     /* kvs not read yet */
-    uint64_t chunk_left;    /* of these, up to the end of the chunk; UINT64_MAX = no chunks */
-    uint64_t chunk_counted; /* rows of the chunk being cut, its bytes */
+    uint64_t chunk_left;    /* kvs left in the current chunk; UINT64_MAX = no chunks */
+    uint64_t chunk_counted; /* kvs in the chunk being measured; their size follows */
     uint64_t chunk_bytes;
     struct index_walk chunk_walk;
     size_t chunk_at;
@@ -36,22 +36,22 @@ struct kv_range_work {
     struct range_item item;
     uint8_t head[16];
     size_t head_len;
-    size_t offset;      /* of what is copied, head included; 0 = none open */
-    struct buffer made; /* a row that is not the stored one (keys only), or one that goes out in several slices */
-    bool kept;          /* made holds the open row */
+    size_t offset;      /* bytes copied so far, including the head */
+    struct buffer made; /* a record rebuilt for keys_only, or a copy of one that spans slices */
+    bool kept;          /* `made` holds the record being copied out */
     size_t kept_bytes;  /* its share of kv->kept_bytes */
-    /* rows that are not in memory */
-    bool cold;      /* they are fetched before they are read */
-    size_t fetched; /* of the next ones */
+    /* prefetching of records that are not in memory */
+    bool cold;      /* the next records must be prefetched */
+    size_t fetched; /* number of upcoming records that were prefetched */
 };
 
 bool range_has_filter(const Etcdserverpb__RangeRequest *request);
-/* The key as the range sees it; false: it does not. */
+/* Fills *item with the key's state at the range's revision. False if the key does not exist there. */
 bool range_item_at(struct range_item *item, const struct index_key *key, const struct kv_range *range);
-/* The next one of a walk through the answer; *at is the place in it if it was collected. There must be one. */
+/* The next item of the response, from `walk`, or from position *at if the items were collected. There must be one. */
 void range_next_item(struct kv_range *range, struct index_walk *walk, size_t *at, struct range_item *item);
 struct row_fields range_item_fields(const struct range_item *item); /* without the value */
-/* Length of this kv in the answer, tag and length included. */
+/* The length of this kv in the response, including its tag and length prefix. */
 uint64_t range_item_bytes(const Etcdserverpb__RangeRequest *request, const struct range_item *item);
 
 #endif

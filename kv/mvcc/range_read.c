@@ -23,7 +23,7 @@ void range_next_item(struct kv_range *range, struct index_walk *walk, size_t *at
     } while (!range_item_at(item, key, range));
 }
 
-/* The row of an item as the answer has it; made in work->made when the stored one is not it. */
+/* The item's encoded KeyValue. With keys_only, it is built in work->made instead of being read. */
 static int item_row(struct kv_range *range, struct row_reader *rows, const struct range_item *item, struct bytes *row)
 {
     struct kv_range_work *work = range->work;
@@ -43,7 +43,7 @@ static int item_row(struct kv_range *range, struct row_reader *rows, const struc
     return 0;
 }
 
-/* Copies what fits of the open item. True = it is all out. */
+/* Copies as much of the current item as fits. True once all of it is copied. */
 static bool copy_item(struct kv_range_work *work, struct bytes row, uint8_t *out, size_t cap, size_t *n)
 {
     size_t total = work->head_len + row.len;
@@ -81,7 +81,7 @@ static void keep(struct kv_range *range, struct bytes row)
     work->kept = true;
 }
 
-/* A row was read: did it have to come from the disk? */
+/* Call it after reading a record. Marks the range as cold if the read had to wait for the disk. */
 static void detect_cold(struct kv_range_work *work, struct row_reader *rows)
 {
     if (work->fetched > 0) {

@@ -37,7 +37,7 @@ void range_sort_begin(struct range_sort *sort, struct range_items *list,
     pair_begin(sort);
 }
 
-/* Moves one item of the pair to the spare list; false when the pair is through. */
+/* Moves the next item of the two runs to the spare list. False when both runs are used up. */
 static bool merge_one(struct range_sort *sort)
 {
     const struct range_item *items = sort->list->items;

@@ -5,14 +5,14 @@
 
 #include "kv/index/index.h"
 
-/* One key of an answer as of its revision. */
+/* One key of a response, as of the range's revision. */
 struct range_item {
     const struct index_key *key;
     struct revision revision;
     int64_t created, version;
-    int64_t lease;  /* only looked up when the answer needs it */
-    uint64_t order; /* what is sorted by; of a value its first 8 bytes */
-    uint32_t len;   /* of the row */
+    int64_t lease;  /* only set when sorting by value */
+    uint64_t order; /* the sort key; for a value, its first 8 bytes */
+    uint32_t len;   /* of the record */
 };
 
 struct range_items {
@@ -23,13 +23,13 @@ struct range_items {
 void range_items_add(struct range_items *list, const struct range_item *item);
 void range_items_free(struct range_items *list);
 
-/* Merge sort from the bottom up. compare: < 0, 0, > 0; equal items keep their order. */
+/* A bottom-up merge sort. `compare` returns < 0, 0 or > 0. Equal items keep their order. */
 struct range_sort {
     struct range_items *list;
-    struct range_item *spare; /* as long as the list */
+    struct range_item *spare; /* scratch space, as long as the list */
     size_t width;             /* runs of this length are sorted */
     size_t at;                /* the pair of runs being merged begins here */
-    size_t left, right, out;  /* in the pair */
+    size_t left, right, out;  /* next positions in the two runs and in the output */
     int (*compare)(void *arg, const struct range_item *a, const struct range_item *b);
     void *arg;
 };

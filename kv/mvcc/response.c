@@ -14,11 +14,11 @@
 /* The whole response, or that of one operation. */
 struct part {
     const ProtobufCMessage *message;
-    struct deferred_read *read; /* NULL: the message is complete, or a txn's */
+    struct deferred_read *read; /* NULL if the message is complete or is a TxnResponse */
     uint64_t size;              /* of the message's encoding */
     size_t parent;              /* index of the txn that contains it */
-    size_t entered;             /* of a txn: how many of its operations are parts so far */
-    uint8_t tag;                /* of its field in ResponseOp; 0 for the whole response */
+    size_t entered;             /* for a txn: the number of its operations that have a part so far */
+    uint8_t tag;                /* protobuf tag of its field in ResponseOp; 0 for the whole response */
 };
 
 struct kv_response {
@@ -27,10 +27,10 @@ struct kv_response {
     struct part *parts;
     size_t count, capacity;
     size_t at;                       /* the part that is being measured, later the next one to be encoded */
-    struct deferred_read *next_read; /* the first that belongs to no part yet */
+    struct deferred_read *next_read; /* the first read that is not assigned to a part yet */
     bool measured;
     struct kv_range range; /* of the read in progress */
-    struct buffer encoded; /* goes out before the range's records */
+    struct buffer encoded; /* bytes to send before the range's records */
     size_t encoded_sent;
 };
 
@@ -58,7 +58,7 @@ static const Etcdserverpb__TxnResponse *txn_of(const struct part *part)
     return is_txn ? (const Etcdserverpb__TxnResponse *)part->message : NULL;
 }
 
-/* The members of the oneof share one pointer, and its case is the field's number. */
+/* All members of the oneof share one pointer, and response_case is the protobuf field number. */
 static void enter_operation(struct kv_response *r, const Etcdserverpb__ResponseOp *op)
 {
     CHECK(op->response_range != NULL, "an operation has no response");
@@ -209,7 +209,7 @@ static size_t take_encoded(struct kv_response *r, uint8_t *out, size_t cap)
     return n;
 }
 
-/* KV_MORE also after the last record. */
+/* Copies the records of the current read. Returns KV_MORE even after the last, because the part's tail follows. */
 static int take_records(struct kv_response *r, uint8_t *out, size_t cap, size_t *n, size_t *budget)
 {
     const struct part *part = &r->parts[r->at - 1];

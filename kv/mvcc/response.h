@@ -20,7 +20,7 @@ uint64_t kv_response_bytes(const struct kv_response *response);
 int kv_response_read(struct kv_response *response, uint8_t *out, size_t cap, size_t *n);
 /* After KV_COLD: the range to pass to kv_range_fetch. */
 struct kv_range *kv_response_range(struct kv_response *response);
-/* At any time. */
+/* May be called at any time. */
 void kv_response_end(struct kv_response *response);
 
 #endif

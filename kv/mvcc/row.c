@@ -85,7 +85,7 @@ size_t row_encode(uint8_t *out, const struct row_fields *fields)
     return (size_t)(p - out);
 }
 
-/* Takes one varint off the front; false when there is none. */
+/* Consumes one varint. False if the input does not start with one. */
 static inline bool take_varint(struct bytes *in, uint64_t *v)
 {
     size_t n = varint_get(*in, v);

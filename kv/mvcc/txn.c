@@ -1,11 +1,10 @@
-/* Txns (mvcc.md "Txn"), in slices. Three passes, because a txn either happens whole or changes nothing, and because its
- * compares must not see its own writes:
+/* Runs txns (mvcc.md "Txn") in slices. A txn is atomic, and its compares must not see its own writes, so there are
+ * three passes:
  *
- *   compare  walks the tree of txns from the top; each one's compares, on the state before the txn, choose its branch.
- *            What stands on the chosen branches becomes a flat program in the order of execution, and the tree of
- *            answers is built along the way.
- *   check    looks at each operation of the program, still on the state before. The first error refuses the whole txn.
- *   execute  runs the program; each operation sees what the ones before it did.
+ *   compare   walks the tree of nested txns, and evaluates each one's compares on the state before the txn. The
+ *             operations of the chosen branches become a flat program, and the tree of responses is built.
+ *   check     validates each operation of the program, still on the earlier state. An error rejects the whole txn.
+ *   execute   runs the program. Each operation sees the effects of the ones before it.
  *
  * Everything is allocated from the caller's arena. */
 #include "kv/mvcc/txn.h"
@@ -13,7 +12,7 @@
 #include "kv/authorize.h"
 #include "kv/mvcc/op.h"
 
-/* A txn of the tree whose branch was chosen; its operations from `at` on are still to be looked at. */
+/* The chosen branch of one txn. Its operations from `at` on are not in the program yet. */
 struct frame {
     Etcdserverpb__RequestOp **ops;
     Etcdserverpb__ResponseOp **responses;
@@ -37,12 +36,12 @@ struct txn_run {
     Etcdserverpb__TxnResponse *response;
 
     /* compare */
-    struct frame *frames; /* the way down from the root */
+    struct frame *frames; /* a stack, with the outermost txn first */
     size_t depth, frame_capacity;
     const Etcdserverpb__TxnRequest *comparing; /* the txn whose compares are being evaluated, NULL = none */
-    Etcdserverpb__TxnResponse *compared;       /* its answer */
+    Etcdserverpb__TxnResponse *compared;       /* its response */
     size_t compare_at;
-    bool compare_open, compare_met; /* a compare over a range is under way; it has met a key */
+    bool compare_open, compare_met; /* a compare's walk is in progress; it has found a key */
     struct index_range compare_range;
     struct index_walk compare_walk;
     struct row_reader rows;
@@ -51,7 +50,7 @@ struct txn_run {
     struct op *program;
     size_t count, capacity, at;
     bool op_open;
-    struct kv_pin past; /* read-only: the oldest revision that a range was allowed to read; from the check on */
+    struct kv_pin past; /* read-only txns: the oldest revision that the check pass accepted */
     struct kv_range range;
     Etcdserverpb__RangeResponse *range_result;
     struct txn_delete del;
@@ -80,7 +79,7 @@ static int order_numbers(int64_t a, int64_t b)
     return (a > b) - (a < b);
 }
 
-/* A target_union of another kind than the target counts as not there. */
+/* If target_union does not match the target, it counts as zero or empty. */
 static int compare_fields(const Etcdserverpb__Compare *c, const struct row_fields *fields)
 {
     switch (c->target) {
@@ -134,7 +133,7 @@ static int compare_nothing(const Etcdserverpb__Compare *c)
     return c->target != ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE && holds(c->result, compare_fields(c, &none));
 }
 
-/* One compare, over all keys of its range. KV_MORE, an error, or KV_DONE with *met. */
+/* Evaluates one compare on all keys of its range. KV_MORE, an error, or KV_DONE with the result in *met. */
 static int compare_one(struct txn_run *run, const Etcdserverpb__Compare *c, size_t *budget, bool *met)
 {
     if (!run->compare_open) {
@@ -179,7 +178,7 @@ static void *grown(struct arena *arena, void *old, size_t count, size_t *capacit
     return more;
 }
 
-/* The branch is chosen: its operations come next. */
+/* Pushes the branch that the compares have chosen. */
 static void enter_branch(struct txn_run *run, bool succeeded)
 {
     const Etcdserverpb__TxnRequest *txn = run->comparing;
@@ -211,7 +210,7 @@ static Etcdserverpb__TxnResponse *txn_response_new(struct arena *arena)
     return response;
 }
 
-/* Takes the next operation of the innermost branch into the program, or goes down into a nested txn, or up. */
+/* Adds the next operation of the innermost branch to the program, enters a nested txn, or leaves a finished branch. */
 static void take_op(struct txn_run *run)
 {
     struct frame *frame = &run->frames[run->depth - 1];
@@ -262,8 +261,8 @@ static int pass_compare(struct txn_run *run, size_t *budget)
 
 /* --- check -------------------------------------------------------------------------------------------------------- */
 
-/* What was found to be there stays there until it is read, though a compaction may be applied in between. Nothing is
- * while an entry is. */
+/* Pins a validated revision until it is read, because a compaction may be applied between two steps of a read-only txn.
+ * A write txn needs no pin, because no other entry is applied during it. */
 static void pin_revision(struct txn_run *run, int64_t revision)
 {
     bool held = run->past.revision != 0 && run->past.revision <= revision;
@@ -317,7 +316,7 @@ static int pass_check(struct txn_run *run, size_t *budget, int *error)
 
 /* --- execute ------------------------------------------------------------------------------------------------------ */
 
-/* The range was started, and is read later instead, from the state that it would see now. */
+/* Ends the started range and records it as a deferred read, which later sees the same state as the range would now. */
 static void defer_range(struct txn_run *run, const struct op *op)
 {
     const Etcdserverpb__RangeRequest *request = op->request->request_range;
@@ -367,7 +366,7 @@ static int run_range(struct txn_run *run, const struct op *op, size_t *budget)
     return progress;
 }
 
-/* Of the row that a put has to read first; 0 = of none. */
+/* The size of the old record that this put must read, or 0 if it reads none. */
 static size_t old_bytes(const struct txn_run *run, const Etcdserverpb__PutRequest *put)
 {
     if (!put->ignore_value && !put->ignore_lease && !(put->prev_kv && run->deferred != NULL)) {
@@ -412,7 +411,7 @@ static int run_op(struct txn_run *run, const struct op *op, size_t *budget)
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
         return run_delete(run, op, budget);
     default:
-        return KV_DONE; /* an op without a request never passed the door; etcd's executor skips it */
+        return KV_DONE; /* an op without a request: validation rejects it, and etcd's apply skips it */
     }
 }
 
@@ -434,7 +433,7 @@ static int pass_execute(struct txn_run *run, size_t *budget)
     return KV_DONE;
 }
 
-/* --- runs --------------------------------------------------------------------------------------------------------- */
+/* --- steps -------------------------------------------------------------------------------------------------------- */
 
 struct txn_run *txn_begin(struct kv *kv, const Etcdserverpb__TxnRequest *request, int64_t current, bool read_only,
                           struct kv_deferred *deferred, struct arena *arena)
@@ -492,10 +491,10 @@ void txn_end(struct txn_run *run)
     kv_pin_drop(&run->past);
 }
 
-/* --- reads, judged ------------------------------------------------------------------------------------------------ */
+/* --- permissions of reads ----------------------------------------------------------------------------------------- */
 
-/* etcd looks again when it has read. Only a token that was signed by a member which is ahead can come from the future.
- * Who calls without any (revision 0) gets this far with a txn that has nothing to be judged. */
+/* etcd compares the auth revision again after a read. It is newer than this member's only in a token signed by a member
+ * that is ahead. A caller without a token (revision 0) gets here with a txn that needs no permissions. */
 static int check_revision(const struct kv *kv, const struct auth_who *who)
 {
     bool old = kv->auth.enabled && who->revision != 0 && who->revision != kv->auth.revision;
@@ -510,7 +509,7 @@ int kv_permit_range(struct kv *kv, const struct auth_who *who, const Etcdserverp
     return error != 0 ? error : check_revision(kv, who);
 }
 
-/* KV_DONE with read->error set, or as soon as the txn may be read. */
+/* KV_MORE, or KV_DONE with either read->allowed or read->error set. */
 static int authorize_read(struct kv *kv, struct kv_txn_read *read, size_t *budget)
 {
     if (read->judge == NULL) {

@@ -9,10 +9,10 @@
 
 /* --- put ---------------------------------------------------------------------------------------------------------- */
 
-/* On the state before the write transaction: 0, ERR_LEASE_NOT_FOUND, ERR_KEY_NOT_FOUND. */
+/* Validates a put against the state before the write transaction: 0, ERR_LEASE_NOT_FOUND, ERR_KEY_NOT_FOUND. */
 int txn_check_put(const struct kv *kv, const Etcdserverpb__PutRequest *request);
-/* Inside a write transaction. deferred, here and below: NULL if no client waits for the response. ERR_CORRUPT_DATA when an old row cannot be
- * read. */
+/* Inside a write transaction. deferred, here and below: NULL if no client waits for the response. ERR_CORRUPT_DATA when
+ * an old record cannot be read. */
 int txn_put(struct kv *kv, const Etcdserverpb__PutRequest *request, struct kv_deferred *deferred, struct arena *arena,
             Etcdserverpb__PutResponse *response);
 
@@ -36,13 +36,13 @@ int txn_delete_step(struct txn_delete *del, struct kv *kv, struct arena *arena, 
 
 struct txn_run;
 
-/* current: the revision that its reads and compares see as the present. read_only: changes nothing. */
+/* current: the revision that its reads and compares treat as current. read_only: the txn changes nothing. */
 struct txn_run *txn_begin(struct kv *kv, const Etcdserverpb__TxnRequest *request, int64_t current, bool read_only,
                           struct kv_deferred *deferred, struct arena *arena);
-/* KV_DONE (*error and *response are filled), KV_MORE, or ERR_CORRUPT_DATA. Nothing was changed when *error != 0. The
- * write transaction is begun by the caller before the first step, and ended by it. */
+/* KV_DONE (*error and *response are set), KV_MORE, or ERR_CORRUPT_DATA. If *error != 0, nothing was changed. The caller
+ * begins the write transaction before the first step, and ends it. */
 int txn_step(struct txn_run *run, size_t *budget, int *error, Etcdserverpb__TxnResponse **response);
-/* Lets go of an open range; the rest lives in the arena. */
+/* Releases the txn's open range and pins. Everything else is in the arena. */
 void txn_end(struct txn_run *run);
 
 #endif

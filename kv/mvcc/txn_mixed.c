@@ -41,7 +41,7 @@ static int permit_ranges(struct kv *kv, const struct auth_who *who, Etcdserverpb
     return error;
 }
 
-/* Every new cluster starts at 3.0, also one of kedge alone, so that version does not indicate old members. */
+/* Every new cluster starts at 3.0, even with only kedge members, so that version does not indicate old members. */
 static bool may_have_old_members(const struct kv *kv)
 {
     return !version_cluster_at_least(kv, 3, 7) && version_cluster_at_least(kv, 3, 1);

@@ -1,4 +1,4 @@
-/* Keeps txns out of the log that members of etcd 3.5 and 3.6 would not all apply alike. */
+/* Rejects, before they are proposed, txns that etcd 3.5 and 3.6 members could apply inconsistently. */
 #ifndef KV_MVCC_TXN_MIXED_H
 #define KV_MVCC_TXN_MIXED_H
 

@@ -20,7 +20,7 @@ static bool visit_first(void *arg, struct bytes key, struct bytes value)
     return false;
 }
 
-/* The first row at or above this main. */
+/* Finds the first record at or above this main revision. */
 static int find_row(struct backend_read *view, int64_t main, struct first_row *first)
 {
     uint8_t key[ROW_REVISION_MAX];
@@ -30,10 +30,10 @@ static int find_row(struct backend_read *view, int64_t main, struct first_row *f
     return error != 0 ? error : first->corrupt ? ERR_CORRUPT_DATA : 0;
 }
 
-/* By bisection: a view only scans upwards. */
+/* Uses a binary search, because a view can only scan forwards. */
 int kv_view_revision(struct backend_read *view, int64_t floor, int64_t *revision)
 {
-    int64_t low = 1, high = INT64_MAX; /* no row is at or above high */
+    int64_t low = 1, high = INT64_MAX; /* no record is at or above high */
     while (low < high - 1) {
         struct first_row first;
         int64_t middle = low + (high - low) / 2;
@@ -53,7 +53,7 @@ int kv_view_revision(struct backend_read *view, int64_t floor, int64_t *revision
 
 /* --- table meta --------------------------------------------------------------------------------------------------- */
 
-/* Absent: an empty value. */
+/* A missing record gives an empty value. */
 static int meta(struct backend_read *view, const char *name, struct bytes *value)
 {
     int error = backend_get(view, BACKEND_META, bytes_str(name), value);
@@ -135,7 +135,7 @@ static int conf(struct backend_read *view, struct arena *arena, struct kv_view_f
     return error;
 }
 
-/* --- all of it ---------------------------------------------------------------------------------------------------- */
+/* --- kv_view_facts ------------------------------------------------------------------------------------------------ */
 
 int kv_view_facts(struct backend_read *view, struct arena *arena, struct kv_view_facts *out)
 {

@@ -9,19 +9,19 @@ struct kv_view_facts {
     uint64_t index, term;        /* of the last entry applied in it */
     int64_t revision;            /* current; 1 = nothing was ever written */
     int64_t compact_revision;    /* -1 = never compacted */
-    uint64_t *voters, *learners; /* ascending, as table members has them; arena */
+    uint64_t *voters, *learners; /* from table `members`, ascending, in the arena */
     size_t voter_count, learner_count;
-    const char *storage_version; /* "3.7.0"; "" if not set yet; arena */
+    const char *storage_version; /* "3.7.0"; "" if not set yet; in the arena */
 };
 
-/* A copy of everything that was applied and is not stored yet, for backend_view_overlay. NULL while an entry is only partly
- * applied. Unlike the rest of this file: the state machine's thread. */
+/* Copies all changes that are applied but not yet committed, for backend_view_overlay. NULL during an entry or a bulk
+ * delete. Unlike the other functions here, it runs on the core thread. */
 struct backend_overlay *kv_unstored(const struct kv *kv);
 
 /* 0 or ERR_CORRUPT_DATA. */
 int kv_view_facts(struct backend_read *view, struct arena *arena, struct kv_view_facts *out);
 
-/* The current revision, at least `floor`: of the last row of table key. */
+/* The current revision: that of the last record in table `key`, but at least `floor`. */
 int kv_view_revision(struct backend_read *view, int64_t floor, int64_t *revision);
 /* The larger of the scheduled and the finished compaction's revision; -1 = none. */
 int kv_view_compact(struct backend_read *view, int64_t *revision);

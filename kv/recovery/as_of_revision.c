@@ -14,7 +14,7 @@ struct ids {
 
 struct kv_as_of {
     int64_t revision, last;
-    struct ids named, there; /* leases of keys that are kept, and those that the store has */
+    struct ids named, there; /* the leases that kept keys refer to, and those that exist */
 };
 
 struct kv_as_of *kv_as_of_new(int64_t revision)
@@ -41,7 +41,7 @@ static int compare(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* Ascending, each once. */
+/* Sorts the ids and removes duplicates. */
 static void put_in_order(struct ids *ids)
 {
     size_t kept = 0;
@@ -56,7 +56,7 @@ static void put_in_order(struct ids *ids)
     ids->count = kept;
 }
 
-/* Many keys name the same few leases. */
+/* Removes duplicates before it grows the array, because many keys share a few leases. */
 static void add(struct ids *ids, int64_t id)
 {
     if (ids->count == ids->capacity) {
@@ -69,7 +69,7 @@ static void add(struct ids *ids, int64_t id)
     ids->items[ids->count++] = id;
 }
 
-/* --- rows --------------------------------------------------------------------------------------------------------- */
+/* --- records ------------------------------------------------------------------------------------------------------ */
 
 static bool keeps_change(struct kv_as_of *cut, struct bytes key, struct bytes value)
 {
@@ -77,7 +77,7 @@ static bool keeps_change(struct kv_as_of *cut, struct bytes key, struct bytes va
     struct row_fields fields;
     bool tombstone;
     if (row_revision_get(key, &revision, &tombstone) != 0) {
-        return true; /* no row at all: whoever looks at the kept ones refuses it */
+        return true; /* an invalid key: keep it, so that validation rejects the snapshot */
     }
     cut->last = revision.main > cut->last ? revision.main : cut->last;
     if (revision.main > cut->revision) {

@@ -7,28 +7,27 @@
 
 #include "kv/backend/backend.h"
 
-/* Whose it is: numbers of eight bytes. */
+/* The member and cluster that the backend belongs to, as 8-byte numbers. */
 #define MARK_MEMBER_ID "member-id"
 #define MARK_CLUSTER_ID "cluster-id"
 
-/* A restore made it, up to this entry, and it was not started yet: only the log that was made with it belongs to it. */
+/* The log index of a restored backend that was never started. Only the WAL of the same restore may accompany it. */
 #define MARK_RESTORED "restored"
 
-/* The last entry with data that was applied. What is committed never changes, so the store's own log has that very
- * entry. Two logs of one member, of two lives of its cluster, have not: each request carries an id that has the time in
- * it. */
+/* Identifies the last applied entry that has data. Committed entries never change, so the backend's own WAL has exactly
+ * this entry. A WAL from another incarnation of the cluster does not, because each request id contains a timestamp. */
 struct kv_entry_mark {
     uint64_t index; /* 0 = none */
-    uint32_t crc;   /* CRC-32C of the entry's last KV_ENTRY_MARK_BYTES: there the id is */
+    uint32_t crc;   /* CRC-32C of the entry's last KV_ENTRY_MARK_BYTES, which contain the id */
 };
 
 enum { KV_ENTRY_MARK_BYTES = 256, KV_ENTRY_MARK_SIZE = 12 };
 
 struct kv_entry_mark kv_entry_mark(uint64_t index, struct bytes data);
 
-/* Its row. */
+/* The put that stores the mark. */
 struct backend_op kv_entry_mark_row(struct kv_entry_mark mark, uint8_t value[KV_ENTRY_MARK_SIZE]);
-/* The stored one; index 0: there is none. */
+/* Reads the stored mark; index 0 = there is none. */
 struct kv_entry_mark kv_entry_mark_read(struct backend_read *read);
 
 #endif

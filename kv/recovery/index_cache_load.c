@@ -9,7 +9,7 @@
 
 #define DIGEST_KEY "index-tally"
 
-enum { OLD_DIGEST_SIZE = 24 }; /* without drops */
+enum { OLD_DIGEST_SIZE = 24 }; /* the older format, without the compaction's progress */
 
 struct backend_op index_digest_row(uint64_t index, const struct index_digest *digest,
                                    const struct compaction_progress *drops, uint8_t value[INDEX_DIGEST_ROW_SIZE])
@@ -74,7 +74,7 @@ static struct index_key *add(struct index_cache *cache, struct index_key *key, s
     return index_put(cache->index, key, name, change);
 }
 
-/* What compactions have not taken is in the store still. */
+/* Has a compaction deleted this tombstone from the backend? If not, it is read from there with the other records. */
 static bool was_compacted(const struct index_change *tombstone, int64_t finished,
                           const struct compaction_progress *drops)
 {
@@ -113,7 +113,7 @@ static bool add_row(void *arg, struct bytes row_key, struct bytes value)
     return true;
 }
 
-/* The rows behind the image's revision. */
+/* Adds the records that are newer than the cache's revision. */
 static bool add_rows(struct index_cache *cache, struct backend_read *read)
 {
     uint8_t from[ROW_REVISION_MAX];
@@ -122,7 +122,7 @@ static bool add_rows(struct index_cache *cache, struct backend_read *read)
     return backend_scan(read, BACKEND_KEY, bytes_of(from, len), add_row, &b) == 0 && !b.wrong;
 }
 
-/* Which lease a key had at the image's revision may have been lost while the image was made. */
+/* Reads a key's lease from its record. The cache lacks the lease of a key that changed while the cache was written. */
 static bool lease_in_row(struct backend_read *read, struct index_cache_lease *lent)
 {
     uint8_t key[ROW_REVISION_MAX];
@@ -134,7 +134,7 @@ static bool lease_in_row(struct backend_read *read, struct index_cache_lease *le
     return there;
 }
 
-/* Leaves those that the keys have still. */
+/* Drops the lease entries that a later change has superseded, and looks up the unknown leases. */
 static bool resolve_leases(struct index_cache *cache, struct backend_read *read)
 {
     size_t kept = 0;
@@ -180,7 +180,7 @@ static void drop_again(void *arg, const struct index_key *key, const struct inde
     }
 }
 
-/* What it has deleted and the image lacks is in neither; what the image has and the store lacks is deleted again. */
+/* Repeats the interrupted compaction on the index. Deleting some of its records a second time is harmless. */
 static void resume_compaction(struct index_cache *cache, const struct compaction_progress *drops,
                               struct interrupted_compaction *begun)
 {

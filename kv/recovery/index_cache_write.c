@@ -3,15 +3,15 @@
 #include "base/check.h"
 #include "kv/kv_impl.h"
 
-/* Fewer changes are read from the store in a moment. */
+/* Fewer changes than this load quickly from the backend. */
 #define LEAST_CHANGES 1000000
-/* An image costs a look at all keys: that is worth it after this part of them has changed. */
+/* Writing the cache visits all keys, which pays off once the changes reach 1/PART_OF_ALL of the index. */
 #define PART_OF_ALL 4
-/* A start takes about a second to add so many from the rows. */
+/* Loading this many changes from the backend takes about a second. */
 #define MOST_CHANGES 2000000
-/* Nobody waits for a member that stops, but for its next start. */
+/* The threshold is lower at shutdown, when writing the cache delays no client. */
 #define PART_AT_STOP 64
-/* Of deaths that wait to be written. */
+/* The limit on tombstones that wait to be appended to the cache. */
 #define TOMBSTONES_MAX_BYTES ((size_t)32 << 20)
 
 void index_cache_writer_init(struct kv *kv, const struct index_cache *cache, struct interrupted_compaction *begun)
@@ -26,7 +26,7 @@ void index_cache_writer_init(struct kv *kv, const struct index_cache *cache, str
     }
 }
 
-/* The image that there is can't be brought up to date any more. */
+/* Marks the existing cache as unusable, because it will miss some tombstones. */
 static void invalidate(struct kv *kv)
 {
     kv->index_cache.revision = INT64_MAX;
@@ -56,14 +56,14 @@ bool kv_index_cache_exists(const struct kv *kv)
     return kv->index_cache.revision != INT64_MAX;
 }
 
-/* --- making one --------------------------------------------------------------------------------------------------- */
+/* --- writing a cache ---------------------------------------------------------------------------------------------- */
 
 static int64_t lease(void *kv, struct bytes key)
 {
     return lease_of(((struct kv *)kv)->leases, key);
 }
 
-/* Between two entries, with each key's changes and lease as the last one left them. */
+/* True between entries and outside a bulk delete, when every key's changes and lease are complete. */
 static bool between_entries(const struct kv *kv)
 {
     return !kv->applying && !kv_bulk_deleting(kv);
@@ -77,7 +77,7 @@ bool kv_index_cache_due(const struct kv *kv, bool stops)
     return kv->index_cache.changes > (stops || part > least ? part : least);
 }
 
-/* There will be no more of the one that is being made. */
+/* Abandons the unfinished cache. */
 static void abandon(struct index_cache_writer *l)
 {
     l->changes += l->changes_before;
@@ -113,7 +113,7 @@ bool kv_index_cache_writing(const struct kv *kv)
     return kv->index_cache.open && between_entries(kv);
 }
 
-/* What a compaction has noted goes behind the image that there is, and should be there before its deletes are stored. */
+/* Returns a compaction's tombstones as a chunk, which should be appended before its deletes are committed. */
 static bool take_tombstones(struct kv *kv, struct kv_cache_chunk *piece)
 {
     struct index_cache_writer *l = &kv->index_cache;
@@ -158,6 +158,6 @@ void kv_index_cache_state(struct kv *kv, const struct kv_cache_chunk *piece, boo
         l->revision = l->writing.revision;
         l->open = false;
         index_writing_end(&l->writing);
-        buffer_free(&l->tombstones); /* of what is not in this one */
+        buffer_free(&l->tombstones); /* they were for the previous cache */
     }
 }

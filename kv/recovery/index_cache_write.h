@@ -12,19 +12,19 @@ struct kv;
 struct interrupted_compaction;
 
 struct index_cache_writer {
-    int64_t revision; /* of the image that there is; INT64_MAX = none */
-    uint64_t changes; /* since then */
-    bool open;        /* a new one is being made */
-    bool first;       /* no piece of it was given away yet */
+    int64_t revision; /* of the existing cache; INT64_MAX = none */
+    uint64_t changes; /* since the newest cache was started */
+    bool open;        /* a new cache is being written */
+    bool first;       /* none of its chunks was returned yet */
     struct index_writing writing;
-    uint64_t changes_before;  /* `changes` when it was begun */
-    struct buffer tombstones; /* a block that grows */
+    uint64_t changes_before;  /* `changes` when the new cache was started */
+    struct buffer tombstones; /* the next block to append to the existing cache */
 };
 
-/* image: what the state machine was opened with, and the compaction that goes on; NULL = none. */
+/* Takes the cache that kv_open used, and the compaction that it resumes. Either may be NULL. */
 void index_cache_writer_init(struct kv *kv, const struct index_cache *cache, struct interrupted_compaction *begun);
 void index_cache_writer_free(struct kv *kv);
-/* A compaction drops this change of the key. */
+/* Call it for each change that a compaction removes from the index. */
 void index_cache_writer_dropped(struct kv *kv, const struct index_key *key, const struct index_change *change);
 
 #endif

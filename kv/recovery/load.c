@@ -13,34 +13,34 @@
 
 enum { NOTES = 64, AHEAD = 16, NOTE_KEY_BYTES = 96 };
 
-/* A live key that names a lease; the leases may be loaded later. */
+/* A key that refers to a lease. It is attached later, when the leases are loaded. */
 struct attachment {
     const struct index_key *key;
     int64_t main;
     int64_t lease;
 };
 
-/* What the index needs to know of a row. */
+/* The summary of a record that the index needs. */
 struct note {
     struct index_change change;
     int64_t lease;
     uint64_t hash;
     size_t key_len;
-    const uint8_t *long_key; /* where it stands in the row; NULL = it is here */
+    const uint8_t *long_key; /* points into the record; NULL = the key is copied into `key` */
     uint8_t key[NOTE_KEY_BYTES];
 };
 
 struct kv_rows {
-    struct index_loader *loader; /* NULL = the index was taken */
+    struct index_loader *loader; /* NULL after load_index */
     bool counting;
-    struct index_digest digest; /* of all rows */
+    struct index_digest digest; /* of all records */
     struct index_cache *cache;  /* NULL = none */
     struct interrupted_compaction begun;
     bool expects;
-    struct index_digest expected; /* of a state machine that has not seen them */
+    struct index_digest expected; /* the state machine's digest, for kv_rows_again */
     struct attachment *attachments;
     size_t attachment_count, attachment_capacity;
-    struct note notes[NOTES]; /* of rows that kv_rows_add was given */
+    struct note notes[NOTES]; /* buffered by kv_rows_add */
     size_t noted;
     struct backend_rows reader;
     int64_t last_main;
@@ -71,7 +71,7 @@ void kv_rows_from_cache(struct kv_rows *rows, struct index_cache *cache)
 struct kv_rows *kv_rows_again(const struct kv *kv)
 {
     struct kv_rows *rows = kv_rows_count();
-    /* A crash may have ended a compaction between two of its deletes: then nobody knows. */
+    /* An interrupted compaction has deleted records that the digest still includes, so there is no comparison. */
     rows->expects = kv->compactions.count == 0;
     rows->expected = kv->stored_digest;
     return rows;
@@ -117,7 +117,7 @@ static void take_note(struct kv_rows *rows, struct index_loader *loader, const s
 static void take_notes(void *arg, const void *notes, size_t count)
 {
     struct kv_rows *rows = arg;
-    struct index_loader *loader = rows->loader; /* once: the other thread writes beside it with each row */
+    struct index_loader *loader = rows->loader; /* read once: the other thread keeps writing to this cache line */
     const struct note *note = notes;
     for (size_t i = 0; i < count && i < AHEAD; i++) {
         index_load_expect(loader, note[i].hash);
@@ -143,8 +143,8 @@ static void note_key(struct note *note, struct bytes key, uint64_t hash, const s
     }
 }
 
-/* etcdutl's bump of revisions leaves a put without a value: a key of no name, that no request can name either. It is a
- * row like others for compaction and hashes. */
+/* etcdutl's revision bump leaves a put with an empty value. It is indexed under the empty key, which no request can
+ * name. Compaction and hashes treat it like any other record. */
 static void name_bump(struct row_fields *fields, int64_t main)
 {
     fields->create_revision = fields->mod_revision = main;
@@ -234,7 +234,7 @@ int64_t load_last_main(const struct kv_rows *rows)
     return rows->cache != NULL ? rows->cache->last_main : rows->last_main;
 }
 
-/* Both count in what a compaction that has begun drops, each in its own way. */
+/* Does the cache match the backend? Both digests are taken without the changes of an interrupted compaction. */
 static bool matches_backend(const struct kv_rows *rows, struct index_digest expected,
                             const struct compaction_progress *drops)
 {
@@ -299,7 +299,7 @@ struct index_digest load_digest(const struct kv_rows *rows)
     return rows->cache != NULL ? rows->cache->digest : rows->digest;
 }
 
-/* A key that names a lease which is not there keeps its value; etcd only logs it. */
+/* A key whose lease does not exist keeps its value, as in etcd, which only logs it. */
 void load_attach(const struct kv_rows *rows, struct lease_table *leases)
 {
     if (rows->cache != NULL) {

@@ -7,29 +7,28 @@
 
 #include "kv/recovery/index_cache_load.h"
 
-/* What is wrong with a row; NULL = nothing, and it is this change of fields->key. Any thread. */
+/* Decodes a record into *fields and *change. Returns NULL, or why the record is invalid. Any thread. */
 const char *load_validate(struct bytes key, struct bytes value, struct row_fields *fields, struct index_change *change);
 
-/* What was wrong with a row, a constant text; NULL = nothing. */
+/* Why a record was invalid, as a static string; NULL if all were valid. */
 const char *load_wrong(const struct kv_rows *rows);
 uint64_t load_count(const struct kv_rows *rows);
-int64_t load_last_main(const struct kv_rows *rows); /* main revision of the last row */
+int64_t load_last_main(const struct kv_rows *rows); /* main revision of the last record */
 
-struct index_digest
-load_digest(const struct kv_rows *rows); /* of the rows, or of the image that is used in their place */
+struct index_digest load_digest(const struct kv_rows *rows); /* of the records, or of the cache that replaces them */
 
-/* After the last row. Is there an index that an earlier life left, and, brought up to this read, is it what the rows
- * make? If none was given, the store's own tally of them tells. finished: as in kv/recovery/index_cache_load.h; index: the last entry that the
- * store has. Then load_cache has it, without the index once load_index was called. */
+/* Call it after the last record. Brings the index cache up to date, and returns true if it then matches the records, or
+ * the stored digest if no records were added. finished: as in kv/recovery/index_cache_load.h. index: the backend's
+ * consistent index. load_cache then returns the cache, whose index load_index takes. */
 bool load_from_cache(struct kv_rows *rows, struct backend_read *read, int64_t finished, uint64_t index);
-const struct index_cache *load_cache(const struct kv_rows *rows); /* NULL: there is none */
-/* A compaction that goes on where it was, with that index; NULL = none. */
+const struct index_cache *load_cache(const struct kv_rows *rows); /* NULL if no cache is used */
+/* The interrupted compaction that resumes on the cached index; NULL = none. */
 struct interrupted_compaction *load_begun(struct kv_rows *rows);
-/* Then: were they only counted, and have all to be given once more? */
+/* After load_from_cache has failed: true if the records were only counted, so that all must be added again. */
 bool load_again(struct kv_rows *rows);
-/* Then: the index, the caller's. Once. */
+/* Returns the finished index, which the caller owns. Call it once. */
 struct index *load_index(struct kv_rows *rows);
-/* Behind it, with the leases loaded: the live keys that name one are attached to it. */
+/* After load_index, once the leases are loaded: attaches the live keys to their leases. */
 void load_attach(const struct kv_rows *rows, struct lease_table *leases);
 
 #endif

@@ -14,7 +14,7 @@ struct opening {
     struct kv *kv;
     struct kv_rows *rows;
     int error;
-    const char *what; /* the row that is wrong */
+    const char *what; /* why a record is invalid */
     enum backend_table table;
 };
 
@@ -114,7 +114,7 @@ static int load_position(struct opening *o, struct backend_read *read)
     return 0;
 }
 
-/* *revision INT64_MIN = there is none. */
+/* Sets *revision to INT64_MIN if the record is missing. */
 static int load_compact(struct opening *o, struct backend_read *read, const char *name, int64_t *revision)
 {
     struct bytes value;
@@ -208,7 +208,7 @@ static void set_revisions(struct opening *o, int64_t scheduled, int64_t finished
     }
 }
 
-/* A store that was not checked yet is checked now, and gives them meanwhile: they are read once. */
+/* If the backend is not verified yet, its verification supplies the records, so that they are read only once. */
 static int load_rows(struct opening *o, struct backend_read *read)
 {
     o->table = BACKEND_KEY;
@@ -216,7 +216,7 @@ static int load_rows(struct opening *o, struct backend_read *read)
     return error == ERR_ABSENT ? load_table(o, read, BACKEND_KEY, load_row) : error;
 }
 
-/* All rows of table key, unless whoever opened the backend has read them, and to some purpose. */
+/* Reads all records of table `key`, unless the caller has supplied them or the index cache is valid. */
 static int load_keys(struct opening *o, struct backend_read *read, int64_t finished)
 {
     bool needed = o->kv->config.rows == NULL ||
@@ -246,7 +246,7 @@ static int load(struct opening *o, struct backend_read *read)
     return first_start(o, read);
 }
 
-/* What entries change of users and roles goes to the store with their batch. */
+/* Changes of users and roles are committed in the batch of their entry. */
 static void store_auth(void *arg, enum backend_table table, struct bytes name, struct bytes value)
 {
     if (value.data == NULL) {
@@ -327,9 +327,9 @@ struct auth *kv_auth(struct kv *kv)
     return &kv->auth;
 }
 
-/* --- facts -------------------------------------------------------------------------------------------------------- */
+/* --- accessors ---------------------------------------------------------------------------------------------------- */
 
-/* Of the configuration, or what the store has room for if that is less. */
+/* The configured quota, or the backend's size limit if that is lower. 0 = no limit. */
 static uint64_t quota_bytes(const struct kv *kv)
 {
     uint64_t limit = backend_stats(kv->backend).limit_bytes;
@@ -410,7 +410,7 @@ void kv_set_watch(struct kv *kv, struct watch_hub *hub)
     kv->config.watch = hub;
 }
 
-/* The margin keeps writes going while the member defragments. In a small file, one commit alone frees many pages. */
+/* The margin keeps writes going during a defragmentation. It has a minimum, because any commit frees many pages. */
 bool op_within_quota(const struct kv *kv, uint64_t cost)
 {
     enum { MARGIN_PARTS = 16, LEAST_MARGIN_BYTES = 1 << 20 };

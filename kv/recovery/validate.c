@@ -42,7 +42,7 @@ static int refuse(struct kv_validation *c, enum backend_table table, const char 
 
 /* --- table key ---------------------------------------------------------------------------------------------------- */
 
-/* etcdutl's bump of revisions leaves a put without a value: a key of no name. */
+/* etcdutl's revision bump leaves a put with an empty value, and so without a key. */
 static bool is_bump(struct bytes value, bool tombstone)
 {
     return value.len == 0 && !tombstone;
@@ -117,7 +117,7 @@ static const char *check_meta(struct kv_validation *c, struct bytes key, struct 
     return version && version_load_storage(&c->versions, value) != 0 ? "invalid storage version" : NULL;
 }
 
-/* --- all of them -------------------------------------------------------------------------------------------------- */
+/* --- all tables --------------------------------------------------------------------------------------------------- */
 
 static const char *check_lease(struct kv_validation *c, struct bytes key, struct bytes value)
 {

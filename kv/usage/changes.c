@@ -17,7 +17,7 @@ void kv_changes_end(struct kv_changes *changes)
     buffer_free(&changes->end);
 }
 
-/* From the newest on, of one key. False: older ones are left. */
+/* Reports one key's changes, newest first. False if the budget ran out before the oldest. */
 static bool give_key(const struct kv *kv, const struct index_key *key, struct kv_changes *changes, size_t *budget)
 {
     const struct index_change *change;
@@ -31,7 +31,7 @@ static bool give_key(const struct kv *kv, const struct index_key *key, struct kv
                                                         .bytes = change->len});
         before = change->main;
         if (change->main <= kv->compact_revision) {
-            change = NULL; /* the state at the compaction: what led to it is gone */
+            change = NULL; /* this is the key's state at the compaction; older changes are gone */
             break;
         }
     }

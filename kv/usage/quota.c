@@ -46,7 +46,7 @@ bool quota_parse(struct bytes value, struct quota *out)
 
 /* --- the table ---------------------------------------------------------------------------------------------------- */
 
-/* Starts at the last quota that sorts at or before the key. Every quota of the key is that one or encloses it. */
+/* Finds the key's innermost quota, searching outwards from `entry`, the last quota that sorts at or before the key. */
 static struct quota_entry *enclosing(struct quota_entry *entry, struct bytes key)
 {
     while (entry != NULL && !bytes_has_prefix(key, entry->quota.prefix)) {
@@ -78,7 +78,7 @@ static void read_quota(struct kv *kv, struct row_reader *rows, const struct inde
     struct quota quota;
     if (change == NULL || row_reader_get(kv, rows, index_change_revision(change), &row) != 0 ||
         row_decode(row, &fields) != 0 || !quota_parse(fields.value, &quota)) {
-        return; /* "quota list" shows one that can't be read */
+        return; /* skip a deleted or invalid quota; "quota list" shows an invalid one */
     }
     quota.prefix = arena_copy(&q->arena, bytes_skip(index_key_bytes(key), strlen(QUOTA_KEYS)));
     struct quota_entry *parent = q->count == 0 ? NULL : enclosing(&q->entries[q->count - 1], quota.prefix);

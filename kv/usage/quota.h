@@ -24,17 +24,17 @@ struct quota_entry;
 
 struct quota {
     struct bytes prefix;
-    uint64_t keys, bytes; /* UINT64_MAX = any number */
+    uint64_t keys, bytes; /* UINT64_MAX = no limit */
 };
 
-/* False: this is no value of a quota. */
+/* Parses a quota key's value. False if it is malformed. */
 bool quota_parse(struct bytes value, struct quota *out);
 
 /* --- admission ---------------------------------------------------------------------------------------------------- */
 
 struct quota_hold {
     uint64_t request_id;
-    uint64_t expires_ms, index; /* the caller's, to find the holds of proposals that were lost */
+    uint64_t expires_ms, index; /* set by the caller, to find the holds of lost proposals */
 
     /* private */
     struct keymap_node by_id;
@@ -48,7 +48,7 @@ struct quota_admission {
     struct auth_who who; /* name NULL = anonymous */
 
     struct quota_hold *hold; /* out: NULL if the request was refused or puts nothing under a quota */
-    const char *refusal;     /* out: the text for a quota that is reached; valid until the next admission */
+    const char *refusal;     /* out: the message for an exceeded quota; valid until the next admission */
 };
 
 /* Decides whether a request may be proposed. Returns 0, or one of:
@@ -62,11 +62,11 @@ struct quota_hold *quota_oldest_hold(const struct kv *kv); /* NULL if there is n
 
 /* --- for kv/ ------------------------------------------------------------------------------------------------------ */
 
-/* Zeroed at first. */
+/* A zeroed struct is valid and empty. */
 struct quotas {
     bool known;                  /* false: a quota key may have changed since `entries` was read */
     struct quota_entry *entries; /* sorted by prefix */
-    int64_t *leases;             /* that quota keys are attached to */
+    int64_t *leases;             /* the leases that quota keys are attached to */
     size_t count, lease_count;
     struct arena arena; /* of entries, prefixes and leases */
 

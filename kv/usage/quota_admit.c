@@ -7,8 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* A request's revision is not known yet. This many entries may be applied before it without making its row longer than
- * was reserved. */
+/* A request's revision is not known at admission. Its record's size is estimated for a revision this far ahead. */
 #define REVISIONS_AHEAD 16384
 
 struct check {
@@ -73,7 +72,7 @@ static void check_write(void *arg, const struct key_write *write)
     if (c->error != 0 || !may_create || quotas_find(&c->kv->quotas, write->key) == NULL) {
         return;
     }
-    /* A caller who may not write the key must neither learn of its quota nor take room in it. */
+    /* A caller who may not write the key must neither learn of its quota nor use up any of it. */
     c->error = auth_permit(&c->kv->auth, &c->who, AUTH_WRITE, write->key, (struct bytes){0});
     if (c->error == 0) {
         a->hold = a->hold != NULL ? a->hold : quota_hold_new(&c->kv->quotas, a->request_id);
@@ -86,7 +85,7 @@ struct excess {
     uint64_t used, requested, limit;
 };
 
-/* Only a caller who could count the keys with a range request is told the counts. */
+/* The message includes the counts only if the caller could get them with a range request. */
 static void describe(struct check *c, const struct index_range *range, const struct excess *excess)
 {
     char prefix[ESCAPE_NAME], used[80] = "", requested[64] = "";
@@ -137,8 +136,8 @@ static void check_limits(struct check *c, const struct quota_hold *hold)
 
 /* --- admission ---------------------------------------------------------------------------------------------------- */
 
-/* The error that etcd would return for the whole request, or 0. It gives up on a lease with very many keys, to keep the
- * event loop responsive. That reveals nothing, because check_write has authorized each put under a quota. */
+/* The error that etcd would return for the whole request, or 0. It skips the rest of a lease with very many keys, to
+ * keep the event loop responsive. That reveals nothing, because check_write has authorized each put under a quota. */
 static int permission_error(const struct check *c)
 {
     struct arena arena = {0};

@@ -18,12 +18,12 @@ struct quota_key {
     struct keymap_node by_name;
     struct list node;
     size_t references;
-    uint64_t bytes; /* of the largest put */
+    uint64_t bytes; /* of the largest put in flight */
     bool reserved;  /* it does not exist, and is counted in quota_entry.reserved */
     uint8_t name[];
 };
 
-/* Reads the table from the store, and recounts the held keys. */
+/* Reads the quotas from their keys, and recounts the held keys. */
 void quotas_load(struct kv *kv);
 /* The key's innermost quota, or NULL. Its other quotas are that one's parents. */
 struct quota_entry *quotas_find(const struct quotas *quotas, struct bytes key);

@@ -11,7 +11,7 @@
 
 enum { PREFIX_LEN = sizeof PREFIX - 1, KEY_LEN = PREFIX_LEN + 8 };
 
-/* --- a row -------------------------------------------------------------------------------------------------------- */
+/* --- encoding ----------------------------------------------------------------------------------------------------- */
 
 static struct bytes row_key(uint8_t key[KEY_LEN], uint64_t index)
 {
@@ -38,7 +38,7 @@ static bool take_number(struct bytes *row, uint64_t *number)
     return len > 0;
 }
 
-/* Takes the next moment off the row; *moment is the one before, at first all zero. False: there is none. */
+/* Decodes the record's next moment. *moment holds the previous one, or zeros at first. False at the end. */
 static bool next(struct bytes *row, struct moment *moment)
 {
     uint64_t time_s = (uint64_t)moment->time_s, index = moment->index, revision = (uint64_t)moment->revision;
@@ -49,7 +49,7 @@ static bool next(struct bytes *row, struct moment *moment)
     return true;
 }
 
-/* --- taking in, and noting ---------------------------------------------------------------------------------------- */
+/* --- loading and recording ---------------------------------------------------------------------------------------- */
 
 static void add_row(struct timeline *t, struct moment first)
 {
@@ -59,14 +59,14 @@ static void add_row(struct timeline *t, struct moment first)
     t->rows[t->count++] = first;
 }
 
-/* What a later release may have made of such a row is passed over. */
+/* Skips records in an unknown format, which a later release may have written. */
 static bool load_row(void *arg, struct bytes key, struct bytes value)
 {
     struct moment first = {0};
     if (key.len == KEY_LEN && next(&value, &first) && first.index == get_be64(key.data + PREFIX_LEN)) {
         add_row(arg, first);
     }
-    return bytes_has_prefix(key, bytes_str(PREFIX)); /* they stand together */
+    return bytes_has_prefix(key, bytes_str(PREFIX)); /* the timeline's keys are contiguous */
 }
 
 int timeline_load(struct timeline *t, struct backend_read *read)
@@ -88,7 +88,7 @@ bool timeline_note(struct timeline *t, struct moment moment, struct timeline_cha
         return false;
     }
     *out = (struct timeline_change){0};
-    if (t->last_count == 0 || t->last_count == TIMELINE_ROW || back) { /* times ascend within a row */
+    if (t->last_count == 0 || t->last_count == TIMELINE_ROW || back) { /* times must ascend within a record */
         t->last_row.len = t->last_count = 0;
         t->last = (struct moment){0};
         add_row(t, moment);
@@ -107,7 +107,7 @@ bool timeline_note(struct timeline *t, struct moment moment, struct timeline_cha
 
 /* --- looking up --------------------------------------------------------------------------------------------------- */
 
-/* A row that is not stored yet is empty. */
+/* A record that is not committed yet reads as empty. */
 static int row_at(const struct timeline *t, struct backend_read *read, size_t i, struct bytes *row)
 {
     uint8_t key[KEY_LEN];
@@ -145,7 +145,7 @@ int timeline_at(const struct timeline *t, struct backend_read *read, int64_t tim
 
 int64_t timeline_time(const struct timeline *t, struct backend_read *read, int64_t revision)
 {
-    size_t low = 0, high = t->count; /* rows before low begin below it, those from high on do not */
+    size_t low = 0, high = t->count; /* binary search for the first record that starts at or after the revision */
     while (low < high) {
         size_t middle = low + (high - low) / 2;
         if (t->rows[middle].revision < revision) {

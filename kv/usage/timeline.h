@@ -10,42 +10,41 @@
 #include "kv/backend/backend.h"
 
 struct moment {
-    int64_t time_s;   /* since 1970 */
-    uint64_t index;   /* of the last entry that was applied when it began, */
-    int64_t revision; /* and the store's revision */
+    int64_t time_s;   /* Unix time */
+    uint64_t index;   /* of the last applied entry at the start of that second */
+    int64_t revision; /* the current revision at that point */
 };
 
 enum {
-    TIMELINE_ROW = 256, /* moments in a row */
+    TIMELINE_ROW = 256, /* moments per record */
     TIMELINE_ROWS = 7 * 24 * 3600 / TIMELINE_ROW + 1,
 };
 
-/* Zeroed is an empty one. */
+/* A zeroed timeline is valid and empty. */
 struct timeline {
-    struct moment *rows; /* the first moment of each row, in the order of the log */
+    struct moment *rows; /* the first moment of each record, in log order */
     size_t count;
-    struct buffer last_row; /* the one that grows, since this was loaded */
-    unsigned last_count;    /* moments in it */
+    struct buffer last_row; /* the record being appended to; empty after a load */
+    unsigned last_count;    /* number of moments in last_row */
     struct moment last;
 };
 
-/* Takes in what the store has. 0, ERR_CORRUPT_DATA. */
+/* Loads the stored timeline. 0 or ERR_CORRUPT_DATA. */
 int timeline_load(struct timeline *timeline, struct backend_read *read);
 void timeline_free(struct timeline *timeline);
 
-/* A second has begun. False: nothing is to be noted, because it is the last one still, or one before it. A clock that
- * was set back by up to a minute stands still until it is there again; one that was set back further is believed.
- * Otherwise `put` is the row to store, `gone` one to delete (an empty key: none); both until the next call. */
+/* Records the first moment of a new second. Returns false for a second that is already recorded. If the clock was set
+ * back by up to a minute, nothing is recorded until it has caught up; a larger step back is accepted. On true, `put` is
+ * the record to store and `gone` one to delete (empty key = none). Both are valid until the next call. */
 struct timeline_change {
     struct backend_op put, gone;
     uint8_t keys[2][12];
 };
 bool timeline_note(struct timeline *timeline, struct moment moment, struct timeline_change *out);
 
-/* `read` is of the store that the timeline was loaded from.
- *
- * How far the store had come when this second began: ERR_ABSENT if that is not known any more. If nothing was applied
- * since, index and revision are the largest that there are: all that the store has was there. */
+/* Finds the index and revision at the start of this second. `read` must be on the backend that the timeline was loaded
+ * from. ERR_ABSENT if the timeline does not reach back that far. If nothing was applied since, index and revision have
+ * their maximum values, which stand for the current state. */
 int timeline_at(const struct timeline *timeline, struct backend_read *read, int64_t time_s, struct moment *out);
 /* The second in which a revision was written; 0 = not known. */
 int64_t timeline_time(const struct timeline *timeline, struct backend_read *read, int64_t revision);

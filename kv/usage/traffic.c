@@ -5,17 +5,16 @@
 #include "base/containers/list.h"
 #include <stdlib.h>
 
-/* More than a cluster has kinds of objects. Keys without end whose paths begin differently each displace one of the
- * groups that have the least to tell. */
+/* More than a Kubernetes cluster has resource types. Beyond this, a new group replaces the least active one. */
 #define GROUPS 512
-#define RECENT 4 /* most keys belong to one of the groups that others belonged to just before */
+#define RECENT 4 /* most keys belong to one of the last few groups used */
 
 struct group {
     struct keymap_node by_name;
     struct traffic_counts counts;
-    uint64_t told_writes; /* traffic_busiest knows them */
+    uint64_t told_writes; /* writes that traffic_busiest has already counted */
     size_t place;         /* in traffic.groups */
-    bool direct;          /* as traffic_group has it */
+    bool direct;          /* see traffic_group */
     uint8_t name[];
 };
 
@@ -55,7 +54,7 @@ struct bytes traffic_group(struct bytes key, size_t skip, unsigned parts, bool *
         if (key.data[i] != '/') {
             continue;
         }
-        if (i > part) { /* a slash at the beginning, or two of them, end no part */
+        if (i > part) { /* a leading or doubled slash does not end a segment */
             parts--;
             if (by_kind && parts == 0 && memchr(key.data + part, '.', i - part) != NULL) {
                 parts = 1;
@@ -103,7 +102,7 @@ static struct group *add(struct traffic *traffic, struct bytes name, bool direct
     return group;
 }
 
-/* Is it the key's group? What lies in one directly has no slash behind its name. */
+/* Is this the key's group? A `direct` group contains only keys without a further slash after its name. */
 static bool holds(const struct group *group, struct bytes key)
 {
     size_t len = group->by_name.key_len;

@@ -16,21 +16,21 @@ struct traffic_counts {
 };
 
 struct traffic;
-struct traffic *traffic_new(uint64_t seed); /* of the hash of groups' names */
+struct traffic *traffic_new(uint64_t seed); /* seeds the hash table of groups */
 void traffic_free(struct traffic *traffic);
 
-/* NULL counts nothing. */
+/* These do nothing if `traffic` is NULL. */
 void traffic_wrote(struct traffic *traffic, struct bytes key, size_t bytes);
 void traffic_read(struct traffic *traffic, struct bytes key, uint64_t bytes);
-/* All groups that begin with this; direct: the one of this name. False: traffic is not told apart that finely. */
+/* Sums the groups with this prefix (with `direct`, only this group). False if the prefix is finer than a group. */
 bool traffic_of(const struct traffic *traffic, struct bytes prefix, bool direct, struct traffic_counts *out);
 
-/* The group that was written to most often since this was asked last, and how often; empty if there was nothing. Valid
- * until something is counted. */
+/* The group with the most writes since the last call, and their number; empty if there were none. The name is valid
+ * until the next read or write is counted. */
 struct bytes traffic_busiest(struct traffic *traffic, uint64_t *writes);
 
-/* The group of a key: so many parts of what stands behind the first `skip` bytes; parts 0 = as above. It ends with the
- * key's last slash if there are fewer: then the key lies in it directly, and *direct is true. */
+/* A key's group: its first `skip` bytes plus the next `parts` path segments; parts 0 = the default described above. If
+ * the key has fewer segments, the group ends at its last slash, and *direct is set: the key is in no subgroup. */
 struct bytes traffic_group(struct bytes key, size_t skip, unsigned parts, bool *direct);
 
 #endif

@@ -3,7 +3,7 @@
 #include "kv/kv_impl.h"
 #include "kv/usage/traffic.h"
 
-/* Keys that lie in a group directly, beside deeper ones, are met one by one. */
+/* Keys directly in a group must be visited one by one. This limits how many in one step. */
 #define DIRECT_KEYS 1000
 
 void kv_usage_begin(struct kv_usage *usage, struct bytes prefix, unsigned parts)
@@ -31,7 +31,7 @@ static struct bytes group_of(const struct kv_usage *usage, struct bytes key, boo
     return traffic_group(key, usage->prefix.len, usage->parts, direct);
 }
 
-/* From this key on: those that lie in the same group directly. `behind` becomes where they end. */
+/* Skips the keys from this one on that are directly in the same group, and sets usage->behind to their end. */
 static void pass_direct(struct kv_usage *usage, struct index_walk *walk, const struct index_key *key)
 {
     bool direct = true;

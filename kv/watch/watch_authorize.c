@@ -7,7 +7,7 @@ static bool may_go_on(const struct watcher *w, watch_may *may, void *arg)
     return may(arg, target->key, target->unbounded ? bytes_of("", 1) : target->end);
 }
 
-/* What is asked about goes to the end of the list, so that the next slice begins with the others. */
+/* Each checked watcher moves to the end of the list, so that the next slice starts with the unchecked ones. */
 bool watch_authorize(struct watch_stream *s, size_t *left, watch_may *may, void *arg, const char *reason, size_t budget)
 {
     *left = *left < s->watcher_count ? *left : s->watcher_count;

@@ -1,23 +1,23 @@
-/* Catches up unsynced watchers ("laggards"). A group lags because it started at a past revision, because its stream
- * was over its buffer limit ("credit"), or because memory was short. All groups that can continue share one sweep.
- * It starts at their lowest revision, reads the backend's history and then the ring of recent events, and encodes
- * each wanted event once. When the sweep reaches the fan-out's position, between two batches, its groups become
- * live.
+/* Catches up unsynced watchers. A group lags because it started at a past revision, because its stream was over its
+ * buffer limit, or because memory was short. All groups that can continue share one sweep. It starts at their lowest
+ * revision, reads the backend's history and then the ring of recent events, and encodes each wanted event once. When
+ * the sweep reaches the fan-out's position, between two batches, its groups become live.
  *
- * A group is in one of three lists: parked at its stream (no credit), waiting for the next sweep, or sweeping. Groups
- * that come while a sweep is under way wait for the next one, as the sweep may be past their position. */
+ * A lagging group is in one of three lists: parked at its stream (whose buffer is full), waiting for the next sweep, or
+ * sweeping. A group that starts to lag during a sweep waits for the next one, because the sweep may be past its
+ * position. */
 #include "base/canary.h"
 #include "base/check.h"
 #include "kv/watch/watch_impl.h"
 #include <stdlib.h>
 
-/* Groups taken into one sweep: the later ones would wait too long for it to begin. */
+/* The most groups in one sweep. Gathering more would delay its start too long. */
 #define SWEEP_GROUPS 4096
-/* What one row from history, one group that is taken in, one event for a group cost, in touches. */
+/* The budget for reading one record of history, adding one group to a sweep, and queueing one event for a group. */
 #define ROW_WORK 4
 #define GROUP_WORK 2
 #define OFFER_WORK 2
-/* A stream that was not pulled for so long is taken for stalled. */
+/* A stream counts as stalled if it is not pulled for this long. */
 #define STALLED_MS 1000
 
 static int64_t compacted(const struct watch_hub *h)
@@ -31,7 +31,7 @@ static int64_t oldest_readable(const struct watch_hub *h)
     return h->kept_from != 0 && h->kept_from < compacted(h) ? h->kept_from : compacted(h);
 }
 
-/* --- going out of the live set and back --------------------------------------------------------------------------- */
+/* --- lagging and rejoining ---------------------------------------------------------------------------------------- */
 
 static void to_index(struct watch_group *g, struct watch_index *x)
 {
@@ -65,8 +65,8 @@ void watch_unpark(struct watch_stream *s)
     list_splice(&s->hub->waiting, &s->parked);
 }
 
-/* If nothing is queued for it any more, and its stream has a live group of the same range, the two become one. What
- * that group still has queued is below where these watchers stand. */
+/* Merges a group without queued items into its stream's live group on the same range. Its watchers skip the events that
+ * the other group has already queued. */
 static void merge(struct watch_group *g)
 {
     struct watch_stream *s = g->stream;
@@ -78,7 +78,7 @@ static void merge(struct watch_group *g)
         s->last_group = g;
         return;
     }
-    for (size_t left = g->count; left > 0; left--) { /* the last one takes the group with it */
+    for (size_t left = g->count; left > 0; left--) { /* dropping the last watcher frees the group */
         struct watcher *w = list_first(&g->watchers, struct watcher, in_group);
         if (w->next_rev <= s->hub->fanned) {
             w->next_rev = s->hub->fanned + 1;
@@ -88,7 +88,7 @@ static void merge(struct watch_group *g)
     }
 }
 
-/* All that went through this group's queue stays valid; from here on it gets what the fan-out gets. */
+/* Hands a group that has caught up back to the fan-out. Its queued items stay valid. */
 static void make_live(struct watch_group *g)
 {
     struct watch_hub *h = g->stream->hub;
@@ -97,7 +97,7 @@ static void make_live(struct watch_group *g)
     watch_group_count(g, false, g->count);
     list_remove(&g->lag);
     g->sweep = 0;
-    g->open = NULL; /* what comes next stands behind progress responses that may come now */
+    g->open = NULL; /* new events need a new item, queued after any progress response */
     g->state = WATCH_LIVE;
     to_index(g, &h->live);
     watch_group_link(g);
@@ -106,7 +106,7 @@ static void make_live(struct watch_group *g)
 
 /* --- the sweep ---------------------------------------------------------------------------------------------------- */
 
-/* A group may lag below where some of its watchers begin: those are not concerned. false = none was. */
+/* Moves out the watchers that start at or after the compacted revision, to spare them. False if none is left. */
 static bool keep_later_watchers(struct watch_group *g, int64_t compact_rev)
 {
     size_t left = g->count;
@@ -115,7 +115,7 @@ static bool keep_later_watchers(struct watch_group *g, int64_t compact_rev)
         struct watcher *w = container_of(node, struct watcher, in_group);
         if (w->next_rev >= compact_rev) {
             left--;
-            watcher_move(w); /* the last one takes the group with it */
+            watcher_move(w); /* moving the last watcher frees the group */
         }
         if (left == 0) {
             return false;
@@ -124,7 +124,7 @@ static bool keep_later_watchers(struct watch_group *g, int64_t compact_rev)
     return true;
 }
 
-/* What is queued for the group is delivered before: a progress response behind it has promised it. */
+/* The group's queued events are still delivered first, because a queued progress response may have promised them. */
 static void cancel_compacted(struct watch_group *g, int64_t compact_rev)
 {
     list_remove(&g->lag);
@@ -145,7 +145,7 @@ static void drop_partial(struct watch_hub *h)
     }
 }
 
-/* Groups of the sweep back into the waiting list, at the position that it reached. */
+/* Returns the sweep's groups to the waiting list, at the position that the sweep reached. */
 static void sweep_stop(struct watch_hub *h)
 {
     list_each(node, &h->sweeping)
@@ -166,7 +166,7 @@ static void sweep_stop(struct watch_hub *h)
     h->sweep.gathered = 0;
 }
 
-/* In the middle of a revision: what was queued of it is taken back. */
+/* Stops the sweep in the middle of a revision, and removes that revision's queued events. */
 static void sweep_abort(struct watch_hub *h)
 {
     list_each(node, &h->sweeping)
@@ -183,7 +183,7 @@ static void sweep_abort(struct watch_hub *h)
     sweep_stop(h);
 }
 
-/* Takes waiting groups into the next sweep, in slices; with the last of them it begins, at the lowest position. */
+/* Adds waiting groups to the next sweep, in slices. After the last, the sweep starts at their lowest position. */
 static void sweep_gather(struct watch_hub *h)
 {
     struct watch_sweep *s = &h->sweep;
@@ -214,7 +214,7 @@ static void sweep_gather(struct watch_hub *h)
     }
 }
 
-/* Offers one event to the sweep's groups. The batch is made when the first of them wants it (history). */
+/* Offers one event to the sweep's groups, and returns whether any wants it. With batch NULL, it only finds that out. */
 static bool offer_targets(struct watch_hub *h, int64_t rev, struct watch_batch *batch, uint32_t event)
 {
     bool wanted = false;
@@ -273,7 +273,7 @@ static bool visit_row(void *arg, int64_t main, int64_t sub, bool tombstone, stru
     return h->sweep.work < h->sweep.budget;
 }
 
-/* Rows up to the ring's begin. false = the source has to fetch them first. */
+/* Reads history up to the ring's first revision. False if the source has to wait. */
 static bool sweep_history(struct watch_hub *h)
 {
     struct watch_sweep *s = &h->sweep;
@@ -290,7 +290,7 @@ static bool sweep_history(struct watch_hub *h)
     return !h->source_waits;
 }
 
-/* One batch of the ring, or as much of it as the budget allows. It stays ours even if the ring drops it meanwhile. */
+/* Offers one batch of the ring, as far as the budget allows. A reference keeps the batch even if the ring drops it. */
 static void sweep_ring(struct watch_hub *h)
 {
     struct watch_sweep *s = &h->sweep;
@@ -337,7 +337,7 @@ size_t watch_sweep_step(struct watch_hub *h, size_t budget)
             }
             sweep_gather(h);
         } else if (list_empty(&h->sweeping)) {
-            sweep_stop(h); /* all rejoined, parked or gone */
+            sweep_stop(h); /* every group has rejoined, parked or been removed */
             seal_partial(h);
         } else if (s->ring != NULL || (s->at.main >= h->ring.first && s->at.main <= h->fanned)) {
             seal_partial(h);
@@ -345,16 +345,16 @@ size_t watch_sweep_step(struct watch_hub *h, size_t budget)
         } else if (s->at.main > h->fanned) {
             seal_partial(h);
             if (h->fan.batch != NULL) {
-                break; /* in the middle of a batch: after it */
+                break; /* rejoin only after the fan-out has finished its batch */
             }
             sweep_rejoin(h);
         } else if (s->at.main < oldest_readable(h)) {
-            sweep_abort(h); /* those below are cancelled when the next sweep begins */
+            sweep_abort(h); /* the next sweep cancels the groups whose history is compacted */
         } else if (!sweep_history(h)) {
             break;
         }
     }
-    if (s->partial == NULL && s->ring == NULL) { /* else what was touched may not be pulled yet */
+    if (s->partial == NULL && s->ring == NULL) { /* items of an unfinished batch cannot be pulled yet */
         watch_flush_touched(h, WATCH_BY_SWEEP);
     }
     return s->work;
@@ -399,15 +399,15 @@ static bool any_needs_history(const struct watch_hub *h, const struct list *grou
     return false;
 }
 
-/* A stream that had nothing to send for a long time is not stalled: the time counts from when it got something. */
+/* The time counts from the later of the last pull and the last wake-up, so that a long idle time is not a stall. */
 static bool is_stalled(const struct watch_stream *s)
 {
     uint64_t since_ms = s->pulled_ms > s->woken_ms ? s->pulled_ms : s->woken_ms;
     return !s->idle && s->hub->now_ms >= since_ms + STALLED_MS;
 }
 
-/* Has a group yet to read one of the revisions from kept_from to kept_to? A group is parked only while its stream holds
- * events, so by_pull has all streams that matter. */
+/* Does any group still need a revision from kept_from to kept_to? A group is parked only while its stream holds events,
+ * so by_pull has all streams that matter. */
 static bool history_is_needed(const struct watch_hub *h)
 {
     bool swept = h->sweep.active && h->sweep.at.main > h->kept_to;
@@ -444,11 +444,11 @@ bool watch_holds_compaction(struct watch_hub *h, int64_t revision)
     return false;
 }
 
-/* --- giving memory back ------------------------------------------------------------------------------------------- */
+/* --- eviction ----------------------------------------------------------------------------------------------------- */
 
-/* Takes the events out of a stream's queue that were not begun; their groups lag from the first of them on. Progress
- * responses behind them would come too early then, so they go too. A stream that is being read keeps its first item, so
- * that it gets on however short memory is. */
+/* Removes the unstarted events from a stream's queue, and makes their groups lag from the first removed revision.
+ * Progress responses after them would be premature, so they are removed too. A stream that is being read keeps its
+ * first item, so that it makes progress even when memory is short. */
 static void rewind_stream(struct watch_stream *s)
 {
     struct watch_hub *h = s->hub;
@@ -458,7 +458,7 @@ static void rewind_stream(struct watch_stream *s)
         at = &(*at)->next;
     }
     if (*at != NULL && (s->cursor != NULL || h->now_ms < s->pulled_ms + STALLED_MS)) {
-        (*at)->group->open = NULL; /* it must not grow any more */
+        (*at)->group->open = NULL; /* the kept item must not grow */
         at = &(*at)->next;
     }
     while ((item = *at) != NULL) {
@@ -477,8 +477,8 @@ static void rewind_stream(struct watch_stream *s)
     s->tail = at;
 }
 
-/* Streams that nobody pulls keep old batches alive that the ring has long let go. Above the limit the ones longest
- * without a pull give theirs back. Only between two batches: an item under construction stays. */
+/* A stream that is not pulled keeps batches alive after the ring has dropped them. Above the memory limit, the least
+ * recently pulled streams release theirs. This runs only between batches, when no item is half built. */
 void watch_evict(struct watch_hub *h)
 {
     if (h->fan.batch != NULL || h->sweep.partial != NULL || h->sweep.ring != NULL) {

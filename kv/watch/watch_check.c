@@ -13,7 +13,7 @@ static void check_ring(const struct watch_hub *h)
     CHECK(h->fan.batch == NULL || h->fan.batch->rev == h->fanned + 1);
 }
 
-/* What a stream has to send costs it what the items in its queue cost. */
+/* A stream's costs equal the sums over its queued items. */
 static size_t check_queue(const struct watch_stream *s)
 {
     size_t events = 0, control = 0, pending = 0;

@@ -6,7 +6,7 @@
 /* Tags of WatchResponse.events, Event.type, Event.kv, Event.prev_kv, KeyValue.key, KeyValue.mod_revision. */
 enum { TAG_EVENTS = 0x5a, TAG_TYPE = 0x08, TAG_KV = 0x12, TAG_PREV_KV = 0x1a, TAG_KEY = 0x0a, TAG_MOD = 0x18 };
 
-/* The first block fits its event, as most revisions have one; later ones grow. */
+/* The first block fits exactly one event, because most revisions have only one. Later blocks grow in size. */
 #define SECOND_BLOCK ((size_t)4096)
 #define LARGEST_BLOCK ((size_t)256 * 1024)
 
@@ -79,7 +79,7 @@ static struct watch_event *add_event(struct watch_batch *b)
     return e;
 }
 
-/* Room for len bytes in one block; *offset says where. */
+/* Reserves `len` contiguous bytes. Returns their block, and their position in *offset. */
 static struct shared *reserve(struct watch_batch *b, size_t len, size_t *offset)
 {
     struct shared *last = b->block_count == 0 ? NULL : b->blocks[b->block_count - 1];
@@ -118,7 +118,7 @@ static void set_prev(struct watch_batch *b, struct watch_event *e, struct bytes 
     account(b, sizeof *e->prev + e->prev->len);
 }
 
-/* Writes head, type and the kv field's head; returns where the kv's bytes go, and their offset in the block. */
+/* Writes the event up to the kv field's length. Returns the address and block offset for the kv's bytes. */
 static uint8_t *begin_event(struct watch_batch *b, struct watch_event *e, size_t kv_len, size_t *kv_offset)
 {
     size_t type_len = e->is_delete ? 2 : 0;
@@ -185,7 +185,7 @@ void watch_event_want_prev(struct watch_batch *b, struct watch_event *e)
     }
     const struct watch_source *source = &b->hub->config.source;
     struct buffer row = {0};
-    e->prev_state = WATCH_PREV_ABSENT; /* also when it is compacted away */
+    e->prev_state = WATCH_PREV_ABSENT; /* also if the previous revision is compacted */
     if (source->key_at(source->arg, watch_event_key(e), b->rev - 1, &row) == 0) {
         set_prev(b, e, buffer_bytes(&row));
         b->hub->looked_up += row.len;
@@ -193,7 +193,7 @@ void watch_event_want_prev(struct watch_batch *b, struct watch_event *e)
     buffer_free(&row);
 }
 
-/* Reads KeyValue's fields 1 (key), 2 (create_revision), 3 (mod_revision), which stand in front in ascending order. */
+/* Reads KeyValue's fields 1 (key), 2 (create_revision) and 3 (mod_revision), which come first and in this order. */
 bool watch_row_key(struct bytes row, struct bytes *key, bool *created)
 {
     uint64_t numbers[2] = {0}, len;

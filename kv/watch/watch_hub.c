@@ -94,7 +94,7 @@ void watch_set_term(struct watch_hub *h, uint64_t term)
 
 /* --- publishing --------------------------------------------------------------------------------------------------- */
 
-/* Nobody watches: whatever waits is for nobody. History has it all for those who come later. */
+/* Without watchers, the backlog can be discarded. Later watchers read those revisions from history. */
 static void skip_backlog(struct watch_hub *h)
 {
     fan_release(h);
@@ -144,7 +144,7 @@ void watch_publish_end(struct watch_hub *h)
     CHECK(h->publishing, "nothing is being published");
     h->publishing = false;
     h->published++;
-    if (h->open == NULL) { /* who came since the begin was made a laggard: watch_create */
+    if (h->open == NULL) { /* a watcher created during this revision lags, and reads it from history */
         h->fanned = h->published;
         h->ring.first = h->published + 1;
         return;
@@ -159,7 +159,7 @@ void watch_publish_end(struct watch_hub *h)
 
 /* --- fan-out ------------------------------------------------------------------------------------------------------ */
 
-/* A catch-up response holds at most so much; it ends between two revisions. */
+/* Limits of a catch-up response, which always ends at a revision boundary. */
 #define CATCH_UP_REVISIONS 1000
 #define CATCH_UP_BYTES (256 * 1024)
 
@@ -169,8 +169,8 @@ static bool may_grow(const struct watch_item *item, int by)
            item->cost < CATCH_UP_BYTES;
 }
 
-/* Puts one event of a batch into the queue of the group's stream, or parks the group at this revision if the stream has
- * enough. A revision whose first event was queued is queued whole. */
+/* Queues one event for the group, or parks the group at this revision if its stream's buffer is full. Once the first
+ * event of a revision is queued, all of them are. */
 void watch_offer(struct watch_group *g, struct watch_batch *batch, uint32_t event, int by)
 {
     struct watch_stream *s = g->stream;
@@ -200,7 +200,7 @@ void watch_offer(struct watch_group *g, struct watch_batch *batch, uint32_t even
     watch_touch(s, by);
 }
 
-/* So many bytes of a row that is read for its event cost as much as a watcher that is touched. */
+/* Reading this many bytes of prev_kv costs one unit of budget. */
 #define LOOK_UP_BYTES 128
 
 size_t watch_look_up_work(struct watch_hub *h)
@@ -234,8 +234,8 @@ static void fan_finish(struct watch_hub *h)
     trim_ring(h);
 }
 
-/* Offers the events of the next batch to live groups. Returns the work done; stops between two batches while laggards
- * rejoin, as they must not miss the start of one. */
+/* Offers the events of the next batches to the live groups, and returns the budget used. It pauses between two batches
+ * while lagging groups rejoin, so that they do not miss the start of a batch. */
 static size_t fan_step(struct watch_hub *h, size_t budget)
 {
     struct watch_fan *f = &h->fan;
@@ -261,7 +261,7 @@ static size_t fan_step(struct watch_hub *h, size_t budget)
             f->group = f->target < f->targets.count ? f->targets.at[f->target]->groups.next : NULL;
         } else {
             struct watch_group *g = container_of(f->group, struct watch_group, in_target);
-            f->group = f->group->next; /* before the offer, which may take g out */
+            f->group = f->group->next; /* advance first, because the offer may unlink g */
             watch_offer(g, f->batch, f->event, WATCH_BY_FAN);
             work += watch_look_up_work(h);
         }
@@ -278,7 +278,7 @@ bool watch_step(struct watch_hub *h, uint64_t now_ms, size_t budget)
     size_t done = fan_step(h, budget);
     watch_progress_step(h);
     watch_prompt_step(h);
-    /* Laggards get a share even when the fan-out could use all of it. */
+    /* Unsynced watchers get a share of the budget even if the fan-out could use all of it. */
     size_t left = budget > done ? budget - done : 0;
     size_t rest = left > budget / 4 ? left : budget / 4 + 1;
     size_t swept = watch_sweep_step(h, rest);
@@ -316,7 +316,7 @@ void watch_source_ready(struct watch_hub *h)
     h->source_waits = false;
 }
 
-/* The watchers of [key, end) go on from history. What was published goes out first. */
+/* Finishes the fan-out, and then makes the watchers of [key, end) continue from history. */
 static void leave_ring(struct watch_hub *h, int64_t published, struct bytes key, struct bytes end)
 {
     while (h->fanned < h->published) {
@@ -333,7 +333,7 @@ static void leave_ring(struct watch_hub *h, int64_t published, struct bytes key,
 void watch_restore(struct watch_hub *h)
 {
     CHECK(!h->publishing, "the store is replaced while a revision is published");
-    /* What was published is true in the new store as well. */
+    /* The published events are committed, so they are valid in the new store too. */
     leave_ring(h, watch_now(h), (struct bytes){0}, (struct bytes){0});
     h->kept_from = h->kept_to = 0;
 }

@@ -1,23 +1,22 @@
-/* What the files of the watch hub share; nobody else includes it.
+/* Internal declarations shared by the files of the watch hub.
  *
- *   watch_event.c    batches: the encoded events of one revision; the ring of recent ones
- *   watch_index.c    who watches a key: a hash for single keys, an interval tree for ranges
- *   watch_hub.c      publishing, fan-out in slices, the order of work
- *   watch_catchup.c  laggards: parking, the sweep through history and ring, rejoining, giving memory back
- *   watch_stream.c   streams and watchers: create, cancel, close, progress
- *   watch_prompt.c   progress notifications that follow a progress request
- *   watch_queue.c    a stream's queue of what is to be sent
- *   watch_pull.c     encoding responses when they are pulled
+ *     watch_event.c    batches: the encoded events of one revision; the ring of recent ones
+ *     watch_index.c    finds a key's watchers: a hash table for single keys, an interval tree for ranges
+ *     watch_hub.c      publishing, fan-out in slices, the order of work
+ *     watch_catchup.c  unsynced watchers: parking, the sweep through history and ring, rejoining, eviction
+ *     watch_stream.c   streams and watchers: create, cancel, close, progress
+ *     watch_prompt.c   progress notifications that follow a progress request
+ *     watch_queue.c    a stream's send queue
+ *     watch_pull.c     encoding responses when they are pulled
  *
- * Watchers of one stream on the same range form a group: the unit of fan-out, of queueing and of lagging. An item in a
- * stream's queue says "these events of these batches are for this group"; the group's watchers get their responses when
- * the item is pulled. So an event for 10,000 watchers on 100 streams costs 100 items, and 10,000 response heads written
- * one behind the other.
+ * The watchers of one stream on the same range form a group, which is the unit of fan-out, queueing and lagging. An
+ * item in a stream's queue lists events for one group, and the group's watchers get their responses when the item is
+ * pulled. So an event for 10,000 watchers on 100 streams costs 100 items, plus 10,000 response headers.
  *
- * Why order holds. A stream's queue is first in, first out, and only two writers put events into it: the fan-out for
- * live groups, one revision after the other, and the sweep for lagging ones, likewise. A group is either live or
- * lagging; it becomes lagging at the revision the fan-out could not queue, and live in the turn in which the sweep has
- * reached the fan-out's position, between two batches. A watcher skips what is below its own next_rev. */
+ * Events stay in order because a stream's queue is first in, first out, and has only two writers, which both go in
+ * revision order: the fan-out for live (synced) groups, and the sweep for lagging ones. A group starts to lag at the
+ * revision that the fan-out could not queue. It becomes live again when the sweep reaches the fan-out's position,
+ * between two batches. A watcher skips events below its own next_rev. */
 #ifndef KV_WATCH_WATCH_IMPL_H
 #define KV_WATCH_WATCH_IMPL_H
 
@@ -32,10 +31,10 @@
 
 enum watch_prev { WATCH_PREV_UNKNOWN, WATCH_PREV_ABSENT, WATCH_PREV_THERE };
 
-/* One event, encoded as the field `events` of WatchResponse: head (tag, length), then the body (type, kv). With prev_kv
- * the head is written anew and the field prev_kv follows the body. */
+/* One event, encoded as the field `events` of WatchResponse: a head (tag, length) and a body (type, kv). With prev_kv,
+ * a new head is written and the field prev_kv follows the body. */
 struct watch_event {
-    struct shared *block; /* the batch's */
+    struct shared *block; /* owned by the batch */
     struct shared *prev;  /* the encoded field prev_kv; NULL unless WATCH_PREV_THERE */
     uint32_t offset;      /* of the head in the block */
     uint32_t body_len;
@@ -51,16 +50,16 @@ struct watch_batch {
     int64_t rev;
     unsigned refs;
     bool in_ring;
-    bool sealed; /* all of the revision's items are in the queues: they may be pulled */
+    bool sealed; /* the revision is completely queued, so its items may be pulled */
     uint32_t count, capacity;
-    struct watch_event *events; /* &one while there is one */
+    struct watch_event *events; /* points to `one` while there is a single event */
     struct watch_event one;
     struct shared **blocks;
     struct shared *one_block;
     uint32_t block_count, block_capacity;
-    size_t block_used;      /* bytes of the newest block */
+    size_t block_used;      /* bytes used in the newest block */
     size_t bytes;           /* memory that it holds */
-    size_t published_bytes; /* memory that it held when it was published: its part of the hub's backlog */
+    size_t published_bytes; /* `bytes` when it was published, which counts in the hub's backlog */
 };
 
 struct watch_batch *watch_batch_new(struct watch_hub *h, int64_t rev);
@@ -68,9 +67,9 @@ struct watch_batch *watch_batch_ref(struct watch_batch *b);
 void watch_batch_unref(struct watch_batch *b);
 void watch_batch_put(struct watch_batch *b, struct bytes key, struct bytes kv, bool created, struct bytes prev);
 void watch_batch_delete(struct watch_batch *b, struct bytes key, struct bytes prev);
-/* Looks the previous value up if nobody has yet. */
+/* Looks up the event's prev_kv, unless that was already done. */
 void watch_event_want_prev(struct watch_batch *b, struct watch_event *e);
-/* Key and creation out of a row of the table key; false = unreadable. */
+/* Extracts the key from a record of table `key`, and whether this put created it. False if the record is malformed. */
 bool watch_row_key(struct bytes row, struct bytes *key, bool *created);
 
 static inline struct bytes watch_event_key(const struct watch_event *e)
@@ -82,27 +81,27 @@ static inline size_t watch_event_len(const struct watch_event *e)
     return (size_t)e->head_len + e->body_len;
 }
 
-/* Batches of the revisions [first, first + count), without a hole. */
+/* The batches of the consecutive revisions [first, first + count). */
 struct watch_ring {
     struct watch_batch **slots;
     size_t mask, head, count;
     int64_t first;
     size_t bytes;
 };
-void watch_ring_push(struct watch_ring *r, struct watch_batch *b); /* takes the reference over */
-void watch_ring_drop(struct watch_ring *r);                        /* the oldest */
+void watch_ring_push(struct watch_ring *r, struct watch_batch *b); /* consumes the reference */
+void watch_ring_drop(struct watch_ring *r);                        /* removes the oldest batch */
 void watch_ring_clear(struct watch_ring *r, int64_t next);
 struct watch_batch *watch_ring_get(const struct watch_ring *r, int64_t rev);
 
-/* --- who watches what --------------------------------------------------------------------------------------------- */
+/* --- the index of watched keys ------------------------------------------------------------------------------------ */
 
-/* One key or range that somebody watches. */
+/* A watched key or range. */
 struct watch_target {
     struct keymap_node by_key;                  /* single keys */
-    struct watch_target *left, *right, *widest; /* ranges: a treap ordered by (key, end); widest end of the subtree */
+    struct watch_target *left, *right, *widest; /* ranges: a treap by (key, end); widest has the subtree's last end */
     uint64_t priority;
     struct list groups;
-    unsigned pins; /* groups that hold it; the fan-out stands on it */
+    unsigned pins; /* references from groups and from the running fan-out */
     bool single, unbounded;
     struct bytes key, end;
     uint8_t storage[];
@@ -121,11 +120,11 @@ struct watch_targets {
 
 void watch_index_init(struct watch_index *x, uint64_t seed);
 void watch_index_free(struct watch_index *x);
-/* The target of this range, made if there is none. end.len == 0 and !unbounded: a single key. */
+/* Finds or creates the target for this range. end.len == 0 and !unbounded: a single key. */
 struct watch_target *watch_index_target(struct watch_index *x, struct bytes key, struct bytes end, bool unbounded);
 /* Appends all targets that contain the key. */
 void watch_index_match(const struct watch_index *x, struct bytes key, struct watch_targets *out);
-/* Frees the target if nothing holds it any more. */
+/* Frees the target if it has no pins left. */
 void watch_index_release(struct watch_index *x, struct watch_target *t);
 
 /* --- groups, watchers, streams ------------------------------------------------------------------------------------ */
@@ -136,37 +135,36 @@ struct watch_group {
     struct watch_target *target; /* in `index`; NULL when dead */
     struct watch_index *index;   /* the hub's live or lag index */
     struct list in_target;
-    struct list lag; /* lagging: in the hub's `waiting` or `sweeping`, or in its stream's `parked` */
+    struct list lag; /* while lagging: in the hub's `waiting` or `sweeping`, or its stream's `parked` */
     struct watch_stream *stream;
     struct list watchers;
     size_t count, want_prev;
-    int64_t from; /* no watcher wants anything below it */
+    int64_t from; /* the lowest revision that any of its watchers wants */
     enum watch_group_state state;
-    uint64_t sweep;   /* number of the sweep it takes part in; 0 = none */
-    uint64_t evicted; /* number of the eviction that rewound it last */
-    int64_t next_rev; /* lagging: first revision that is not in the queue (in a sweep: or where the sweep stands) */
-    struct watch_item *open; /* newest item of the queue that may still grow */
-    size_t items;            /* in the stream's queue */
-    bool compacted;          /* its cancelling stands in the queue */
+    uint64_t sweep;          /* number of the sweep it takes part in; 0 = none */
+    uint64_t evicted;        /* number of the last eviction that made it lag */
+    int64_t next_rev;        /* while lagging: the first revision not yet queued; a sweep may be further */
+    struct watch_item *open; /* its newest queued item, if that can still take events */
+    size_t items;            /* number of its items in the stream's queue */
+    bool compacted;          /* a WATCH_ITEM_COMPACTED for it is queued */
 };
 
 struct watcher {
     struct keymap_node by_id;
     uint8_t id_key[16]; /* stream serial, watch id */
     struct list in_group, in_stream, in_progress;
-    struct watch_group *group; /* NULL: cancelled by compaction, only its id is kept (watch_stream.ended) */
+    struct watch_group *group; /* NULL after a compaction canceled it (watch_stream.ended) */
     int64_t id;
-    uint64_t serial;          /* ids come back */
-    int64_t start;            /* as asked for; 0 = from now on */
-    int64_t next_rev;         /* below it nothing is for this watcher */
-    int64_t told;             /* the highest revision that a response told it was complete */
-    uint64_t progress_number; /* the stream's when it was created */
+    uint64_t serial;          /* unique, unlike ids, which can be reused */
+    int64_t start;            /* the requested start revision; 0 = from now on */
+    int64_t next_rev;         /* it skips events below this revision */
+    int64_t told;             /* its responses so far are complete up to this revision */
+    uint64_t progress_number; /* the stream's progress_number when this watcher was created */
     bool prev_kv, no_put, no_delete, fragment, progress;
     bool progress_due; /* no events since the last tick */
 };
 
-/* PROGRESS_ALL is told under the id -1, which a client may also have given to a watcher: the id does not tell them
- * apart. */
+/* PROGRESS_ALL is sent with the id -1. It needs its own kind, because a client may also give that id to a watcher. */
 enum watch_item_kind {
     WATCH_ITEM_BYTES,
     WATCH_ITEM_PROGRESS,
@@ -177,7 +175,7 @@ enum watch_item_kind {
 
 /* A run of events of one batch. */
 struct watch_segment {
-    struct watch_batch *batch; /* a reference */
+    struct watch_batch *batch; /* holds a reference */
     uint32_t first, count;
 };
 
@@ -185,19 +183,19 @@ struct watch_item {
     struct watch_item *next;
     enum watch_item_kind kind;
     size_t cost;
-    /* BYTES: an encoded message; in `small` if it fits, as all without a reason do */
+    /* BYTES: an encoded message. It is in `small` if it fits, as any without a cancel reason does. */
     uint8_t *data;
     size_t len;
     uint8_t small[80];
     int64_t watch_id; /* PROGRESS */
-    uint64_t number;  /* PROGRESS: the watcher's serial; PROGRESS_ALL: counts them */
+    uint64_t number;  /* PROGRESS: the watcher's serial; PROGRESS_ALL: its sequence number */
     int64_t rev;      /* PROGRESS, PROGRESS_ALL, EVENTS: header.revision; COMPACTED: the compacted revision */
-    /* EVENTS, COMPACTED: all watchers of the group are cancelled when it is pulled */
+    /* EVENTS and COMPACTED. Pulling a COMPACTED item cancels all watchers of its group. */
     struct watch_group *group;
     struct watch_segment one, *segments;
     uint32_t segment_count, segment_capacity, revisions;
     bool catch_up;
-    bool prompt; /* PROGRESS: dropped if events have brought the watcher to its revision */
+    bool prompt; /* a prompt PROGRESS, which is dropped if events have reached its revision */
 };
 
 struct watch_stream {
@@ -205,26 +203,26 @@ struct watch_stream {
     void *arg;
     uint64_t serial;
     struct list all;        /* in the hub's streams or closing */
-    struct list touched[2]; /* has something new: from the fan-out, from the sweep */
-    struct list by_pull;    /* streams that hold events, the one longest without a pull first */
+    struct list touched[2]; /* linked when the fan-out (0) or the sweep (1) has queued events */
+    struct list by_pull;    /* in the hub's list of streams with events, least recently pulled first */
     struct list watchers, progress_watchers, parked;
-    /* Watchers that compaction cancelled (their group is NULL). As in etcd their ids stay taken, and no progress is
-     * told on request, until the client cancels them; Go's client does that by itself. */
+    /* Watchers that a compaction canceled (their group is NULL). As in etcd, their ids stay taken and progress requests
+     * get no response until the client cancels them. Go's client does that automatically. */
     struct list ended;
     size_t ended_count;
     struct list progress_wait;
     int64_t progress_wanted; /* a progress request waits for the fan-out to reach this */
     size_t watcher_count, lagging_count;
     int64_t next_id;
-    int64_t last_asked, last_start; /* the highest start of any watcher: as asked for, as it came out */
+    int64_t last_asked, last_start; /* the highest start revision of any watcher: requested, and effective */
     struct watch_item *head, **tail;
     size_t cost, control_cost;
     uint64_t pulled_ms;             /* the last pull */
     uint64_t woken_ms;              /* the last call of `ready` */
-    struct list *cursor;            /* the head item's next watcher (its in_group node); NULL = not begun */
-    struct watch_group *last_group; /* of the newest watcher: the next one often watches the same */
-    uint64_t progress_number;       /* counts the progress responses for the whole stream that were queued */
-    uint64_t told_number;           /* the number of the last of them that was pulled; `told` is its revision */
+    struct list *cursor;            /* in_group node of the next watcher for the head item; NULL = not started */
+    struct watch_group *last_group; /* the newest watcher's group, which the next one often shares */
+    uint64_t progress_number;       /* number of PROGRESS_ALL items queued so far */
+    uint64_t told_number;           /* number of the last one that was pulled; `told` is its revision */
     int64_t told;
     struct heap_node progress_due;
     uint64_t progress_interval_ms;
@@ -244,21 +242,21 @@ enum { WATCH_BY_FAN, WATCH_BY_SWEEP };
 struct watch_fan {
     struct watch_batch *batch; /* NULL = between two batches */
     uint32_t event;
-    struct watch_targets targets; /* pinned: those that the event matches */
+    struct watch_targets targets; /* the targets that match the event, pinned */
     size_t target;
-    struct list *group; /* next to be offered the event: an in_target node */
+    struct list *group; /* in_target node of the next group to get the event */
 };
 
 struct watch_sweep {
     uint64_t number;
     bool active, rejoining;
-    size_t gathered; /* groups taken in so far, while it is not yet active */
+    size_t gathered; /* groups added so far, before the sweep becomes active */
     struct watch_position at;
-    struct watch_batch *partial; /* read from history: the revision may go on */
-    struct watch_batch *ring;    /* under way, from the ring */
+    struct watch_batch *partial; /* built from history; more events of its revision may follow */
+    struct watch_batch *ring;    /* the batch from the ring that is being offered */
     uint32_t ring_event;
     struct watch_targets targets;
-    size_t work, budget; /* of the slice */
+    size_t work, budget; /* for the current slice */
 };
 
 struct watch_hub {
@@ -272,27 +270,27 @@ struct watch_hub {
     size_t watchers, slow_watchers, stream_count;
     uint64_t delivered, pending;
     int64_t published, fanned;
-    size_t backlog;           /* bytes of the batches in between */
+    size_t backlog;           /* bytes of the batches that are published but not fanned out */
     struct watch_batch *open; /* being published */
     bool publishing;
     struct watch_ring ring;
     size_t held;      /* bytes of all batches */
-    size_t looked_up; /* bytes of previous pairs, not counted as work yet: watch_look_up_work */
+    size_t looked_up; /* bytes of prev_kv read since the last watch_look_up_work */
     struct watch_fan fan;
     struct watch_sweep sweep;
     struct list waiting, sweeping;
     bool source_waits;
-    /* The first and last revision of watch_publish_later that watchers may still have to read; 0 = none. The store has
-     * all rows from kept_from on, whatever its compacted revision is. */
+    /* The first and last revision of watch_publish_later that watchers may still have to read; 0 = none. The store
+     * keeps all records from kept_from on, even below its compacted revision. */
     int64_t kept_from, kept_to;
     struct list touched[2], by_pull, progress_wait;
     struct heap progress;
     struct {
-        struct list streams; /* those that asked for progress recently */
+        struct list streams; /* streams that requested progress recently */
         uint64_t next_ms;    /* the earliest time of the next round */
         int64_t rev;         /* `fanned` at the last round */
         int64_t wanted;      /* the highest revision that a client may be waiting for */
-        bool retry;          /* a round is needed even if the revision stays */
+        bool retry;          /* a round is needed even without a new revision */
     } prompt;
     uint64_t evictions;
     struct watch_item *free_items; /* kept for reuse, up to a limit */
@@ -306,10 +304,10 @@ static inline int64_t watch_now(const struct watch_hub *h)
 
 /* watch_queue.c */
 struct watch_item *watch_item_new(struct watch_stream *s, enum watch_item_kind kind);
-void watch_item_pop(struct watch_stream *s);                                             /* frees the head */
-void watch_item_free(struct watch_stream *s, struct watch_item *item);                   /* it is out of the queue */
-void watch_item_add(struct watch_item *item, struct watch_batch *batch, uint32_t event); /* one more event */
-/* Takes the last events out again if they are of this batch; the item may be empty afterwards. */
+void watch_item_pop(struct watch_stream *s);                           /* frees the head */
+void watch_item_free(struct watch_stream *s, struct watch_item *item); /* the item must be unlinked already */
+void watch_item_add(struct watch_item *item, struct watch_batch *batch, uint32_t event); /* appends an event */
+/* Removes the item's last events if they belong to this batch. That may leave the item empty. */
 void watch_item_take_back(struct watch_item *item, const struct watch_batch *batch);
 static inline const struct watch_batch *watch_item_last(const struct watch_item *item)
 {
@@ -321,40 +319,40 @@ void watch_flush_touched(struct watch_hub *h, int by);
 /* Encodes ResponseHeader as field 1 of a message; at most WATCH_HEADER_BYTES. */
 #define WATCH_HEADER_BYTES 46
 size_t watch_encode_header(const struct watch_hub *h, int64_t rev, uint8_t *out);
-/* A control response: fields of WatchResponse; reason may be NULL, header_rev 0 = a header without one. */
+/* The fields of a WatchResponse without events. reason may be NULL; header_rev 0 omits the header's revision. */
 struct watch_control {
     int64_t watch_id, header_rev, compact_rev;
     bool created, canceled;
     const char *reason;
 };
-/* With gRPC's prefix. */
+/* Encodes the response with gRPC's prefix, and returns its length. */
 size_t watch_encode_control(const struct watch_hub *h, const struct watch_control *control, uint8_t *out);
-#define WATCH_CONTROL_BYTES (5 + WATCH_HEADER_BYTES + 48) /* and the reason */
+#define WATCH_CONTROL_BYTES (5 + WATCH_HEADER_BYTES + 48) /* plus the reason's length */
 void watch_answer(struct watch_stream *s, struct watch_control control);
 /* watch_hub.c */
 void watch_offer(struct watch_group *g, struct watch_batch *batch, uint32_t event, int by);
-/* What looking previous pairs up since the last call costs, in touches. */
+/* The budget that prev_kv lookups have used since the last call. */
 size_t watch_look_up_work(struct watch_hub *h);
 
 /* watch_stream.c */
-/* A group holds its target; it is found there only while it is linked: live groups, and lagging ones in a sweep. */
+/* A group always pins its target. It gets the target's events only while it is linked: when live, or in a sweep. */
 void watch_group_place(struct watch_group *g, struct watch_index *index, struct watch_target *target);
 void watch_group_link(struct watch_group *g);
 void watch_group_unlink(struct watch_group *g);
-void watch_group_leave_index(struct watch_group *g); /* its target may be gone afterwards */
-/* A group's watchers become (lagging) or cease to be laggards. */
+void watch_group_leave_index(struct watch_group *g); /* may free its target */
+/* Adds `count` watchers to the counts of unsynced watchers, or subtracts them if !lagging. */
 void watch_group_count(const struct watch_group *g, bool lagging, size_t count);
 void watch_group_add(struct watch_group *g, struct watcher *w);
-/* Takes the watcher out; a group without watchers dies, and is freed when nothing in the queue names it. */
+/* Removes the watcher. A group without watchers becomes WATCH_DEAD, and is freed once no queued item refers to it. */
 void watch_group_drop(struct watch_group *g, struct watcher *w);
-/* Into another group of the same range, by where the watcher stands. */
+/* Moves the watcher to the group that suits its next_rev, on the same range. */
 void watcher_move(struct watcher *w);
 void watcher_remove(struct watcher *w);
-void watcher_end(struct watcher *w); /* cancelled by compaction: its id stays known until the client cancels it */
+void watcher_end(struct watcher *w); /* after a compaction; its id stays taken until the client cancels it */
 struct watcher *watcher_find(const struct watch_stream *s, int64_t id);
 /* Frees closed streams; true = more to do. */
 bool watch_close_step(struct watch_hub *h, size_t *budget);
-void watch_progress_step(struct watch_hub *h); /* answers progress requests that waited for the fan-out */
+void watch_progress_step(struct watch_hub *h); /* responds to progress requests that waited for the fan-out */
 void watch_progress_due(struct watch_hub *h, uint64_t now_ms); /* periodic notifications */
 /* Queues a progress response at `fanned` and wakes the stream. */
 struct watch_item *watch_queue_progress(struct watch_stream *s, enum watch_item_kind kind, int64_t id, uint64_t number);
@@ -367,10 +365,10 @@ uint64_t watch_prompt_deadline(const struct watch_hub *h);
 /* watch_catchup.c */
 void watch_park(struct watch_group *g, int64_t rev);
 void watch_unpark(struct watch_stream *s);
-size_t watch_sweep_step(struct watch_hub *h, size_t budget); /* work done */
+size_t watch_sweep_step(struct watch_hub *h, size_t budget); /* returns the budget used */
 void watch_evict(struct watch_hub *h);
-/* The sweep's groups, and the live groups that watch a key in [key, end), go back to their positions. An empty end means
- * to the last key. */
+/* Aborts the sweep, and makes the live groups that watch a key in [key, end) lag, so that they read from history. An
+ * empty end means to the last key. */
 void watch_lag_range(struct watch_hub *h, struct bytes key, struct bytes end);
 /* Keeps history from this revision on for the groups that watch_lag_range has just made lag. */
 void watch_keep_history(struct watch_hub *h, int64_t revision);

@@ -32,7 +32,7 @@ static struct watch_target *target_new(struct bytes key, struct bytes end, bool 
     return t;
 }
 
-/* Does a end before b? Unbounded ends after all. */
+/* Compares the ends of two ranges. An unbounded end is the greatest. */
 static int compare_ends(const struct watch_target *a, const struct watch_target *b)
 {
     if (a->unbounded || b->unbounded) {
@@ -181,7 +181,7 @@ static void match_ranges(struct watch_target *at, struct bytes key, struct watch
     while (at != NULL && ends_after(at->widest, key)) {
         match_ranges(at->left, key, out);
         if (bytes_compare(at->key, key) > 0) {
-            return; /* all on the right begin behind the key */
+            return; /* all ranges on the right start after the key */
         }
         if (ends_after(at, key)) {
             push(out, at);

@@ -7,7 +7,7 @@
 #include "base/canary.h"
 #include "kv/watch/watch_impl.h"
 
-/* The client's 100 ms begin before its request arrives, so it is free to ask again when the window ends. */
+/* The client's 100 ms start before its request arrives, so it can send the next request when the window ends. */
 #define WINDOW_MS 100
 /* Reads within this interval share a notification. */
 #define INTERVAL_MS 5
@@ -19,7 +19,7 @@ void watch_progress_wanted(struct watch_hub *h)
     h->prompt.wanted = h->published;
 }
 
-/* Has a client been waiting for more than `rev`, and is there more to tell? */
+/* Is a client waiting for a revision above `rev`, and has the fan-out passed `rev`? */
 static bool is_behind(const struct watch_hub *h, int64_t rev)
 {
     return rev < h->prompt.wanted && rev < h->fanned;
@@ -31,7 +31,7 @@ void watch_prompt_request(struct watch_stream *s)
     if (!h->config.prompt_progress || list_empty(&s->progress_watchers)) {
         return;
     }
-    /* The hub's clock is as old as its last step, so the next round sets the end of the window. */
+    /* The hub's clock dates from its last step and may be stale, so the next round sets the end of the window. */
     s->prompt.until_ms = 0;
     h->prompt.retry = true;
     watch_progress_wanted(h);

@@ -52,7 +52,7 @@ static void put_shared(struct watch_out *out, struct shared *owner, size_t offse
 
 /* --- one response ------------------------------------------------------------------------------------------------- */
 
-/* A place among an item's events, as one watcher sees them. */
+/* A position among an item's events. */
 struct place {
     uint32_t segment, event;
 };
@@ -65,7 +65,7 @@ struct response {
     size_t header_len;
 };
 
-/* The event at the place, or the next one that the watcher wants; NULL = no more. Moves the place onto it. */
+/* Advances *at to the first event that the watcher wants, and returns that event; NULL if there is none. */
 static const struct watch_event *next_event(const struct response *r, struct place *at)
 {
     const struct watcher *w = r->watcher;
@@ -84,8 +84,8 @@ static const struct watch_event *next_event(const struct response *r, struct pla
     return NULL;
 }
 
-/* Does this watcher get the pair from before the event? Not when that revision was compacted since, though the event
- * may still have it: etcd looks it up when it sends. */
+/* Does this watcher get the event's prev_kv? Not if the previous revision is compacted by now, even if the event still
+ * has it, because etcd looks it up only when it sends. */
 static bool has_prev(const struct response *r, const struct place *at, const struct watch_event *e)
 {
     if (!r->watcher->prev_kv || e->prev == NULL) {
@@ -138,7 +138,7 @@ static void put_with_prev(struct watch_out *out, const struct watch_event *e)
     put_shared(out, e->prev, 0, e->prev->len);
 }
 
-/* Writes `count` events from the place on; those that lie side by side in one block go as one piece. */
+/* Writes `count` events from *at on. Events that are adjacent in one block are written together. */
 static void put_events(struct watch_out *out, const struct response *r, struct place *at, size_t count)
 {
     struct shared *block = NULL;
@@ -165,8 +165,7 @@ static void put_events(struct watch_out *out, const struct response *r, struct p
     }
 }
 
-/* How many events from the place on, at most `max`, go into one fragment: as many as stay below the limit, at least
- * one. */
+/* The number of events from `at` on that fit into one fragment below the limit: at least one, and at most `max`. */
 static size_t fragment_count(const struct response *r, struct place at, size_t max, size_t limit, size_t *len)
 {
     size_t count = 0, base = head_len(r) + 2;
@@ -195,13 +194,13 @@ static void put_fragments(struct watch_out *out, const struct response *r, size_
     }
 }
 
-/* Always-on: ascending, no repeat, nothing at or below what a response told to be complete. */
+/* A response must start above every revision that an earlier response or progress notification has covered. */
 static void check_order(const struct response *r, int64_t first)
 {
     const struct watcher *w = r->watcher;
     const struct watch_stream *s = r->stream;
     if (CANARY(WATCH_REPEATS) || CANARY(PROGRESS_AHEAD)) {
-        return; /* for those outside to notice */
+        return; /* leave the canary for the simulator to find */
     }
     CHECK(first > w->told, "watch %lld gets revision %lld after %lld", (long long)w->id, (long long)first,
           (long long)w->told);
@@ -247,7 +246,7 @@ static bool may_go(const struct watch_hub *h, const struct watch_item *item)
     return last == NULL || (last->sealed && !(item->catch_up && last == h->sweep.ring));
 }
 
-/* false = out is full; the next call goes on with the next watcher. */
+/* False if `out` is full. The next call continues with the next watcher. */
 static bool pull_events(struct watch_stream *s, const struct watch_item *item, struct watch_out *out, size_t max_bytes)
 {
     struct watch_group *g = item->group;
@@ -281,7 +280,7 @@ static void pull_progress(struct watch_stream *s, const struct watch_item *item,
     } else {
         w = watcher_find(s, item->watch_id);
         if (w == NULL || w->serial != item->number) {
-            return; /* cancelled since; its id may be another one's now */
+            return; /* the watcher was canceled, and its id may have been reused */
         }
         CHECK(item->rev >= w->told, "watch %lld gets progress %lld after %lld", (long long)w->id, (long long)item->rev,
               (long long)w->told);
@@ -296,10 +295,10 @@ static void pull_progress(struct watch_stream *s, const struct watch_item *item,
     put_head(out, &r, 0, false);
 }
 
-/* The group's watchers started or stood below the compacted revision. */
+/* Cancels the group's watchers, which need revisions that are compacted. */
 static void pull_compacted(struct watch_stream *s, const struct watch_item *item, struct watch_out *out)
 {
-    struct watch_group *g = item->group; /* lives as long as the item */
+    struct watch_group *g = item->group; /* the item keeps the group alive */
     while (g->state != WATCH_DEAD) {
         struct watcher *w = list_first(&g->watchers, struct watcher, in_group);
         struct watch_control control = {.watch_id = w->id, .canceled = true, .compact_rev = item->rev};
@@ -310,7 +309,7 @@ static void pull_compacted(struct watch_stream *s, const struct watch_item *item
     }
 }
 
-/* Streams are ordered by their last pull: who takes nothing for longest gives memory back first. */
+/* Keeps by_pull in order of the last pull, for eviction. Unparks the stream's groups once its buffer is half empty. */
 static void note_pull(struct watch_stream *s)
 {
     s->pulled_ms = s->hub->now_ms;

@@ -3,10 +3,10 @@
 #include "kv/watch/watch_impl.h"
 #include <stdlib.h>
 
-/* What an item costs besides the events it holds: itself, its share of bookkeeping. */
+/* An item's fixed cost against the stream's buffer limit, besides its events. */
 #define ITEM_COST 256
 #define REASON_MAX 512
-/* Freed items that are kept: enough for a fan-out to all streams. */
+/* The number of freed items that are kept for reuse: enough for a fan-out to all streams. */
 #define FREE_ITEMS_MAX 16384
 
 struct watch_item *watch_item_new(struct watch_stream *s, enum watch_item_kind kind)

@@ -1,12 +1,12 @@
-/* Streams and watchers: create, cancel, progress, close. Texts and orders are etcd's (mvcc.md "Watch", errors.tsv). */
+/* Streams and watchers: create, cancel, progress, close. Responses are as in etcd (mvcc.md "Watch", errors.tsv). */
 #include "base/canary.h"
 #include "base/check.h"
 #include "kv/watch/watch_impl.h"
 #include <stdlib.h>
 
 #define ENDED_MAX 4096
-#define NO_WATCH_ID (-1) /* of refusals and of progress for the whole stream */
-/* Answers that nobody reads: from here on the transport should stop taking requests. */
+#define NO_WATCH_ID (-1) /* for rejected requests, and for progress of the whole stream */
+/* Above this many bytes of unread control responses, the transport should stop reading requests. */
 #define CONTROL_LIMIT (256 * 1024)
 
 /* --- groups ------------------------------------------------------------------------------------------------------- */
@@ -107,7 +107,7 @@ static void make_id_key(uint8_t key[16], const struct watch_stream *s, int64_t i
     put_be64(key + 8, (uint64_t)id);
 }
 
-/* Also one that has ended. */
+/* Also finds a watcher that a compaction has canceled. */
 static struct watcher *find_any(const struct watch_stream *s, int64_t id)
 {
     uint8_t key[16];
@@ -122,7 +122,7 @@ struct watcher *watcher_find(const struct watch_stream *s, int64_t id)
     return w == NULL || w->group == NULL ? NULL : w;
 }
 
-/* Takes a live watcher out of everything but the table of ids. */
+/* Removes a watcher from everything but the table of ids. */
 static void retire(struct watcher *w)
 {
     struct watch_stream *s = w->group->stream;
@@ -154,7 +154,7 @@ static void ended_remove(struct watch_stream *s, struct watcher *w)
     forget(s, w);
 }
 
-/* More than anybody has; a client that makes them on purpose loses the oldest. */
+/* No normal client reaches ENDED_MAX. Beyond it the oldest id is forgotten, to bound the memory. */
 static void ended_add(struct watch_stream *s, struct watcher *w)
 {
     list_push_back(&s->ended, &w->in_stream);
@@ -198,16 +198,16 @@ static struct watcher *watcher_new(struct watch_stream *s, const struct watch_re
     return w;
 }
 
-/* The first revision that no fan-out has begun: who starts there misses nothing by being live. */
+/* The first revision whose fan-out has not started. A watcher that starts there or later can be live at once. */
 static int64_t live_from(const struct watch_hub *h)
 {
     if (h->publishing && h->open == NULL) {
-        return h->published + 2; /* the revision being published is not kept */
+        return h->published + 2; /* the revision being published has no batch */
     }
     return (h->fan.batch != NULL ? h->fan.batch->rev : h->fanned) + 1;
 }
 
-/* Live watchers of one range on one stream share a group; the newest one's is tried, and all if there are few. */
+/* Finds or creates the stream's live group for this target. Only the likeliest few groups are searched. */
 static struct watch_group *live_group(struct watch_stream *s, struct watch_target *target)
 {
     struct watch_group *g = s->last_group;
@@ -282,7 +282,7 @@ void watch_refuse(struct watch_stream *s, const char *reason)
     watch_answer(s, refusal);
 }
 
-/* "\0" as end: all keys from the key on; an empty key is the lowest there is. false = empty range. */
+/* An end of "\0" means all keys from `key` on, and an empty key means the lowest key. False if the range is empty. */
 static bool parse_range(const struct watch_request *request, struct range *r)
 {
     r->key = request->key.len == 0 ? bytes_of("", 1) : request->key;
@@ -348,13 +348,13 @@ struct watch_item *watch_queue_progress(struct watch_stream *s, enum watch_item_
 {
     struct watch_item *item = watch_item_new(s, kind);
     item->watch_id = id;
-    item->rev = s->hub->fanned; /* all up to here stands in the queue before this */
+    item->rev = s->hub->fanned; /* all events up to this revision are already queued */
     item->number = number;
     watch_wake(s);
     return item;
 }
 
-/* A watcher that asked for a revision which is not there yet; one that asked for "from now on" did not. */
+/* Does any watcher start at a future revision? One that watches "from now on" does not count. */
 static bool starts_in_future(const struct watch_stream *s, int64_t rev)
 {
     if (s->last_asked <= rev && s->last_start <= rev + 1) {
@@ -402,8 +402,8 @@ void watch_progress_step(struct watch_hub *h)
     }
 }
 
-/* etcd's ticker: at each tick, the watchers that got no events since the last one hear of the current revision if they
- * are synced. */
+/* Like etcd's ticker: each synced watcher that got no events since the last tick is notified of the current
+ * revision. */
 static void tick(struct watch_stream *s)
 {
     list_each(node, &s->progress_watchers)
@@ -420,7 +420,7 @@ static void tick(struct watch_stream *s)
 void watch_progress_due(struct watch_hub *h, uint64_t now_ms)
 {
     struct heap_node *node;
-    /* In the middle of a batch some watchers have more than others: after it. */
+    /* Wait for the end of the batch, because in its middle some watchers have more events than others. */
     while (h->fan.batch == NULL && (node = heap_min(&h->progress)) != NULL && node->key <= now_ms) {
         struct watch_stream *s = container_of(node, struct watch_stream, progress_due);
         heap_update(&h->progress, node, now_ms + s->progress_interval_ms);

@@ -23,7 +23,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Version of what stands in the file, the row "format" of table `kedge`. */
+/* The version of kedge's file format, stored as the record "format" in table `kedge`. */
 #define FORMAT_KEY "format"
 #define FORMAT "1"
 
@@ -129,7 +129,7 @@ static int fill_new(struct lmdb *l)
     return mdb_txn_commit(txn);
 }
 
-/* Writes an empty store to the locked, empty file at `path`. */
+/* Writes an empty backend to the locked, empty file at `path`. */
 static int build_new(const char *path, const struct backend_lmdb_config *config)
 {
     struct lmdb *l = lmdb_new(path, false);
@@ -144,7 +144,7 @@ static int build_new(const char *path, const struct backend_lmdb_config *config)
     return rc;
 }
 
-/* *fd is then locked and at the path. ERR_AGAIN: somebody else created it meanwhile. */
+/* On success, *fd is the locked file at config->path. ERR_AGAIN: another process has created it meanwhile. */
 static int create(const struct backend_lmdb_config *config, const char *path_new, int *fd, char **reason)
 {
     *fd = open(path_new, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
@@ -157,7 +157,7 @@ static int create(const struct backend_lmdb_config *config, const char *path_new
     if (access(config->path, F_OK) == 0) {
         return ERR_AGAIN;
     }
-    int rc = ftruncate(*fd, 0) == 0 ? 0 : errno; /* what an earlier try left */
+    int rc = ftruncate(*fd, 0) == 0 ? 0 : errno; /* discard what an earlier attempt left */
     rc = rc != 0 ? rc : build_new(path_new, config);
     rc = rc != 0 ? rc : atomic_file_commit(*fd, path_new, config->path, ATOMIC_FILE_REPLACE) == 0 ? 0 : errno;
     if (rc != 0) {
@@ -189,7 +189,7 @@ static int lock_existing(const struct backend_lmdb_config *config, int *fd, char
     return is_at(*fd, config->path) ? 0 : ERR_AGAIN;
 }
 
-/* Opens or creates the file and locks it. Tries again when the file was renamed or created under its hands. */
+/* Opens or creates the file and locks it. Retries if another process renames or creates the file meanwhile. */
 static int open_locked(const struct backend_lmdb_config *config, int *fd, char **reason)
 {
     char *path_new = mem_printf("%s.new", config->path);
@@ -214,7 +214,7 @@ static int open_locked(const struct backend_lmdb_config *config, int *fd, char *
 
 /* --- opening ------------------------------------------------------------------------------------------------------ */
 
-/* The table `kedge` is a single leaf, and the main table has its record, with that page's number. */
+/* Finds the map's address from a record of table `kedge`, whose root page is its only leaf. */
 static int find_map(struct lmdb *l, MDB_txn *txn, const void *row)
 {
     enum { MAIN_TABLE = 1, ROOT_AT = 40 };
@@ -258,7 +258,7 @@ static int open_tables(struct lmdb *l, char **reason)
         return lmdb_refuse(reason, lmdb_error(rc), "%s: %s", l->path, mdb_strerror(rc));
     }
     int error = read_format(l, txn, reason);
-    /* Handles opened in a transaction are the environment's once it was committed. */
+    /* LMDB keeps table handles only if the transaction that opened them commits. */
     rc = mdb_txn_commit(txn);
     CHECK(rc == 0, "%s", mdb_strerror(rc));
     return error != 0 ? error : lmdb_measure(l);
@@ -302,12 +302,12 @@ int backend_open_lmdb(const struct backend_lmdb_config *config, struct backend *
     return 0;
 }
 
-/* --- another name ------------------------------------------------------------------------------------------------- */
+/* --- renaming ----------------------------------------------------------------------------------------------------- */
 
 static int rename_durably(struct lmdb *l, const char *path)
 {
     char *lock_from = mem_printf("%s-lock", l->path), *lock_to = mem_printf("%s-lock", path);
-    /* The lock file is usually in memory, and has no name. */
+    /* The lock file is usually in memory, so ENOENT is expected for it. */
     bool owned = owner_copy(path, l->path) == 0 && (owner_copy(path, lock_from) == 0 || errno == ENOENT);
     int rc = owned && rename(l->path, path) == 0 ? 0 : errno;
     if (rc == 0 && rename(lock_from, lock_to) != 0 && errno != ENOENT) {
@@ -338,7 +338,7 @@ int backend_lmdb_rename(struct backend *b, const char *path)
     l->path = mem_strdup(path);
     pthread_mutex_unlock(&l->lock);
     free(before);
-    /* Faults of the map carry the new name too. Nobody reads from this store yet. */
+    /* Memory faults must report the new path. Replacing the guard is safe, because no read is open. */
     lmdb_guard_remove(l->guard);
     l->guard = lmdb_guard_add(path, l->map, l->map_bytes);
     return 0;

@@ -23,12 +23,12 @@ static const char *table_name(unsigned table)
     return backend_table_name((enum backend_table)table);
 }
 
-/* For the check of a row. */
+/* The context of the record check. */
 struct check {
     struct bytes contents;
     struct lmdb_check *out;
     const atomic_bool *give_up;
-    struct lmdb_rows *rows; /* who gets those of table `key`; NULL = nobody */
+    struct lmdb_rows *rows; /* receives the records of table `key`; may be NULL */
 };
 
 /* arg: a struct check, or NULL. */
@@ -59,8 +59,8 @@ static int check_failed_to_read(struct lmdb_check *out)
     return read_error_code(error);
 }
 
-/* Meeting the pages one by one would take many times as long, and a place that the disk cannot read would be a signal
- * in place of an error. */
+/* Loads the whole file up front. Faulting the pages in one by one would be many times slower, and an unreadable page
+ * would raise a signal instead of returning an error. */
 static int populate(uint8_t *map, size_t len, const struct backend_lmdb_config *config, struct lmdb_check *out)
 {
     size_t broken = lmdb_populate(map, len, config->beside_others, config->give_up);
@@ -73,7 +73,7 @@ static int populate(uint8_t *map, size_t len, const struct backend_lmdb_config *
     return error;
 }
 
-/* A file larger than this share of memory is met page by page: populating it would only push out its own beginning. */
+/* A larger file is read page by page, because loading its end would evict its beginning. */
 static bool fits_memory(size_t len)
 {
     return len < memory_limit() / 2;

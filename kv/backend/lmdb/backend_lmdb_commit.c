@@ -19,11 +19,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MOST_CUT_SHORT 3 /* commits in a row, with room each time that it was looked for */
+#define MOST_CUT_SHORT 3 /* consecutive short writes to retry although the disk seems to have space */
 
-/* Would a file of this size be refused? Asks for room behind the end of the file without making it longer. A file
- * system writes in steps of up to some megabytes, and cuts a write short before a step that it has not all of the room
- * for. */
+/* Is the disk too full for the file to grow? Probes with fallocate, which does not change the file's size. A file
+ * system allocates in steps of up to several megabytes, and cuts a write short if a whole step does not fit. */
 static bool no_space(const struct lmdb *l)
 {
     enum { ROOM = 1 << 20, LARGE_STEP = 16 << 20 };
@@ -45,7 +44,7 @@ static bool no_space(const struct lmdb *l)
     return errno == ENOSPC || errno == EDQUOT || errno == EFBIG;
 }
 
-/* LMDB takes no transaction once the write of a meta page has failed. */
+/* LMDB refuses all transactions after the write of a meta page has failed. */
 static bool refuses_transactions(const struct lmdb *l)
 {
     MDB_txn *txn;
@@ -99,7 +98,7 @@ int lmdb_erase_failed_commit(int fd, const struct lmdb_check *check)
     }
     off_t newest = (check->txn & 1) != 0 ? (off_t)check->page_bytes : 0, older = (off_t)check->page_bytes - newest;
     uint64_t older_txn = check->txn - 1;
-    errno = EIO; /* for a short read or write */
+    errno = EIO; /* a short read or write does not set errno */
     if (pread(fd, meta, sizeof meta, newest) != sizeof meta) {
         return errno;
     }
@@ -128,14 +127,14 @@ int lmdb_txn_finish(struct lmdb *l, MDB_txn *txn)
     return lmdb_measure(l);
 }
 
-/* A write transaction at work. */
+/* An open write transaction. */
 struct writer {
     struct lmdb *l;
     MDB_txn *txn;
     MDB_cursor *append; /* at the end of table `key`, or NULL */
 };
 
-/* LMDB's cursor that believes to be at the end is not to be trusted after a change through another one. */
+/* Call it before any other change to table `key`, which would invalidate the append cursor's position. */
 static void append_stop(struct writer *w)
 {
     if (w->append != NULL) {
@@ -144,8 +143,8 @@ static void append_stop(struct writer *w)
     }
 }
 
-/* Keys of table `key` ascend, so nearly each is put behind the last one without a search, and leaves fill up. Anything
- * else is told as MDB_KEYEXIST. */
+/* New revisions are the largest keys of table `key`, so they are appended without a search, which also fills the
+ * leaves. Returns MDB_KEYEXIST for a key that cannot be appended. */
 static int put_last(struct writer *w, MDB_val *key, MDB_val *value)
 {
     int rc = w->append != NULL ? 0 : mdb_cursor_open(w->txn, w->l->tables[BACKEND_KEY], &w->append);

@@ -32,7 +32,7 @@ static void *copy_pages(void *arg)
     return NULL;
 }
 
-/* What comes out of the pipe until its end. 0, an errno or ECANCELED. */
+/* Copies the pipe to the file until EOF. 0, an errno or ECANCELED. */
 static int take_pages(int from, int fd, const atomic_bool *give_up)
 {
     uint8_t *buffer = mem_alloc(READ);
@@ -63,7 +63,7 @@ static int copy(struct lmdb *l, int fd, const atomic_bool *give_up)
     int ends[2];
     pthread_t thread;
     if (dir_free_bytes(fd) < atomic_load(&l->size_in_use)) {
-        return ENOSPC; /* to find out by writing would take the last of it from the log for a while */
+        return ENOSPC; /* trying anyway would briefly take the last free space from the WAL */
     }
     if (pipe2(ends, O_CLOEXEC) != 0) {
         return errno;
@@ -77,7 +77,7 @@ static int copy(struct lmdb *l, int fd, const atomic_bool *give_up)
         return rc;
     }
     rc = take_pages(ends[0], fd, give_up);
-    close(ends[0]); /* a copier that has more to say ends by that */
+    close(ends[0]); /* stops the copier if it is still writing */
     pthread_join(thread, NULL);
     rc = rc != 0 ? rc : c.result;
     return rc != 0 ? rc : fsync(fd) == 0 ? 0 : errno;

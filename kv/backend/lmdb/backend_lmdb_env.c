@@ -1,10 +1,10 @@
 /* Opens the LMDB environment and chooses the size and address of its memory map.
  *
- * The map has a fixed size for the life of the process, because growing it would have to wait for all readers.
- * Address space is free, so the map is far larger than the quota. It can run out only where address space is limited
- * (ulimit -v, --backend-map-bytes, 39-bit addresses). Then even deletes would fail, because LMDB writes new pages
- * before it frees old ones. So well before that point only requests that free space are admitted
- * (backend_stats.limit_bytes), and each start maps more than the file's size. */
+ * The map has a fixed size while the process runs, because growing it would have to wait for all readers. Address space
+ * is free, so the map is far larger than the quota. It can run out only where address space is limited (ulimit -v,
+ * --backend-map-bytes, 39-bit addresses). Then even deletes would fail, because LMDB writes new pages before it frees
+ * old ones. So well before that point only requests that free space are admitted (backend_stats.limit_bytes), and each
+ * start maps more than the file's size. */
 #include "base/check.h"
 #include "base/log.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
@@ -16,7 +16,7 @@
 
 static const uint64_t map_usual = (uint64_t)1 << 40, kept_most = (uint64_t)256 << 20;
 
-/* LMDB's own assertions: the file contradicts itself in a way that LMDB noticed. */
+/* Called when one of LMDB's own assertions fails, which means that the file is inconsistent. */
 __attribute__((noreturn)) static void assertion(MDB_env *env, const char *text)
 {
     struct lmdb *l = mdb_env_get_userctx(env);
@@ -30,8 +30,8 @@ static uint64_t file_bytes(const struct lmdb *l)
     return stat(l->path, &st) == 0 ? (uint64_t)st.st_size : 0;
 }
 
-/* How much more than the file has is to be mapped. A limit of address space leaves half to others: another store may be
- * built beside this one. */
+/* The bytes to map beyond the file's size. Under an address space limit it takes half, because a second backend may be
+ * built while this one is open. */
 static uint64_t wanted_room(const struct backend_lmdb_config *config, uint64_t file)
 {
     struct rlimit limit;
@@ -46,7 +46,7 @@ static uint64_t wanted_room(const struct backend_lmdb_config *config, uint64_t f
     return room;
 }
 
-/* A fault of this thread while LMDB writes to its lock file is put down to that file. */
+/* Opens under a guard, so that a memory fault while LMDB writes its lock file is reported as such. */
 static int env_open(struct lmdb *l, unsigned flags)
 {
     enum { SLOT = 64, HEAD = 4096 };
@@ -60,7 +60,7 @@ static int env_open(struct lmdb *l, unsigned flags)
     return rc;
 }
 
-/* What reads alone takes no lock file, which it might not be allowed to make: the flock keeps writers away. */
+/* A read-only open uses no lock file, which it might lack permission to create. The flock keeps writers out. */
 static int env_try(struct lmdb *l, const struct backend_lmdb_config *config, uint64_t map_bytes)
 {
     unsigned flags = MDB_NOSUBDIR | MDB_NOTLS | MDB_NORDAHEAD;
@@ -95,7 +95,7 @@ int lmdb_env_open(struct lmdb *l, const struct backend_lmdb_config *config)
         MDB_stat stat;
         mdb_env_info(l->env, &info);
         mdb_env_stat(l->env, &stat);
-        int dead; /* reads that ended with their process, while a tool kept the lock file in use */
+        int dead; /* stale reader slots of exited processes, if a tool kept the lock file in use */
         mdb_reader_check(l->env, &dead);
         l->map_bytes = info.me_mapsize;
         l->page_bytes = stat.ms_psize;
@@ -109,12 +109,11 @@ uint64_t lmdb_env_limit(const struct lmdb *l)
     return l->map_bytes >= map_usual ? 0 : l->map_bytes - kept;
 }
 
-/* LMDB does not tell where it mapped the file. A store's pages may be larger than this machine's (it was made
- * elsewhere), and then need not lie at multiples of their size in memory. So the row's page is looked for: it begins as
- * it does in the file. */
+/* LMDB does not report its map's address. A file from another machine may have larger pages than this one, so they need
+ * not be aligned to their size in memory. So search backwards from the record for the page header that the file has. */
 int lmdb_env_find_map(struct lmdb *l, uint64_t page, const void *row)
 {
-    enum { HEAD = 16, MACHINE_PAGE = 4096 /* the least that there is */ };
+    enum { HEAD = 16, MACHINE_PAGE = 4096 /* the smallest system page size */ };
     uint8_t head[HEAD];
     size_t step = l->page_bytes < MACHINE_PAGE ? l->page_bytes : MACHINE_PAGE;
     const uint8_t *at = (const uint8_t *)row - (uintptr_t)row % step;

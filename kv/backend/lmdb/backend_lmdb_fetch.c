@@ -8,17 +8,17 @@
 #include <time.h>
 #include <unistd.h>
 
-/* --- noticing ----------------------------------------------------------------------------------------------------- */
+/* --- detecting disk reads ----------------------------------------------------------------------------------------- */
 
-/* Pages that this thread has waited for since it began. */
+/* The number of major page faults of this thread. */
 static long major_faults(void)
 {
     struct rusage usage;
     return getrusage(RUSAGE_THREAD, &usage) == 0 ? usage.ru_majflt : 0;
 }
 
-/* To ask the kernel costs more than some rows in memory do, and a look at the clock is felt too. So the clock is looked
- * at after the first pages, then after every eighth, and the kernel is asked when they took long. */
+/* getrusage costs more than reading several cached records, and even the clock is not free. So the clock is read after
+ * 1, 2, 4 and then every 8 pages, and getrusage is called only if those pages were slow. */
 bool lmdb_waited(struct backend_read *read)
 {
     enum { LONG_NS = 40000, PAGES = 8 };
@@ -46,7 +46,7 @@ bool lmdb_waited(struct backend_read *read)
 
 static bool in_memory(void *from, size_t len, size_t machine_page)
 {
-    enum { PAGES = 256 }; /* of a longer value the first ones tell */
+    enum { PAGES = 256 }; /* for a longer value, only its first pages are checked */
     unsigned char in[PAGES];
     size_t pages = (len + machine_page - 1) / machine_page;
     pages = pages < PAGES ? pages : PAGES;
@@ -61,18 +61,18 @@ static bool in_memory(void *from, size_t len, size_t machine_page)
     return true;
 }
 
-/* The stretch of the file that was asked for last. */
+/* The range of the file that was requested last. */
 struct requested {
     size_t from, end;
 };
 
-/* Rows that follow one another in the file are fetched in windows, others one by one. False: it is there. */
+/* Requests these bytes from the kernel, with readahead if reads are sequential. False if no I/O was needed. */
 static bool request_bytes(const struct lmdb *l, struct requested *a, const void *p, size_t len)
 {
     enum { NEAR = 64 << 10, WINDOW = 256 << 10 };
     size_t at = (size_t)((const uint8_t *)p - l->map), machine_page = (size_t)sysconf(_SC_PAGESIZE);
     if (at >= l->map_bytes || len > l->map_bytes - at || (at >= a->from && at + len <= a->end)) {
-        return false; /* damage is for those who read it to find */
+        return false; /* already requested, or corrupt, which the actual read will report */
     }
     bool goes_on = at >= a->from && at < a->end + NEAR;
     a->from = at & ~(machine_page - 1);
@@ -129,7 +129,7 @@ static bool find(struct lmdb_read *r, struct bytes key, struct bytes *value)
     struct lmdb *l = (struct lmdb *)r->base.backend;
     MDB_val k = lmdb_val(key), v;
     if (lmdb_is_unverified(l, BACKEND_KEY)) {
-        return lmdb_lazy_verify_get(l, key, value) == 0 && value->len > 0; /* which reads it, too */
+        return lmdb_lazy_verify_get(l, key, value) == 0 && value->len > 0; /* this also reads the value */
     }
     bool there = mdb_get(r->txn, l->tables[BACKEND_KEY], &k, &v) == 0 && v.mv_size > 0;
     *value = there ? lmdb_bytes(v) : (struct bytes){0};

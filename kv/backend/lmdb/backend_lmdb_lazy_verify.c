@@ -4,7 +4,7 @@
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include "kv/backend/lmdb/lmdb_checked_cursor.h"
 
-/* More than a slice of the core reads: this is a start that takes the rows behind its saved index, maybe from the disk. */
+/* More than the core reads in a slice. A longer scan is updating the index cache at startup, so it uses readahead. */
 #define LONG_SCAN_BYTES ((size_t)4 << 20)
 
 static struct lmdb_checked_cursor cursor_of(const struct lmdb *l, struct lmdb_check *out)
@@ -13,7 +13,7 @@ static struct lmdb_checked_cursor cursor_of(const struct lmdb *l, struct lmdb_ch
         .contents = bytes_of(l->map, l->left_bytes), .page_bytes = l->page_bytes, .table = l->left, .out = out};
 }
 
-/* ERR_CORRUPT_DATA is reported, the others go through. */
+/* Reports ERR_CORRUPT_DATA as a fault of the backend. Returns any error unchanged. */
 static int report_corruption(struct lmdb *l, const struct lmdb_check *check, int error)
 {
     return error == ERR_CORRUPT_DATA ? lmdb_damage(l, l->map + check->offset, check->reason) : error;
@@ -61,7 +61,7 @@ int lmdb_lazy_verify_scan(struct lmdb *l, struct bytes from,
     return error == ERR_ABSENT ? 0 : error;
 }
 
-/* --- the rest of the check ---------------------------------------------------------------------------------------- */
+/* --- completing the verification ---------------------------------------------------------------------------------- */
 
 bool backend_lmdb_is_checked(const struct backend *b)
 {

@@ -15,9 +15,9 @@ enum { THREADS = 4, PIECE = 64 << 20, SMALL_PIECE = 2 << 20 };
 struct populate {
     uint8_t *map;
     size_t len, piece;
-    const atomic_bool *give_up; /* NULL = never */
-    atomic_size_t next;         /* piece that nobody has taken */
-    atomic_size_t broken;       /* the first place that the disk can't read; SIZE_MAX = none */
+    const atomic_bool *give_up; /* may be NULL */
+    atomic_size_t next;         /* offset of the next chunk that no thread has taken */
+    atomic_size_t broken;       /* the lowest unreadable offset; SIZE_MAX = none */
 };
 
 static void found_broken(struct populate *p, size_t at)

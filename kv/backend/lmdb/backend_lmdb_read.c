@@ -93,7 +93,7 @@ static int checksum_mismatch(struct lmdb *l, const uint8_t *at, bool may_fail)
     return handled ? ERR_CORRUPT_DATA : lmdb_damage(l, at, what);
 }
 
-/* A damaged length or page number may lead out of the map. */
+/* Checks the bounds first, because a corrupt length or page number may point outside the map. */
 int lmdb_row_at(struct lmdb *l, enum backend_table table, MDB_val k, MDB_val v, bool may_fail, struct bytes *value)
 {
     const uint8_t *at = v.mv_data;
@@ -137,23 +137,23 @@ int lmdb_missing(struct backend *b, enum backend_table table)
     return lmdb_damage((struct lmdb *)b, NULL, what);
 }
 
-/* Where a scan is. */
+/* The state of a scan. */
 struct scan {
     struct lmdb *l;
     enum backend_table table;
     MDB_cursor *cursor;
-    uint8_t last[BACKEND_KEY_MAX]; /* the row before, for the order check */
+    uint8_t last[BACKEND_KEY_MAX]; /* the previous key, for the order check */
     size_t last_len;
     uint64_t rows;
-    bool whole;   /* from the table's first row to its last */
-    bool lengths; /* values are not looked at */
+    bool whole;   /* the scan covers the whole table */
+    bool lengths; /* values are not read */
     bool may_fail;
-    size_t page; /* the row before's, its place in the file */
+    size_t page; /* file offset of the previous record's page */
     struct lmdb_ahead *ahead;
 };
 
-/* Long scans wait for memory more than for anything else. So on each new leaf the page behind it is fetched into the
- * processor's cache, which in a file that grew by appending is the next leaf. */
+/* Long scans are limited by memory latency. So on each new leaf, the following page is prefetched into the CPU cache.
+ * In a file that grew by appending, that page is the next leaf. */
 static void scan_ahead(struct scan *s, const void *row)
 {
     enum { LINE = 64 };
@@ -168,8 +168,8 @@ static void scan_ahead(struct scan *s, const void *row)
     }
 }
 
-/* Who needs lengths alone reads little of a store of long values, which lie in pages of their own. The core itself reads the
- * small tables of a view. */
+/* Is readahead worthwhile? Not for a small table, which the core thread may be reading. And not for a scan of lengths
+ * in a table of mostly overflow pages, which that scan skips. */
 static bool reads_most(struct backend_read *read, enum backend_table table, bool lengths)
 {
     enum { FEW_PAGES = 64 };
@@ -204,7 +204,7 @@ static int scan_row(struct scan *s, MDB_val k, MDB_val v, struct bytes *value)
     return 0;
 }
 
-/* A long value lies elsewhere than its key. A damaged length may lead anywhere. */
+/* Reads ahead for a value in overflow pages. Its address and length are not verified yet. */
 static void touch_value(struct scan *s, MDB_val v)
 {
     const uint8_t *at = v.mv_data;
@@ -255,7 +255,7 @@ static int scan(struct backend_read *read, enum backend_table table, struct byte
     }
     if (lmdb_is_unverified(l, table)) {
         int unsound =
-            from.len == 0 ? lmdb_lazy_verify_settle(l) : 0; /* who reads all of it waits for nothing by that */
+            from.len == 0 ? lmdb_lazy_verify_settle(l) : 0; /* a full scan takes as long as the verification anyway */
         if (from.len > 0 || unsound != 0) {
             return unsound != 0 ? unsound : lmdb_lazy_verify_scan(l, from, visit, arg);
         }
@@ -269,7 +269,7 @@ static int scan(struct backend_read *read, enum backend_table table, struct byte
     s.ahead = &nothing;
     if ((read->view || s.whole) && reads_most(read, table, lengths)) {
         s.ahead = &((struct lmdb_read *)read)->ahead;
-        lmdb_ahead_begin(l, s.ahead, read->view && !lengths); /* who asks for lengths comes again for the values */
+        lmdb_ahead_begin(l, s.ahead, read->view && !lengths); /* keep the pages for a later value scan */
     }
     int error = scan_rows(&s, from, visit, arg);
     lmdb_guard_leave(before);

@@ -11,12 +11,12 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* What is asked for ahead stands in the disk's queue before the log's next sync. */
+/* Readahead is kept small, because it is queued on the disk ahead of the next WAL sync. */
 enum { WINDOW = 128 << 10, AHEAD = 6, WORTH_IT = 1 << 20 };
 enum { MOST_PAGES = WINDOW / 4096, LOANS = 32, LOANS_AT_ONCE = 2 };
-enum { REQUESTED = 1, MAPPED = 2, LENT = 4 }; /* of a window */
+enum { REQUESTED = 1, MAPPED = 2, LENT = 4 }; /* flags of a window; LENT = it was evicted once */
 
-/* Bytes of the file, of one window, that are in memory for this reader alone. */
+/* A range within one window that only this scan has loaded into the page cache, and will evict again. */
 struct lmdb_loan {
     size_t at, len;
 };
@@ -26,9 +26,10 @@ static void *place(const struct lmdb *l, size_t offset)
     return (uint8_t *)(uintptr_t)l->map + offset;
 }
 
-/* --- what is given back ------------------------------------------------------------------------------------------- */
+/* --- eviction ----------------------------------------------------------------------------------------------------- */
 
-/* The oldest ones. Each call stops the other processors for a moment, so neighbours go together; many would keep this one for long. */
+/* Evicts the `count` oldest ranges. Each madvise briefly interrupts the other CPUs, so adjacent ranges share a call.
+ * Evicting many at once would stall this thread. */
 static void evict(const struct lmdb *l, struct lmdb_ahead *a, size_t count)
 {
     for (size_t i = 0; i < count;) {
@@ -44,7 +45,8 @@ static void evict(const struct lmdb *l, struct lmdb_ahead *a, size_t count)
     memmove(a->loans, a->loans + count, a->loan_count * sizeof a->loans[0]);
 }
 
-/* The longest stretch of the window that is not in memory. A window with many gaps is one that clients read in. */
+/* The longest range of the window that is not in the page cache. Only that one is evicted later, because clients
+ * probably use the rest. */
 static struct lmdb_loan absent(const struct lmdb *l, size_t window)
 {
     unsigned char in[MOST_PAGES];
@@ -74,13 +76,13 @@ static void borrow(const struct lmdb *l, struct lmdb_ahead *a, size_t window)
     a->loans[a->loan_count++] = loan;
 }
 
-/* --- the face ----------------------------------------------------------------------------------------------------- */
+/* --- readahead ---------------------------------------------------------------------------------------------------- */
 
 void lmdb_ahead_begin(const struct lmdb *l, struct lmdb_ahead *a, bool passes_by)
 {
     size_t size = atomic_load(&l->size);
     if (a->windows == NULL && size >= WORTH_IT) {
-        a->count = size / WINDOW; /* not the last one: it may go beyond the file's end */
+        a->count = size / WINDOW; /* without the last, partial window */
         a->windows = mem_zalloc(a->count);
     }
     if (a->windows != NULL && a->loans == NULL && passes_by) {
@@ -104,7 +106,7 @@ void lmdb_ahead_touch(const struct lmdb *l, struct lmdb_ahead *a, size_t offset)
         return;
     }
     for (size_t i = window; i < a->count && i <= window + AHEAD; i++) {
-        if (a->windows[i] == 0 || (i == window && a->windows[i] == LENT)) { /* what was given back may not be needed */
+        if (a->windows[i] == 0 || (i == window && a->windows[i] == LENT)) { /* reload evicted ones only on demand */
             request_window(l, a, i);
         }
     }
@@ -112,7 +114,7 @@ void lmdb_ahead_touch(const struct lmdb *l, struct lmdb_ahead *a, size_t offset)
     madvise(place(l, window * WINDOW), WINDOW, MADV_POPULATE_READ);
 }
 
-/* The last few stay: it may be the core that ends a view. */
+/* The last few ranges are not evicted, because this may run on the core thread. */
 void lmdb_ahead_end(struct lmdb_ahead *a)
 {
     free(a->windows);

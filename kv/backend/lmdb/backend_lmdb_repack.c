@@ -1,39 +1,37 @@
-/* Repacking. Compaction deletes rows all over table `key`; LMDB joins two leaves only when one is less than a quarter
- * full, so a store of which three quarters of the rows went keeps all of its leaves, a quarter full each.
+/* Repacking. Compaction deletes records all over table `key`, but LMDB merges two leaves only when one is less than a
+ * quarter full. So a backend that loses three quarters of its records can keep all of its leaves.
  *
- * One slice: read through leaves from the cursor on, looking for runs of neighbours under half full that would need
- * fewer pages; copy the rows of such runs but for those of each run's first leaf; then, in one transaction, delete
- * these rows and put them again in order. They go to the end of the run's first leaf, and LMDB splits a leaf that grows
- * at its end so that the old one stays full. The leaves that became empty are free pages.
- *
- * Rows are moved as they are stored, with their checksums: what was damaged stays noticeable. A leaf with a row in
- * pages of its own is left alone, for rewriting it would rewrite those. */
+ * One slice reads leaves from the cursor on, and looks for runs of adjacent leaves under half full that would fit into
+ * fewer pages. It copies the records of each run, except those of its first leaf. One transaction then deletes these
+ * records and puts them again in order. They are appended to the run's first leaf, which LMDB splits so that the old
+ * leaf stays full. The emptied leaves become free pages. Records move with their stored checksums, so corruption stays
+ * detectable. A leaf with an overflow value is skipped, because moving that record would rewrite its overflow pages. */
 #include "base/check.h"
 #include "base/error.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 #include <stdlib.h>
 
 enum {
-    LEAVES_A_SLICE = 4096, /* looked at, at most: 16 MiB of pages, a few milliseconds */
+    LEAVES_A_SLICE = 4096, /* the most that a slice reads: 16 MiB of pages, a few milliseconds */
     PAGE_HEAD = 16,
     NODE_HEAD = 8,
     SLOT = 2,
 };
 
-/* A row to move, its bytes in the slice's buffer. */
+/* A record to move. Its bytes are in slice.rows. */
 struct moved {
     size_t at;
     uint16_t key_len;
     uint32_t value_len;
 };
 
-/* A leaf being read, or a run of them. */
+/* A run of adjacent leaves that are less than half full. */
 struct run {
     size_t leaves;
     size_t used;         /* bytes of all its leaves' nodes and slots */
-    size_t first_bytes;  /* in the slice's buffer: where the first leaf's rows begin */
-    size_t first_moved;  /* where they begin in the list */
-    size_t second_moved; /* where the second leaf's rows begin in the list */
+    size_t first_bytes;  /* offset of the first leaf's records in slice.rows */
+    size_t first_moved;  /* their index in slice.moved */
+    size_t second_moved; /* the same for the second leaf */
 };
 
 struct slice {
@@ -46,7 +44,7 @@ struct slice {
     /* the leaf being read */
     size_t page;
     size_t leaf_used;
-    size_t leaf_bytes, leaf_moved; /* where its rows begin */
+    size_t leaf_bytes, leaf_moved; /* where its records begin in `rows` and in `moved` */
     bool leaf_big;
     size_t leaves;
 };
@@ -68,14 +66,14 @@ static void remember_row(struct slice *s, MDB_val k, MDB_val v)
     buffer_append(&s->rows, v.mv_data, v.mv_size);
 }
 
-/* Forgets the rows from here on. */
+/* Discards the collected records from this position on. */
 static void forget_rows(struct slice *s, size_t moved, size_t bytes)
 {
     s->count = moved;
     s->rows.len = bytes;
 }
 
-/* The run has ended: its rows are kept, but for the first leaf's, if that saves a page. */
+/* Ends the run. If merging it saves a page, keeps the records of all but its first leaf for moving. */
 static void run_end(struct slice *s)
 {
     struct run *r = &s->run;
@@ -90,7 +88,7 @@ static void run_end(struct slice *s)
     *r = (struct run){0};
 }
 
-/* A leaf was read to its end. */
+/* Adds the leaf that was just read to the run, or ends the run if the leaf cannot be merged. */
 static void leaf_end(struct slice *s)
 {
     if (s->page == 0) {
@@ -131,7 +129,7 @@ static void leaf_row(struct slice *s, MDB_val k, MDB_val v)
     }
 }
 
-/* Reads leaves until the budget is reached; *next is then the first key not looked at, or empty at the table's end. */
+/* Reads leaves until the budget is reached. *next becomes the first unread key, or empty at the table's end. */
 static int find_sparse_leaves(struct slice *s, MDB_cursor *c, struct buffer *next)
 {
     MDB_val k = {.mv_size = next->len, .mv_data = next->data}, v;

@@ -2,10 +2,10 @@
 #include "base/crc32c.h"
 #include "kv/backend/lmdb/backend_lmdb_impl.h"
 
-/* The checksum's state after the table's name: computed once, the same every time, so a race writes the same. */
+/* The CRC of the table's name, cached. A race is harmless, because every thread computes the same value. */
 static uint32_t table_crc(enum backend_table table)
 {
-    static _Atomic uint64_t known[BACKEND_TABLES]; /* bit 32 = is known */
+    static _Atomic uint64_t known[BACKEND_TABLES]; /* bit 32 marks a computed value */
     uint64_t k = atomic_load_explicit(&known[table], memory_order_relaxed);
     if (k == 0) {
         struct bytes name = bytes_str(backend_table_name(table));

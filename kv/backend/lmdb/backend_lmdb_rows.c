@@ -19,16 +19,16 @@ struct lmdb_rows {
     void *work_arg;
     const struct backend_rows *to;
     int result;
-    pthread_mutex_t lock; /* of all below but the packs, each of which is one thread's at a time */
+    pthread_mutex_t lock; /* protects given, taken and over; a pack belongs to one thread at a time */
     pthread_cond_t changed;
-    size_t given, taken; /* packs, ever; those between are on their way */
+    size_t given, taken; /* total packs produced and consumed */
     bool over;
     struct pack packs[PACKS];
 };
 
-/* --- the thread that works ---------------------------------------------------------------------------------------- */
+/* --- the producer ------------------------------------------------------------------------------------------------- */
 
-/* The pack that is being filled goes out, and there is room for the next one. */
+/* Hands over the current pack, and waits until the next one is free. */
 static void give_pack(struct lmdb_rows *r)
 {
     pthread_mutex_lock(&r->lock);
@@ -61,9 +61,9 @@ static void *run(void *arg)
     return NULL;
 }
 
-/* --- the one that takes ------------------------------------------------------------------------------------------- */
+/* --- the consumer ------------------------------------------------------------------------------------------------- */
 
-/* NULL: there are no more. */
+/* NULL after the last pack. */
 static struct pack *next_pack(struct lmdb_rows *r)
 {
     pthread_mutex_lock(&r->lock);

@@ -7,11 +7,10 @@
 
 struct lmdb_rows;
 
-/* Runs work on a thread of its own, which looks at the rows that it gives, and takes their notes on this one. Returns
- * what work returned, after the last note was taken. */
+/* Runs `work` on a new thread, where to->look is called for each record. Calls to->take on this thread. Returns the
+ * result of `work`, after the last call of to->take. */
 int lmdb_rows_run(int (*work)(void *arg, struct lmdb_rows *rows), void *work_arg, const struct backend_rows *to);
-/* For work. Both are views that must stay valid until lmdb_rows_run returns. Waits when the other thread is far
- * behind. */
+/* Called by `work`. Key and value must stay valid until lmdb_rows_run returns. Blocks while the consumer lags far. */
 void lmdb_rows_give(struct lmdb_rows *rows, struct bytes key, struct bytes value);
 
 #endif

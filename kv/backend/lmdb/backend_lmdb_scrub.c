@@ -74,7 +74,7 @@ static int read_extent(struct copy *c, uint64_t from, uint64_t to)
     return 0;
 }
 
-/* Reading ahead takes in pages that a commit may be writing. The check never looks at those. */
+/* Readahead may load pages that a commit is writing. The check never reads those. */
 static int load(struct lmdb_check_slice *slice, uint64_t offset, uint64_t len)
 {
     struct copy *c = container_of(slice, struct copy, slice);
@@ -93,12 +93,13 @@ static int load(struct lmdb_check_slice *slice, uint64_t offset, uint64_t len)
     if (sequential && to < from + READ_AHEAD_BYTES && read_extent(c, from, from + READ_AHEAD_BYTES) == 0) {
         return 0;
     }
-    return read_extent(c, from, to); /* also if reading ahead failed, perhaps at a page that is not in use */
+    return read_extent(c, from, to); /* also after failed readahead, which may have hit an unused page */
 }
 
 /* --- the commit to check ------------------------------------------------------------------------------------------ */
 
-/* A transaction's meta page is overwritten by the second commit after it, which cannot start before the first is done. */
+/* Is the transaction still the newest? Then its meta page is intact, because only the second commit after it overwrites
+ * that page. */
 static bool is_newest(const struct copy *c)
 {
     MDB_envinfo info;

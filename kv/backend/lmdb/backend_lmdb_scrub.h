@@ -1,8 +1,8 @@
-/* Verifies an LMDB backend that is in use against what the disk has, not the page cache.
+/* Verifies an LMDB backend that is in use, reading from the disk instead of the page cache.
  *
- * Each slice reads only pages of one read transaction, which no commit changes. The transaction ends with the slice, so a
- * scrub does not make the file grow. The next slice goes on from the same key, also in a backend that has replaced this
- * one. Records that are written behind the cursor are left to the next scrub. */
+ * Each slice reads only pages of one read transaction, which no commit changes. The transaction ends with the slice, so
+ * a scrub does not make the file grow. The next slice continues at the same key, even in a backend that has replaced
+ * this one. Records that are written where the cursor has already passed are left to the next scrub. */
 #ifndef KV_BACKEND_LMDB_BACKEND_LMDB_SCRUB_H
 #define KV_BACKEND_LMDB_BACKEND_LMDB_SCRUB_H
 
@@ -12,7 +12,7 @@
 /* Zeroed, except for the first two fields, before the first slice. */
 struct backend_scrub {
     size_t slice_bytes;    /* a slice ends after the record that takes it past this */
-    int64_t last_revision; /* table `key` is left soon after it, so that a scrub ends however fast the table grows */
+    int64_t last_revision; /* the scrub of table `key` stops soon after it, however fast the table grows */
 
     /* out */
     bool done;

@@ -6,7 +6,7 @@ static size_t pages_of(const struct lmdb *l, MDB_txn *txn)
     size_t pages = 2; /* the meta pages */
     for (MDB_dbi i = 0; i < BACKEND_TABLES + 2; i++) {
         MDB_stat stat;
-        MDB_dbi dbi = i < BACKEND_TABLES ? l->tables[i] : i - BACKEND_TABLES; /* 0 and 1: LMDB's free list and main */
+        MDB_dbi dbi = i < BACKEND_TABLES ? l->tables[i] : i - BACKEND_TABLES; /* 0, 1: LMDB's free list and main tree */
         if (mdb_stat(txn, dbi, &stat) == 0) {
             pages += stat.ms_branch_pages + stat.ms_leaf_pages + stat.ms_overflow_pages;
         }

@@ -13,7 +13,7 @@ const char *lmdb_check_class_name(enum lmdb_check_class class)
 
 /* --- meta pages --------------------------------------------------------------------------------------------------- */
 
-/* What LMDB never writes again, and asks of both meta pages at each open. */
+/* Checks the constant fields of a meta page, which LMDB requires of both at each open. */
 static int meta_head(struct walk *w, unsigned number)
 {
     const uint8_t *p = w->contents.data + (size_t)number * w->page_bytes;
@@ -41,8 +41,8 @@ static struct meta meta_of(const struct walk *w, unsigned number)
                          .txn = u64(p + 144)};
 }
 
-/* Each commit but a file's first frees at least one page and lists it under its own number, last. So the last number in
- * the free list of a meta page says what transaction its records are really of. 0: there is none. */
+/* Finds the transaction that a meta page's trees really belong to; 0 = unknown. Every commit but a file's first frees
+ * at least one page and lists it under its transaction id, so that id is the last key of the free list. */
 static int last_freed(struct walk *w, const struct meta *m, uint64_t *txn)
 {
     uint64_t number = m->free.root;
@@ -103,11 +103,11 @@ static int newest_meta(struct walk *w, const struct meta *m)
     return error != 0 ? error : freed != 0 && freed != m->txn ? foreign_records(w, m) : 0;
 }
 
-/* Nobody reads the other meta page, and the next commit is written over it. When that write fails, LMDB puts the page's
- * own number and last page back, but leaves the records of the commit that failed; the write may also have been cut
- * short, or the disk have kept what was there before. So all that is asked here is whether this page is the newest one
- * with a damaged number, in whose place an older commit would be taken: its records would be of a later commit. Only
- * if that one did not make the file longer does it look just like a failed write; the log has what it brought. */
+/* LMDB never reads the older meta page, and the next commit overwrites it. If that write fails, LMDB restores the
+ * page's transaction id and last page, but leaves the failed commit's trees. The write may also be torn or lost. So the
+ * only check here is whether this page is really the newest one with a corrupt id, which would make LMDB open an older
+ * commit. Its trees then belong to a later commit. If that commit did not extend the file, it looks exactly like a
+ * failed write, and the WAL still has its entries. */
 static int older_meta(struct walk *w, const struct meta *m)
 {
     const struct lmdb_check before = *w->out;
@@ -122,7 +122,7 @@ static int older_meta(struct walk *w, const struct meta *m)
     return 0;
 }
 
-/* LMDB begins with the page of the higher transaction; each one's number says which page it is written to. */
+/* Checks both meta pages. LMDB uses the one with the higher transaction id. An id's parity determines its page. */
 static int metas(struct walk *w)
 {
     if (w->contents.len < 2 * LMDB_FILE_PAGE_LEAST) {
@@ -162,7 +162,7 @@ static int metas(struct walk *w)
     return error != 0 ? error : older_meta(w, &both[!newest]);
 }
 
-/* --- the whole ---------------------------------------------------------------------------------------------------- */
+/* --- the whole file ----------------------------------------------------------------------------------------------- */
 
 static int main_tree(struct walk *w)
 {

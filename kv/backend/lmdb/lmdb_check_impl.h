@@ -1,16 +1,13 @@
-/* The walk's inside: what lmdb_check.c (meta pages, the whole) and lmdb_check_tree.c (pages, nodes, trees) share.
- * Structure offsets are those of LMDB 0.9 on a 64-bit machine; numbers are in the machine's own byte order.
+/* Shared by lmdb_check.c (meta pages, the whole file) and lmdb_check_tree.c (pages, nodes, trees). The offsets below
+ * are those of LMDB 0.9 on a 64-bit machine, in native byte order. A "record" here is LMDB's description of a tree.
  *
- * page:   0 number u64, 8 pad u16, 10 flags u16, 12 lower u16, 14 upper u16, 16 slots: u16 offsets of nodes. An
- * overflow run has its count of pages, u32, at 12, and data from 16 on.
- *
+ * page:   0 number u64, 8 pad u16, 10 flags u16, 12 lower u16, 14 upper u16, 16 slots: u16 offsets of nodes.
+ *         An overflow run has its count of pages, u32, at 12, and data from 16 on.
  * node:   0 lo u16, 2 hi u16, 4 flags u16, 6 key length u16, 8 key, then data. In a branch lo, hi and flags together
- * are the child's page number; in a leaf lo and hi are the data's length.
- *
- * record: 0 pad u32, 4 flags u16, 6 depth u16, 8 branch pages u64, 16 leaf pages, 24 overflow pages, 32 rows, 40 root.
- *
+ *         are the child's page number; in a leaf lo and hi are the data's length.
+ * record: 0 pad u32, 4 flags u16, 6 depth u16, 8 branch pages u64, 16 leaf pages, 24 overflow pages, 32 count, 40 root.
  * meta:   16 magic u32, 20 version u32, 24 address u64, 32 map size u64, 40 record of the free list (its pad is the
- * page size), 88 record of the main tree, 136 last page u64, 144 transaction u64. */
+ *         page size), 88 record of the main tree, 136 last page u64, 144 transaction u64. */
 #ifndef KV_BACKEND_LMDB_LMDB_CHECK_IMPL_H
 #define KV_BACKEND_LMDB_LMDB_CHECK_IMPL_H
 
@@ -32,7 +29,7 @@ enum {
     N_BIG = 1,
     N_TABLE = 2,
     RECORD_INTEGERKEY = 8,
-    ENV_NOSUBDIR = 0x4000, /* kept in the free record's flags */
+    ENV_NOSUBDIR = 0x4000, /* stored in the flags of the free list's record */
 };
 
 #define NO_PAGE UINT64_MAX
@@ -52,7 +49,7 @@ struct meta {
 
 enum tree_kind { TREE_FREE, TREE_MAIN, TREE_TABLE };
 
-/* A tree being walked, and what was seen of it. */
+/* A tree being walked, with the counts seen so far. */
 struct tree {
     enum tree_kind kind;
     unsigned table;
@@ -61,7 +58,7 @@ struct tree {
     struct lmdb_check_cursor *cursor; /* records up to its key are skipped; NULL = the tree is walked whole */
     struct bytes stopped_at;          /* the last key of a slice that is full; otherwise empty */
     uint64_t branches, leaves, overflows, rows;
-    struct bytes least; /* the next key must be above this, or equal if it is a branch's key */
+    struct bytes least; /* the next key must be greater, or may be equal if this is a branch key */
     bool least_is_branch, least_known;
 };
 
@@ -74,8 +71,8 @@ struct walk {
     struct bytes contents;
     const struct lmdb_check_tables *tables;
     struct lmdb_check *out;
-    struct lmdb_check_slice *slice; /* NULL = the whole image can be read */
-    unsigned without;               /* the table whose leaves are left out + 1; 0 = none */
+    struct lmdb_check_slice *slice; /* NULL = the whole file is readable */
+    unsigned without;               /* 1 + the table whose leaves are skipped; 0 = none */
     uint32_t page_bytes;
     uint64_t file_pages, last_page, seen;
     uint64_t *seen_bits;
@@ -85,13 +82,13 @@ struct walk {
     struct record table_records[TABLES_MOST];
 };
 
-/* A node, found to lie inside its page. */
+/* A node whose bounds were checked against its page. */
 struct node {
     const uint8_t *at;
     unsigned flags;
     uint64_t child; /* of a branch node */
     struct bytes key;
-    struct bytes data; /* of a leaf node: in its own page, or in an overflow run once that was entered */
+    struct bytes data; /* of a leaf node: in the leaf, or in its overflow pages once those are checked */
     uint32_t data_len;
 };
 
@@ -133,20 +130,20 @@ static inline const uint8_t *walk_page(const struct walk *w, uint64_t number)
     return w->contents.data + number * w->page_bytes;
 }
 
-/* Fills w->out: damage of this class was noticed at `at` (a place in the image, or NULL). Returns ERR_CORRUPT_DATA. */
+/* Records corruption of this class at `at` (an address in the file's bytes, or NULL). Returns ERR_CORRUPT_DATA. */
 __attribute__((cold, format(printf, 4, 5))) int walk_refuse(struct walk *w, enum lmdb_check_class class, const void *at,
                                                             const char *format, ...);
 
-/* The head of a branch or leaf page that is in the file; *count = its nodes. */
+/* Checks the header of a branch or leaf page, which must be within the file. *count gets its number of nodes. */
 int walk_page_head(struct walk *w, uint64_t number, unsigned flags, unsigned *count);
 
-/* The node in a slot of such a page. Adds to *used what it takes of the page. */
+/* Checks and parses the node in one slot of such a page. Adds the node's size to *used. */
 int walk_node(struct walk *w, const uint8_t *page, unsigned slot, bool leaf, struct node *n, unsigned *used);
 
-/* The nodes of a page, which take so much, must fill it to its end. */
+/* Checks that the nodes, which take `used` bytes, exactly fill the page from `upper` to its end. */
 int walk_page_full(struct walk *w, const uint8_t *page, unsigned used);
 
-/* Walks a whole tree, claims its pages, checks what its leaves hold and its record's counts. */
+/* Walks a tree: marks its pages as used, and checks its leaves and its counts. */
 int walk_tree(struct walk *w, struct tree *t);
 
 #endif

@@ -17,7 +17,7 @@ int walk_refuse(struct walk *w, enum lmdb_check_class class, const void *at, con
 
 /* --- pages -------------------------------------------------------------------------------------------------------- */
 
-/* Marks pages as accounted for: each may be so once only. `at` is who refers to them. */
+/* Marks pages as used or free, which may happen only once per page. `at` is the reference to them, for errors. */
 static int claim(struct walk *w, uint64_t first, uint64_t count, const void *at, enum lmdb_check_class class)
 {
     if (first < 2 || first > w->last_page || count > w->last_page + 1 - first) {
@@ -48,7 +48,6 @@ static int load(struct walk *w, uint64_t first, uint64_t count)
     return w->slice == NULL || count == 0 ? 0 : w->slice->load(w->slice, first * w->page_bytes, count * w->page_bytes);
 }
 
-/* Head of a branch or leaf page in the file; *count = nodes. */
 int walk_page_head(struct walk *w, uint64_t number, unsigned flags, unsigned *count)
 {
     const uint8_t *p = walk_page(w, number);
@@ -69,7 +68,6 @@ int walk_page_head(struct walk *w, uint64_t number, unsigned flags, unsigned *co
 
 /* --- nodes -------------------------------------------------------------------------------------------------------- */
 
-/* The node in a slot; its extent is inside the page. Adds to *used what it takes of the page. */
 int walk_node(struct walk *w, const uint8_t *page, unsigned slot, bool leaf, struct node *n, unsigned *used)
 {
     unsigned offset = u16(page + HEAD + 2 * slot), upper = u16(page + 14);
@@ -95,7 +93,6 @@ int walk_node(struct walk *w, const uint8_t *page, unsigned slot, bool leaf, str
     return 0;
 }
 
-/* The nodes of a page fill it from `upper` to the end. */
 int walk_page_full(struct walk *w, const uint8_t *page, unsigned used)
 {
     if (used != w->page_bytes - u16(page + 14)) {
@@ -105,7 +102,7 @@ int walk_page_full(struct walk *w, const uint8_t *page, unsigned used)
     return 0;
 }
 
-/* Data in pages of its own. */
+/* Checks the overflow pages of a large value, and points n->data at it. */
 static int overflow_run(struct walk *w, struct tree *t, struct node *n)
 {
     uint64_t first = u64(n->data.data), need = (HEAD - 1 + (uint64_t)n->data_len) / w->page_bytes + 1;
@@ -142,7 +139,7 @@ static int compare(const struct tree *t, struct bytes a, struct bytes b)
     return bytes_compare(a, b);
 }
 
-/* Takes the key as the next one in order. */
+/* Checks that the key sorts after the previous one. */
 static int key_next(struct walk *w, struct tree *t, struct bytes key, bool branch)
 {
     if (key.len == 0 || (t->kind == TREE_FREE && key.len != 8)) {
@@ -169,7 +166,7 @@ static bool is_behind_cursor(const struct tree *t, struct bytes key)
     return compare(t, key, bytes_of(t->cursor->key, t->cursor->key_len)) <= 0;
 }
 
-/* --- what leaves hold --------------------------------------------------------------------------------------------- */
+/* --- contents of leaves ------------------------------------------------------------------------------------------- */
 
 static int free_record(struct walk *w, const struct tree *t, const struct node *n)
 {
@@ -265,7 +262,7 @@ static int leaf(struct walk *w, struct tree *t, const uint8_t *page, unsigned co
             return error;
         }
         if (t->cursor != NULL && w->slice->full && t->rows > 0) {
-            t->stopped_at = n.key; /* a key that was verified: a corrupt one could make the next slice skip records */
+            t->stopped_at = n.key; /* a verified key, because a corrupt one could make the next slice skip records */
             return 0;
         }
     }
@@ -273,7 +270,7 @@ static int leaf(struct walk *w, struct tree *t, const uint8_t *page, unsigned co
     return walk_page_full(w, page, used);
 }
 
-/* Enters the page: a leaf is done at once, a branch is pushed. */
+/* Enters a page: checks a leaf completely, or pushes a branch onto the stack. */
 static int enter(struct walk *w, struct tree *t, uint64_t number, const void *at, struct step *stack, unsigned *depth)
 {
     unsigned count = 0;
@@ -308,10 +305,8 @@ static int enter(struct walk *w, struct tree *t, uint64_t number, const void *at
     return walk_page_full(w, page, used);
 }
 
-/* The first key of a branch page is never looked at by LMDB and may be empty; each other one is the least key that may
- * stand under its child. */
-/* The page that will be next is fetched from memory while this one is looked at: a walk waits for nothing but
- * memory. */
+/* LMDB ignores the first key of a branch page, which may be empty. Each other key is the lower bound of its child. */
+/* Prefetches the next child page while this one is checked, because memory latency dominates the walk. */
 static void prefetch_next(const struct walk *w, const struct step *top)
 {
     const uint8_t *at = top->page + u16(top->page + HEAD + 2 * top->next);
@@ -389,7 +384,7 @@ int walk_tree(struct walk *w, struct tree *t)
             error = descend(w, t, stack, &depth);
         }
     }
-    /* The next slice finds its way by the keys that follow in the branches above. */
+    /* The next slice navigates by the following keys of the branch pages above, so check their order now. */
     for (; error == 0 && depth > 0; depth--) {
         const struct step *step = &stack[depth - 1];
         error = step->next < step->count ? key_next(w, t, next_key(step), true) : 0;

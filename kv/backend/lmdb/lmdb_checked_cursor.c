@@ -1,7 +1,7 @@
 #include "kv/backend/lmdb/lmdb_checked_cursor.h"
 #include "base/error.h"
 
-/* A page of rows: its head, its nodes, their order. */
+/* Checks a leaf's nodes and their order. */
 static int check_leaf(struct walk *w, const uint8_t *page, unsigned count)
 {
     unsigned used = 0;
@@ -24,7 +24,7 @@ static int check_leaf(struct walk *w, const uint8_t *page, unsigned count)
     return walk_page_full(w, page, used);
 }
 
-/* The rows of a leaf lie between the keys of the branch above it: a page that is whole but of another time may not. */
+/* Checks that a leaf's keys are within its parent's bounds. This catches an intact page from another commit. */
 static int check_place(struct lmdb_checked_cursor *cursor, unsigned leaf)
 {
     struct walk *w = &cursor->walk;
@@ -48,7 +48,7 @@ static int check_place(struct lmdb_checked_cursor *cursor, unsigned leaf)
     return error;
 }
 
-/* Enters a page at this depth. */
+/* Checks a page and puts it on the stack at this depth. */
 static int enter(struct lmdb_checked_cursor *cursor, uint64_t number, unsigned depth)
 {
     struct walk *w = &cursor->walk;
@@ -78,11 +78,11 @@ static int node_at(struct lmdb_checked_cursor *cursor, unsigned depth, unsigned 
     return walk_node(w, cursor->stack[depth].page, slot, depth + 1 == cursor->table.depth, n, &used);
 }
 
-/* The first slot whose key is not below this one; of a branch the one that leads there. */
+/* Selects the first slot of a leaf at or after the key, or the child of a branch that covers the key. */
 static int find_slot(struct lmdb_checked_cursor *cursor, unsigned depth, struct bytes key)
 {
     bool leaf = depth + 1 == cursor->table.depth;
-    unsigned low = leaf ? 0 : 1, high = cursor->stack[depth].count; /* a branch's first key counts as "before all" */
+    unsigned low = leaf ? 0 : 1, high = cursor->stack[depth].count; /* a branch's first key counts as the lowest */
     while (low < high) {
         unsigned middle = (low + high) / 2;
         struct node n = {0};
@@ -101,7 +101,7 @@ static int find_slot(struct lmdb_checked_cursor *cursor, unsigned depth, struct 
     return 0;
 }
 
-/* Down from the slot of a branch to a leaf: to the key, or to the first row if there is none. */
+/* Descends from a branch's current slot to a leaf: towards `key`, or to the first record if `key` is NULL. */
 static int descend(struct lmdb_checked_cursor *cursor, unsigned depth, const struct bytes *key)
 {
     int error = 0;
@@ -116,7 +116,7 @@ static int descend(struct lmdb_checked_cursor *cursor, unsigned depth, const str
     return error;
 }
 
-/* The leaf's slot may be one behind its last row: then the next leaf's first one is meant. */
+/* If the cursor is past the last record of its leaf, moves it to the first record of the next leaf. */
 static int skip_leaf_end(struct lmdb_checked_cursor *cursor)
 {
     unsigned leaf = cursor->table.depth - 1, depth = leaf;
@@ -154,7 +154,7 @@ int lmdb_checked_cursor_next(struct lmdb_checked_cursor *cursor)
     return skip_leaf_end(cursor);
 }
 
-/* Data in pages of its own. */
+/* Checks the overflow pages of a large value, and points n->data at it. */
 static int long_value(struct walk *w, struct node *n)
 {
     uint64_t first = u64(n->data.data), pages = (HEAD - 1 + (uint64_t)n->data_len) / w->page_bytes + 1;

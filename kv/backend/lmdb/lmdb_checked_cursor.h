@@ -7,25 +7,24 @@
 
 enum { LMDB_CHECKED_CURSOR_DEPTH = 32 };
 
-/* Where a reader is. */
 struct lmdb_checked_cursor {
     struct bytes contents;
     uint32_t page_bytes;
     struct lmdb_left table;
-    struct lmdb_check *out; /* of a caller that wants to know what was wrong */
+    struct lmdb_check *out; /* receives the details of any corruption */
     /* private */
     struct walk walk;
     struct {
         const uint8_t *page;
         unsigned slot, count;
-    } stack[LMDB_CHECKED_CURSOR_DEPTH]; /* of branches, then a leaf */
+    } stack[LMDB_CHECKED_CURSOR_DEPTH]; /* the branch pages from the root down, then a leaf */
 };
 
-/* Goes to the first row whose key is not below this one. 0, ERR_ABSENT: there is none; ERR_CORRUPT_DATA. */
+/* Moves to the first record at or after this key. 0, ERR_ABSENT if there is none, or ERR_CORRUPT_DATA. */
 int lmdb_checked_cursor_seek(struct lmdb_checked_cursor *cursor, struct bytes key);
-/* Behind either: the row. *value is what the file has of it. 0, ERR_CORRUPT_DATA. */
+/* The current record, after a seek or next. *value still includes its checksum. 0 or ERR_CORRUPT_DATA. */
 int lmdb_checked_cursor_row(struct lmdb_checked_cursor *cursor, struct bytes *key, struct bytes *value);
-/* Goes to the next row. As lmdb_checked_cursor_seek. */
+/* Moves to the next record. Returns the same as lmdb_checked_cursor_seek. */
 int lmdb_checked_cursor_next(struct lmdb_checked_cursor *cursor);
 
 #endif

@@ -8,12 +8,12 @@
 enum {
     LMDB_FILE_MAGIC_AT = 16,
     LMDB_FILE_META_BEGIN = LMDB_FILE_MAGIC_AT + sizeof(uint32_t),
-    LMDB_FILE_META_END = 152, /* what follows in the page is never written again */
+    LMDB_FILE_META_END = 152, /* the rest of the page is never rewritten */
     LMDB_FILE_PAGE_LEAST = 512,
-    LMDB_FILE_PAGE_MOST = 32768, /* also where the machine's are larger */
+    LMDB_FILE_PAGE_MOST = 32768, /* even if the system's page size is larger */
 };
 
-/* page: LMDB_FILE_META_BEGIN bytes at least. */
+/* `page` must have at least LMDB_FILE_META_BEGIN bytes. */
 static inline bool lmdb_file_is_meta(const uint8_t *page)
 {
     uint32_t magic;

@@ -42,7 +42,7 @@ static void line_text(struct line *l, const char *text)
     l->len += n;
 }
 
-/* Inside a JSON string. */
+/* Appends the string, escaped for JSON. */
 static void line_escaped(struct line *l, const char *text)
 {
     for (; *text != 0; text++) {
@@ -116,7 +116,7 @@ static void handle(int signal_number, siginfo_t *info, void *context)
     } else if (before->sa_handler != SIG_DFL && before->sa_handler != SIG_IGN) {
         before->sa_handler(signal_number);
     } else {
-        /* The default comes when the instruction is tried again; a signal sent by somebody is raised again. */
+        /* Restore the default action. A real fault recurs on return, but a sent signal must be raised again. */
         signal(signal_number, SIG_DFL);
         if (info->si_code <= 0) {
             raise(signal_number);
@@ -124,7 +124,7 @@ static void handle(int signal_number, siginfo_t *info, void *context)
     }
 }
 
-/* Also when somebody put other handlers over ours since: they are then what ours pass on to. */
+/* Installs the handlers, again if other code has replaced them. Unrelated faults go to the replaced ones. */
 static void install(void)
 {
     struct sigaction action = {.sa_sigaction = handle, .sa_flags = SA_SIGINFO | SA_ONSTACK}, now;

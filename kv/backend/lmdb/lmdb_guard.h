@@ -10,9 +10,9 @@
 
 struct lmdb_guard;
 
-/* From now on a fault in [map, map + len) is reported with this file's name. Installs the signal handlers the first
- * time. NULL when there is no room (64 maps at a time): the map is then not guarded. The name is copied, cut at 4,095
- * bytes. */
+/* From now on, a fault in [map, map + len) is reported with this path, which is copied and cut at 4,095 bytes. The
+ * first call installs the signal handlers. Returns NULL if 64 maps are already registered; the map is then not
+ * guarded. */
 struct lmdb_guard *lmdb_guard_add(const char *path, const void *map, size_t len);
 void lmdb_guard_remove(struct lmdb_guard *guard); /* NULL is allowed */
 
@@ -20,8 +20,8 @@ void lmdb_guard_remove(struct lmdb_guard *guard); /* NULL is allowed */
  * process exits. */
 void lmdb_guard_on_corruption(void (*restart)(void));
 
-/* Between these two, a SIGSEGV of this thread anywhere is put down to this file. Nests one deep: enter returns what
- * leave puts back. A store to a thread's own variable: cheap enough for each read. */
+/* Between enter and leave, any SIGSEGV on this thread is attributed to this file. Pass the result of enter to leave.
+ * Each only sets a thread-local variable, which is cheap enough for every read. */
 struct lmdb_guard *lmdb_guard_enter(struct lmdb_guard *guard);
 void lmdb_guard_leave(struct lmdb_guard *before);
 

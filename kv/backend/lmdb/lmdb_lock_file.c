@@ -21,7 +21,7 @@ static bool reserve(const char *open_as, size_t bytes)
     int error = fd < 0 ? errno : posix_fallocate(fd, 0, (off_t)bytes);
     if (fd >= 0) {
         close(fd);
-        (void)owner_copy(open_as, path); /* if this fails, the member's start names the file and the remedy */
+        (void)owner_copy(open_as, path); /* on failure, a later start reports the file and the remedy */
     }
     free(path);
     return error != ENOSPC && error != EDQUOT;
@@ -49,7 +49,7 @@ void lmdb_lock_file_begin(struct lmdb_lock_file *lock, const char *backend, size
 {
     *lock = (struct lmdb_lock_file){.open_as = NULL};
     if (!in_memory(lock, backend, bytes)) {
-        (void)reserve(backend, bytes); /* on a full disk, the blocks may be there from before */
+        (void)reserve(backend, bytes); /* on a full disk, the file may exist from an earlier run */
         lock->open_as = mem_strdup(backend);
     }
 }

@@ -8,13 +8,13 @@
 #include <stddef.h>
 
 struct lmdb_lock_file {
-    char *open_as;   /* the name by which LMDB is to open the store; its lock file is that with "-lock" */
-    char *directory; /* in memory: of open_as; NULL: it stands beside the store */
+    char *open_as;   /* the path to give to LMDB, which appends "-lock" for its lock file */
+    char *directory; /* the directory of open_as in /dev/shm; NULL = the lock file is on disk */
 };
 
-/* `bytes` are reserved for it, if they can be. lmdb_lock_file_opened follows. */
+/* Creates the lock file, and tries to preallocate `bytes` for it. Call lmdb_lock_file_opened afterwards. */
 void lmdb_lock_file_begin(struct lmdb_lock_file *lock, const char *backend, size_t bytes);
-/* LMDB has opened both files, or failed to: names in memory are not needed any more. */
+/* Call it after mdb_env_open, even if that failed. Removes the temporary names in /dev/shm. */
 void lmdb_lock_file_opened(struct lmdb_lock_file *lock);
 
 #endif
