@@ -98,7 +98,7 @@ bool core_has_leader(const struct core *core)
     return core->leader != RAFT_NONE && core_refusal(core) == 0;
 }
 
-/* When the oldest in a list was proposed; both are in that order. */
+/* When the oldest request in the list was proposed. The list is sorted by that time. */
 static uint64_t oldest(const struct list *requests)
 {
     return list_empty(requests) ? UINT64_MAX : list_first(requests, struct core_request, node)->begun_ms;

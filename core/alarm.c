@@ -11,10 +11,10 @@
  * a member treats one that is active at startup as its own. */
 #include "core/core_impl.h"
 
-#define SETTLED_MS 1000           /* room that comes and goes is none */
-#define COPY_RETRY_MS (60 * 1000) /* after a copy that failed, or brought too little */
-#define WARNING_PERCENT 80        /* of the quota, from which `kedgectl status` warns */
-#define PARTS 16                  /* of the quota: one of them has to be free */
+#define SETTLED_MS 1000           /* how long space must stay available before the alarm is cleared */
+#define COPY_RETRY_MS (60 * 1000) /* after a defragmentation that failed or freed too little */
+#define WARNING_PERCENT 80        /* of the quota; `kedgectl status` warns from here on */
+#define PARTS 16                  /* a file within 1/PARTS of the quota counts as near it */
 
 void alarm_propose(struct core *core, struct core_own *own, Etcdserverpb__AlarmRequest__AlarmAction action,
                    Etcdserverpb__AlarmType type, uint64_t member,
@@ -55,7 +55,7 @@ void alarm_started(struct core *core)
     core->alarm.judged = true;
 }
 
-/* A proposal from before the restart can still commit after alarm_started. Nobody else would clear its alarm. */
+/* A proposal from before the restart can still commit after alarm_started. No other member would clear its alarm. */
 void alarm_changed(struct core *core, uint64_t request_id)
 {
     if (core->alarm.judged && propose_is_from_earlier_run(core, request_id) && own_alarm(core)) {
@@ -63,7 +63,7 @@ void alarm_changed(struct core *core, uint64_t request_id)
     }
 }
 
-/* --- on ----------------------------------------------------------------------------------------------------------- */
+/* --- raising the alarm -------------------------------------------------------------------------------------------- */
 
 static void raised(struct core_request *request, int error, ProtobufCMessage *response)
 {
@@ -73,8 +73,8 @@ static void raised(struct core_request *request, int error, ProtobufCMessage *re
     own->core->alarm.raise_open = error != 0;
 }
 
-/* Not while one is taken back: that one's end would be taken for the new one's (cleared). What has to wait comes with a
- * later slice, for nobody may ask again. */
+/* Raises this member's alarm. It waits while a proposal to clear it is in flight, whose result would be mistaken for
+ * the new alarm's. A later slice then retries, because the trigger may not recur. */
 static void raise_own(struct core *core)
 {
     core->alarm.raise_waits = !core->alarm.raise.in_flight && !own_alarm(core);
@@ -95,13 +95,13 @@ static bool near_quota(const struct kv_stats *stats)
     return stats->quota_bytes != 0 && stats->size_bytes >= stats->quota_bytes / PARTS * (PARTS - 1);
 }
 
-/* Copied, the file would be small enough, with some to spare. */
+/* Whether a defragmentation would bring the file well below the quota. */
 static bool is_worth_defragmenting(const struct kv_stats *stats)
 {
     return stats->size_in_use_bytes < stats->quota_bytes / PARTS * (PARTS - 2);
 }
 
-/* With a quarter of the quota to gain each time, copies write at most three times as much as clients do. */
+/* If each defragmentation frees a quarter of the quota, they write at most three times as much as clients do. */
 static bool has_much_free_space(const struct kv_stats *stats)
 {
     return stats->quota_bytes != 0 && stats->size_in_use_bytes + stats->quota_bytes / 4 <= stats->size_bytes;
@@ -123,7 +123,7 @@ static void defragmented(struct core_request *request, int error, ProtobufCMessa
     }
 }
 
-/* True: a copy is on its way. */
+/* Starts a defragmentation, unless one failed recently. Returns true if one is in progress. */
 static bool shrink(struct core *core)
 {
     if (core->alarm.copy.state == REQUEST_NONE && core->now_ms >= core->alarm.copy_retry_ms) {
@@ -134,9 +134,9 @@ static bool shrink(struct core *core)
     return core->alarm.copy.state != REQUEST_NONE;
 }
 
-/* What has room in its file, or may have some when a compaction is through, needs a copy of it and no alarm. So it is
- * with a member that joins: it goes through what the others have compacted since, and says nothing of that time.
- * A refused write did not fit even with that room, and its client expects an alarm, as in etcd. */
+/* Defragments instead of raising the alarm if the file has free space, or may have some after the current compaction.
+ * That is typical for a new member, which replays history that the others have compacted. But a refused write did not
+ * fit even with that space, and its client expects an alarm, as in etcd. */
 static void over_quota(struct core *core)
 {
     struct kv_stats stats = kv_stats(core->kv);
@@ -149,7 +149,7 @@ static void over_quota(struct core *core)
     raise_own(core);
 }
 
-/* --- off ---------------------------------------------------------------------------------------------------------- */
+/* --- clearing the alarm ------------------------------------------------------------------------------------------- */
 
 static void cleared(struct core_request *request, int error, ProtobufCMessage *response)
 {
@@ -176,25 +176,25 @@ static void clear_own(struct core *core)
     if (own_alarm(core) || core->alarm.raise_open) {
         deactivate(core, core->config.member_id, cleared);
     } else if (core->now_ms >= core->alarm.raise.request.expires_ms + core->config.request_timeout_ms) {
-        core->alarm.ours = false; /* no raise that was passed on from leader to leader can come behind this any more */
+        core->alarm.ours = false; /* by now, no delayed proposal can raise the alarm again */
     }
 }
 
 static void cleared_other(struct core_request *request, int error, ProtobufCMessage *response)
 {
-    (void)error; /* it is looked at again */
+    (void)error; /* a later slice retries */
     (void)response;
     ((struct core_own *)request->owner)->in_flight = false;
 }
 
-/* Such a member may not know of its alarm. It may lack the space for the snapshot without reporting a full disk. */
+/* A member that needs a snapshot may not know of its alarm. It may also lack space without reporting a full disk. */
 static bool needs_snapshot(const struct core *core, const struct raft_progress *progress)
 {
     return progress->state == RAFT_SNAPSHOT || progress->next < raft_first_index(core->raft);
 }
 
-/* Whether the member cannot clear its alarm, although the cause is gone: it was removed, or it receives no entries while
- * a quorum has free space. The quota is not the cause, because all members store the same data. */
+/* Whether the member cannot clear its alarm, although the cause is gone: it was removed, or it receives no entries
+ * while a quorum has free space. The quota is not the cause, because all members store the same data. */
 static bool is_left_over(const struct core *core, uint64_t member)
 {
     struct raft_progress progress;
@@ -207,7 +207,7 @@ static bool is_left_over(const struct core *core, uint64_t member)
            (progress.full || !progress.active || needs_snapshot(core, &progress));
 }
 
-/* The leader does it for others. */
+/* On the leader: clears the alarms that their members cannot clear. */
 static void clear_left_over(struct core *core)
 {
     size_t count;
@@ -228,7 +228,7 @@ static void check_quota(struct core *core)
         core->alarm.over_quota = false;
         return;
     }
-    /* Another member was first to see it. */
+    /* Another member raised its alarm first, but this member is over the quota too. */
     if (core->alarm.judged && !core->alarm.over_quota && stats.size_bytes >= stats.quota_bytes) {
         over_quota(core);
     }

@@ -26,7 +26,7 @@ static bool is_backpressured(struct core *core)
            watch_backlog_bytes(core->hub) > CORE_MAX_PENDING_BYTES || kv_cluster_too_new(core->kv);
 }
 
-/* Takes the next entry up. False: none, or its bytes have to come back from the log first. */
+/* Starts to apply the next entry. False if there is none, apply is paused, or it must be read from the WAL first. */
 static bool start_entry(struct core *core)
 {
     if (core->applied >= core->commit || is_backpressured(core) || install_holds(core)) {
@@ -55,8 +55,8 @@ static bool start_entry(struct core *core)
     return true;
 }
 
-/* The first entry of an own term is empty: once it is applied this member knows all that earlier leaders promised, and
- * may start the lease clock (mvcc.md "Promotion"). */
+/* A leader's first entry is empty. Once it is applied, the leader has applied all entries of earlier terms, and may
+ * start the lease clock (mvcc.md "Promotion"). */
 static void notice_own_term(struct core *core)
 {
     const struct kv_apply *apply = &core->apply.entry;
@@ -79,8 +79,8 @@ static void change_members(struct core *core)
     core->apply.members_changed_at = core->apply.entry.index;
     if (change.type == RAFT_REMOVE_NODE && change.node_id == core->config.member_id &&
         raft_status(core->raft).role == RAFT_LEADER) {
-        /* While the others still listen. (In etcd it leads on until it stops, and they wait out an election
-         * timeout.) */
+        /* Transfer leadership while the others still accept this member's messages. In etcd, a removed leader leads
+         * until it stops, and the others then wait for an election timeout. */
         (void)raft_transfer(core->raft, RAFT_NONE);
     }
     if (core->env->members_changed != NULL) {
@@ -147,7 +147,7 @@ static void respond(struct core *core)
     request->done(request, apply->error, apply->response);
 }
 
-/* Small blocks are used again; many, which took an entry of very many operations, are given back in slices. */
+/* Resets the arena for the next entry. After an entry with very many operations, its memory is freed in slices. */
 static void clear_arena(struct core *core)
 {
     if (core->apply.arena.total > ARENA_AT_ONCE) {
@@ -156,7 +156,7 @@ static void clear_arena(struct core *core)
     arena_reset(&core->apply.arena);
 }
 
-/* The end of one is the beginning of the next. */
+/* Records the entry's apply time. The same clock reading serves as the start of the next entry. */
 static void record_apply_time(struct core *core)
 {
     const struct kv_apply *apply = &core->apply.entry;
@@ -214,7 +214,7 @@ static size_t operations(const Etcdserverpb__InternalRaftRequest *request)
     return request == NULL || request->txn == NULL ? 0 : request->txn->n_success + request->txn->n_failure;
 }
 
-/* What an entry takes, in units of a small put: by its own size, its operations, and by what it left for the store. */
+/* An entry's cost in units of a small put, from its size, its operations and the pending bytes that it added. */
 static uint64_t entry_cost(const struct core *core, size_t pending_before)
 {
     size_t pending = kv_pending_bytes(core->kv);
@@ -247,7 +247,7 @@ static void find_waiter(struct core *core)
     }
 }
 
-/* As many as the turn has room for. False: one of them took all the steps of long work that a turn has. */
+/* Applies as many entries as fit into this turn. Returns false if one long entry used up the turn's steps. */
 static bool apply_entries(struct core *core)
 {
     unsigned steps = 0;
@@ -283,7 +283,7 @@ bool apply_slice(struct core *core)
     if (core->applied < core->commit) {
         core->clock_ns = core_clock_ns(core);
     }
-    bool room = apply_entries(core); /* else an entry may have waited for the end of a purge, and worked on it */
+    bool room = apply_entries(core); /* if false, the entry may already have worked on the bulk delete */
     if (core->applied > before) {
         raft_applied(core->raft, core->applied);
         forwarded_stand(core);

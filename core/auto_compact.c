@@ -84,7 +84,7 @@ static void compact(struct core *core, int64_t revision)
     }
 }
 
-/* --- what is due -------------------------------------------------------------------------------------------------- */
+/* --- scheduling --------------------------------------------------------------------------------------------------- */
 
 /* The revision to compact to now; 0 = none. */
 static int64_t revision_due(const struct core *core)

@@ -7,7 +7,7 @@
 #include "kv/cluster/version.h"
 
 #define DISK_FULL_RETRY_MS 1000
-#define FULL_HURRY 4 /* a full batch waits for this part of the time: the disk is others' as well */
+#define FULL_HURRY 4 /* a full batch waits 1/FULL_HURRY of the interval, which leaves the disk some idle time */
 #define REPACK_SLICE_BYTES ((size_t)1 << 20)
 #define SMALL_BATCH_BYTES ((size_t)4 << 20)
 #define SMALL_BATCH_MS 10000
@@ -75,7 +75,7 @@ static void checkpointed(struct core_job *job)
     if (job->error == 0) {
         core->checkpoints.index = job->checkpoint.at.index;
         core->stats.checkpoints_total++;
-        /* After a repair, the entries in memory still spare a follower that is a little behind a snapshot. */
+        /* After a repair, keep the entries in memory, so that a slightly lagging follower needs no snapshot. */
         if (job->checkpoint.first_index > 1 && !repairs) {
             raft_compact(core->raft, job->checkpoint.first_index - 1);
         }
@@ -91,8 +91,8 @@ static bool checkpoint_due(const struct core *core, uint64_t stored)
            (stored > core->checkpoints.index && stored - core->checkpoints.index >= core->config.snapshot_count);
 }
 
-/* Only what the store has durably may be a checkpoint (architecture.md "checkpoint"). A change of members that was
- * applied after i is in the configuration already; applying it again from the log changes nothing. */
+/* Takes a checkpoint if one is due. Its position must be durable in the backend (architecture.md "checkpoint"). The
+ * configuration may already include later membership changes; applying them again changes nothing. */
 static void checkpoint(struct core *core, struct raft_position stored)
 {
     if (core->checkpoints.out || core->stopping || install_holds(core)) {
@@ -154,7 +154,7 @@ static void committed(struct core_job *job)
     kv_batch_done(core->kv, job->error);
     if (job->error == ERR_DISK_FULL) {
         core->commits.retry_ms = core->now_ms + DISK_FULL_RETRY_MS;
-        core->commits.given_up = core->stopping; /* all of it is in the log */
+        core->commits.given_up = core->stopping; /* nothing is lost: the WAL has all of it */
         space_disk_full(core, true);
     } else {
         CHECK(job->error == 0);
@@ -166,13 +166,13 @@ static void committed(struct core_job *job)
     backend_applied(core);
 }
 
-/* What the log has not made durable must not get into the store: after a crash the store would be ahead of the log. */
+/* Only entries that are durable in the WAL may be committed. Otherwise a crash could leave the backend ahead of it. */
 static bool durable_in_log(const struct core *core)
 {
     return raft_status(core->raft).durable_index >= core->applied;
 }
 
-/* When one of these ends, a turn comes. */
+/* This needs no deadline, because the end of each condition causes a turn. */
 static bool commit_blocked(const struct core *core)
 {
     return core->commits.out || core->repacks.out || core->commits.given_up || install_holds(core) ||
@@ -213,7 +213,7 @@ static void commit(struct core *core)
         return;
     }
     if (!at_once && may_defer(core)) {
-        /* Deciding again after each interval means that whatever needs a commit waits no longer than that. */
+        /* Decide again after each interval, so that anything that needs a commit waits at most one interval. */
         core->commits.due_ms = core->now_ms + core->config.batch_interval_ms;
         save_commit(core);
         return;

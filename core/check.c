@@ -29,7 +29,7 @@ static void check_reads(const struct core *core)
           core->reads.asked);
 }
 
-/* Whoever proposed something is found by its id until it is told how it ended. */
+/* Every proposal stays in the table, under its ID, until its request finishes. */
 static void check_proposals(const struct core *core)
 {
     size_t count = 0;
@@ -63,7 +63,7 @@ void core_check(const struct core *core)
           (core->forwarded.count > 0 || core->forwarded.bytes == 0));
 
     uint64_t every = core->config.whole_check_turns;
-    if (every > 0) { /* more seldom for a large store, which would not grow to its end otherwise */
+    if (every > 0) { /* check a large state less often, or the test would be too slow */
         every += kv_stats(core->kv).keys / 16;
     }
     bool whole = every > 0 && core->stats.turns_total % every == 0;

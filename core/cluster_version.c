@@ -26,7 +26,7 @@ struct core_version_round {
     struct core_peer_call *calls;
     size_t count, open;
     unsigned major, minor; /* the lowest real version so far */
-    uint64_t oldest;       /* a member that runs it; 0 = none is older than this one */
+    uint64_t oldest;       /* a member with that version; 0 = none is older than this member */
     uint64_t unreachable;  /* a member that did not report its version; 0 = none */
 };
 
@@ -129,7 +129,7 @@ static unsigned minor_of(const char *version)
     return version != NULL && version_parse(bytes_str(version), &major, &minor) && major == VERSION_MAJOR ? minor : 0;
 }
 
-/* A downgrade lifts the limit to the version that it started from. An etcd leader would otherwise take this member for
+/* A downgrade lifts the limit to the version that it started from. An etcd leader would otherwise consider this member
  * downgraded and end the downgrade early. The limit stays there after a cancellation, so the version rises again. */
 unsigned core_version_limit(const struct core *core)
 {
@@ -156,8 +156,8 @@ void version_init(struct core *core)
     }
 }
 
-/* The same entry ends a downgrade that was cancelled and one that is complete. But no downgrade completes while this
- * member is running, so one that it sees after it has caught up with the log can only be cancelled. */
+/* The same entry ends both a canceled and a completed downgrade. But no downgrade completes while this member runs, so
+ * one that it sees after catching up with the log can only end by cancellation. */
 static void note_downgrade(struct core *core)
 {
     const char *target;

@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 
-#define COMPACT_POLL_MS 20 /* while an older reader's pin holds it back */
+#define COMPACT_POLL_MS 20 /* while a reader's pin blocks the compaction */
 #define STORED_POLL_MS 200 /* until its deletes are committed and the pages are repacked */
 
 void compaction_init(struct core *core)
@@ -34,7 +34,7 @@ static void start_compaction_hash(struct core *core)
     hash_start(core, hash);
 }
 
-/* Those who asked for a physical compaction and wait for its end. `done` may take others of them back. */
+/* Finishes the requests that wait for a physical compaction. A `done` callback may cancel other waiting requests. */
 static void finish_waiters(struct core *core)
 {
     struct list now;
@@ -51,7 +51,7 @@ static void finish_waiters(struct core *core)
         }
     }
     if (!list_empty(&core->compaction.waiting) && kv_compact_state(core->kv) == KV_COMPACT_IDLE) {
-        batches_hurry(core); /* all of it is done, and has to be stored */
+        batches_hurry(core); /* the compaction is finished, but its deletes are not committed yet */
     }
 }
 

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/failpoint.h"
 
-/* How much room there is, and what follows from that for clients and for the alarm. */
+/* Checks the free disk space, and updates the NOSPACE alarm. */
 static void space_slice(struct core *core)
 {
     if (space_look(core)) {
@@ -35,9 +35,8 @@ static void repair_slice(struct core *core)
     repair_hash_slice(core);
 }
 
-/* One turn of the core. The order matters only for latency: what events brought is turned into log jobs first, so that
- * the disk works while the rest of the turn runs; then what became committed is applied and answered; background work
- * (compaction, leases, the store) comes last and in bounded slices. */
+/* The order affects only latency. WAL jobs start first, so that the disk works during the rest of the turn. Then
+ * committed entries are applied and their requests finished. Background work comes last, in bounded slices. */
 bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms)
 {
     CHECK(now_ms >= core->now_ms);
@@ -80,7 +79,7 @@ bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms)
     more |= index_cache_slice(core);
     more |= log_evict_slice(core);
     more |= kv_free_committed(core->kv);
-    updates_carry_out(core); /* what the slices proposed */
+    updates_carry_out(core); /* handles the proposals that the slices made */
     core_check(core);
     return more || raft_update_pending(core->raft);
 }
@@ -89,7 +88,7 @@ uint64_t core_deadline(const struct core *core)
 {
     uint64_t at = raft_update_pending(core->raft) ? core->now_ms : core->raft_deadline_ms;
     at = earlier(at, batches_deadline(core));
-    if (core->stopping) { /* nothing else is begun any more */
+    if (core->stopping) { /* no new work starts during shutdown */
         return at;
     }
     at = earlier(at, propose_deadline(core));
@@ -166,7 +165,7 @@ struct core *core_new(const struct core_config *config, struct raft *raft, struc
     return core;
 }
 
-/* Everything that is open. */
+/* Fails or cancels all requests and background work in progress. */
 static void cancel_all(struct core *core)
 {
     propose_fail_all(core, ERR_STOPPED);

@@ -30,24 +30,24 @@ struct core_config {
     uint64_t member_id, cluster_id;
     uint32_t heartbeat_ms, election_ms; /* 0 = 100, 1000 */
     uint32_t request_timeout_ms;        /* 0 = 5 s + 2 x election timeout (limits.tsv) */
-    uint32_t batch_interval_ms;         /* 0 = 100: how long an applied change may wait for its commit to the store */
-    bool defer_small_batches;           /* a small batch of keys and leases may wait longer, to spare the disk */
-    uint64_t snapshot_count;            /* 0 = 10,000: applied entries between two checkpoints on disk */
-    bool checkpoints_told;              /* they are made only where core_checkpoint_at says */
-    uint32_t expiry_interval_ms;        /* 0 = 500: how often expired leases are looked for */
+    uint32_t batch_interval_ms;         /* 0 = 100: how long an applied change may wait for a backend commit */
+    bool defer_small_batches;           /* delay the commit of small batches of keys and leases, to spare the disk */
+    uint64_t snapshot_count;            /* 0 = 10,000: applied entries between two checkpoints */
+    bool checkpoints_told;              /* take checkpoints only at the positions given to core_checkpoint_at */
+    uint32_t expiry_interval_ms;        /* 0 = 500: interval between scans for expired leases */
     bool strict_reconfig;               /* --strict-reconfig-check */
-    unsigned whole_check_turns;         /* tests: each so many turns core_check goes through everything; 0 = never */
-    uint64_t auto_compact_period_ms;    /* compaction by itself: history of this time stays, */
-    int64_t auto_compact_revisions;     /* or so many revisions; both 0 = none */
-    bool initial_corrupt_check;         /* clients wait until the data was compared with the others' */
-    uint64_t corrupt_check_ms;          /* the leader compares all members' data so often; 0 = never */
-    uint64_t compact_hash_check_ms;     /* or the hashes of compactions; 0 = never */
+    unsigned whole_check_turns;         /* for tests: turns between two full runs of core_check; 0 = never */
+    uint64_t auto_compact_period_ms;    /* periodic auto compaction: how much history to keep; 0 = off */
+    int64_t auto_compact_revisions;     /* auto compaction by revision: how many to keep; 0 = off */
+    bool initial_corrupt_check;         /* compare hashes with the peers before serving clients */
+    uint64_t corrupt_check_ms;          /* interval of the leader's check of all members' hashes; 0 = never */
+    uint64_t compact_hash_check_ms;     /* interval of its check of their compaction hashes; 0 = never */
     uint64_t lineage_seed;              /* random; makes the ids of new lineages unique */
-    uint64_t filed_history;             /* in the history file; 0 = there is none */
+    uint64_t filed_history;             /* the history ID in the history file; 0 = there is no such file */
     enum self_heal self_heal;
-    bool promote_self;        /* this learner replaces a voter, and promotes itself once it keeps up (core/repair.h) */
-    bool hash_rebuilt;        /* a repair rebuilt the store; CORE_REPAIR_HASH_AGREES is still due */
-    bool backend_replayed;    /* that repair used the WAL or the copy for etcd, not a peer's snapshot */
+    bool promote_self;        /* this learner replaces a voter, and promotes itself once it has caught up */
+    bool hash_rebuilt;        /* a repair rebuilt the backend, and its hash is not verified yet */
+    bool backend_replayed;    /* that repair used this member's own files, not a peer's snapshot */
     bool has_leader_priority; /* false: the default priority */
     unsigned leader_priority;
     const char *name; /* published through the log at start; must outlive the core */
@@ -55,50 +55,50 @@ struct core_config {
     size_t client_url_count;
 };
 
-/* Puts the parts together. raft (started, its log restored) and kv (opened) become the core's; hub and env stay the
- * caller's and outlive it. checkpoint_index: of the newest checkpoint in the log. */
+/* Creates a core. It takes ownership of raft (started, with its log restored) and kv (open). The caller keeps hub and
+ * env, which must outlive the core. checkpoint_index is the index of the newest checkpoint in the WAL. */
 struct core *core_new(const struct core_config *config, struct raft *raft, struct kv *kv, struct watch_hub *hub,
                       struct core_env *env, uint64_t checkpoint_index, uint64_t now_ms, int64_t wall_ms);
-/* All jobs must be back (core_stopped) and no request open. Frees raft and kv too. */
+/* All jobs must have returned (core_stopped), and no request may be in progress. Also frees raft and kv. */
 void core_free(struct core *core);
 
-/* Does a slice of everything that is due. True: call again without waiting. */
+/* Runs one slice of all work that is due. Returns true if more is ready: then call it again without waiting. */
 bool core_turn(struct core *core, uint64_t now_ms, int64_t wall_ms);
-/* When to call core_turn again at the latest if nothing else happens. */
+/* The latest time at which to call core_turn again, if no event arrives before. */
 uint64_t core_deadline(const struct core *core);
 void core_job_done(struct core *core, struct core_job *job);
 
-/* --- other members (core_env.send is the other direction) --------------------------------------------------------- */
+/* --- messages from other members (core_env.send handles outgoing ones) -------------------------------------------- */
 
-/* A message has come in: before a turn, as requests do. Its entries' data is referenced, everything else is copied. A
- * RAFT_MSG_SNAPSHOT comes after its image has been received and is durable beside the store. */
+/* Delivers a Raft message. Call it before a turn, as for requests. The core takes references to the entries' data and
+ * copies everything else. Deliver a RAFT_MSG_SNAPSHOT only after the snapshot file is received and durable. */
 void core_step(struct core *core, const struct raft_message *message);
-/* The transport could not deliver something to a member. */
+/* Reports that the transport could not deliver a message to this member. */
 void core_unreachable(struct core *core, uint64_t id);
 /* A member's connections are closed, and its host refuses new ones (raft_peer_gone). */
 void core_peer_gone(struct core *core, uint64_t id);
 /* A member has connected (raft_peer_connected). */
 void core_peer_connected(struct core *core);
-/* How core_env.send_snapshot ended: the other member has taken the image, or not. */
+/* Reports the outcome of core_env.send_snapshot. `taken` is true if the follower accepted the snapshot. */
 void core_snapshot_reported(struct core *core, uint64_t id, bool taken);
 
-/* The first election after a start comes so much earlier, unless there is a leader (limits.tsv "initial tick
+/* Moves the first election after a start forward by by_ms, unless there is a leader (limits.tsv "initial tick
  * advance"). */
 void core_advance_election(struct core *core, uint64_t by_ms);
 
-/* Stop: everything that is open ends with ERR_STOPPED (inside this function, or soon if a job has it), new requests are
- * refused with it, what is applied goes to the store. core_stopped says when all jobs are back and nothing waits for
- * the store; a store without space is tried once more and then left as it is: the log has it all. */
+/* Starts the shutdown. Requests in progress fail with ERR_STOPPED, inside this call or when their job returns, and so
+ * do new ones. Applied changes are committed to the backend; on a full disk that is tried only once more, because the
+ * WAL has them all. core_stopped is true once all jobs have returned and nothing is left to commit. */
 void core_stop(struct core *core);
 bool core_stopped(const struct core *core);
 
-/* Has this member published itself and is the cluster's version known? Only then clients are served. */
+/* True once this member has published its attributes and knows the cluster version. Only then may it serve clients. */
 bool core_ready(const struct core *core);
 /* Called once when core_ready becomes true. */
 void core_on_ready(struct core *core, void (*ready)(void *arg), void *arg);
 
-/* The cluster's lineage as far as this member knows. Its id is 0 until the member has learned it, which is at the latest
- * when core_ready becomes true. A restored member knows the fingerprint from the start. */
+/* The cluster's lineage as far as this member knows. Its id is 0 until the member has learned it, which is at the
+ * latest when core_ready becomes true. A restored member knows the fingerprint from the start. */
 const struct kv_lineage *core_lineage(const struct core *core);
 /* The ID of this member's history (core/fence.h); 0 = unknown. core_env.members_changed reports a change. */
 uint64_t core_history(const struct core *core);
@@ -107,29 +107,29 @@ void core_lineage_diverged(struct core *core);
 
 /* --- requests ----------------------------------------------------------------------------------------------------- */
 struct core_request {
-    /* response: the request's response type with its header complete, valid until done returns; NULL for an error, and
-     * for core_barrier. */
+    /* `response` has the request's response type and a complete header. It is valid until done returns. It is NULL
+     * after an error, and for core_barrier. */
     void (*done)(struct core_request *request, int error, ProtobufCMessage *response);
-    void *owner; /* the caller's */
-    /* core_propose: for whom, as the entry says it; judged when it is applied. Valid until core_propose returns; name
-     * NULL = nobody has said who it is. */
+    void *owner; /* for the caller's use */
+    /* For core_propose: the user to record in the entry. Permissions are checked when the entry is applied. Must be
+     * valid until core_propose returns. A NULL name means that the client is not authenticated. */
     struct auth_who who;
-    /* core_member_promote: what the client has shown, for the leader if that is another member, which asks again who it
-     * is. Valid until done; NULL = nothing. */
+    /* For core_member_promote: the client's auth token, or NULL. A follower forwards it, so that the leader can
+     * authenticate the client again. Must be valid until done is called. */
     const char *token;
-    /* core_propose of a put, a deletion or a txn: its encoded bytes, if the caller has them, so that they are not made
-     * again. Valid until core_propose returns. */
+    /* For core_propose of a put, a delete or a txn: the encoded request, if the caller has it, which saves encoding it
+     * again. Must be valid until core_propose returns. */
     struct bytes encoded;
     /* core_propose: the caller may set above_bytes. It must then check in done whether reads were deferred. */
     struct kv_deferred deferred;
-    /* For done, with a response: where it lies. It may be taken over (copied, and this one zeroed), so that the
-     * response outlives done. */
+    /* Inside done: the arena that holds the response. To keep the response longer, the caller may take over the arena
+     * by copying this struct and zeroing the original. */
     struct arena *arena;
-    uint64_t agreed_ns; /* out: when its entry was taken up to be applied, or its read index was reached; 0 = never */
-    uint64_t logged_ns; /* out: when the entry was durable in this member's log; 0 = not before that */
-    uint64_t id;        /* out: by which its entry is known; of what core_propose has taken */
-    /* out: if core_propose fails and this is not NULL, it is the text for the client, in place of the error's own. It
-     * names a prefix quota that is reached, or a txn that old members would apply differently. Valid until the next
+    uint64_t agreed_ns; /* out: when apply of its entry started, or its read index was applied; 0 = never */
+    uint64_t logged_ns; /* out: when the entry became durable in this member's WAL; 0 = not before apply */
+    uint64_t id;        /* out: the request ID in the entry, if core_propose succeeded */
+    /* out: if core_propose fails and this is not NULL, send this text to the client instead of the error's own. It
+     * names an exceeded prefix quota, or a txn that older members would apply differently. Valid until the next
      * proposal. */
     const char *refusal;
 
@@ -140,63 +140,64 @@ struct core_request {
     struct core_waiting *waiting; /* while there is no leader */
     uint64_t expires_ms;
     uint64_t begun_ms, begun_ns;
-    unsigned kind;  /* core/times.h; 0 = of no interest there */
-    bool promotes;  /* a learner, as the leader */
-    uint64_t index; /* of its entry, if this member led when it was proposed; 0 = it was forwarded */
+    unsigned kind;  /* the kind for metrics (core/times.h); 0 = not measured */
+    bool promotes;  /* this leader proposes to promote a learner */
+    uint64_t index; /* its entry's index; 0 if the proposal was forwarded to the leader */
     uint8_t state;
-    bool reached; /* of a transfer: the other member was taken for active since it began */
+    bool reached; /* for a transfer: the transferee was connected at some time since the start */
 };
 
-/* Proposes a change. `internal` has the request in its field (internal->put = message), which was checked before
- * (kv_check_…). 0 = done comes; ERR_NO_SPACE, core_refusal, ERR_TOO_MANY_REQUESTS, ERR_REQUEST_TOO_LARGE,
- * ERR_CORRUPT, ERR_STOPPED. A follower forwards it. While there is no leader, or leadership is being handed over, the
- * proposal waits until its time is over (ERR_CONTEXT_DEADLINE_EXCEEDED, grpc.md). Of a proposal that is on its way
- * nobody knows whether it will be applied: it ends with one of the ERR_TIMEOUT errors, which clients take as that.
- * ERR_TIMEOUT_DUE_TO_LEADER_FAIL comes early, an election timeout after there is a new leader, or at once when another
- * entry was applied in its place. Prefix quotas are checked here, so the errors of quota_admit can come too. */
+/* Proposes a write. One field of `internal` holds the request, which has passed its kv_check_… function. Returns 0 if
+ * done will be called; otherwise ERR_NO_SPACE, ERR_TOO_MANY_REQUESTS, ERR_REQUEST_TOO_LARGE, ERR_CORRUPT, ERR_STOPPED,
+ * or an error of core_refusal or quota_admit.
+ *
+ * A follower forwards the proposal. While there is no leader, or during a leadership transfer, it waits until it times
+ * out (ERR_CONTEXT_DEADLINE_EXCEEDED, grpc.md). After it was sent, a timeout gives one of the ERR_TIMEOUT errors, which
+ * mean that it may or may not be applied. ERR_TIMEOUT_DUE_TO_LEADER_FAIL comes early: an election timeout after a
+ * leader change, or as soon as another entry is applied at its index. */
 int core_propose(struct core *core, struct core_request *request, Etcdserverpb__InternalRaftRequest *internal);
 
-/* done comes with 0 once a read made now would be linearizable; ERR_TIMEOUT, ERR_LEADER_CHANGED (a leader was elected
- * while it waited: ask again), ERR_STOPPED. */
+/* Calls done with 0 once a local read would be linearizable. Errors: ERR_TIMEOUT, ERR_STOPPED, and ERR_LEADER_CHANGED
+ * if a leader was elected during the wait, after which the caller may retry. */
 int core_barrier(struct core *core, struct core_request *request);
 
-/* --- members: what Cluster.MemberAdd … and Maintenance.MoveLeader ask for (mvcc.md "Membership") ---
+/* --- membership: Cluster.MemberAdd and the like, and Maintenance.MoveLeader (mvcc.md "Membership") ---
  *
- * Each checks as etcd does before it proposes; done comes (response NULL) with what was decided when the change was
- * applied here: kv_members then has it. One change is under way at a time, the others wait for it: raft would drop
- * them. Errors at once or in done: ERR_MEMBER_NOT_FOUND, ERR_MEMBER_EXIST, ERR_PEER_URL_EXIST, ERR_TOO_MANY_LEARNERS,
- * ERR_MEMBER_NOT_LEARNER, ERR_LEARNER_NOT_READY; with core_config.strict_reconfig ERR_NOT_ENOUGH_STARTED_MEMBERS and
- * ERR_UNHEALTHY (core_env.active_since_ms); ERR_TIMEOUT, ERR_STOPPED. */
+ * Each function makes etcd's checks and then proposes the change. done gets the result (and no response) when this
+ * member has applied it, so kv_members shows it. Changes run one at a time, because Raft drops concurrent ones. Errors,
+ * returned or passed to done: ERR_MEMBER_NOT_FOUND, ERR_MEMBER_EXIST, ERR_PEER_URL_EXIST, ERR_TOO_MANY_LEARNERS,
+ * ERR_MEMBER_NOT_LEARNER, ERR_LEARNER_NOT_READY, ERR_TIMEOUT, ERR_STOPPED. With core_config.strict_reconfig, also
+ * ERR_NOT_ENOUGH_STARTED_MEMBERS and ERR_UNHEALTHY (core_env.active_since_ms). */
 
-/* *id: the new member's, from its URLs and the time. */
+/* Sets *id to the new member's ID, which is derived from its peer URLs and the time. */
 int core_member_add(struct core *core, struct core_request *request, char *const *peer_urls, size_t peer_url_count,
                     bool learner, uint64_t *id);
 int core_member_update(struct core *core, struct core_request *request, uint64_t id, char *const *peer_urls,
                        size_t peer_url_count);
 int core_member_remove(struct core *core, struct core_request *request, uint64_t id);
-/* Only the leader knows how far a learner is. forward: another member asks the leader (POST /members/promote/ID on its
- * peer port) until it has an answer; done then comes when it was applied here too. Otherwise ERR_NOT_LEADER. */
+/* Only the leader knows a learner's progress, so a follower returns ERR_NOT_LEADER. With `forward`, it instead asks the
+ * leader (POST /members/promote/ID) until it gets a response, and calls done once it has applied the change. */
 int core_member_promote(struct core *core, struct core_request *request, uint64_t id, bool forward);
 
-/* Hands leadership over; done with 0 once this member sees `to` lead. ERR_NOT_LEADER, ERR_BAD_LEADER_TRANSFEREE,
- * ERR_TIMEOUT_LEADER_TRANSFER. */
+/* Transfers leadership. Calls done with 0 once this member sees `to` as the leader. Errors: ERR_NOT_LEADER,
+ * ERR_BAD_LEADER_TRANSFEREE, ERR_TIMEOUT_LEADER_TRANSFER. */
 int core_transfer(struct core *core, struct core_request *request, uint64_t to);
 
-/* Takes a request back (its caller is gone): done will not come. What was proposed is applied all the same. No effect
- * on one that is not open (zeroed, or done). */
+/* Cancels a request, so that done is not called. An entry that was already proposed may still be applied. Has no effect
+ * on a request that is zeroed or finished. */
 void core_cancel(struct core *core, struct core_request *request);
 
-/* --- ranges: barrier if it is linearizable, then resolve in slices ------------------------------------------------ */
-/* Finds out who asks, in the moment in which the read may be made: all that had been changed of users and roles before
- * it began is known here then. The name lives as long as the request. 0, or the error that ends the read. */
+/* --- ranges: wait for a barrier if the range is linearizable, then look up the keys in slices --------------------- */
+/* Identifies the user of a read. It is called just before the read runs, when all earlier changes to users and roles
+ * are applied. The name must live as long as the request. Returns 0, or an error that fails the read. */
 typedef int core_who(void *owner, struct auth_who *who);
 
 struct core_range {
-    struct kv_range range; /* open when done comes with 0: the caller reads from it and calls kv_range_end */
+    struct kv_range range; /* open if done gets 0; the caller then reads it and calls kv_range_end */
     void (*done)(struct core_range *range, int error);
-    core_who *who; /* NULL = nobody, who may read nothing while authentication is on */
+    core_who *who; /* NULL = anonymous, which is denied while auth is enabled */
     void *owner;
-    uint64_t agreed_ns; /* out: as a request's */
+    uint64_t agreed_ns; /* out: see core_request.agreed_ns */
 
     /* private */
     const Etcdserverpb__RangeRequest *request;
@@ -204,49 +205,48 @@ struct core_range {
     struct core *core;
     struct list node;
     uint8_t state;
-    bool judged; /* too early: by a planted bug */
+    bool judged; /* a canary has checked the permissions too early */
 };
 
-/* request was checked (kv_check_range) and lives until kv_range_end. */
+/* The request must have passed kv_check_range, and must live until kv_range_end. */
 int core_range(struct core *core, struct core_range *range, const Etcdserverpb__RangeRequest *request);
-void core_range_cancel(struct core_range *range); /* before done */
+void core_range_cancel(struct core_range *range); /* only before done is called */
 
 /* --- read-only txns ----------------------------------------------------------------------------------------------- */
 struct core_txn_read {
     struct kv_txn_read read;
-    void (*done)(struct core_txn_read *txn, int error, Etcdserverpb__TxnResponse *response); /* header complete */
-    core_who *who;                                                                           /* as a range's */
+    void (*done)(struct core_txn_read *txn, int error, Etcdserverpb__TxnResponse *response); /* with its header */
+    core_who *who;                                                                           /* see core_range.who */
     void *owner;
     size_t defer_above_bytes; /* becomes read.deferred.above_bytes */
-    uint64_t agreed_ns;       /* out: as a request's */
+    uint64_t agreed_ns;       /* out: see core_request.agreed_ns */
 
     /* private */
     struct core_request barrier;
     struct core *core;
-    struct kv *kv; /* read from, once it runs */
+    struct kv *kv; /* the generation that it reads; NULL until it starts */
     struct list node;
     uint8_t state;
 };
 
-/* request was checked, kv_txn_read_only is true; the response is built in the arena. */
+/* The request must be validated and satisfy kv_txn_read_only. The response is built in the arena. */
 int core_txn_read(struct core *core, struct core_txn_read *txn, const Etcdserverpb__TxnRequest *request,
                   struct arena *arena);
 void core_txn_read_cancel(struct core_txn_read *txn);
 
-/* --- leases: what only the leader's clock knows; a follower asks the leader (mvcc.md "Leases") -------------------- */
+/* --- leases: only the leader tracks expiry, so a follower asks the leader (mvcc.md "Leases") ---------------------- */
 struct core_lease_call {
-    /* 0; ERR_LEASE_NOT_FOUND (the RPCs answer TTL 0, or -1); ERR_NO_LEADER, ERR_TIMEOUT, ERR_STOPPED. A keepalive of a
-     * lease that has expired and is not revoked yet waits for what becomes of it. */
+    /* Errors: ERR_LEASE_NOT_FOUND (the RPCs then respond with a TTL of 0 or -1), ERR_NO_LEADER, ERR_TIMEOUT,
+     * ERR_STOPPED. A keepalive for an expired lease waits for the outcome of the pending revocation. */
     void (*done)(struct core_lease_call *call, int error);
     void *owner;
     int64_t id;
-    bool with_keys;      /* of a question: the keys too */
-    struct arena *arena; /* for what travels and for the keys; lives until done */
+    bool with_keys;      /* for time-to-live: also return the lease's keys */
+    struct arena *arena; /* for the forwarded request and the keys; must live until done */
 
     /* out */
     int64_t ttl_s, granted_ttl_s;
-    bool keys_here; /* with_keys, and this member leads: the keys are not copied, ask its table
-                     * (kv/lease/lease_query.h) */
+    bool keys_here; /* with_keys on the leader: `keys` is not filled; use kv/lease/lease_query.h */
     struct bytes *keys;
     size_t key_count;
 
@@ -261,47 +261,47 @@ struct core_lease_call {
     uint8_t state;
 };
 
-/* 0: done comes in a later turn. ERR_STOPPED. */
+/* Returns 0 if done will be called in a later turn; otherwise ERR_STOPPED or ERR_MEMBER_FILES_MISSING. */
 int core_lease_renew(struct core *core, struct core_lease_call *call);
-/* The same for one that another member passed on: ERR_NOT_PRIMARY if this one does not lead. */
+/* Renews a lease for a follower that forwarded the request. Fails with ERR_NOT_PRIMARY unless this member leads. */
 int core_lease_renew_passed_on(struct core *core, struct core_lease_call *call);
 int core_lease_time_to_live(struct core *core, struct core_lease_call *call);
-/* done does not come. No effect on one that is not open (zeroed, or done). */
+/* Cancels the call, so that done is not called. Has no effect on a call that is zeroed or finished. */
 void core_lease_cancel(struct core_lease_call *call);
 
-/* --- compaction: core_propose, and for `physical` this afterwards: done comes when its deletes are stored --------- */
+/* --- physical compaction: call this after core_propose; done is called once the deletes are committed ------------- */
 void core_wait_compacted(struct core *core, struct core_request *request, int64_t revision);
 
-/* Gives free space of the store's file back to the file system: done with 0 (also when there was little to give), or
- * ERR_DISK_FULL, ERR_IO, ERR_CORRUPT_DATA, ERR_STOPPED; the store is unharmed by all of them. */
+/* Returns the backend file's free space to the file system. done gets 0 (also if there was too little to reclaim),
+ * ERR_DISK_FULL, ERR_IO, ERR_CORRUPT_DATA or ERR_STOPPED. None of these errors harms the backend. */
 int core_defragment(struct core *core, struct core_request *request);
 
-/* With checkpoints_told: a checkpoint may be made at this position, which is that of a view. */
+/* With core_config.checkpoints_told: allows a checkpoint at this position, which must be the position of a view. */
 void core_checkpoint_at(struct core *core, struct raft_position at);
-uint64_t core_checkpoint_index(const struct core *core);  /* of the newest one */
-uint64_t core_checkpoint_wanted(const struct core *core); /* the last entry that has asked for one behind it */
+uint64_t core_checkpoint_index(const struct core *core);  /* of the newest checkpoint */
+uint64_t core_checkpoint_wanted(const struct core *core); /* the last entry that requires a checkpoint */
 
-/* --- views: the whole store at one position of the log, for work that lasts (hash, snapshot, images for members) -- */
+/* --- views: the whole backend at one log position, for long work such as hashes and snapshots --------------------- */
 
-/* Owned by the caller, embedded in a struct of its own that lives until `closed` is called. Zeroed before the open. Any
- * callback may close the view, and may start other requests. */
+/* The caller owns the view, zeroes it before opening it, and keeps it allocated until `closed` is called. Any callback
+ * may close the view or start other requests. */
 struct core_view {
-    /* 0: open, and all of `out` is filled. Else nothing is, and core_view_close has still to be called: ERR_STOPPED,
-     * or ERR_TIMEOUT if the store did not reach the position within 5 minutes. */
+    /* With 0, the view is open and the `out` fields are set. The errors are ERR_STOPPED, and ERR_TIMEOUT if the backend
+     * did not reach the position within 5 minutes. The owner must call core_view_close after an error too. */
     void (*opened)(struct core_view *view, int error);
-    /* The view has to be given up: ERR_TIMEOUT after 30 s without progress, ERR_STOPPED. The owner closes it, soon.
-     * NULL = it is never cut (work that waits for nobody). */
+    /* Asks the owner to close the view soon. The reason is ERR_STOPPED, or ERR_TIMEOUT after 30 s without progress.
+     * NULL = never ask, for work that does not depend on a receiver. */
     void (*cut)(struct core_view *view, int reason);
-    void (*closed)(struct core_view *view); /* the last one: nobody uses the struct any more. NULL = nothing */
+    void (*closed)(struct core_view *view); /* the last callback, which may free the view; may be NULL */
     void *owner;
-    bool for_client; /* of these only one is open at a time, so that clients cannot keep images from members */
-    /* If the store cannot commit, the view includes entries that are applied but not stored. Its position is then no
-     * checkpoint. */
+    bool for_client; /* at most one such view is open, so that clients cannot block snapshots for members */
+    /* Allows the view to include applied entries that the backend cannot commit. Its position must then not be used for
+     * a checkpoint. */
     bool may_be_unstored;
 
-    /* out, until it is closed */
-    struct backend_read *read;   /* for `run` of core_view_work; on the core's thread only a few rows */
-    struct raft_position at;     /* the last entry applied in it */
+    /* out: valid until the view is closed */
+    struct backend_read *read;   /* for core_view_work; the core's thread may read only a few records */
+    struct raft_position at;     /* the last entry that the view includes */
     struct raft_conf_state conf; /* the configuration at that entry */
     int64_t revision, compact_revision;
     const char *storage_version; /* "3.7.0", "" if not set yet */
@@ -311,7 +311,7 @@ struct core_view {
     struct list node;
     struct core_job job;
     struct arena arena;
-    struct backend_overlay *unstored; /* until the view is open */
+    struct backend_overlay *unstored; /* applied but uncommitted changes, held until the view is open */
     uint64_t index;
     uint64_t progress_ms, opened_ns;
     void (*work_done)(struct core_view *view, int result);
@@ -319,18 +319,18 @@ struct core_view {
     bool closing;
 };
 
-/* Opens a view that has at least the entries up to index applied (0 = all that are applied now): a commit is forced,
- * and at most two views are open, so this may wait. ERR_STOPPED, or 0: `opened` comes. */
+/* Opens a view that includes at least the entries up to `index` (0 = all that are applied now). This may take a while,
+ * because it forces a commit and at most two views are open. Returns ERR_STOPPED, or 0 if `opened` follows. */
 int core_view_open(struct core *core, struct core_view *view, uint64_t index);
-/* Runs run(arg) on a worker, one at a time; it may read from view->read, and should take no more than some
- * milliseconds: other work waits behind it. done(view, result) comes unless the view was closed meanwhile; then run's
- * arg is in use until `closed`. Counts as progress. */
+/* Runs run(arg) on a worker thread, one call at a time. It may read view->read, and should take only milliseconds
+ * because it delays other work. Then done(view, result) is called, unless the view was closed meanwhile; in that case,
+ * arg must stay valid until `closed`. Counts as progress. */
 void core_view_work(struct core_view *view, int (*run)(void *arg), void *arg,
                     void (*done)(struct core_view *view, int result));
-/* Whoever waits for it took something: 30 s more. */
+/* Reports that the receiver has consumed data, which restarts the view's 30 s timeout. */
 void core_view_progress(struct core_view *view);
-/* At any time after core_view_open returned 0, once. `closed` comes inside of it, or when the job that has it is
- * back. */
+/* Call once, at any time after core_view_open returned 0. `closed` is called inside this call or, if a job is using the
+ * view, when that job returns. */
 void core_view_close(struct core_view *view);
 
 /* --- hashes ------------------------------------------------------------------------------------------------------- */
@@ -349,25 +349,25 @@ struct core_hash {
     enum kv_hash_kind kind;
     int error;
     uint8_t state;
-    bool cancelled;      /* nobody waits for it any more: the core frees it */
-    atomic_bool give_up; /* read by the worker */
+    bool cancelled;      /* the caller has canceled it, so the core frees it */
+    atomic_bool give_up; /* tells the worker to stop */
 };
 
-/* kind KV_HASH_ALL or KV_HASH_KV (revision 0 = current). `hash` is heap memory of the caller's and is freed by the core
- * itself if it was cancelled while a worker had it: allocate it with mem_zalloc. */
-#define CORE_READY 1 /* result is filled already, done does not come */
+/* `kind` is KV_HASH_ALL or KV_HASH_KV (revision 0 = the current one). Allocate `hash` with mem_zalloc: the caller frees
+ * it after done, but the core frees it after core_hash_cancel. */
+#define CORE_READY 1 /* from core_hash: `result` is already set, and done will not be called */
 int core_hash(struct core *core, struct core_hash *hash, enum kv_hash_kind kind, int64_t revision);
 void core_hash_cancel(struct core_hash *hash);
 
-/* --- facts -------------------------------------------------------------------------------------------------------- */
+/* --- status ------------------------------------------------------------------------------------------------------- */
 struct kv *core_kv(struct core *core);
 struct watch_hub *core_watch(struct core *core);
 struct raft_status core_raft_status(const struct core *core);
-int64_t core_wall_ms(const struct core *core); /* since 1970, as the last turn was given it */
+int64_t core_wall_ms(const struct core *core); /* Unix time, as passed to the last turn */
 uint64_t core_now_ms(const struct core *core);
 uint64_t core_member_id(const struct core *core);
 uint64_t core_cluster_id(const struct core *core);
-bool core_has_leader(const struct core *core); /* that this member keeps up with: not while core_refusal says why */
+bool core_has_leader(const struct core *core); /* also false while core_refusal returns an error */
 /* 0 if this member can serve. Otherwise the error with which it refuses proposals and linearizable reads, so that its
  * clients use another member: ERR_MEMBER_FULL, ERR_MEMBER_STALLED or ERR_MEMBER_FILES_MISSING (core/serving.c). A
  * proposal that ends with one of these has reached no log. */
@@ -376,61 +376,62 @@ int core_refusal(const struct core *core);
  * and takes no part in Raft. If it is the only voter, it still serves reads and logins, for a snapshot. */
 void core_set_files_missing(struct core *core, bool missing);
 bool core_files_missing(const struct core *core);
-/* Its disk is full, and the others are a quorum that has room. Proposals and linearizable reads end with
- * ERR_MEMBER_FULL: nothing that is written comes here until there is room again. */
+/* True if this member's disk is full and the other members are a quorum with free space. It then accepts no entries, so
+ * proposals and linearizable reads fail with ERR_MEMBER_FULL. */
 bool core_degraded(const struct core *core);
-/* A snapshot from the leader could not be received or installed, because the disk is full. */
+/* Reports that a snapshot from the leader could not be received or installed, because the disk is full. */
 void core_snapshot_does_not_fit(struct core *core);
-/* Its disk is full, or too full for the snapshot that it needs. */
+/* True if this member's disk is full, or has no space for the snapshot that it needs. */
 bool core_disk_full(const struct core *core);
-/* Its disk hangs: what it applies waits, and so do linearizable reads. */
+/* True if this member's disk does not respond, which delays apply and linearizable reads. */
 bool core_disk_hangs(const struct core *core);
-/* How far a member is. False if this one does not lead. */
+/* Gets a member's replication progress. Returns false unless this member is the leader. */
 bool core_progress(const struct core *core, uint64_t id, struct raft_progress *out);
-/* Asked of the leader: another member's disk is full, by its own account. */
+/* On the leader: whether another member has reported a full disk. */
 bool core_member_full(const struct core *core, uint64_t id);
 uint64_t core_next_id(struct core *core); /* a fresh request id (mvcc.md "What goes through raft") */
-/* Fills ids and term; revision too if `revision` is true. */
+/* Sets the header's cluster ID, member ID and term, and its revision if `revision` is true. */
 void core_header(const struct core *core, Etcdserverpb__ResponseHeader *header, bool revision);
 
-/* What the core has done by itself, for the log: it speaks to nobody. The newest 64 are kept until they are taken. */
+/* Events of the core's background work, for the server to log. The newest 64 are kept until they are taken. The
+ * comments name the fields of struct core_event that each kind sets. */
 enum core_event_kind {
     CORE_EVENT_NONE,
     CORE_EVENT_COMPACT_BEGIN,    /* revision */
     CORE_EVENT_COMPACT_END,      /* revision, took_ms, error */
     CORE_EVENT_OWN_HASH_CHANGED, /* own, other: two hashes of the same revision */
-    CORE_EVENT_REVISION_AHEAD,   /* member, own, other: a follower has what its leader hasn't */
-    CORE_EVENT_COMPACT_AHEAD,    /* the same */
-    CORE_EVENT_HASH_DIFFERS,     /* the same */
-    CORE_EVENT_DATA_CHECKED,     /* count: of members that answered */
+    CORE_EVENT_REVISION_AHEAD,   /* member, own, other: a follower's revision is above the leader's */
+    CORE_EVENT_COMPACT_AHEAD,    /* member, own, other: so is its compact revision */
+    CORE_EVENT_HASH_DIFFERS,     /* member, own, other */
+    CORE_EVENT_DATA_CHECKED,     /* count: members that responded */
     CORE_EVENT_INITIAL_BEGIN,
     CORE_EVENT_INITIAL_DIFFERS,   /* member, own, other */
-    CORE_EVENT_INITIAL_COMPACTED, /* the same: not to be compared */
-    CORE_EVENT_INITIAL_UNKNOWN,   /* member, own: it did not tell */
+    CORE_EVENT_INITIAL_COMPACTED, /* member, own, other: the compact revisions differ */
+    CORE_EVENT_INITIAL_UNKNOWN,   /* member, own: the member reported no hash */
     CORE_EVENT_INITIAL_END,       /* error: this member must not serve */
     CORE_EVENT_COMPACTIONS_BEGIN,
-    CORE_EVENT_COMPACTIONS_CHECKED, /* count: of hashes */
+    CORE_EVENT_COMPACTIONS_CHECKED, /* count: hashes checked */
     CORE_EVENT_COMPACTION_SAME,     /* count, own */
-    CORE_EVENT_COMPACTION_SKIPPED,  /* count, own: not all could be compared, an older one may do */
-    CORE_EVENT_COMPACTION_DIFFERS,  /* member, own, other, quorum: there is a majority to go by */
+    CORE_EVENT_COMPACTION_SKIPPED,  /* count, own: some members could not be compared */
+    CORE_EVENT_COMPACTION_DIFFERS,  /* member, own, other; quorum: a majority agrees on one hash */
     /* Self-repair (core/repair.h) */
-    CORE_EVENT_FOUNDER_CHECKED,   /* member: the peer that was asked; error: it did not answer */
+    CORE_EVENT_FOUNDER_CHECKED,   /* member: the peer that was asked; error: it did not respond */
     CORE_EVENT_REPLACE_REFUSED,   /* member, reason */
     CORE_EVENT_REPLACE_REMOVED,   /* member */
     CORE_EVENT_REPLACE_ADDED,     /* member: the learner */
     CORE_EVENT_PROMOTING,         /* this learner proposes its promotion */
-    CORE_EVENT_PROMOTED,          /* it is a voter */
+    CORE_EVENT_PROMOTED,          /* this member is now a voter */
     CORE_EVENT_COMPARE_BEGIN,     /* reason */
-    CORE_EVENT_COMPARE_AGREES,    /* own; count: of the other voters that agree */
-    CORE_EVENT_COMPARE_DIFFERS,   /* own, other; count: of the voters that agree on `other` */
+    CORE_EVENT_COMPARE_AGREES,    /* own; count: other voters that agree */
+    CORE_EVENT_COMPARE_DIFFERS,   /* own, other; count: voters that agree on `other` */
     CORE_EVENT_COMPARE_UNDECIDED, /* reason; error: ERR_AGAIN if it will be repeated */
     CORE_EVENT_COMPARE_CONFLICT,  /* member, own, other; reason: what differs. Nothing is discarded */
-    CORE_EVENT_BACKEND_CONFIRMED, /* the store now counts as an independent copy */
-    CORE_EVENT_REBUILD_HELD,      /* a rebuilt store differs, so this member serves no clients */
+    CORE_EVENT_BACKEND_CONFIRMED, /* the backend now counts as an independent copy */
+    CORE_EVENT_REBUILD_HELD,      /* a rebuilt backend differs, so this member serves no clients */
     CORE_EVENT_REBUILD_FAILED,    /* as CORE_EVENT_COMPARE_DIFFERS, after a rebuild: this member must stop */
     CORE_EVENT_ALARM_CLEARED,     /* member */
     CORE_EVENT_ALARM_KEPT,        /* member, reason */
-    CORE_EVENT_HISTORY_FILED,     /* error: the history file could not be written, and is tried again */
+    CORE_EVENT_HISTORY_FILED,     /* error: the history file could not be written; it is retried */
 };
 struct core_event {
     enum core_event_kind kind;
@@ -444,39 +445,39 @@ struct core_event {
     int error;
     bool quorum;
 };
-bool core_take_event(struct core *core, struct core_event *note); /* false: there is none */
+bool core_take_event(struct core *core, struct core_event *note); /* false if there is no event */
 
 #define CORE_READ_RETRY_MS 500 /* mvcc.md "Linearizable reads" */
 
-/* How long something takes, from turn to turn: what ended since the start, the nanoseconds of all together, and since
- * when one is under way that has not ended (0 = none is). */
+/* The latency of an operation, measured in whole turns: how many have finished, their total duration, and the start of
+ * the oldest one in progress (0 = none). */
 struct core_pace {
     uint64_t count, ns, since_ms;
 };
 
 struct core_stats {
-    struct core_pace writes; /* proposals that were made here, until they were applied */
-    struct core_pace syncs;  /* of the log: until what was given to it was durable */
+    struct core_pace writes; /* this member's proposals, until they are applied */
+    struct core_pace syncs;  /* WAL writes, until they are durable */
     uint64_t proposals_pending, reads_pending, applied_total, commits_total, saves_total, turns_total;
     uint64_t checkpoints_total, expired_leases_total, snapshots_installed_total;
-    uint64_t leader_changes_total; /* that were seen: a leader became known that was not the one before */
-    uint64_t proposals_failed_total, proposals_committed; /* the latter: the commit index */
-    uint64_t reads_failed_total, reads_slow_total;        /* read rounds: ended by a new leader; by their time */
-    uint64_t reads_repeated_total;                        /* that had no answer within CORE_READ_RETRY_MS */
+    uint64_t leader_changes_total;                        /* leader changes that this member has seen */
+    uint64_t proposals_failed_total, proposals_committed; /* proposals_committed is the commit index */
+    uint64_t reads_failed_total, reads_slow_total;        /* ReadIndex rounds ended by a leader change; by a timeout */
+    uint64_t reads_repeated_total;                        /* ReadIndex requests sent again after CORE_READ_RETRY_MS */
     uint64_t alarm_changes_total;                         /* entries that changed the set of alarms */
     uint64_t lease_checkpoints_total;
     uint64_t defragments_total;
-    uint64_t terms_led;        /* of which the own first entry was applied */
-    uint64_t promotions_total; /* of learners, by this member as their leader */
+    uint64_t terms_led;        /* terms in which this member led and applied its first entry */
+    uint64_t promotions_total; /* learners that this member promoted as the leader */
     struct {
         int error;
         uint64_t count;
-    } promotions_failed[16]; /* the same; by why, and there are fewer reasons. error 0: none so far */
-    size_t views;            /* that are open */
+    } promotions_failed[16]; /* failed promotions by error; unused slots have error 0 */
+    size_t views;            /* open views */
     bool installing, defragmenting;
 };
 struct core_stats core_stats(const struct core *core);
-/* Services add what they know of reads. */
+/* The latency histograms. The gRPC services add the durations of reads to them. */
 struct core_times *core_times(struct core *core);
 
 /* Aborts if an invariant does not hold. Called by each turn. */

@@ -9,29 +9,29 @@
 #include "core/wal_repair_impl.h"
 #include <stdlib.h>
 
-/* Beyond this many committed entries that are not applied yet, proposals are refused (limits.tsv). */
+/* Proposals are refused while more than this many committed entries are not applied yet (limits.tsv). */
 #define CORE_MAX_UNAPPLIED 5000
-/* Above this much that the store has not taken yet, apply pauses; entries stay in the log (architecture.md
- * "credit"). */
+/* Apply pauses while more than this many bytes wait for a backend commit. The entries stay in the Raft log
+ * (architecture.md "admission limit"). */
 #define CORE_MAX_PENDING_BYTES ((size_t)64 << 20)
-/* A batch for the store closes early when it has this much. */
+/* A batch of this size is committed without waiting for the batch interval. */
 #define CORE_BATCH_BYTES ((size_t)16 << 20)
-/* What one turn does at most of each kind of work: entries applied, and KV_BUDGET steps of the long ones. About a
- * millisecond of CPU together. */
+/* The limits for one turn, which add up to about a millisecond of CPU: entries applied, and steps of KV_BUDGET for long
+ * operations. */
 #define CORE_TURN_ENTRIES 256
 #define CORE_TURN_STEPS 2
-#define CORE_LEAST_ENTRIES 16 /* so many are applied between two looks whether the turn is late */
+#define CORE_LEAST_ENTRIES 16 /* entries applied between two checks of core_turn_overdue */
 #define CORE_WATCH_BUDGET 2000
 
 enum request_state {
-    REQUEST_NONE,       /* not open */
-    REQUEST_PROPOSED,   /* in the table and in a timeout list */
-    REQUEST_WAITING,    /* proposal kept until there is a leader; in the timeout list and the queue */
-    REQUEST_READING,    /* barrier; in a read batch */
+    REQUEST_NONE,       /* not in progress */
+    REQUEST_PROPOSED,   /* in the proposal table and in a timeout list */
+    REQUEST_WAITING,    /* like REQUEST_PROPOSED, but still queued, as when there is no leader */
+    REQUEST_READING,    /* a barrier in a read batch */
     REQUEST_COMPACTED,  /* waits for a physical compaction */
-    REQUEST_TRANSFER,   /* waits for another leader */
-    REQUEST_DEFRAGMENT, /* waits for the store's copy */
-    REQUEST_PROMOTE,    /* waits for the leader's answer: in core->promotes */
+    REQUEST_TRANSFER,   /* waits for a leadership transfer */
+    REQUEST_DEFRAGMENT, /* waits for a defragmentation */
+    REQUEST_PROMOTE,    /* in core->promotes; waits for the leader's response */
 };
 
 struct core {
@@ -42,19 +42,19 @@ struct core {
     struct watch_hub *hub;
     uint64_t now_ms;
     int64_t wall_ms;
-    uint64_t clock_ns; /* core_clock_ns when this turn began, or after the last entry that it applied */
+    uint64_t clock_ns; /* core_clock_ns at the start of this turn, or after the last applied entry */
     bool stopping;
     struct core_stats stats;
     struct core_times times;
     size_t jobs_out;
 
-    /* What raft has said last */
+    /* The state from Raft's last update */
     uint64_t leader, term, commit;
     enum raft_role role;
     uint64_t raft_deadline_ms;
 
     uint64_t applied;
-    bool leading; /* leader of this term whose own empty entry was applied */
+    bool leading; /* this member leads, and has applied the empty first entry of its term */
 
     struct proposals proposals;
     struct forwarded forwarded;
@@ -72,7 +72,7 @@ struct core {
     struct {
         own_write_observer *observer;
         void *arg;
-        struct own_write current; /* while its request is answered */
+        struct own_write current; /* valid while its request's `done` runs */
         bool unclaimed;
     } own_writes;
 
@@ -106,31 +106,31 @@ struct core {
 void core_job_start(struct core *core, struct core_job *job);
 uint64_t core_clock_ns(const struct core *core); /* for core/times.h */
 bool core_turn_overdue(const struct core *core); /* core_env.late */
-size_t core_budget(const struct core *core);     /* of a step: KV_BUDGET, or less in a turn that is late */
+size_t core_budget(const struct core *core);     /* for one step: KV_BUDGET, or less if the turn is overdue */
 
 /* propose.c */
 void propose_init(struct core *core);
-/* ADMITTED: a client's, checked against quota and room first. OWN: the core's. LEADING: only as the leader of this
- * moment: it never waits for another one and is never forwarded (ERR_NOT_LEADER). */
+/* PROPOSE_ADMITTED: a client's request, first checked against quotas and free space. PROPOSE_OWN: the core's own.
+ * PROPOSE_LEADING: the core's own, which fails with ERR_NOT_LEADER instead of waiting or being forwarded. */
 enum propose_kind { PROPOSE_ADMITTED, PROPOSE_OWN, PROPOSE_LEADING };
 int propose_internal(struct core *core, struct core_request *request, Etcdserverpb__InternalRaftRequest *internal,
                      enum propose_kind kind);
-/* Enters a request that waits in `queue` with its entry (whose reference it takes over) until somebody proposes it. */
+/* Registers a request and puts its entry into `queue`, to be proposed later. Takes over the reference to `data`. */
 void propose_queue(struct core *core, struct core_request *request, struct shared *data, struct list *queue);
-void propose_unqueue(struct core_waiting *waiting);                     /* the request goes on without */
+void propose_unqueue(struct core_waiting *waiting); /* drops the queued entry; the request stays registered */
 struct core_request *propose_find(struct core *core, uint64_t id);      /* NULL if unknown */
-struct core_request *propose_take(struct core *core, uint64_t id);      /* propose_find, and out of the table */
+struct core_request *propose_take(struct core *core, uint64_t id);      /* finds the request and unregisters it */
 bool propose_is_from_earlier_run(const struct core *core, uint64_t id); /* proposed here before the last restart */
-void propose_end(struct core *core, struct core_request *request, int error); /* what will have no answer */
-void propose_stamp(struct core *core);          /* the time of what came since the last turn begins */
+void propose_end(struct core *core, struct core_request *request, int error); /* fails it without a response */
+void propose_stamp(struct core *core);          /* starts the timeouts of the proposals since the last turn */
 bool propose_timeouts(struct core *core);       /* true: more are due */
-void propose_waiting(struct core *core);        /* there is a leader now */
-void propose_leader_changed(struct core *core); /* another one */
-void propose_end_lost(struct core *core);       /* after something was applied */
+void propose_waiting(struct core *core);        /* hands the queued proposals to Raft, now that there is a leader */
+void propose_leader_changed(struct core *core); /* shortens the timeouts of proposals that may be lost */
+void propose_end_lost(struct core *core);       /* fails the proposals that are known to be lost; call after apply */
 void propose_refuse(struct core *core, int refusal);
 void propose_fail_all(struct core *core, int error);
 uint64_t propose_deadline(const struct core *core);
-/* A proposal of the core's own; repeated until it was applied. `on` is called with the result. */
+/* Proposes an entry of the core's own. If that succeeds, it sets own->in_flight, which `done` must clear. */
 void own_propose(struct core *core, struct core_own *own, Etcdserverpb__InternalRaftRequest *internal,
                  enum propose_kind kind,
                  void (*done)(struct core_request *request, int error, ProtobufCMessage *response));
@@ -143,7 +143,7 @@ void members_fail_all(struct core *core, int error);
 int members_promote(struct core *core, struct core_request *request, uint64_t id);           /* on the leader */
 int members_propose_promotion(struct core *core, struct core_request *request, uint64_t id); /* without any check */
 int members_remove(struct core *core, struct core_request *request, uint64_t id, struct bytes context);
-uint64_t members_active_since(const struct core *core, uint64_t id); /* 0 = it is not connected */
+uint64_t members_active_since(const struct core *core, uint64_t id); /* when it connected; 0 = it is not connected */
 bool members_connected(const struct core *core, uint64_t id);        /* for long enough to count as healthy */
 void members_promoted(struct core *core, int error);
 
@@ -156,34 +156,34 @@ void promote_cancel(struct core *core, struct core_request *request);
 
 /* forwarded.c */
 void forwarded_init(struct core *core);
-bool forwarded_hold(struct core *core, const struct raft_message *message); /* true: it was taken */
+bool forwarded_hold(struct core *core, const struct raft_message *message); /* true if queued or dropped */
 void forwarded_release(struct core *core);
 void forwarded_drop_all(struct core *core);
 bool forwarded_hold_stand(struct core *core, const struct raft_message *message);
-void forwarded_stand(struct core *core); /* after something was applied */
+void forwarded_stand(struct core *core); /* delivers a held MsgTimeoutNow; call after apply */
 
-/* updates.c: raft's updates */
+/* updates.c */
 void updates_carry_out(struct core *core);
 
-/* wal_jobs.c: what they want in the log */
+/* wal_jobs.c */
 void save_update(struct core *core, const struct raft_update *update);
-void save_commit(struct core *core);        /* a commit index that waits for the next save goes now */
-void save_forget_commit(struct core *core); /* it needs no saving any more */
-uint64_t save_logged_ns(const struct core *core, uint64_t index); /* 0 = it is too long ago, or not yet */
-void save_stamp(struct core *core); /* the time of what became durable since the last turn ends */
+void save_commit(struct core *core);                              /* writes a deferred commit index to the WAL now */
+void save_forget_commit(struct core *core);                       /* discards a deferred commit index */
+uint64_t save_logged_ns(const struct core *core, uint64_t index); /* when it became durable; 0 = unknown */
+void save_stamp(struct core *core); /* adds the saves that finished since the last turn to the stats */
 void save_free(struct core *core);
 
-/* log_evict.c: the log's memory */
+/* log_evict.c */
 bool log_evict_slice(struct core *core);
 uint64_t log_evict_deadline(const struct core *core);
 
 /* install.c */
 void install_begin(struct core *core, const struct raft_message *message);
 void install_slice(struct core *core);
-void install_step(struct core *core, const struct raft_message *message); /* raft_step of one that has an image */
+void install_step(struct core *core, const struct raft_message *message); /* raft_step for a snapshot message */
 uint64_t install_deadline(const struct core *core);
 void install_free(struct core *core);
-/* The store is being replaced: nothing is applied, committed or deleted. */
+/* True while a snapshot replaces the backend. Nothing is applied, committed or compacted during that time. */
 static inline bool install_holds(const struct core *core)
 {
     return core->install.stage >= INSTALL_RECORDING;
@@ -207,8 +207,8 @@ void read_cancel(struct core *core, struct core_request *barrier);
 void read_ask(struct core *core);
 void read_answered(struct core *core, const struct raft_read *read);
 void read_leader_changed(struct core *core);
-void read_refuse(struct core *core, int error); /* ends the barriers, which this member would not reach */
-void read_ask_again(struct core *core);         /* what was lost, now that somebody can answer */
+void read_refuse(struct core *core, int error); /* fails the barriers, because this member is not serving */
+void read_ask_again(struct core *core);         /* resends the ReadIndex requests that Raft dropped */
 bool read_serve(struct core *core);
 bool read_retry(struct core *core); /* true: more have timed out */
 void read_fail_all(struct core *core, int error);
@@ -222,19 +222,19 @@ void watch_readers_slice(struct core *core);
 /* batches.c */
 void batches_init(struct core *core, uint64_t checkpoint_index);
 void batches_free(struct core *core);
-void backend_replaced(struct core *core, uint64_t index); /* by one that has the log up to there */
+void backend_replaced(struct core *core, uint64_t index); /* a snapshot at this index has replaced the backend */
 void batches_slice(struct core *core);
-void backend_applied(struct core *core);            /* something was applied: a commit is due in a while */
-static inline void batches_hurry(struct core *core) /* somebody waits for what was applied: it is due now */
+void backend_applied(struct core *core);            /* schedules a commit of what was applied */
+static inline void batches_hurry(struct core *core) /* asks for a commit now */
 {
     core->commits.wanted = true;
 }
-static inline void batches_do_not_defer(struct core *core) /* what is applied now waits one batch interval at most */
+static inline void batches_do_not_defer(struct core *core) /* commit within one batch interval */
 {
     core->commits.urgent_index = core->applied;
 }
-void batches_entry_applied(struct core *core, const Etcdserverpb__InternalRaftRequest *request); /* NULL: it has none */
-static inline void batches_want_checkpoint(struct core *core) /* at what is applied now, or later */
+void batches_entry_applied(struct core *core, const Etcdserverpb__InternalRaftRequest *request); /* may be NULL */
+static inline void batches_want_checkpoint(struct core *core) /* at the applied index or later */
 {
     core->checkpoints.wanted_index = core->applied;
 }
@@ -244,16 +244,16 @@ bool batches_idle(const struct core *core);
 /* defragment.c */
 void defragment_init(struct core *core);
 void defragment_slice(struct core *core);
-void defragment_after_deletion(struct core *core); /* what it deleted is out of the store, and leaves are repacked */
-void defragment_patience(struct core *core);       /* it has waited long enough: it is next */
-bool defragment_holds(const struct core *core);    /* nothing is repacked */
+void defragment_after_deletion(struct core *core); /* call when repacking has finished */
+void defragment_patience(struct core *core);       /* stops the wait for repacking once it has lasted too long */
+bool defragment_holds(const struct core *core);    /* true while repacking must pause */
 uint64_t defragment_deadline(const struct core *core);
 void defragment_fail_all(struct core *core, int error);
 void defragment_free(struct core *core);
 
 /* index_cache.c */
 bool index_cache_slice(struct core *core);
-static inline void index_cache_reset(struct core *core) /* the state machine is another one now */
+static inline void index_cache_reset(struct core *core) /* call when the state machine is replaced */
 {
     core->index_cache.kv = NULL;
 }
@@ -262,19 +262,19 @@ void index_cache_writing_free(struct core *core);
 /* view.c */
 void view_init(struct core *core);
 void view_slice(struct core *core);
-void view_fail_all(struct core *core, int error); /* those that are open are cut */
+void view_fail_all(struct core *core, int error); /* also asks the owners of open views to close them */
 uint64_t view_deadline(const struct core *core);
 
 /* hash.c */
 void hash_init(struct core *core);
 void hash_start(struct core *core, struct core_hash *hash);
 void hash_fail_all(struct core *core, int error);
-void hash_compaction_over(struct core *core); /* serves those who waited for a compaction */
+void hash_compaction_over(struct core *core); /* resumes the hashes that waited for a compaction */
 
 /* compact.c */
 void compaction_init(struct core *core);
 bool compact_slice(struct core *core);
-void compact_drop_hash(struct core *core); /* the store is another one */
+void compact_drop_hash(struct core *core); /* call when the backend is replaced */
 void compact_fail_all(struct core *core, int error);
 uint64_t compact_deadline(const struct core *core);
 
@@ -283,12 +283,12 @@ void auto_compact_slice(struct core *core);
 uint64_t auto_compact_deadline(const struct core *core);
 void auto_compact_free(struct core *core);
 
-/* peer_hashes.c: count 0 = there is nobody, and done does not come */
+/* peer_hashes.c. If asked->count is 0 afterwards, there was no peer to ask, and done is not called. */
 void peer_hashes_ask(struct core *core, struct peer_hashes *asked, int64_t revision);
 struct backend_summary peer_hashes_summary(const struct core *core);
-bool peer_hashes_independent(const struct core *core); /* may this store count as evidence against another? */
-bool peer_hash_parse(struct bytes response, struct peer_hash *out); /* false: it is no hash response */
-void peer_hashes_free(struct peer_hashes *asked);                   /* at any time; done does not come any more */
+bool peer_hashes_independent(const struct core *core); /* may this backend count as evidence against another? */
+bool peer_hash_parse(struct bytes response, struct peer_hash *out); /* false if the response is invalid */
+void peer_hashes_free(struct peer_hashes *asked);                   /* cancels any requests; done is not called */
 
 /* corrupt_check.c */
 void corrupt_check_slice(struct core *core);
@@ -317,12 +317,12 @@ void lease_call_fail_all(struct core *core, int error);
 uint64_t lease_call_deadline(const struct core *core);
 
 /* space.c */
-void space_disk_full(struct core *core, bool full);   /* a commit found no space, or some */
-static inline void space_look_soon(struct core *core) /* something has changed: in this turn or the next one */
+void space_disk_full(struct core *core, bool full);   /* reports whether the last commit ran out of space */
+static inline void space_look_soon(struct core *core) /* checks the free space in this turn or the next */
 {
     core->space.check_ms = 0;
 }
-bool space_look(struct core *core); /* false: it is not time yet */
+bool space_look(struct core *core); /* checks the free space; false if no check was due */
 bool space_turns_away(const struct core *core, const struct raft_message *message);
 int space_admit(struct core *core, const Etcdserverpb__InternalRaftRequest *internal, size_t bytes);
 
@@ -332,17 +332,17 @@ int serving_slice(struct core *core);           /* core_refusal if the member ha
 bool serving_isolated(const struct core *core); /* no Raft message may be sent or received */
 
 /* alarm.c */
-void alarm_started(struct core *core);                      /* all that the log had before this start is applied */
+void alarm_started(struct core *core); /* call once the entries from before this start are applied */
 void alarm_changed(struct core *core, uint64_t request_id); /* an applied entry changed the alarms */
 bool alarm_is_raised(const struct core *core, Etcdserverpb__AlarmType type, uint64_t member);
 void alarm_slice(struct core *core, bool disk_lacks);
-bool alarm_watches(const struct core *core); /* slices are due though nobody asks for anything */
+bool alarm_watches(const struct core *core); /* true if alarm_slice must run periodically */
 /* Proposes to raise or clear a member's alarm, with own_propose. */
 void alarm_propose(struct core *core, struct core_own *own, Etcdserverpb__AlarmRequest__AlarmAction action,
                    Etcdserverpb__AlarmType type, uint64_t member,
                    void (*done)(struct core_request *request, int error, ProtobufCMessage *response));
-/* Something was refused, or done, over quota: the next slice comes at once. What the log had before this start says
- * nothing of now. refused: a client of this member gets the error. */
+/* Reports a write that exceeded the quota, and schedules alarm_slice. Entries from before this start are ignored,
+ * because they say nothing about the current size. `refused`: a client of this member gets the error. */
 static inline void alarm_over_quota(struct core *core, bool refused)
 {
     if (core->alarm.judged) {
@@ -356,7 +356,7 @@ static inline void alarm_over_quota(struct core *core, bool refused)
 void fence_init(struct core *core);
 void fence_slice(struct core *core);
 bool fence_caught_up(
-    const struct core *core); /* the database lists this member, and has what it knew before this run */
+    const struct core *core); /* this member is listed, and has applied the commit index that it started with */
 bool fence_holds_clients(const struct core *core);
 void fence_free(struct core *core);
 
@@ -367,9 +367,9 @@ uint64_t publish_deadline(const struct core *core);
 
 /* cluster_version.c */
 void version_init(struct core *core);
-void version_leading(struct core *core); /* the own term's first entry was applied */
+void version_leading(struct core *core); /* call when this leader has applied the first entry of its term */
 void version_slice(struct core *core);
 uint64_t version_deadline(const struct core *core);
-void version_stop(struct core *core); /* nobody is asked any more */
+void version_stop(struct core *core); /* cancels the version requests to the peers */
 
 #endif

@@ -4,11 +4,11 @@
 
 #include "base/check.h"
 
-/* --- alarms: one after the other ---------------------------------------------------------------------------------- */
+/* --- raising alarms, one at a time -------------------------------------------------------------------------------- */
 
 static void raised(struct core_request *request, int error, ProtobufCMessage *response)
 {
-    (void)error; /* the next round finds it again */
+    (void)error; /* after a failure, the next check finds the difference again */
     (void)response;
     ((struct core_own *)request->owner)->in_flight = false;
 }
@@ -31,7 +31,7 @@ static void raise_next(struct core *core)
                   ETCDSERVERPB__ALARM_TYPE__CORRUPT, check->accused[--check->accused_count], raised);
 }
 
-/* --- all data: own hash, the others' at its revision, a read round, and the own hash once more --------------------- */
+/* --- periodic check: own hash, the peers' hashes at its revision, a barrier, and the own hash again --------------- */
 
 static void end_round(struct core *core)
 {
@@ -46,13 +46,13 @@ static bool same_backend(const struct kv_hash_result *a, const struct kv_hash_re
     return a->hash == b->hash || a->hash_revision != b->hash_revision || a->compact_revision != b->compact_revision;
 }
 
-/* A hash of this member's data, and what another has answered for the same revision. */
+/* Whether a peer's hash for the same revision can be compared with this member's. */
 static bool comparable(const struct kv_hash_result *own, const struct kv_hash_result *peer)
 {
     return peer->compact_revision == own->compact_revision && !own->bare;
 }
 
-/* What is wrong with a member, by the leader's data before and after it was asked. */
+/* Compares a peer's hash with the leader's hashes from before and after the request. Returns what is wrong, if any. */
 static enum core_event_kind find_difference(const struct corrupt_check *check, const struct kv_hash_result *peer)
 {
     const struct kv_hash_result *before = &check->data.before, *after = &check->data.after;
@@ -65,7 +65,7 @@ static enum core_event_kind find_difference(const struct corrupt_check *check, c
     return comparable(before, peer) && peer->hash != before->hash ? CORE_EVENT_HASH_DIFFERS : CORE_EVENT_NONE;
 }
 
-/* Only the first that differs is accused: with the leader itself wrong, everybody would be. */
+/* Raises an alarm only for the first member that differs. If the leader is the wrong one, all of them differ. */
 static void compare_data(struct core *core)
 {
     struct corrupt_check *check = &core->corrupt_check;
@@ -96,7 +96,7 @@ static void compare_data(struct core *core)
     event_add(core, &(struct core_event){.kind = CORE_EVENT_DATA_CHECKED, .count = checked});
 }
 
-/* --- before a member serves anybody: its own data beside the others' ----------------------------------------------- */
+/* --- initial check, before the member serves clients -------------------------------------------------------------- */
 
 static void end_initial(struct core *core, int error)
 {
@@ -105,7 +105,7 @@ static void end_initial(struct core *core, int error)
     end_round(core);
 }
 
-/* Who does not answer, or was compacted further or less, cannot be compared: that holds nobody back. */
+/* A peer that does not respond or has another compact revision cannot be compared, and does not fail the check. */
 static void compare_initial(struct core *core)
 {
     const struct corrupt_check *check = &core->corrupt_check;
@@ -223,7 +223,7 @@ static void ask_peers(struct core *core)
     }
 }
 
-/* --- compactions' hashes, newest first, until one was compared on all members -------------------------------------- */
+/* --- compaction hashes: newest first, until one can be compared on all members ------------------------------------ */
 
 static void end_compactions(struct core *core)
 {
@@ -249,7 +249,7 @@ static size_t with_hash(const struct corrupt_check *check, const struct kv_hash_
     return count;
 }
 
-/* Those outside of the majority are accused; without one nobody knows who is right, and member 0 is. */
+/* Raises alarms for the members outside the majority. Without a majority, raises one alarm for member ID 0. */
 static void alarm_minority(struct core *core, const struct kv_hash_result *own)
 {
     struct corrupt_check *check = &core->corrupt_check;
@@ -287,7 +287,7 @@ static void alarm_minority(struct core *core, const struct kv_hash_result *own)
     }
 }
 
-/* False: somebody could not be compared, and an older hash may do. */
+/* Returns false if some member could not be compared, so that an older hash should be tried. */
 static bool compare_compaction(struct core *core, const struct kv_hash_result *own)
 {
     struct corrupt_check *check = &core->corrupt_check;
@@ -334,7 +334,7 @@ static void next_compaction(struct core *core)
     int64_t revision = check->compactions.own[check->compactions.at].hash_revision;
     check->compactions.peers.done = compactions_hashed;
     peer_hashes_ask(core, &check->compactions.peers, revision);
-    if (check->compactions.peers.count == 0) { /* alone: there is nothing to compare */
+    if (check->compactions.peers.count == 0) { /* there are no peers to compare with */
         check->compactions.at = check->compactions.count;
         end_compactions(core);
     }
@@ -351,9 +351,9 @@ static void begin_compactions(struct core *core)
     next_compaction(core);
 }
 
-/* --- what is due -------------------------------------------------------------------------------------------------- */
+/* --- scheduling --------------------------------------------------------------------------------------------------- */
 
-/* Times count for every member from its start; only a leader does anything then. */
+/* Every member runs the timer from its start, but only the leader runs the check. */
 static bool is_due(const struct core *core, uint64_t interval_ms, bool running, uint64_t *due_ms)
 {
     if (interval_ms == 0 || running || core->now_ms < *due_ms) {
@@ -393,7 +393,7 @@ uint64_t corrupt_check_deadline(const struct core *core)
     return data < compactions ? data : compactions;
 }
 
-/* A hash or a read round that is under way ends by itself, with an error. */
+/* A hash or a barrier in progress fails without any action here. */
 void corrupt_check_stop(struct core *core)
 {
     peer_hashes_free(&core->corrupt_check.data.peers);

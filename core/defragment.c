@@ -11,13 +11,13 @@
 #include "base/check.h"
 #include "base/failpoint.h"
 
-#define PATIENCE_MS 2000       /* for repacking, which writes may keep from coming to an end */
-#define DELETES_MS (60 * 1000) /* as long as a reader may stand in the way of deletes, and longer */
-#define WORTH_PARTS 32         /* free space below this part of the file is not worth copying the rest */
+#define PATIENCE_MS 2000       /* how long to wait for repacking, which may never finish under load */
+#define DELETES_MS (60 * 1000) /* how long to wait for a compaction's deletes; longer than a pin lasts */
+#define WORTH_PARTS 32         /* skip the copy if less than 1/WORTH_PARTS of the file is free */
 #define OLD_CHECK_MS 100
 
-#define KEPT_BYTES ((uint64_t)18 << 20) /* of memory; ordinary commits are smaller (BATCH_BYTES and one entry) */
-#define COPIED_TIMES 8                  /* so much is read and written to have it back */
+#define KEPT_BYTES ((uint64_t)18 << 20) /* LMDB memory worth reclaiming; above CORE_BATCH_BYTES plus one entry */
+#define COPIED_TIMES 8                  /* copy at most this many times the memory that it frees */
 
 void defragment_init(struct core *core)
 {
@@ -37,7 +37,7 @@ static void finish_requests(struct core *core, int error)
     }
 }
 
-/* --- stores that are still read from ------------------------------------------------------------------------------ */
+/* --- replaced backends that still have readers -------------------------------------------------------------------- */
 
 static void close_unused(struct core *core)
 {
@@ -121,17 +121,17 @@ void defragment_slice(struct core *core)
     }
 }
 
-/* --- after a great deletion ---------------------------------------------------------------------------------------- */
+/* --- after a large delete ----------------------------------------------------------------------------------------- */
 
 static void ignore_result(struct core_request *request, int error, ProtobufCMessage *response)
 {
     (void)request;
-    (void)error; /* the memory stays until the next one */
+    (void)error; /* after a failure, the memory stays allocated until the next attempt */
     (void)response;
 }
 
-/* It was one commit, and LMDB keeps the memory of its largest one until the store is closed. Where little is left to
- * copy, that is done. */
+/* A large delete is one commit, and LMDB keeps the memory of its largest commit until the backend is closed. So this
+ * defragments to free that memory, if little data is left to copy. */
 void defragment_after_deletion(struct core *core)
 {
     struct backend_stats stats = backend_stats(kv_backend(core->kv));

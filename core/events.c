@@ -1,7 +1,7 @@
 /* A bounded queue of the core's events, which the server takes and logs. */
 #include "core/core_impl.h"
 
-/* The oldest goes when nobody takes them, as in the simulator. */
+/* If the queue is full, the oldest event is dropped. The simulator never takes any. */
 void event_add(struct core *core, const struct core_event *note)
 {
     struct events_state *events = &core->events;

@@ -7,7 +7,7 @@
 #include <inttypes.h>
 
 #define FILE_RETRY_MS 5000
-/* A description travels in an HTTP header. */
+/* Limits that keep a description small, because it travels in an HTTP header. */
 #define DESCRIBED_MEMBERS 16
 #define NAME_BYTES 100
 #define URL_BYTES 512
@@ -60,13 +60,13 @@ void fence_slice(struct core *core)
     }
 }
 
-/* Clients wait for one attempt only, so that a member with a full disk still serves. */
+/* Clients wait only for the first attempt to write the history file, so that a member with a full disk still serves. */
 bool fence_holds_clients(const struct core *core)
 {
     return core->fence.out && core->fence.retry_ms == 0;
 }
 
-/* --- describing it ------------------------------------------------------------------------------------------------ */
+/* --- describing the history --------------------------------------------------------------------------------------- */
 
 static char *name_of(const char *name, uint64_t id, struct arena *arena)
 {
@@ -115,8 +115,8 @@ Kedgepb__History *core_history_describe(const struct core *core, struct arena *a
 
 /* --- conflicts ---------------------------------------------------------------------------------------------------- */
 
-/* A database that came from a snapshot does not know its start time until a quorum runs. Its history has had several members,
- * so it is not the one that a sole founder has just started. */
+/* Whether this sole founder must yield to an older history. A database from a snapshot has no start time until a quorum
+ * runs. But its history has had several members, so it is not one that a sole founder has just started. */
 static bool yields_to(const Kedgepb__History *own, const Kedgepb__History *other)
 {
     const bool is_older = other->start > 0 ? other->start < own->start : other->revision > 1;

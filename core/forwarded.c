@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "raft/message.h"
 
-/* etcd's queue for such messages (peer.md "Sizes and timing"); each is one member's proposals of a turn. */
+/* The size of etcd's queue (peer.md "Sizes and timing"). Each message holds one member's proposals of one turn. */
 #define MAX_HELD 4096
 #define MAX_HELD_BYTES ((size_t)64 << 20)
 
@@ -45,7 +45,7 @@ bool forwarded_hold(struct core *core, const struct raft_message *message)
         return false;
     }
     if (core->forwarded.count >= MAX_HELD || core->forwarded.bytes + bytes > MAX_HELD_BYTES) {
-        return true; /* lost, as messages may be */
+        return true; /* dropped; Raft tolerates lost messages */
     }
     struct held *held = mem_zalloc(sizeof *held);
     raft_message_copy(&held->message, &held->owner, message);
@@ -57,7 +57,8 @@ bool forwarded_hold(struct core *core, const struct raft_message *message)
     return true;
 }
 
-/* Proposed anew rather than as a message: the new leader may be who proposed them, and raft sends nothing back. */
+/* Proposes the entries as this member's own. The new leader may be their sender, and Raft would not forward the message
+ * back to it. */
 static void propose(struct core *core, const struct held *held)
 {
     for (size_t i = 0; i < held->message.entry_count && core->now_ms < held->expires_ms; i++) {
@@ -86,10 +87,10 @@ void forwarded_drop_all(struct core *core)
     }
 }
 
-/* --- a leader tells this member to take over ---------------------------------------------------------------------- */
+/* --- MsgTimeoutNow during a leadership transfer ------------------------------------------------------------------- */
 
-/* Nobody stands for election while a committed change of members is not applied (raft.md), and raft forgets the wish.
- * The change may be the leader's own removal: then the wish comes right behind it. */
+/* Raft ignores MsgTimeoutNow while a committed membership change is not applied (raft.md), so this holds it until then.
+ * That happens when a leader removes itself: the message directly follows the change. */
 bool forwarded_hold_stand(struct core *core, const struct raft_message *message)
 {
     if (message->type != RAFT_MSG_TIMEOUT_NOW || core->applied >= raft_status(core->raft).commit) {
@@ -100,7 +101,7 @@ bool forwarded_hold_stand(struct core *core, const struct raft_message *message)
     return true;
 }
 
-/* raft itself sees to it that the wish is of its term. */
+/* Raft ignores the message if its term is over. */
 void forwarded_stand(struct core *core)
 {
     if (core->forwarded.stand_waits && core->applied >= raft_status(core->raft).commit) {

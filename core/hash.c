@@ -6,7 +6,7 @@
 
 #define HASH_STEP_ROWS 10000
 
-/* WAITING: in hash_waits, for a compaction's end. VIEWING: it has a view or waits for one. */
+/* HASH_WAITING: in hashes.waiting, until a compaction finishes. HASH_VIEWING: it has a view or waits for one. */
 enum hash_state { HASH_NONE, HASH_WAITING, HASH_VIEWING };
 
 void hash_init(struct core *core)
@@ -15,7 +15,7 @@ void hash_init(struct core *core)
     list_init(&core->hashes.open);
 }
 
-/* On a worker's thread: touches nothing of the core. */
+/* Runs on a worker thread, so it must not access the core. */
 static int hash_run(void *arg)
 {
     struct core_hash *hash = arg;
@@ -24,7 +24,7 @@ static int hash_run(void *arg)
         progress = atomic_load(&hash->give_up) ? ERR_STOPPED : kv_hash_step(hash->work, HASH_STEP_ROWS);
     } while (progress == KV_MORE);
     hash->result = kv_hash_result(hash->work);
-    kv_hash_free(hash->work); /* here: what it takes of memory grows with the store, and giving that back takes long */
+    kv_hash_free(hash->work); /* on the worker, because freeing takes long for a large backend */
     hash->work = NULL;
     return progress;
 }
@@ -38,7 +38,7 @@ static void record_duration(const struct core_hash *hash)
     }
 }
 
-/* The last thing that happens to it. */
+/* The last step of every hash that had a view. */
 static void view_closed(struct core_view *view)
 {
     struct core_hash *hash = view->owner;
@@ -52,7 +52,7 @@ static void view_closed(struct core_view *view)
     if (hash->cancelled) {
         free(hash);
     } else if (hash->kind == KV_HASH_COMPACTION && hash->error == ERR_TIMEOUT) {
-        hash_start(hash->core, hash); /* the compaction needs it: it also sorts the rows to delete */
+        hash_start(hash->core, hash); /* retry: the compaction needs it to sort the records to delete */
     } else {
         hash->done(hash, hash->error);
     }
@@ -98,7 +98,7 @@ static bool compacting(struct core *core)
     return state == KV_COMPACT_HASH || state == KV_COMPACT_RUN;
 }
 
-/* 0: a job was started. Otherwise as core_hash. */
+/* Uses a cached hash, or starts to compute one. Returns the same values as core_hash. */
 static int use_cache_or_start(struct core *core, struct core_hash *hash)
 {
     if (hash->kind == KV_HASH_KV) {
@@ -120,8 +120,8 @@ int core_hash(struct core *core, struct core_hash *hash, enum kv_hash_kind kind,
     hash->core = core;
     hash->kind = kind;
     hash->revision = revision;
-    /* A compaction that is under way will leave its own hash of this revision: what is asked now is answered as if it
-     * had finished, as a client of etcd nearly always finds it. */
+    /* A running compaction will cache its own hash for its revision. Wait for it, because clients of etcd nearly always
+     * see the compaction as finished. */
     if (kind == KV_HASH_KV && compacting(core)) {
         hash->state = HASH_WAITING;
         list_push_back(&core->hashes.waiting, &hash->node);

@@ -42,7 +42,7 @@ bool index_cache_slice(struct core *core)
         return false;
     }
     if (k->kv != core->kv) {
-        buffer_free(&k->piece.bytes); /* of another state machine's */
+        buffer_free(&k->piece.bytes); /* it belongs to the replaced state machine */
         k->kv = core->kv;
     }
     if (kv_index_cache_step(core->kv, KV_BUDGET, &k->piece)) {

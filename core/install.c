@@ -21,7 +21,7 @@
 
 #define RETIRED_CHECK_MS 100
 
-/* --- generations that are read from ------------------------------------------------------------------------------- */
+/* --- replaced generations that still have readers ----------------------------------------------------------------- */
 
 static void retire(struct core *core, struct kv *kv)
 {
@@ -75,7 +75,7 @@ static bool backend_is_idle(const struct core *core)
            !core->checkpoints.out;
 }
 
-/* All in one turn. */
+/* Switches to the new generation, within one turn. */
 static void switch_generation(struct core *core)
 {
     struct kv *old = core->kv, *kv = core->install.kv;
@@ -131,7 +131,7 @@ static void recorded(struct core_job *job)
     CHECK(error == 0 || error == ERR_DISK_FULL);
     if (error != 0) {
         core_snapshot_does_not_fit(core);
-        abort_install(core); /* the leader comes again */
+        abort_install(core); /* the leader sends another snapshot later */
         return;
     }
     core->install.stage = INSTALL_PLACING;
@@ -216,7 +216,7 @@ void install_slice(struct core *core)
     }
 }
 
-/* When one of the things that WAITING waits for ends, a turn comes. */
+/* INSTALL_WAITING needs no deadline, because the end of each job that it waits for causes a turn. */
 uint64_t install_deadline(const struct core *core)
 {
     return core->install.retired_count > 0 ? core->now_ms + RETIRED_CHECK_MS : UINT64_MAX;
@@ -229,7 +229,7 @@ void install_free(struct core *core)
     }
     free(core->install.retired);
     if (core->install.kv != NULL) {
-        core->env->retire(core->env, core->install.kv); /* built, and never used */
+        core->env->retire(core->env, core->install.kv); /* it was built, but never installed */
     }
     raft_conf_state_free(&core->install.conf);
 }

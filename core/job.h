@@ -1,8 +1,8 @@
-/* Jobs: the I/O and background work that the core asks its host to do (architecture.md, law 3). The core fills in a
- * job and starts it through core_env.start. The host (the server's threads, or the simulator) runs it and returns it
- * with core_job_done on the core's thread. Jobs in one queue run in the order in which they were started.
+/* Jobs: the I/O and background work that the core asks its host to do (architecture.md, law 3). The core fills in a job
+ * and starts it through core_env.start. The host (the server's threads, or the simulator) runs it and returns it with
+ * core_job_done on the core's thread. Jobs in one queue run in the order in which they were started.
  *
- * Owner: the core before start and after done; the environment in between, which may use `node`. */
+ * The host owns a job from start until core_job_done, and may use `node` during that time. */
 #ifndef CORE_JOB_H
 #define CORE_JOB_H
 
@@ -11,25 +11,25 @@
 #include "raft/raft.h"
 
 enum core_job_kind {
-    /* Queue of the write-ahead log: */
-    CORE_SAVE,       /* append entries and hard state; durable before done unless !must_sync */
-    CORE_CHECKPOINT, /* .snap file, snapshot record, release of old segments */
-    CORE_LOG_READ,   /* entries that memory has dropped */
+    /* The WAL's queue: */
+    CORE_SAVE,       /* append entries and hard state; sync them if must_sync is set */
+    CORE_CHECKPOINT, /* write the .snap file and the snapshot record; release old segments */
+    CORE_LOG_READ,   /* read entries that were evicted from memory */
     CORE_HISTORY,    /* write the history file (core/member/history_file.h) */
-    /* Queue of the store: */
+    /* The backend's queue: */
     CORE_COMMIT,     /* make a batch durable */
     CORE_VIEW,       /* open a view */
-    CORE_REPACK,     /* one slice of repacking */
-    CORE_PLACE,      /* make a generation that CORE_INSTALL built the member's: what it is after a crash, too */
-    CORE_DEFRAGMENT, /* the store's rows in a new file of the same name, opened */
+    CORE_REPACK,     /* repack one slice of sparse pages */
+    CORE_PLACE,      /* durably replace the backend with the one that CORE_INSTALL built */
+    CORE_DEFRAGMENT, /* copy the records to a new file, rename it over the old one, and open it */
     /* No queue, any thread: */
-    CORE_WORK,    /* work.run(&job) */
-    CORE_INSTALL, /* build a generation from an image that has arrived; takes seconds */
+    CORE_WORK,    /* call work.run(work.arg) */
+    CORE_INSTALL, /* build a generation from a received snapshot; takes seconds */
 };
 
 struct core_save {
     uint64_t begun_ms, begun_ns;
-    struct raft_entry *entries; /* each with a reference to its data, dropped by the core after done */
+    struct raft_entry *entries; /* each holds a reference to its data, which the core drops after done */
     size_t count, capacity;
     struct raft_hard_state hard_state; /* all zero: none to write */
     bool must_sync;
@@ -46,28 +46,28 @@ struct core_wal_repair {
 struct core_checkpoint {
     struct raft_position at;
     struct raft_conf_state conf;
-    struct bytes data;        /* the .snap file's data (the v2 JSON): the environment's to make, in start */
-    struct buffer data_owner; /* holds it; freed by the core */
-    const struct kv *kv;      /* whose members the data tells; NULL = the core's */
+    struct bytes data;        /* the .snap file's v2 JSON; the host fills it in core_env.start */
+    struct buffer data_owner; /* owns `data`; freed by the core */
+    const struct kv *kv;      /* the source of the membership; NULL = the core's state machine */
     uint64_t backend_bytes;   /* the backend's size; set together with data */
-    uint64_t first_index;     /* out: the oldest entry that the log still has */
-    /* Not NULL: the log is corrupt, and is replaced by one that begins here. */
+    uint64_t first_index;     /* out: the oldest entry that remains in the WAL */
+    /* If set, the WAL is corrupt, and is replaced by one that starts at this checkpoint. */
     const struct core_wal_repair *repair;
 };
 
 struct kv;
 
-/* An image that was received at this position becomes a generation beside the one in use (core/install.c). */
+/* Builds a new generation from the snapshot received at this position, or puts it in place (core/install.c). */
 struct core_install {
     struct raft_position at;
-    struct kv *kv; /* CORE_INSTALL: out, CORE_PLACE: in. Its backend is the environment's, found by it */
+    struct kv *kv; /* output of CORE_INSTALL, input of CORE_PLACE; the host owns its backend */
 };
 
-/* Other jobs of the store go on meanwhile. What comes back before this one was done to the old store, and is in the new
- * one too; what comes back after it was done to the new one. */
+/* Other backend jobs continue during a defragmentation. Those that return before it ran on the old backend, and their
+ * changes are in the new one too. Those that return after it ran on the new backend. */
 struct core_defragment {
-    struct backend *backend; /* out: the new one; NULL: the old one stays */
-    int error;               /* out: why; the job itself only fails when it is not known what a crash would leave */
+    struct backend *backend; /* out: the new backend; NULL if the old one stays */
+    int error;               /* out: why the old one stays. job->error is set only if the state on disk is unknown */
 };
 
 struct core_log_read {
@@ -97,7 +97,7 @@ struct core_job {
         struct core_log_read log_read;
         uint64_t history;
         struct backend_batch commit;
-        struct backend_read *view; /* out */
+        struct backend_read *view; /* out: the result of CORE_VIEW */
         struct {
             size_t budget_bytes;
             struct buffer cursor;
@@ -108,44 +108,44 @@ struct core_job {
     };
 };
 
-/* May it go before saves that wait for space? Checkpoints and log reads are about what is durable already, and a
- * checkpoint is what makes room; but the record of an image (core/install.c) ends the log that was here before. */
+/* Whether the job may overtake saves that wait for disk space. Checkpoints and WAL reads may: they concern only durable
+ * entries, and a checkpoint frees space. The checkpoint of a received snapshot (core/install.c) may not, because it
+ * supersedes the log before it. */
 static inline bool core_job_passes_saves(const struct core_job *job)
 {
     return job->kind != CORE_SAVE && (job->kind != CORE_CHECKPOINT || job->checkpoint.kv == NULL);
 }
 
-/* Room for what can still be written to the log, as wal_space tells it: admission looks at it. */
+/* How much can still be written to the WAL (wal_space), without and with its reserve. Admission checks this. */
 struct core_space {
-    uint64_t ordinary_bytes, total_bytes; /* UINT64_MAX = no lack is known */
+    uint64_t ordinary_bytes, total_bytes; /* UINT64_MAX = no shortage is known */
 };
 
 struct core_view; /* core/core.h */
 struct kv_cache_chunk;
 
-/* A request to another member's peer port: POST /leases, POST /members/promote/ID, GET /version … (peer.md
- * "Endpoints"). The caller owns it and fills the first part, which lives until done. */
+/* A request to another member's peer port, such as POST /leases or GET /version (peer.md "Endpoints"). The caller owns
+ * it and sets the fields up to `owner`, which must stay valid until done is called. */
 struct core_peer_call {
     uint64_t to;
     const char *method, *path;
     const char *content_type; /* NULL: there is no body */
-    const char *token;        /* whose request this is, as the client has said it; NULL = nobody's */
+    const char *token;        /* the client's auth token; NULL = none */
     struct bytes body;
     uint32_t timeout_ms;
-    size_t max_answer_bytes; /* 0 = 1 MiB; a longer one is ERR_UNHEALTHY */
-    void (*done)(
-        struct core_peer_call *call); /* not from inside peer_call; the call may be freed or used again in it */
+    size_t max_answer_bytes;                   /* 0 = 1 MiB; a longer response fails with ERR_UNHEALTHY */
+    void (*done)(struct core_peer_call *call); /* never called inside peer_call; may free or reuse the call */
     void *owner;
 
     /* out, valid inside done */
-    int error;             /* 0: there is an answer; ERR_TIMEOUT; ERR_UNHEALTHY: no such member, or it is not reached */
-    int status;            /* of HTTP */
+    int error;             /* 0, ERR_TIMEOUT, or ERR_UNHEALTHY for an unknown or unreachable member */
+    int status;            /* HTTP status */
     struct bytes response; /* the body */
 
-    void *work; /* the environment's */
+    void *work; /* for the host's use */
 };
 
-/* Damage that a running member cannot repair in place. */
+/* Corruption or data loss that a running member cannot repair in place. */
 enum core_damage {
     CORE_DAMAGE_LOG,          /* entries that apply needs cannot be read */
     CORE_DAMAGE_DATABASE,     /* the host reported corruption, and a restart is safe now (core/restart.h) */
@@ -154,60 +154,57 @@ enum core_damage {
     CORE_DAMAGE_LOST_ENTRIES, /* a peer knows of acknowledged entries that the log lacks */
 };
 
-/* The world around a core. Failures: a job that fails with anything but ERR_DISK_FULL (CORE_COMMIT, CORE_REPACK) or
- * ERR_ABSENT (CORE_LOG_READ) ends the member; the environment ends it itself, because it knows file and offset. A
- * repairable CORE_LOG_READ and a CORE_CHECKPOINT that repairs may also fail with ERR_CORRUPT_DATA. Only
- * CORE_INSTALL (the image was of no use, or there is no space for it) and CORE_HISTORY may fail with any error. A CORE_SAVE that
- * finds no space is kept by the environment and tried again until it succeeds; once the member stops (the environment
- * learns of it before core_stop) it may come back with ERR_STOPPED instead, and then so do all after it. */
+/* The core's interface to its host. If a job fails, the host exits, because it knows the file and offset to log. The
+ * exceptions: CORE_COMMIT, CORE_REPACK and CORE_CHECKPOINT may return ERR_DISK_FULL, and CORE_LOG_READ ERR_ABSENT. A
+ * repairable CORE_LOG_READ and a repairing CORE_CHECKPOINT may return ERR_CORRUPT_DATA. CORE_INSTALL and CORE_HISTORY
+ * may return any error. On a full disk, the host retries a CORE_SAVE until it succeeds. During shutdown, which the host
+ * learns of before core_stop, that save and all later ones may return ERR_STOPPED instead. */
 struct core_env {
     void (*start)(struct core_env *env, struct core_job *job);
     struct core_space (*space)(struct core_env *env);
-    /* A monotonic clock that is finer than the turn's milliseconds, to say how long things took: nothing is decided by
-     * it. NULL = the turn's. */
+    /* A fine-grained monotonic clock, for measuring durations and noticing a pause of the process. NULL = use the
+     * turn's time. */
     uint64_t (*clock_ns)(struct core_env *env);
-    /* Has this turn lasted for long, as on a slow processor? Then less of what is long is done in it; what comes of that work
-     * is the same. NULL = never. */
+    /* True if this turn has already run for too long, as on a slow CPU. The core then takes smaller slices of long
+     * work, which does not change the results. NULL = never. */
     bool (*late)(struct core_env *env);
-    /* Nobody uses this generation any more (another took its place, or it never came to be used): close it and its
-     * backend, on whatever thread. Never the core's last one, which core_free closes. */
+    /* Closes a generation that is no longer used, and its backend, on any thread. It is never called for the current
+     * generation, which core_free closes. */
     void (*retire)(struct core_env *env, struct kv *kv);
-    /* This member, which leads, has ended a lease whose time was over. NULL = nobody wants to know. */
+    /* Reports that this leader has revoked an expired lease. May be NULL. */
     void (*lease_ran_out)(struct core_env *env, int64_t id);
-    /* A store that another file took the place of, and nobody reads from: to be closed, on whatever thread. NULL if
-     * there is no CORE_DEFRAGMENT. */
+    /* Closes, on any thread, a backend that a defragmentation replaced and that has no more readers. May be NULL if the
+     * host does not support CORE_DEFRAGMENT. */
     void (*close_backend)(struct core_env *env, struct backend *backend);
-    /* Many small things were freed at once: the heap may give their memory back, on another thread. NULL = it keeps it. */
+    /* Reports that many small allocations were freed, so the host may trim the heap on another thread. May be NULL. */
     void (*heap_freed)(struct core_env *env);
-    /* The image that arrived at this position is of no use (any more): another one is being installed, the log has what
-     * it holds, or it could not be installed. NULL = nothing is to be done. */
+    /* Discards the snapshot received at this position: another one is being installed, the log already has its entries,
+     * or its installation failed. May be NULL. */
     void (*drop_snapshot)(struct core_env *env, struct raft_position at);
 
-    /* A piece of the index for a later start (kv/kv.h), one at a time, on any thread. Not 0: it could not be kept. NULL =
-     * nobody keeps any. */
+    /* Writes a chunk of the index cache (kv/kv.h). Called on any thread, for one chunk at a time. Returns 0 or an
+     * error. NULL = there is no index cache. */
     int (*write_index_cache)(struct core_env *env, const struct kv_cache_chunk *piece);
 
-    /* The host ends this run of the member after the turn. The core sends nothing more that depends on the damage.
-     * `reason` is valid only during the call. */
+    /* Reports corruption or data loss, so the host must stop or restart the member after this turn. The core sends
+     * nothing more that depends on the bad data. `reason` is valid only during the call. */
     void (*damaged)(struct core_env *env, enum core_damage damage, const char *reason);
 
-    /* --- other members. A member that is always alone leaves these NULL. None of them may call the core back before it
-     * returns. --- */
+    /* --- Communication with other members. These are NULL for a member that never has peers. None of them may call the
+     * core before it returns. --- */
 
-    /* Hands messages to the transport, in this order; what it cannot send it drops, and says so by core_unreachable.
-     * It copies them and takes references to their entries' data before it returns. Never RAFT_MSG_SNAPSHOT. */
+    /* Sends the messages in order. The transport copies them and takes references to their entries' data. It drops
+     * messages that it cannot send, and calls core_unreachable. None of them is a RAFT_MSG_SNAPSHOT. */
     void (*send)(struct core_env *env, const struct raft_message *messages, size_t count);
-    /* A RAFT_MSG_SNAPSHOT: message->snapshot is the view's position, message->snapshot_conf the configuration at it
-     * (copied before it returns). snapshot_data is the environment's to make (the v2 JSON). The view is the
-     * environment's, which sets its callbacks, closes it, and frees it (heap) in `closed`; core_snapshot_reported
-     * follows exactly once. */
+    /* Sends a RAFT_MSG_SNAPSHOT with the view's contents. message->snapshot and snapshot_conf describe the view; the
+     * host copies them and adds snapshot_data (the v2 JSON). The host takes over the view: it sets the callbacks,
+     * closes the view, and frees it in `closed`. It calls core_snapshot_reported exactly once. */
     void (*send_snapshot)(struct core_env *env, const struct raft_message *message, struct core_view *view);
-    /* kv_members changed (an applied change of members, an installed image), or core_history did: connections are to be
-     * aligned with it. */
+    /* Reports that kv_members or core_history has changed, so that the host can update its peer connections. */
     void (*members_changed)(struct core_env *env);
-    /* Since when this member reaches another one without interruption, on the clock of core_turn; 0 = it does not. */
+    /* Since when this member has been connected to `id` without interruption, on core_turn's clock; 0 = it is not. */
     uint64_t (*active_since_ms)(struct core_env *env, uint64_t id);
-    /* At least four of them may be open at a time. peer_call_cancel: done will not come. */
+    /* The host must allow at least four concurrent calls. After peer_call_cancel, done is not called. */
     void (*peer_call)(struct core_env *env, struct core_peer_call *call);
     void (*peer_call_cancel)(struct core_env *env, struct core_peer_call *call);
 };

@@ -10,14 +10,14 @@
 #include "base/pb/pb.h"
 #include "kv/lease.pb-c.h"
 
-#define RETRY_MS 50                          /* etcd's throttle between two tries */
-#define MAX_ANSWER_BYTES ((size_t)100 << 20) /* all keys of a lease: limits.tsv */
-#define MAX_ASKING 32 /* calls to the leader's port at a time: each has a connection of its own */
+#define RETRY_MS 50                          /* etcd's pause between two attempts */
+#define MAX_ANSWER_BYTES ((size_t)100 << 20) /* enough for all keys of a lease (limits.tsv) */
+#define MAX_ASKING 32                        /* concurrent requests to the leader; each needs its own connection */
 
-/* QUEUED, DELAYED, HELD: in the lists of these names. ASKING, READING, DECIDING: in lease_calls_out. */
+/* QUEUED, DELAYED and HELD calls are in the lists with those names. The later states are in lease_calls.out. */
 enum call_state { CALL_NONE, CALL_QUEUED, CALL_DELAYED, CALL_HELD, CALL_ASKING, CALL_READING, CALL_DECIDING };
 
-/* One that leaves ASKING makes room for one that is HELD. */
+/* Removes the call from its list. If it was asking the leader, a held call gets its slot. */
 static void unlink_call(struct core_lease_call *call)
 {
     struct core *core = call->core;
@@ -78,7 +78,7 @@ static void barrier_done(struct core_request *request, int error, ProtobufCMessa
     }
 }
 
-/* All that was committed before is applied then, and this member led when it was asked. */
+/* A barrier confirms that this member still led when the call arrived, and that all earlier entries are applied. */
 static void start_barrier(struct core_lease_call *call)
 {
     call->request = (struct core_request){.done = barrier_done, .owner = call};
@@ -88,7 +88,7 @@ static void start_barrier(struct core_lease_call *call)
     }
 }
 
-/* A lease with a checkpoint gets its whole time again, through the log. */
+/* Renewing a lease that has a checkpoint restores its full TTL, which needs a Raft entry. */
 static void clear_checkpoint(struct core_lease_call *call)
 {
     Etcdserverpb__LeaseCheckpoint item = ETCDSERVERPB__LEASE_CHECKPOINT__INIT, *items[] = {&item};
@@ -111,7 +111,7 @@ static void renew_here(struct core_lease_call *call)
     bool checkpointed = false;
     int error = lease_renew(kv_leases(core->kv), call->id, core->now_ms, &call->ttl_s, &checkpointed);
     if (error == ERR_LEASE_NOT_FOUND && !call->confirmed) {
-        start_barrier(call); /* its grant may be on its way */
+        start_barrier(call); /* its grant may be committed but not applied yet */
     } else if (error == ERR_AGAIN && checkpointed) {
         clear_checkpoint(call);
     } else if (error == ERR_AGAIN) {
@@ -145,7 +145,7 @@ static void serve_as_leader(struct core_lease_call *call)
 {
     struct core *core = call->core;
     if (!core->leading || !lease_is_primary(kv_leases(core->kv))) {
-        try_again(call); /* its first entry is not applied yet */
+        try_again(call); /* this leader has not applied the first entry of its term yet */
     } else if (!call->confirmed) {
         start_barrier(call);
     } else if (call->question) {
@@ -222,7 +222,7 @@ static void ask_leader(struct core_lease_call *call)
     core->env->peer_call(core->env, &call->peer);
 }
 
-/* --- in the turn -------------------------------------------------------------------------------------------------- */
+/* --- the turn ----------------------------------------------------------------------------------------------------- */
 
 static void try_now(struct core_lease_call *call)
 {
@@ -245,7 +245,7 @@ static void try_now(struct core_lease_call *call)
     }
 }
 
-/* Those that are tried again have waited equally long: the list is in order. */
+/* All retries have the same delay, so the list is sorted by retry_ms. */
 static void take_delayed(struct core *core)
 {
     while (!list_empty(&core->lease_calls.delayed)) {
@@ -276,7 +276,7 @@ uint64_t lease_call_deadline(const struct core *core)
                : list_first(&core->lease_calls.delayed, struct core_lease_call, node)->retry_ms;
 }
 
-/* Nobody waits for an earlier leader. */
+/* Cancels the requests to a former leader, and queues them for the new one. */
 void lease_call_leader_changed(struct core *core)
 {
     list_each(node, &core->lease_calls.out)

@@ -5,7 +5,7 @@
 #include "base/canary.h"
 #include "base/check.h"
 
-/* etcd has 16; each round waits for a quorum of disks, and a million leases may be due. */
+/* etcd allows 16. That is too few when a million leases expire, because each round waits for a quorum's disks. */
 #define EXPIRIES_IN_FLIGHT 512
 #define EXPIRIES_A_TURN 64
 
@@ -26,7 +26,7 @@ void clock_leader_changed(struct core *core, bool leader)
     core->clock.confirmed_ms = 0;
 }
 
-/* Refused or timed out: the lease table hands the lease out again after its retry time. */
+/* If the revoke failed, the lease table reports the lease as expired again after its retry interval. */
 static void revoked(struct core_request *request, int error, ProtobufCMessage *response)
 {
     (void)response;
@@ -53,7 +53,7 @@ static void revoke(struct core *core, int64_t id)
     request.id = id;
     Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     internal.lease_revoke = &request;
-    if (kv_auth(core->kv)->enabled) { /* whoever wrote the lease's keys: their time is over */
+    if (kv_auth(core->kv)->enabled) { /* revoke as root, which may delete any of the lease's keys */
         expiry->request.who = (struct auth_who){.name = "root", .revision = kv_auth(core->kv)->revision};
     }
     if (propose_internal(core, &expiry->request, &internal,
@@ -64,8 +64,8 @@ static void revoke(struct core *core, int64_t id)
     }
 }
 
-/* --- is this member still the leader? A pause of the process, or a partition, may have cost it leadership while the
- * leases' holders have renewed them elsewhere. A read round begun after they expired tells. --- */
+/* --- Confirming leadership. After a pause or a partition, another member may lead, and clients may have renewed their
+ * leases there. A barrier that starts after the leases expired rules that out. --- */
 
 static void confirmed(struct core_request *request, int error, ProtobufCMessage *response)
 {
@@ -79,7 +79,7 @@ static void confirmed(struct core_request *request, int error, ProtobufCMessage 
     }
 }
 
-/* What was confirmed holds for as long as etcd trusts its own clock's ticks (mvcc.md "Leases"). */
+/* A confirmation is valid for three heartbeats, as long as etcd trusts its last tick (mvcc.md "Leases"). */
 static bool is_confirmed(const struct core *core)
 {
     return core->clock.confirmed_ms != 0 && core->now_ms - core->clock.confirmed_ms <= 3 * core->config.heartbeat_ms;
@@ -96,7 +96,7 @@ static void confirm(struct core *core)
 
 /* --- checkpoints -------------------------------------------------------------------------------------------------- */
 
-#define CHECKPOINTS_A_ROUND 256 /* four rounds a second: limits.tsv has 1,000 leases a second */
+#define CHECKPOINTS_A_ROUND 256 /* with four rounds a second, about etcd's 1,000 leases a second (limits.tsv) */
 
 static void checkpoints_applied(struct core_request *request, int error, ProtobufCMessage *response)
 {
@@ -128,11 +128,11 @@ static void propose_checkpoints(struct core *core)
     request.n_checkpoints = count;
     Etcdserverpb__InternalRaftRequest internal = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     internal.lease_checkpoint = &request;
-    /* Never through another leader: it has given these leases more time since, and maybe renewed them. */
+    /* Never forward this to a new leader, which has extended these leases and may have renewed them. */
     own_propose(core, &core->clock.checkpoint, &internal, PROPOSE_LEADING, checkpoints_applied);
 }
 
-/* --- what is due -------------------------------------------------------------------------------------------------- */
+/* --- scheduling --------------------------------------------------------------------------------------------------- */
 
 static bool due(const struct core *core)
 {

@@ -1,11 +1,11 @@
-/* Drops applied Raft entries from memory after 15 to 30 seconds, so that a member shrinks after a burst of writes. A follower that
- * still needs them receives them from the WAL. */
+/* Drops applied Raft entries from memory after 15 to 30 seconds, so that a member shrinks after a burst of writes. A
+ * follower that still needs them receives them from the WAL. */
 #include "core/core_impl.h"
 
-#define FORGET_MS 15000 /* after one to two of these */
+#define FORGET_MS 15000 /* entries are evicted after one to two of these intervals */
 #define WORTH_BYTES ((size_t)4 << 20)
 
-/* The heap has it then, between things that are in use. Where as much is written all the time it is left there. */
+/* Asks the host to trim the heap after a large eviction. Under a steady load it does not, as the memory is reused. */
 static void trim_heap(struct core *core)
 {
     size_t left = raft_status(core->raft).log_bytes, before = core->eviction.bytes;

@@ -10,9 +10,9 @@
 #include "raft/codec.h"
 #include "raft/ids.h"
 
-/* A member counts as connected after so long without interruption (limits.tsv). */
+/* A member counts as healthy once it has been connected for this long without interruption (limits.tsv). */
 #define HEALTH_INTERVAL_MS 5000
-/* A learner may vote when it has this much of the leader's log, in percent. */
+/* A learner may be promoted once it has this percentage of the leader's log. */
 #define LEARNER_READY_PERCENT 90
 
 void members_init(struct core *core)
@@ -21,9 +21,9 @@ void members_init(struct core *core)
     list_init(&core->members.transfers);
 }
 
-/* --- who is there ------------------------------------------------------------------------------------------------- */
+/* --- started and connected members -------------------------------------------------------------------------------- */
 
-/* Voters but for one, and how many of them have started: have published a name. */
+/* A number of voters, and how many of them have started, which means that they have published a name. */
 struct voters {
     size_t count, started;
 };
@@ -48,7 +48,7 @@ static bool started_quorum(struct voters voters)
     return voters.started >= voters.count / 2 + 1;
 }
 
-/* A member without connections reaches nobody, and there is nobody to reach. */
+/* A host without a peer transport has no connections. */
 uint64_t members_active_since(const struct core *core, uint64_t id)
 {
     return core->env->active_since_ms == NULL ? 0 : core->env->active_since_ms(core->env, id);
@@ -70,9 +70,9 @@ static size_t connected_voters(const struct core *core)
     return connections;
 }
 
-/* --- etcd's checks, by the functions that hold them there --------------------------------------------------------- */
+/* --- etcd's checks; the comments name etcd's functions ------------------------------------------------------------ */
 
-/* mayAddMember. One started member of one may always be joined by a second: that is how a lost cluster is rebuilt. */
+/* mayAddMember. A cluster of one started member may always add a second, which is how a lost cluster is rebuilt. */
 static int may_add(const struct core *core, bool learner)
 {
     if (!core->config.strict_reconfig) {
@@ -90,8 +90,8 @@ static int may_add(const struct core *core, bool learner)
     return 0;
 }
 
-/* mayRemoveMember. A member that is down may go, it is in no quorum anyway. Without the strict check too, the last
- * voter stays: raft could not go on. */
+/* mayRemoveMember. A member that is down may be removed, because the quorum already works without it. The last voter is
+ * never removed, even without the strict check, because Raft could not continue. */
 static int may_remove(const struct core *core, uint64_t id)
 {
     const struct kv_member *member = kv_member(core->kv, id);
@@ -108,7 +108,7 @@ static int may_remove(const struct core *core, uint64_t id)
     return connected_voters(core) - 1 < 1 + (voters.count - 1) / 2 ? ERR_UNHEALTHY : 0;
 }
 
-/* mayPromoteMember: who is not in raft's configuration is not found; whether it is a learner is seen at apply. */
+/* mayPromoteMember. The member must be in Raft's configuration. Apply checks whether it is a learner. */
 static int may_promote(const struct core *core, uint64_t id)
 {
     struct raft_progress learner, leader;
@@ -161,7 +161,7 @@ int core_member_add(struct core *core, struct core_request *request, char *const
         return error;
     }
     int64_t seconds = core->wall_ms / 1000;
-    do { /* one that was added and removed within this second has this second's id */
+    do { /* a member that was added and removed within this second has the same ID */
         *id = ids_member_added((const char *const *)peer_urls, peer_url_count, "", seconds++);
     } while (kv_member_removed(core->kv, *id));
     const struct kv_member member = {
@@ -187,7 +187,7 @@ int core_member_remove(struct core *core, struct core_request *request, uint64_t
     return members_remove(core, request, id, (struct bytes){0});
 }
 
-/* What came of a wish to promote, counted by the leader alone. */
+/* Counts the result of a promotion for the metrics. Only the leader calls this. */
 void members_promoted(struct core *core, int error)
 {
     size_t count = sizeof core->stats.promotions_failed / sizeof core->stats.promotions_failed[0], i = 0;
@@ -225,14 +225,14 @@ int members_promote(struct core *core, struct core_request *request, uint64_t id
     return members_propose_promotion(core, request, id);
 }
 
-/* The change that this leader proposed last is not applied yet, whether somebody still waits for it or not. */
+/* True until this leader's last membership change is applied, even if its request was canceled. */
 static bool change_in_progress(const struct core *core)
 {
     return core->members.change_at.term == core->term && core->members.change_at.index > core->applied;
 }
 
-/* A new leader first has to apply what it found in its log: a change may be in there. One that hands over leaves it to
- * the next. A follower can't know. */
+/* A new leader must first apply the entries of earlier terms, which may include a membership change. A leader that is
+ * transferring leadership leaves changes to its successor. */
 static bool leader_takes_changes(const struct core *core)
 {
     return core->leading && raft_status(core->raft).transferee == RAFT_NONE;
@@ -296,9 +296,9 @@ static void transfer_end(struct core_request *request, int error)
     request->done(request, error, NULL);
 }
 
-/* Raft gives a transfer up after an election timeout; and nothing comes of it when the other has gone, as when all
- * members are stopped at once. (etcd's MoveLeader waits for the request's own time.) One that was not there yet may
- * still come: a member that was started a moment ago hears its leader before the leader takes it for active. */
+/* Whether a transfer has failed: Raft aborted it after an election timeout, or the transferee disconnected, as when all
+ * members stop at once. (etcd's MoveLeader waits for the request timeout.) A transferee that was never connected may
+ * still succeed: a member that has just started hears the leader before the leader counts it as connected. */
 static bool transfer_failed(const struct core *core, struct core_request *request)
 {
     struct raft_status status = raft_status(core->raft);

@@ -1,6 +1,6 @@
-/* Reports each entry that this member proposed and that changed keys, so that none goes without an author.
+/* Reports each entry that this member proposed and that changed keys, so that the audit log misses none.
  *
- * The request's `done` may claim the write. An observer gets all writes that nobody claims: those whose request timed
+ * The request's `done` may claim the write. An observer gets all unclaimed writes: those whose request timed
  * out or was canceled, and the revocations of expired leases. Entries from before a restart are not reported, because
  * replaying the log would report them twice. */
 #ifndef CORE_OWN_WRITES_H
@@ -11,7 +11,7 @@
 struct own_write {
     uint64_t request_id;
     const Etcdserverpb__InternalRaftRequest *request;
-    int64_t revision; /* that it created */
+    int64_t revision; /* the revision that the write created */
     int error;        /* as in etcd, the write that exceeds the backend quota is applied and still fails */
 };
 

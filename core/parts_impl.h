@@ -7,11 +7,11 @@
 #include "kv/lease/lease.h"
 #include "kv/watch/watch.h"
 
-/* Where a proposal of the core's own stands (publishing, alarms). */
+/* The state of a proposal that the core makes for itself, such as publishing or an alarm. */
 struct core_own {
     struct core_request request;
     struct core *core;
-    uint64_t retry_ms; /* not before */
+    uint64_t retry_ms; /* the earliest time for the next attempt */
     bool in_flight;
 };
 
@@ -26,32 +26,32 @@ struct core_waiting {
     struct core_request *request;
 };
 
-/* propose.c. The lists are of core_request.node, in order of expires_ms, which all reckon alike. */
+/* propose.c. The first three lists link core_request.node, and are sorted by expires_ms. */
 struct proposals {
     uint64_t first_id; /* this run's ids are above it */
     uint64_t next_id;  /* mvcc.md: high 16 bits from the member's id, then a millisecond clock, then a counter */
     struct core_request *table[CORE_TABLE_BUCKETS];
-    struct list fresh; /* came since the last turn; their time begins with the next one */
+    struct list fresh; /* made since the last turn; their timeouts start with the next one */
     struct list timeouts;
-    struct list doubtful;   /* on their way when another leader came, maybe lost */
+    struct list doubtful;   /* in flight during a leader change, and possibly lost */
     struct list waiting;    /* of core_waiting */
-    uint64_t held_until_ms; /* after a pause of this process */
+    uint64_t held_until_ms; /* proposals wait until then, after a pause of this process */
 };
 
-/* forwarded.c: what other members sent that cannot be taken up yet. */
+/* forwarded.c: messages from other members that Raft cannot handle yet. */
 struct forwarded {
-    struct list held; /* proposals */
+    struct list held; /* forwarded proposals */
     size_t count, bytes;
-    struct raft_message stand; /* a leader's wish that this member takes over, while much is to be applied first */
+    struct raft_message stand; /* a MsgTimeoutNow, held until all committed entries are applied */
     bool stand_waits;
 };
 
 /* members.c */
 struct members {
-    struct list waiting; /* of core_waiting: changes that wait for the one under way */
-    uint64_t change_id;  /* request id of the one under way */
+    struct list waiting; /* of core_waiting: changes queued after the one in progress */
+    uint64_t change_id;  /* request ID of the change in progress */
     struct raft_position change_at;
-    struct list transfers; /* core_request.node; .id = who shall lead */
+    struct list transfers; /* of core_request.node; `id` is the transferee */
 };
 
 /* Barriers that share one read index. */
@@ -59,22 +59,22 @@ struct core_read_batch {
     struct list node;
     struct list requests;
     uint64_t context;
-    uint64_t index; /* known once answered */
+    uint64_t index; /* the read index, once `answered` is set */
     uint64_t begun_ms, asked_ms;
     bool answered;
-    bool asked; /* raft was asked for the index and has not answered */
-    bool lost;  /* the question has to be put again */
+    bool asked; /* a ReadIndex request is outstanding */
+    bool lost;  /* Raft dropped the request, so it must be sent again */
 };
 
 /* read.c */
 struct reads {
-    struct core_read_batch *gathering; /* takes new barriers until the turn asks for an index */
-    struct list batches;               /* asked or answered, oldest first */
+    struct core_read_batch *gathering; /* collects new barriers until its ReadIndex request is sent */
+    struct list batches;               /* those whose request was sent, oldest first */
     unsigned asked;                    /* batches that wait for their index */
     uint64_t next_context;
-    uint64_t check_ms;  /* when the next of them is to be asked again */
-    struct list ranges; /* core_range.node: to be resolved */
-    struct list txns;   /* core_txn_read.node */
+    uint64_t check_ms;  /* when the next outstanding request is due for a retry */
+    struct list ranges; /* of core_range.node: ready to run */
+    struct list txns;   /* of core_txn_read.node: ready to run */
 };
 
 /* watch_readers.c */
@@ -89,42 +89,42 @@ struct lease_calls {
     unsigned asking;
 };
 
-/* --- the log ------------------------------------------------------------------------------------------------------ */
+/* --- the Raft log ------------------------------------------------------------------------------------------------- */
 
-/* updates.c: when a leader became known last, and of which term it was. */
+/* updates.c: the last leader that became known, when, and in which term. */
 struct elected {
     uint64_t ms, term;
-    uint64_t leader, previous; /* the one before it; RAFT_NONE = none is known */
-    bool is_news;              /* those who wait have still to be told */
+    uint64_t leader, previous; /* previous: the leader before it, or RAFT_NONE */
+    bool is_news;              /* waiting requests have not been notified yet */
 };
 
 /* wal_jobs.c */
 struct saves {
-    struct core_job *spare;        /* a small pool */
-    struct raft_hard_state commit; /* commit-only state that rides on the next save */
+    struct core_job *spare;        /* a list of unused jobs */
+    struct raft_hard_state commit; /* a hard state with only a new commit index, deferred to the next save */
     bool commit_waits;
-    bool refused; /* stopping, and there was no space in the log for the last ones */
-    size_t bytes; /* of entries that are on their way to the log */
+    bool refused; /* the last saves failed on a full disk during shutdown */
+    size_t bytes; /* of the entries that are being written to the WAL */
     struct {
         uint64_t index, at_ns;
-    } logged[64]; /* the last saves, by their last entry: a ring */
+    } logged[64]; /* a ring of recent saves: last index, and completion time */
     size_t logged_count;
-    /* For core_stats.syncs. Those that ended since the last turn, whose time is known with the next one: how many, and
-     * the sum of their beginnings. */
+    /* For core_stats.syncs: the saves in progress, those that finished since the last turn, and the sum of the start
+     * times of the finished ones. */
     uint64_t out, ended, ended_begun_ns;
 };
 
-/* updates.c: entries that come back from the log's segments. */
+/* updates.c: the job that reads evicted entries back from the WAL. */
 struct log_read {
     struct core_job job;
     bool out;
 };
 
-/* log_evict.c: what of the log was applied long ago */
+/* log_evict.c: eviction of applied entries from memory */
 struct eviction_state {
-    uint64_t index, recent; /* what was applied at the last two looks; up to `index` it leaves memory */
-    uint64_t due_ms;        /* the next look */
-    size_t bytes;           /* in memory at the last one */
+    uint64_t index, recent; /* the applied index at the last two checks; entries up to `index` are evicted */
+    uint64_t due_ms;        /* of the next check */
+    size_t bytes;           /* the log's size in memory at the last check */
     bool running;
 };
 
@@ -137,22 +137,22 @@ struct apply {
     uint64_t begun_ns;
     struct shared *data;
     struct arena arena;
-    struct arena spent;          /* freed a few blocks a turn */
-    uint64_t members_changed_at; /* index of the last change of members that was applied here */
+    struct arena spent;          /* the memory of large entries, freed a few blocks per turn */
+    uint64_t members_changed_at; /* index of the last applied membership change */
 };
 
-/* --- the store ---------------------------------------------------------------------------------------------------- */
+/* --- the backend -------------------------------------------------------------------------------------------------- */
 
 /* batches.c */
 struct commits {
     struct core_job job;
     bool out;
-    bool wanted;           /* somebody needs the store up to date */
-    uint64_t due_ms;       /* 0 = nothing waits */
-    uint64_t retry_ms;     /* after a full disk */
+    bool wanted;           /* commit as soon as possible */
+    uint64_t due_ms;       /* of the next commit; 0 = nothing is pending */
+    uint64_t retry_ms;     /* the next attempt after a full disk */
     uint64_t since_ms;     /* when the batch began to wait */
     uint64_t urgent_index; /* the last entry whose commit must not be deferred */
-    bool given_up;         /* stopping, and there was no space for the rest */
+    bool given_up;         /* the last commit failed on a full disk during shutdown */
 };
 
 /* batches.c */
@@ -160,8 +160,8 @@ struct checkpoints {
     struct core_job job;
     bool out;
     uint64_t index;
-    uint64_t wanted_index;     /* one at this entry or a later one does not wait for snapshot_count of them */
-    struct raft_position told; /* by core_checkpoint_at */
+    uint64_t wanted_index;     /* take a checkpoint at or after this index, regardless of snapshot_count */
+    struct raft_position told; /* the position last given to core_checkpoint_at */
 };
 
 /* batches.c */
@@ -170,26 +170,26 @@ struct repacks {
     bool out, wanted;
 };
 
-/* index_cache.c: the index for a later start */
+/* index_cache.c */
 struct index_cache_state {
     struct core_job job;
     struct kv_cache_chunk piece;
-    struct kv *kv;          /* whose index it is of; NULL = one that was replaced meanwhile */
-    uint64_t not_before_ms; /* after a piece that could not be kept, on a full disk for one, a new index begins */
+    struct kv *kv;          /* the state machine whose index is written; NULL if it was replaced */
+    uint64_t not_before_ms; /* the earliest time for a new attempt after a failed write */
     bool out;
 };
 
 /* view.c */
 struct views {
-    struct list waiting; /* core_view.node: not open yet */
-    struct list open;    /* core_view.node: open, or a job has them */
+    struct list waiting; /* of core_view.node: not open yet */
+    struct list open;    /* of core_view.node: open, or being opened */
     size_t out, client_out;
 };
 
 /* hash.c */
 struct hashes {
-    struct list waiting; /* core_hash.node: until a compaction is over */
-    struct list open;    /* core_hash.node: with a view, or waiting for one */
+    struct list waiting; /* of core_hash.node: waiting for a compaction to finish */
+    struct list open;    /* of core_hash.node: using a view, or waiting for one */
 };
 
 /* defragment.c: giving space back */
@@ -197,21 +197,21 @@ struct defragmentation {
     struct list waiting; /* core_request.node */
     struct core_job job;
     bool out;
-    bool next; /* it begins when no repacking is out */
+    bool next; /* start as soon as no repack job is running */
     uint64_t asked_ms, at_ms, begun_ns;
-    struct backend **old_backends; /* replaced by a copy, and still read from */
+    struct backend **old_backends; /* replaced backends that still have readers */
     size_t old_backend_count;
     struct core_request after_deletion;
 };
 
-/* install.c: images that are installed here */
+/* install.c: installation of a snapshot from the leader */
 struct install {
     enum { INSTALL_NONE, INSTALL_BUILDING, INSTALL_WAITING, INSTALL_RECORDING, INSTALL_PLACING } stage;
     struct core_job job;
     struct raft_position at;
     struct raft_conf_state conf;
-    struct kv *kv;       /* built */
-    struct kv **retired; /* generations that somebody still reads from */
+    struct kv *kv;       /* the new generation, once it is built */
+    struct kv **retired; /* replaced generations that still have readers */
     size_t retired_count;
 };
 
@@ -219,30 +219,30 @@ struct install {
 struct compaction {
     struct core_hash *hash;
     struct list waiting; /* core_request.node */
-    uint64_t check_ms;   /* while it waits for a pin */
+    uint64_t check_ms;   /* when to poll the compaction's state again; 0 = no need */
 };
 
-/* --- what a member does by itself --------------------------------------------------------------------------------- */
+/* --- background tasks --------------------------------------------------------------------------------------------- */
 
 /* auto_compact.c */
 struct auto_compact {
-    int64_t *samples; /* a ring: the store's revision at each tick of the last period */
+    int64_t *samples; /* a ring of the revisions sampled during the last period */
     size_t room, first, count;
     uint64_t due_ms, last_ms;
     int64_t last_revision;
     bool first_is_over; /* a whole period has passed since the start */
-    int64_t revision;   /* of the one under way */
+    int64_t revision;   /* of the compaction in progress */
     uint64_t begun_ms;
     struct core_own own;
 };
 
 /* The state that the KV hash does not cover. */
 struct backend_summary {
-    uint64_t applied;               /* the index at which it holds; 0 = unknown */
-    uint64_t members, auth, leases; /* a digest of the IDs and learner flags; revision and switch; their number */
+    uint64_t applied;               /* the applied index that it describes; 0 = unknown */
+    uint64_t members, auth, leases; /* digest of IDs and learner flags; auth revision and enabled bit; lease count */
 };
 
-/* The question for members' hashes at one revision (peer_hashes.c). */
+/* peer_hashes.c: the request for one peer's hash at a revision, and its response. */
 struct peer_hash {
     struct core_peer_call call;
     struct peer_hashes *asked;
@@ -255,7 +255,7 @@ struct peer_hash {
 };
 struct peer_hashes {
     struct core *core;
-    void (*done)(struct peer_hashes *asked); /* when all have answered, or cannot */
+    void (*done)(struct peer_hashes *asked); /* called when every request has finished or failed */
     uint32_t timeout_ms;                     /* 0 = the request timeout */
     bool connected_only;                     /* do not wait for members that are down */
     struct peer_hash *peers;
@@ -267,7 +267,7 @@ struct peer_hashes {
 #define CORRUPT_COMPACTIONS 10
 #define CORRUPT_ACCUSED 16
 
-/* corrupt_check.c: do all members hold the same? */
+/* corrupt_check.c */
 struct corrupt_check {
     enum { INITIAL_NONE, INITIAL_RUNS, INITIAL_DISPUTED, INITIAL_OVER, INITIAL_FAILED } initial;
     struct {
@@ -281,12 +281,12 @@ struct corrupt_check {
     struct {
         bool running;
         uint64_t due_ms;
-        int64_t latest; /* the newest revision that was found the same everywhere */
+        int64_t latest; /* the newest revision at which all members agreed */
         struct kv_hash_result own[CORRUPT_COMPACTIONS];
         size_t count, at;
         struct peer_hashes peers;
     } compactions;
-    uint64_t accused[CORRUPT_ACCUSED]; /* alarms to raise */
+    uint64_t accused[CORRUPT_ACCUSED]; /* the members to raise CORRUPT alarms for */
     size_t accused_count;
     struct core_own alarm;
 };
@@ -303,43 +303,43 @@ struct events_state {
 struct lease_clock {
     uint64_t expiry_due_ms;
     size_t expiries_out;
-    struct core_request confirm; /* a read round before leases are revoked: is this member still the leader? */
+    struct core_request confirm; /* a barrier that confirms leadership before leases are revoked */
     bool confirming;
-    uint64_t confirmed_ms; /* 0 = not */
+    uint64_t confirmed_ms; /* 0 = not confirmed */
     struct core_own checkpoint;
 };
 
-/* space.c: room */
+/* space.c: free disk space */
 struct space {
-    bool disk_full;             /* the store's last commit found no space */
-    bool full;                  /* raft was told so: the store or the log has no room */
-    bool degraded, quorum_full; /* as raft_status had it at the last look */
+    bool disk_full;             /* the last backend commit ran out of space */
+    bool full;                  /* the backend or the WAL is out of space, as reported to Raft */
+    bool degraded, quorum_full; /* from raft_status at the last check */
     uint64_t check_ms;
     uint64_t snapshot_failed_ms, snapshot_applied; /* when a snapshot last did not fit, and the applied index then */
 };
 
 /* serving.c: whether clients are sent to other members */
 struct core_serving {
-    uint64_t leader_commit; /* in the last append */
-    uint64_t applied;       /* at the last slice */
-    uint64_t stalls_at_ms;  /* unless it applies an entry first; 0 = it is not behind */
+    uint64_t leader_commit; /* the commit index in the leader's last append */
+    uint64_t applied;       /* the applied index at the last slice */
+    uint64_t stalls_at_ms;  /* when it counts as stalled unless it applies an entry; 0 = it is not behind */
     bool stalled, files_missing;
-    int refusal; /* at the last slice */
+    int refusal; /* core_refusal at the last slice */
 };
 
 /* alarm.c: this member's NOSPACE alarm */
 struct alarm {
-    bool judged;             /* the one that was on when this member started */
-    bool ours;               /* raised by this member itself */
-    bool over_quota;         /* for the quota's sake */
+    bool judged;             /* the entries from before this start are applied (alarm_started) */
+    bool ours;               /* this member raised the alarm, so it also clears it */
+    bool over_quota;         /* the cause is the quota */
     bool refused_write;      /* met_quota, and a client was refused */
-    bool met_quota;          /* something was refused, or done, over quota since the last slice */
-    bool raise_waits;        /* this member wants its alarm on, and could not ask for it yet */
-    bool raise_open;         /* nobody knows whether the alarm that was proposed comes yet */
-    uint64_t room_since_ms;  /* this member wants no alarm since then */
-    uint64_t quorum_full_ms; /* when a quorum last had no room */
+    bool met_quota;          /* a write exceeded the quota since the last slice */
+    bool raise_waits;        /* the alarm is needed, but could not be proposed yet */
+    bool raise_open;         /* the proposal to raise it failed, but may still be applied */
+    uint64_t room_since_ms;  /* since when the alarm has been unnecessary */
+    uint64_t quorum_full_ms; /* when there was last no quorum with free space */
     struct core_own raise, clear;
-    struct core_request copy; /* of the store, to make its file smaller */
+    struct core_request copy; /* the automatic defragmentation */
     uint64_t copy_retry_ms;
 };
 
@@ -350,9 +350,9 @@ struct publish {
     void (*on_ready)(void *arg);
     void *on_ready_arg;
     uint64_t version_check_ms;
-    struct kv_lineage lineage;          /* outlives the store, which a Raft snapshot replaces with one that has none */
-    uint64_t diverged;                  /* the lineage that this member asks the cluster to leave; 0 = none */
-    uint64_t proposed_id, published_id; /* the lineage in the entry that is under way, and in the last one applied */
+    struct kv_lineage lineage; /* kept here because a Raft snapshot replaces the backend with one that has none */
+    uint64_t diverged;         /* the lineage that this member asks the cluster to leave; 0 = none */
+    uint64_t proposed_id, published_id; /* the lineage in the entry in flight, and in the last applied one */
 };
 
 #define FENCE_CONFLICTS 8
@@ -374,7 +374,7 @@ struct fence {
 struct cluster_version {
     struct core_own own;
     struct core_version_round *rounds; /* all that are in progress */
-    bool asking;                       /* one of them is the leader's */
+    bool asking;                       /* one of them is the leader's periodic poll */
     uint64_t due_ms;
     unsigned lifted_to; /* a restore or a downgrade has lifted the hold up to this minor version; 0 = neither has */
 };

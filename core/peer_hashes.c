@@ -1,5 +1,5 @@
-/* Fetches the other members' hashes at a revision, in parallel: GET /members/hashkv on their peer ports. Also writes this
- * member's response. */
+/* Fetches the other members' hashes at a revision, in parallel: GET /members/hashkv on their peer ports. Also writes
+ * this member's response. */
 #include "core/core_impl.h"
 
 #include "base/check.h"
@@ -81,7 +81,7 @@ static void answered(struct core_peer_call *call)
 {
     struct peer_hash *peer = call->owner;
     struct peer_hashes *asked = peer->asked;
-    call->path = NULL; /* over */
+    call->path = NULL; /* marks the call as finished */
     peer->answered = call->error == 0 && call->status == 200 && peer_hash_parse(call->response, peer);
     if (--asked->open == 0) {
         asked->done(asked);

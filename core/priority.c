@@ -13,20 +13,20 @@
 #define ARBITER_PAUSE_ELECTIONS 2
 #define PAUSE_MAX_FACTOR 16
 
-#define WINDOW_MS 10000 /* a window of sync times lasts at least this long, */
-#define WINDOW_SYNCS 5  /* and has at least this many */
+#define WINDOW_MS 10000 /* the minimum length of a window of sync times */
+#define WINDOW_SYNCS 5  /* the minimum number of syncs in a window */
 #define SLOW_FACTOR 4
-#define SLOW_MIN_MS 25  /* a faster disk is never slow, whatever the others report */
-#define SLOW_WINDOWS 18 /* in a row, which is three minutes or more */
+#define SLOW_MIN_MS 25  /* a disk that syncs faster never counts as slow */
+#define SLOW_WINDOWS 18 /* consecutive slow windows before a transfer: three minutes or more */
 #define SLOW_MEMORY_MS (MINUTE_MS * 60 * 24)
 
 /* What the leader has observed of another voter. */
 struct priority_candidate {
     uint64_t id;
     struct raft_fitness fitness;
-    uint64_t goal, goal_ms;  /* the commit index that it has to reach next, and since when */
-    uint64_t ready_since_ms; /* healthy and caught up; 0 = it is not */
-    unsigned faster_windows; /* in a row, in which the leader's disk was slow compared with this member's */
+    uint64_t goal, goal_ms;  /* the commit index that it has to reach next, and when that was set */
+    uint64_t ready_since_ms; /* since when it is healthy and caught up; 0 = it is not */
+    unsigned faster_windows; /* consecutive windows in which its disk was much faster than the leader's */
 };
 
 static unsigned own_priority(const struct core *core)
@@ -167,7 +167,7 @@ static void compare_disks(struct priority_candidate *c, uint32_t own_ms)
 
 /* --- transfers ---------------------------------------------------------------------------------------------------- */
 
-/* The higher priority, and then the faster disk. */
+/* Prefers the higher priority, and then the faster disk. */
 static bool better(const struct priority_candidate *c, const struct priority_candidate *than)
 {
     if (than == NULL || c->fitness.priority != than->fitness.priority) {
@@ -313,7 +313,7 @@ void priority_slice(struct core *core)
     consider_transfer(core);
 }
 
-/* Heartbeats wake every member often enough. Only an arbiter that leads is in a hurry. */
+/* Heartbeats wake every member often enough. Only an arbiter that leads needs a deadline, to hand over quickly. */
 uint64_t priority_deadline(const struct core *core)
 {
     bool hurried = core->priority.candidate_count > 1 && own_priority(core) == RAFT_PRIORITY_ARBITER;

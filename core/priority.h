@@ -1,5 +1,5 @@
-/* Leader priority: what the server logs and exports, and whom a stopping leader should choose. The rules are in
- * docs/guides/leader-priority.md. */
+/* Leader priority: what the server logs and exports, and which transferee a stopping leader should choose. The rules
+ * are in docs/guides/leader-priority.md. */
 #ifndef CORE_PRIORITY_H
 #define CORE_PRIORITY_H
 
@@ -7,7 +7,7 @@
 
 enum priority_reason { PRIORITY_HIGHER, PRIORITY_ARBITER, PRIORITY_SLOW_DISK, PRIORITY_REASONS };
 
-/* A leadership transfer that this member began on its own. */
+/* A leadership transfer that this member started automatically. */
 struct priority_transfer {
     enum priority_reason reason;
     uint64_t to;
@@ -26,8 +26,8 @@ struct priority_status {
 
 const struct priority_status *priority_status(const struct core *core);
 const char *priority_reason_name(enum priority_reason reason); /* "priority", "arbiter", "slow-disk" */
-/* For a leader that has to go: the healthy, caught-up voter with the highest priority, or `proposed` if no such voter
- * has a higher priority than that member. */
+/* Chooses the transferee for a leader that stops: the healthy, caught-up voter with the highest priority, or `proposed`
+ * if no such voter has a higher priority than that member. */
 uint64_t priority_successor(const struct core *core, uint64_t proposed);
 
 #endif

@@ -22,7 +22,7 @@ struct priority {
     struct priority_status status;
     struct sync_meter syncs;
     uint32_t slow_sync_ms;  /* the sync time at which this member last gave up leadership */
-    uint64_t slow_until_ms; /* it reports at least that time until then */
+    uint64_t slow_until_ms; /* until then, it reports a sync time of at least slow_sync_ms */
     struct transfer_pause pause, arbiter_pause;
     struct core_request request;
     uint64_t term; /* in which the candidates were observed */

@@ -38,7 +38,7 @@ static void finish_promotion(struct core_promote *promote, int error)
     request->done(request, error, NULL);
 }
 
-/* The leader has applied it. A read from here on waits until this member has done so too. */
+/* The leader has applied the promotion. A barrier now waits until this member has applied it too. */
 static void promoted(struct core_promote *promote)
 {
     struct core *core = promote->core;
@@ -49,7 +49,7 @@ static void promoted(struct core_promote *promote)
     }
 }
 
-/* etcd answers 412 for both errors, so its response text is the only thing that tells them apart. */
+/* etcd responds with 412 for both errors, so its response text is the only thing that tells them apart. */
 static bool response_names(struct bytes text, int error)
 {
     const char *words = strstr(error_text(error), ": ") + 2; /* skip the prefix: it may also be "membership" */

@@ -8,7 +8,7 @@
 #include "kv/raft_internal.pb-c.h"
 #include "kv/usage/quota.h"
 
-/* Fields of an InternalRaftRequest and its RequestHeader: their numbers, and whether a length or a number follows. */
+/* The protobuf tags (field number and wire type) of InternalRaftRequest and its RequestHeader. */
 enum { PUT_TAG = 4 << 3 | 2, DELETE_TAG = 5 << 3 | 2, TXN_TAG = 6 << 3 | 2, HEADER_TAG = 100 << 3 | 2 };
 enum { HEADER_ID_TAG = 1 << 3, HEADER_NAME_TAG = 2 << 3 | 2, HEADER_REVISION_TAG = 3 << 3 };
 
@@ -17,7 +17,7 @@ static struct core_request **bucket(struct core *core, uint64_t id)
     return &core->proposals.table[id % CORE_TABLE_BUCKETS];
 }
 
-/* The id's middle is the clock at start, so that a restarted member repeats none of its old ones. */
+/* The middle bits of a request ID are the start time, so that a restarted member reuses none of its old IDs. */
 void propose_init(struct core *core)
 {
     list_init(&core->proposals.fresh);
@@ -56,7 +56,7 @@ struct core_request *propose_find(struct core *core, uint64_t id)
     return request;
 }
 
-/* As in etcd an answer is one, also if it is an error; only what never got as far as the log has failed. */
+/* As in etcd, an error response counts as a success. Only a proposal that never reached the log counts as failed. */
 static void record_latency(struct core *core, const struct core_request *request)
 {
     if (request->kind != 0 && request->begun_ns != 0) {
@@ -85,7 +85,7 @@ struct core_request *propose_take(struct core *core, uint64_t id)
     return NULL;
 }
 
-/* The tag of those requests that may stand in an entry as a client has sent them; 0 = another one. */
+/* The tag of a request whose encoded bytes can be copied into the entry unchanged; 0 for other requests. */
 static uint8_t tag_of(const Etcdserverpb__InternalRaftRequest *internal)
 {
     return internal->put != NULL            ? PUT_TAG
@@ -107,7 +107,7 @@ static uint8_t *put_bytes(uint8_t *at, uint64_t tag, struct bytes value)
     return at + value.len;
 }
 
-/* The request's bytes as they are, then the header, whose number is the highest in the message. */
+/* Encodes the entry from the request's original bytes, followed by the header, which has the higher field number. */
 static struct shared *encode_around(const Etcdserverpb__RequestHeader *header, uint8_t tag, struct bytes request)
 {
     struct bytes name = bytes_str(header->username);
@@ -164,7 +164,7 @@ static bool was_paused(const struct core *core, uint64_t now_ms)
            now_ms - core->raft_deadline_ms > core->config.election_ms;
 }
 
-/* Between two turns the core's clock stands still, maybe for long. */
+/* Timeouts start in a turn, because the core's clock does not advance between turns and may be far behind. */
 void propose_stamp(struct core *core)
 {
     if (was_paused(core, core->now_ms)) {
@@ -187,8 +187,8 @@ void propose_queue(struct core *core, struct core_request *request, struct share
     queue_entry(request, queue);
 }
 
-/* With leadership on its way to another member etcd refuses; here such a proposal waits for the new leader, as one
- * that finds no leader at all does (raft.md "etcd's use of proposals"). Nothing of it is in anybody's log. */
+/* A proposal waits if there is no leader, and also during a leadership transfer, where etcd refuses it (raft.md "etcd's
+ * use of proposals"). In both cases it has reached no log. */
 static bool must_wait(int error)
 {
     return error == ERR_NO_LEADER || error == ERR_PROPOSAL_DROPPED;
@@ -201,7 +201,7 @@ static bool is_held(const struct core *core)
     return core->now_ms < core->proposals.held_until_ms || was_paused(core, core_clock_ns(core) / 1000000);
 }
 
-/* 0, and the entry's index if this member leads. */
+/* Gives the entry to Raft. On the leader, also sets request->index. */
 static int give_to_raft(struct core *core, struct core_request *request, struct shared *data, enum propose_kind kind)
 {
     struct raft_position at = {0};
@@ -216,8 +216,8 @@ static int give_to_raft(struct core *core, struct core_request *request, struct 
     return kind == PROPOSE_LEADING && must_wait(error) ? ERR_NOT_LEADER : error;
 }
 
-/* A proposal keeps its hold when its caller leaves or times out, because it may still be applied. It counts as lost
- * once the request timeout has passed and this member has applied the part of its log where the entry would be. */
+/* A proposal keeps its quota reservation (its hold) after a cancellation or a timeout, because it may still be applied.
+ * It counts as lost once the request timeout has passed and this member has applied its expected index. */
 static void release_lost_holds(struct core *core)
 {
     const struct quota_hold *hold;
@@ -249,7 +249,7 @@ static int admit(struct core *core, struct core_request *request, const Etcdserv
     return error;
 }
 
-/* Logins and listings of the alarms go through the log, as in etcd. */
+/* Authenticate and listing alarms go through the Raft log, as in etcd, but change no stored data. */
 static bool stores_nothing(const Etcdserverpb__InternalRaftRequest *internal)
 {
     return internal->authenticate != NULL ||
@@ -336,11 +336,10 @@ void propose_waiting(struct core *core)
     }
 }
 
-/* --- those that get no answer ------------------------------------------------------------------------------------- */
+/* --- lost proposals and timeouts ---------------------------------------------------------------------------------- */
 
-/* A proposal that was on its way to an earlier leader, or only in that one's log, may be lost; the member that made it
- * learns that only by waiting. Those that wait for a leader have begun nothing yet. All in the list get the same new
- * time, so both lists stay in order. */
+/* A proposal that was sent to the old leader may be lost, and only a timeout can show that. So it now gets at most one
+ * election timeout. All get the same limit, which keeps both lists sorted. Queued proposals are not affected. */
 void propose_leader_changed(struct core *core)
 {
     uint64_t over = core->now_ms + core->config.election_ms;
@@ -356,8 +355,8 @@ void propose_leader_changed(struct core *core)
     }
 }
 
-/* This member has stopped serving. Proposals that still wait for a leader are in no log, so their clients may send them
- * elsewhere. It will not learn the outcome of the others. */
+/* This member has stopped serving. Queued proposals are in no log, so they fail at once and their clients may retry
+ * elsewhere. The others get a shorter timeout, because this member will not learn their outcome. */
 void propose_refuse(struct core *core, int refusal)
 {
     struct list waiting;
@@ -369,7 +368,7 @@ void propose_refuse(struct core *core, int refusal)
     propose_leader_changed(core);
 }
 
-/* The new leader's log is known up to its own first entry, and the old leader is not there to forward anything. */
+/* True if the new leader's first entry is applied, and the old leader is disconnected and so forwards nothing more. */
 static bool old_leader_is_gone(const struct core *core)
 {
     uint64_t old = core->elected.previous;
@@ -417,7 +416,7 @@ static bool quorum_reached_since(struct core *core, uint64_t since_ms)
     return reached >= count / 2 + 1;
 }
 
-/* etcd's three texts for a proposal whose time is over (errors.tsv). */
+/* Chooses among etcd's errors for a proposal that timed out (errors.tsv). */
 static int timeout_error(struct core *core, const struct core_request *request)
 {
     if (request->state == REQUEST_WAITING) {

@@ -1,6 +1,6 @@
-/* At each start a member publishes its name and client URLs through the log. It serves clients once that entry is applied
- * and the cluster's version is known (grpc.md, "Ports"). The same entry carries the lineage (kv/cluster/lineage.h), so a member
- * publishes again whenever it has something to say about that. */
+/* At each start a member publishes its name and client URLs through the log. It serves clients once that entry is
+ * applied and the cluster's version is known (grpc.md, "Ports"). The same entry carries the lineage
+ * (kv/cluster/lineage.h), so a member publishes again whenever it has new information about the lineage. */
 #include "core/core_impl.h"
 
 #include "base/canary.h"
@@ -16,8 +16,8 @@ void publish_init(struct core *core, uint64_t checkpoint_index)
 {
     struct kv_lineage *lineage = &core->publish.lineage;
     *lineage = *kv_lineage(core->kv);
-    /* A restore writes a checkpoint, so this log was applied to an empty store. Its first entries can equal those of a
-     * restored cluster, which must not take this member for one of its own. */
+    /* Without a checkpoint, this log started from an empty backend, because a restore writes one. Its first entries can
+     * equal those of a restored cluster, so it needs a fingerprint that keeps the two apart. */
     if (lineage->id == 0 && lineage->fingerprint == 0 && checkpoint_index == 0 &&
         raft_status(core->raft).last_index > 0) {
         lineage->fingerprint = KV_FINGERPRINT_EMPTY;

@@ -7,8 +7,8 @@
 #include "base/check.h"
 #include <limits.h>
 
-#define STEP_COST 8 /* of any step, in units of KV_BUDGET */
-#define MAX_ASKED 2 /* read rounds that are out at a time */
+#define STEP_COST 8 /* the fixed cost of a step, in the units of KV_BUDGET */
+#define MAX_ASKED 2 /* concurrent ReadIndex requests */
 
 enum read_state { READ_NONE, READ_BARRIER, READ_READY, READ_RUNNING, READ_OPEN };
 
@@ -38,7 +38,7 @@ void read_cancel(struct core *core, struct core_request *barrier)
     barrier->state = REQUEST_NONE;
 }
 
-/* One round of heartbeats serves all that wait for it. While two are out the next one gathers (etcd: one). */
+/* One ReadIndex request serves a whole batch. While two are outstanding (etcd: one), the next batch keeps growing. */
 static bool may_ask(const struct core *core)
 {
     return core->reads.gathering != NULL && core->reads.asked < MAX_ASKED;
@@ -80,13 +80,13 @@ void read_answered(struct core *core, const struct raft_read *read)
             batch->asked = false;
             core->reads.asked--;
         } else {
-            batch->lost = true; /* role or term changed: read_ask_again, or read_leader_changed ends it */
+            batch->lost = true; /* the role or term changed; read_ask_again or read_leader_changed follows */
         }
         return;
     }
 }
 
-/* When the own term's first entry is applied raft has an answer for all of them (mvcc.md "Linearizable reads"). */
+/* Once a leader has applied the first entry of its term, Raft can serve all of them (mvcc.md "Linearizable reads"). */
 void read_ask_again(struct core *core)
 {
     list_each(node, &core->reads.batches)
@@ -100,7 +100,7 @@ void read_ask_again(struct core *core)
     }
 }
 
-/* Ends at most `max` requests of a batch, and the batch with its last one. Returns how many. */
+/* Finishes at most `max` requests of a batch, and frees the batch once it is empty. Returns how many it finished. */
 static unsigned end_batch(struct core *core, struct core_read_batch *batch, int error, unsigned max)
 {
     unsigned ended = 0;
@@ -121,7 +121,7 @@ static unsigned end_batch(struct core *core, struct core_read_batch *batch, int 
     return ended;
 }
 
-/* etcd ends the reads that wait for an index when a leader is elected; clients ask again. */
+/* Like etcd, fails the reads that still wait for a read index when a leader is elected. Clients retry them. */
 void read_leader_changed(struct core *core)
 {
     struct list now;
@@ -148,7 +148,7 @@ static bool overdue(const struct core *core, const struct core_read_batch *batch
     return batch != NULL && batch->begun_ms != 0 && core->now_ms >= batch->begun_ms + core->config.request_timeout_ms;
 }
 
-/* They time out in the order in which they began; what still gathers is last. */
+/* Batches time out in the order in which they started. The batch that is still gathering is the newest. */
 static struct core_read_batch *first_overdue(struct core *core)
 {
     struct core_read_batch *batch = first_batch(core);
@@ -229,7 +229,7 @@ static void range_ready(struct core_request *barrier, int error, ProtobufCMessag
     list_push_back(&range->core->reads.ranges, &range->node);
 }
 
-/* Who asks, by what is known now. */
+/* Identifies the user, with the current auth state. */
 static int identify_user(core_who *who, void *owner, struct auth_who *out)
 {
     *out = (struct auth_who){.name = ""};
@@ -296,7 +296,7 @@ static int start_range(struct core *core, struct core_range *range)
     return error != 0 ? error : kv_range_start(core->kv, range->request, &range->range);
 }
 
-/* One slice of a range, and in *cost what it and its answer take. True: it is finished and out of the list. */
+/* Runs one slice of a range. *cost includes the response. Returns true if it is finished and out of the list. */
 static bool range_step(struct core *core, struct list *node, uint64_t *cost)
 {
     struct core_range *range = container_of(node, struct core_range, node);
@@ -390,7 +390,7 @@ static bool txn_step(struct core *core, struct list *node, uint64_t *cost)
             finish_txn(txn, error, NULL);
             return true;
         }
-        txn->kv = core->kv; /* a generation that comes meanwhile is not its own */
+        txn->kv = core->kv; /* the txn stays on this generation, even if a snapshot replaces it */
     }
     txn->state = READ_RUNNING;
     if (kv_txn_read_step(txn->kv, &txn->read, KV_BUDGET) == KV_MORE) {
@@ -408,7 +408,7 @@ static bool txn_step(struct core *core, struct list *node, uint64_t *cost)
 
 /* --- the turn ----------------------------------------------------------------------------------------------------- */
 
-/* Each gets a slice; those that are not through then go to the end of their list. */
+/* Runs one slice of each read, within the turn's budget. Unfinished reads move to the end of the list. */
 static void serve_list(struct core *core, struct list *list,
                        bool (*step)(struct core *core, struct list *node, uint64_t *cost))
 {

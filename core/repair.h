@@ -4,7 +4,7 @@
  * The core also watches for signs that this member's data is wrong, and reports them through
  * core_env.damaged, at most once in a run:
  *   CORE_DAMAGE_HASH          a quorum of the other voters agrees on other data. Each has this member's history and an
- *                             independent store (kv/cluster/provenance.h). Raft keeps running, so that the host can
+ *                             independent backend (kv/cluster/provenance.h). Raft keeps running, so that the host can
  *                             transfer leadership before it restarts.
  *   CORE_DAMAGE_DIVERGED      the leader's log contradicts an entry that this member has committed; or this member has
  *                             founded a second cluster (core/fence.h). The core ignores its peers from then on.
@@ -12,7 +12,7 @@
  *                             bootstrap entries, and a peer knows this member as started; or this member yields to an
  *                             older history (core/fence.h). The core ignores its peers from then on. It reports this
  *                             even if self_heal is off.
- * For this, core_env.peer_call must answer GET /members, and also GET /members/hashkv unless self_heal is off.
+ * For this, core_env.peer_call must serve GET /members, and also GET /members/hashkv unless self_heal is off.
  *
  * Thread: the core's. */
 #ifndef CORE_REPAIR_H
@@ -22,7 +22,7 @@
 
 /* --- replacing another member ------------------------------------------------------------------------------------- */
 
-/* A member is replaced only after nobody has heard it for this many election timeouts. */
+/* A member is replaced only after no peer has heard from it for this many election timeouts. */
 #define CORE_REPLACE_SILENCE 30
 
 /* Has this member received a message from `id`, or been connected to it, within CORE_REPLACE_SILENCE election timeouts?
@@ -35,7 +35,7 @@ enum core_replace_result {
     CORE_REPLACE_DECLINED, /* this member will not do it unless an operator changes something */
 };
 
-/* Owned by the caller, and zeroed before the first part is filled in. */
+/* The caller owns this, zeroes it, and sets the fields up to `owner`. */
 struct core_replacement {
     uint64_t old_id;
     char *const *peer_urls; /* the old member's, in any order; copied */
@@ -56,7 +56,7 @@ struct core_replacement {
  * For an ID that is already removed, a learner is added only if this member has the record of an interrupted replacement
  * with the same peer URLs (kv/cluster/replacements.h). Another member may have the record if this one declines. */
 bool core_replace(struct core *core, struct core_replacement *replacement);
-/* `done` will not be called. The replacement itself goes on. No effect on one that is not open. */
+/* Prevents the call of `done`. The replacement itself continues. Has no effect on one that is not in progress. */
 void core_replace_cancel(struct core *core, struct core_replacement *replacement);
 
 /* --- this member -------------------------------------------------------------------------------------------------- */
@@ -64,7 +64,7 @@ void core_replace_cancel(struct core *core, struct core_replacement *replacement
 /* Compares this member's hash with the other members', in the background. No effect if self_heal is off. */
 void core_compare_hash(struct core *core);
 
-/* True if this member's store must not be copied to repair another:
+/* True if this member's backend must not be copied to repair another:
  *   - it is known to be corrupt, or a CORRUPT alarm may be about it and no comparison has cleared it;
  *   - it differs from a running member's, and no majority of independent copies backs it;
  *   - it was downloaded because its hash differed, and has not been compared yet. */
@@ -80,11 +80,12 @@ struct core_hash_difference {
 struct core_hash_difference core_hash_difference(const struct core *core, struct arena *arena);
 
 enum core_repair_outcome {
-    CORE_REPAIR_PROMOTED,           /* core_config.promote_self: this member is a voter */
-    CORE_REPAIR_HASH_AGREES,        /* hash_rebuilt or backend_replayed: the store agrees. With hash_rebuilt, the alarms
-                                   * that this disproves are cleared */
-    CORE_REPAIR_HASH_DIFFERS_AGAIN, /* hash_rebuilt alone: the host must stop the member, and not rebuild again. The
-                                   * server exits when it logs the event (server/report/log_maintenance.c) */
+    CORE_REPAIR_PROMOTED, /* core_config.promote_self: this member is a voter */
+    /* The rebuilt backend agrees with the peers, and the CORRUPT alarms that this disproves are cleared. */
+    CORE_REPAIR_HASH_AGREES,
+    /* A backend from a peer's snapshot differs too. The host must stop the member, and not rebuild again. The server
+     * exits when it logs the event (server/report/log_maintenance.c). */
+    CORE_REPAIR_HASH_DIFFERS_AGAIN,
 };
 
 /* Each outcome is reported at most once, from inside a turn or a completed job. Call this before the first turn. */

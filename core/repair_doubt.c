@@ -1,12 +1,12 @@
-/* Tracks what the hash comparisons have left open: members that differ, and a store that is not confirmed as an
- * independent copy. Compares again until those are settled, and keeps a doubtful store from being copied. */
+/* Tracks what the hash comparisons have left open: members that differ, and a backend that is not confirmed as an
+ * independent copy. Compares again until those are settled, and keeps a doubtful backend from being copied. */
 #include "core/core_impl.h"
 
 #include "base/canary.h"
 #include "kv/cluster/provenance.h"
 
 #define MAX_FOLLOW_UP_SHIFT 12 /* about an hour, with the default election timeout */
-#define RECENT_MS 5000         /* plus an election timeout; a requester asks again every second */
+#define RECENT_MS 5000         /* a comparison counts as recent for this long, plus an election timeout */
 #define LEADERLESS_TIMEOUTS 5
 
 static void set_provenance(struct core *core, enum kv_provenance provenance)
@@ -121,7 +121,7 @@ static struct connections connections_of(const struct core *core)
     return out;
 }
 
-/* A comparison reads every member's whole store, so the intervals double. A member that reconnects may have been
+/* A comparison reads every member's whole backend, so the intervals double. A member that reconnects may have been
  * repaired, or may be the one that was missing, so it resets them. */
 static void follow_up(struct core *core)
 {
@@ -147,7 +147,7 @@ void repair_doubt_slice(struct core *core)
 {
     struct repair_doubt *doubt = &core->repair.doubt;
     const struct repair_hash *hash = &core->repair.hash;
-    if (doubt->installs != core->stats.snapshots_installed_total) { /* the results were about another store */
+    if (doubt->installs != core->stats.snapshots_installed_total) { /* a snapshot has replaced the backend */
         *doubt = (struct repair_doubt){.installs = core->stats.snapshots_installed_total, .leader_ms = core->now_ms};
     }
     if (core->leader != RAFT_NONE) {
@@ -165,7 +165,7 @@ void repair_doubt_slice(struct core *core)
     }
 }
 
-/* --- being copied ------------------------------------------------------------------------------------------------- */
+/* --- serving as a source for repairs ------------------------------------------------------------------------------ */
 
 /* A difference from a member that is down does not count, so that an operator can choose the source by stopping the
  * wrong member. */
@@ -174,8 +174,8 @@ bool repair_doubt_unexplained(const struct core *core)
     return !core->repair.doubt.backed && connections_of(core).differing > 0 && !CANARY(REPAIR_COPIES_ANY_PEER);
 }
 
-/* A member that cannot compare does send: the requester may be needed for a quorum, and its copy is no evidence against
- * any member until it is confirmed. */
+/* A member that cannot compare hashes still sends its snapshot. The requester may be needed for a quorum, and its copy
+ * is no evidence against any member until it is confirmed. */
 const char *repair_doubt_obstacle(struct core *core)
 {
     const struct repair_doubt *doubt = &core->repair.doubt;

@@ -28,8 +28,8 @@ static bool same_hash(const struct peer_hash *a, const struct peer_hash *b)
 
 /* --- one peer ----------------------------------------------------------------------------------------------------- */
 
-/* This member's summary at the peer's index, or NULL. Membership and auth changes are rare, and cannot be undone without
- * a trace, so those two fields are also known between two summaries that match. */
+/* This member's summary at the peer's index, or NULL. Membership and auth changes are rare, and cannot be undone
+ * without a trace, so those two fields are also known between two summaries that match. */
 static const struct backend_summary *summary_at(const struct repair_own *own, uint64_t index)
 {
     if (index == 0) {
@@ -67,7 +67,7 @@ enum repair_relation repair_relation(const struct core *core, const struct peer_
         return REPAIR_INCOMPARABLE;
     }
     if (peer->result.current_revision > kv_revision(core->kv)) {
-        return REPAIR_OTHER_KEYS; /* this member has applied the same entries, and lacks revisions */
+        return REPAIR_OTHER_KEYS; /* this member has applied the same entries, but has a lower revision */
     }
     if (!same_range(own, &peer->result)) {
         return REPAIR_INCOMPARABLE;

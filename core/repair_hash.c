@@ -9,10 +9,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define MAX_ATTEMPTS 6 /* unless an alarm or a rebuilt store waits for the result */
+#define MAX_ATTEMPTS 6 /* unless an alarm or a rebuilt backend waits for the result */
 #define MAX_BACKOFF_SHIFT 8
 #define MAX_TIMEOUT_SHIFT 4
-/* After this many without a result, a rebuilt member serves clients, and a member sends its store for a repair. */
+/* After this many inconclusive attempts, a rebuilt member serves clients, and a member sends snapshots for repairs. */
 #define ATTEMPTS_BEFORE_SERVING 3
 
 static bool alarm_is_active(const struct core *core)
@@ -62,7 +62,7 @@ static void retry(struct core *core, const char *reason)
     event_add(core, &(struct core_event){.kind = CORE_EVENT_COMPARE_UNDECIDED, .reason = reason, .error = ERR_AGAIN});
 }
 
-/* A download is the best source there is. If it differs too, another rebuild cannot help. */
+/* A peer's snapshot is the best source. If a backend built from one differs too, another rebuild cannot help. */
 static bool was_downloaded(const struct core *core)
 {
     return core->repair.hash.unconfirmed && !core->config.backend_replayed;
@@ -161,7 +161,7 @@ static void disarm(struct core *core, uint64_t id)
     }
 }
 
-/* The position of the first alarm that stays for this reason (NULL: that need not stay), or count. */
+/* The index of the first alarm for which reason_to_keep returns `reason` (which may be NULL), or `count`. */
 static size_t find_alarm(const struct core *core, Etcdserverpb__AlarmMember *const *alarms, size_t count,
                          const char *reason)
 {
@@ -297,8 +297,8 @@ static void peers_hashed(struct peer_hashes *peers)
 }
 
 /* Under load, only a fixed revision is comparable. But peers that lack that revision refuse it, and peers that
- * compacted at it answer from a cache that a rebuilt store does not have. So every other attempt asks for their current
- * revision. A CORRUPT alarm stops all writes, which makes the current revision the better choice. */
+ * compacted at it respond from a cache that a rebuilt backend does not have. So every other attempt asks for their
+ * current revision. A CORRUPT alarm stops all writes, which makes the current revision the better choice. */
 static void ask_peers(struct core_request *request, int error, ProtobufCMessage *response)
 {
     (void)response;
@@ -395,7 +395,7 @@ uint64_t repair_hash_deadline(const struct core *core)
     return is_waiting(core) ? core->repair.hash.due_ms : UINT64_MAX;
 }
 
-/* A read, a hash or a proposal that is under way ends by itself, with an error. */
+/* A barrier, a hash or a proposal in progress fails without any action here. */
 void repair_hash_stop(struct core *core)
 {
     peer_hashes_free(&core->repair.hash.peers);

@@ -11,7 +11,7 @@
 struct repair_peer {
     uint64_t id, heard_ms;
     uint64_t bootstrap_term; /* it campaigned in this term with only the bootstrap entries in its log */
-    bool checked;            /* it does not know this member as started */
+    bool checked;            /* this peer has confirmed that it does not know this member as started */
 };
 
 /* repair_peers.c */
@@ -33,7 +33,7 @@ struct repair_lost_log {
 /* repair_replace.c */
 struct repair_replace {
     bool running;
-    struct core_replacement *caller; /* NULL if it was cancelled */
+    struct core_replacement *caller; /* NULL if the caller has canceled */
     uint64_t old_id, new_id;
     char **peer_urls;
     size_t peer_url_count;
@@ -45,18 +45,18 @@ struct repair_replace {
 /* repair_promote.c */
 struct repair_promote {
     bool busy, over;
-    unsigned timely_reads; /* in a row */
+    unsigned timely_reads; /* consecutive reads that finished in time */
     uint64_t due_ms;
     struct core_request request;
 };
 
 enum repair_verdict { REPAIR_PENDING, REPAIR_AGREES, REPAIR_DIFFERS, REPAIR_UNDECIDED };
 
-/* What this member knew of its own store during one attempt. */
+/* The state of this member's own backend during one comparison attempt. */
 struct repair_own {
     struct kv_hash_result hash;
-    struct backend_summary before, after; /* it asked its peers */
-    size_t removed_before, removed_after; /* member IDs */
+    struct backend_summary before, after; /* before and after asking the peers */
+    size_t removed_before, removed_after; /* numbers of removed member IDs */
 };
 
 /* repair_doubt.c: what the comparisons have left open. */
@@ -64,27 +64,27 @@ struct repair_doubt {
     uint64_t differing[REPAIR_PEERS]; /* the members that differed when they were last compared */
     size_t differing_count;
     int64_t revision;
-    bool backed;           /* a majority of independent copies sides with this member */
+    bool backed;           /* a majority of independent copies agrees with this member */
     uint64_t compared_ms;  /* when a comparison last ended, or proved impossible; 0 = never */
     uint64_t leader_ms;    /* when this member last had a leader */
     uint64_t follow_up_ms; /* when the last follow-up comparison was started */
-    unsigned follow_ups;   /* in a row */
-    uint64_t installs;     /* core_stats.snapshots_installed_total that all this is about */
+    unsigned follow_ups;   /* consecutive follow-up comparisons */
+    uint64_t installs;     /* core_stats.snapshots_installed_total when these results were collected */
 };
 
 /* repair_hash.c */
 struct repair_hash {
     const char *wanted; /* the reason for a comparison that has not begun; NULL = none is wanted */
-    const char *reason; /* of the current or last one */
+    const char *reason; /* the reason for the current or last comparison */
     bool running;
     unsigned attempts;
     uint64_t due_ms;
     enum repair_verdict verdict;
-    bool unconfirmed; /* the store was rebuilt, and CORE_REPAIR_HASH_AGREES is still due */
-    bool held;        /* it differs too, and no peer backs it */
+    bool unconfirmed; /* the backend was rebuilt, and CORE_REPAIR_HASH_AGREES is still due */
+    bool held;        /* the rebuilt backend differs too, so this member serves no clients */
     bool alarm_seen;
     uint64_t alarm_changes; /* core_stats.alarm_changes_total when the alarm was last seen */
-    int64_t revision;       /* that the peers were asked for; 0 = their current one */
+    int64_t revision;       /* the revision that the peers were asked for; 0 = their current one */
     struct peer_hashes peers;
     struct repair_own own;
     uint64_t installs; /* core_stats.snapshots_installed_total when the attempt started */
@@ -117,7 +117,7 @@ struct repair_peer *repair_peer_heard(struct core *core, uint64_t id); /* valid 
 /* repair_lost_log.c */
 void repair_lost_log_init(struct core *core);
 void repair_lost_log_slice(struct core *core);
-bool repair_lost_log_admits(struct core *core, const struct raft_message *message); /* false: Raft must not see it */
+bool repair_lost_log_admits(struct core *core, const struct raft_message *message); /* false = drop the message */
 void repair_lost_log_report(struct core *core, enum core_damage damage, const char *reason);
 void repair_lost_log_stop(struct core *core);
 
@@ -137,31 +137,31 @@ enum repair_relation {
 enum repair_relation repair_relation(const struct core *core, const struct peer_hash *peer);
 const char *repair_relation_name(enum repair_relation relation); /* what differs: "keys", "membership", … */
 struct repair_tally {
-    size_t same, different;           /* other members */
-    size_t same_voters;               /* without this member */
+    size_t same, different;           /* numbers of other members */
+    size_t same_voters;               /* not counting this member */
     bool complete;                    /* every other voter could be compared */
     bool agrees;                      /* a quorum has this member's data */
-    bool backed;                      /* a quorum of independent copies has */
+    bool backed;                      /* a quorum of independent copies has this member's data */
     bool confirms;                    /* the agreement does not just come from copies of one database */
     const struct peer_hash *majority; /* one of a quorum that agrees on other data, or NULL */
     size_t majority_count;
-    bool refuted; /* that quorum is evidence enough to give up this member's data */
+    bool refuted; /* that quorum is enough evidence to replace this member's data */
 };
 struct repair_tally repair_tally(const struct core *core);
-int64_t repair_common_revision(const struct core *core); /* at which this member should hash; 0 = its current one */
+int64_t repair_common_revision(const struct core *core); /* the revision to hash at; 0 = the current one */
 
 /* repair_doubt.c */
 void repair_doubt_init(struct core *core);
 void repair_doubt_record(struct core *core, const struct repair_tally *tally);
 void repair_doubt_slice(struct core *core);
 bool repair_doubt_unexplained(const struct core *core); /* a running member differs, and no majority backs this one */
-const char *repair_doubt_obstacle(struct core *core);   /* NULL, or why this store must not be copied yet */
+const char *repair_doubt_obstacle(struct core *core);   /* NULL, or why this backend must not be copied yet */
 
 /* repair_hash.c */
 void repair_hash_init(struct core *core);
 void repair_hash_compare(struct core *core, const char *reason); /* the result comes in repair_hash.verdict */
-void repair_hash_hurry(struct core *core, const char *reason);   /* the same, unless one is about to end */
-bool repair_hash_unresolved(const struct core *core); /* it has neither cleared this member nor led to a repair */
+void repair_hash_hurry(struct core *core, const char *reason);   /* also, unless one will finish soon */
+bool repair_hash_unresolved(const struct core *core);            /* the comparison has no conclusive result */
 void repair_hash_slice(struct core *core);
 uint64_t repair_hash_deadline(const struct core *core);
 bool repair_hash_holds_clients(const struct core *core);

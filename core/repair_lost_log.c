@@ -82,11 +82,11 @@ void repair_lost_log_slice(struct core *core)
     struct repair_lost_log *log = &core->repair.log;
     if (log->founding && raft_term_at(core->raft, raft_status(core->raft).durable_index) != BOOTSTRAP_TERM) {
         log->founding = false;
-        repair_lost_log_stop(core); /* a later answer could already show the URLs that this run publishes */
+        repair_lost_log_stop(core); /* a later response could already show the URLs that this run publishes */
     }
 }
 
-/* 0 and *started, or why the response is of no use. */
+/* Sets *started if the peer knows this member as started. Returns 0, or an error if the response is unusable. */
 static int read_members(const struct core *core, const struct core_peer_call *call, bool *started)
 {
     if (call->error != 0 || call->status != 200) {
@@ -198,8 +198,8 @@ static bool publishes_history(const struct raft_message *proposal)
 }
 
 /* An older member acknowledges its own commit index, which would count as a copy of the leader's entries. And if it
- * published its history ID here, both histories would have that ID. A member of the new cluster that knows the ID before
- * its leader does publishes it again later. */
+ * published its history ID here, both histories would have that ID. A member of the new cluster that knows the ID
+ * before its leader does publishes it again later. */
 static bool comes_from_older_history(const struct core *core, const struct raft_message *message)
 {
     if (message->type == RAFT_MSG_PROPOSE) {
@@ -224,7 +224,7 @@ bool repair_lost_log_admits(struct core *core, const struct raft_message *messag
         return false;
     }
     if (log->founding && !peer->checked && implies_history(peer, message)) {
-        ask_members(core, message->from); /* the peer repeats the message */
+        ask_members(core, message->from); /* drop the message for now; the peer sends it again */
         return false;
     }
     return true;

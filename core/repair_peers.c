@@ -46,7 +46,7 @@ static bool is_connected(const struct core *core, uint64_t id)
     return members_active_since(core, id) != 0;
 }
 
-/* Followers send each other no Raft messages, so a connection counts too. Heartbeats cause enough turns for this. */
+/* Followers send each other no Raft messages, so a connection counts too. Heartbeats cause the turns for this. */
 void repair_peers_slice(struct core *core)
 {
     if (core->now_ms < core->repair.peers.sample_ms || core->stopping) {

@@ -16,7 +16,7 @@ static void read_done(struct core_request *request, int error, ProtobufCMessage 
     promote->timely_reads = error == 0 && core->now_ms <= promote->due_ms ? promote->timely_reads + 1 : 0;
 }
 
-/* The membership shows the result. If the proposal was lost, the learner has to prove itself again. */
+/* The membership shows the result. If the proposal was lost, the learner must complete its timely reads again. */
 static void proposal_done(struct core_request *request, int error, ProtobufCMessage *response)
 {
     (void)error;

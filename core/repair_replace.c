@@ -78,7 +78,7 @@ static bool others_are_quorum(const struct core *core, uint64_t id)
     return others > voters / 2;
 }
 
-/* What can be said without a linearizable read, which would only time out without a quorum. */
+/* The checks that need no linearizable read. They come first, because without a quorum that read would time out. */
 static struct obstacle check_request(const struct core *core, const struct core_replacement *replacement)
 {
     if (core->config.self_heal == SELF_HEAL_OFF) {

@@ -41,7 +41,7 @@ struct core_repair_admission core_repair_admit(const struct core *core, enum cor
 const char *core_repair_obstacle(struct core *core, uint64_t from, uint64_t min_index)
 {
     uint64_t applied = kv_applied_index(core->kv);
-    /* A member has no peer port while it repairs itself. So nobody gets a snapshot in the name of a running member. */
+    /* A member has no peer port while it repairs itself, so a request with a connected member's ID is not genuine. */
     if (members_active_since(core, from) != 0) {
         return "it is still connected to a running member with the sender's ID";
     }

@@ -15,8 +15,8 @@ struct core_repair_status {
     bool replaces_voter; /* the sender is a learner that a replacement added for a voter, so it may promote itself */
 };
 
-/* Open to any sender, since a member without data may have no ID. Answered with self_heal off too, so that every member
- * that hears the sender can veto its replacement. */
+/* Accepts any sender, since a member without data may have no ID. It works with --self-heal=off too, so that every
+ * member that hears from the sender can veto its replacement. */
 struct core_repair_status core_repair_status(const struct core *core, uint64_t from);
 
 enum core_repair_request { CORE_REPAIR_SNAPSHOT, CORE_REPAIR_REPLACEMENT };

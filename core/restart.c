@@ -81,7 +81,7 @@ struct restart {
     void *arg;
     struct restart_facts facts;
     enum restart_decision decision;
-    bool claiming;  /* since before the current requests were sent */
+    bool claiming;  /* the claim was made before the current requests were sent */
     bool requested; /* core_env.damaged was called */
     uint64_t due_ms;
     struct peer *peers; /* NULL between two rounds of requests */

@@ -1,9 +1,9 @@
 /* Decides when a running member with a corrupt database restarts to repair it. A restart must not make things worse, so
  * the member keeps serving until the repair can finish and the quorum can spare it.
  *
- * The member asks its peers for their state with GET /kedge/repair/status. Before it restarts, it claims the restart and
- * asks them again. A peer that claims does not count towards the quorum. If two members claim at once, at least one sees
- * the other's claim, and the one with the higher ID withdraws.
+ * The member asks its peers for their state with GET /kedge/repair/status. Before it restarts, it claims the restart
+ * and asks them again. A peer that claims does not count towards the quorum. If two members claim at once, at least one
+ * sees the other's claim, and the one with the higher ID withdraws.
  *
  * Thread: the core's. The pure functions may be called on any thread. */
 #ifndef CORE_RESTART_H
@@ -27,7 +27,7 @@ struct restart_facts {
     uint64_t database_bytes; /* in use */
     bool wal_complete;       /* the WAL has every entry */
     bool is_voter;
-    unsigned peers, sources; /* the other members, and those of them that would send a snapshot */
+    unsigned peers, sources; /* the numbers of other members, and of those that would send a snapshot */
     unsigned voters;         /* including this member, if it is one */
     unsigned available;      /* other voters that serve and do not claim a restart */
     unsigned yielding;       /* other voters that serve and claim a restart, but have a higher ID */
@@ -65,7 +65,7 @@ enum restart_decision core_restart_decision(const struct core *core);
 
 /* For the operator. The strings are static or in the arena, and empty with RESTART_NOT_NEEDED. */
 struct restart_report {
-    const char *corruption; /* as it was reported */
+    const char *corruption; /* the reason given to core_database_corrupt */
     const char *action;     /* what the member does or waits for */
     const char *advice;     /* what the operator can do; "" = nothing is needed */
 };

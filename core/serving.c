@@ -38,7 +38,7 @@ bool serving_isolated(const struct core *core)
 
 /* --- a stalled member --------------------------------------------------------------------------------------------- */
 
-/* Only appends tell: the commit index in a heartbeat never exceeds what this member has acknowledged. */
+/* Only appends carry the leader's real commit index. A heartbeat's never exceeds what this member has acknowledged. */
 void serving_step(struct core *core, const struct raft_message *message)
 {
     if (message->type == RAFT_MSG_APPEND && message->term >= core->term) {

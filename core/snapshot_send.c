@@ -6,7 +6,7 @@
 #include "base/check.h"
 
 struct snapshot {
-    struct core_view view; /* first: the environment's from send_snapshot on, which frees the whole */
+    struct core_view view; /* must be first: the host frees the whole struct through this view */
     struct raft_message message;
 };
 
@@ -31,7 +31,7 @@ static void opened(struct core_view *view, int error)
         core_view_close(view);
         return;
     }
-    /* What older members read beside the database (the v2 JSON) is of the members as they are now. */
+    /* The snapshot's v2 JSON, which older members read, has the current membership. The view must not be older. */
     if (view->at.index < core->apply.members_changed_at && !CANARY(SNAPSHOT_OF_TWO_MOMENTS)) {
         view->closed = open_again;
         core_view_close(view);
@@ -47,7 +47,7 @@ static void open_view(struct core *core, struct snapshot *snapshot)
 {
     snapshot->view = (struct core_view){.opened = opened, .closed = dropped};
     if (core_view_open(core, &snapshot->view, 0) != 0) {
-        free(snapshot); /* this member stops */
+        free(snapshot); /* this member is stopping */
     }
 }
 

@@ -10,17 +10,17 @@
 #define LOOK_MS 200
 #define SNAPSHOT_RETRY_MS 10000
 
-/* Deletes make room only by and by: they leave this much of the log's reserve to the others. */
+/* Deletes free space only after a compaction, so they leave this much of the WAL's reserve for other entries. */
 #define KEPT_FROM_DELETES ((size_t)512 << 10)
 
-/* What makes room, or says that there is none: admitted as long as the reserve lasts. */
+/* Requests that free space or change an alarm. They are admitted as long as the WAL's reserve lasts. */
 static bool frees_space(const Etcdserverpb__InternalRaftRequest *internal)
 {
     return internal->compaction != NULL || internal->lease_revoke != NULL || internal->alarm != NULL ||
            internal->delete_range != NULL;
 }
 
-/* What is on its way to the log will take room that the log doesn't know of yet. */
+/* Also counts the saves in progress, which the WAL's free space does not reflect yet. */
 static bool short_of_space(const struct core *core, size_t bytes)
 {
     return core->space.disk_full || core->env->space(core->env).ordinary_bytes < bytes + core->saves.bytes;
@@ -76,13 +76,13 @@ static int admit_space(struct core *core, const Etcdserverpb__InternalRaftReques
     }
     if (short_of_space(core, bytes)) {
         update_full(core);
-        space_look_soon(core); /* the next turn does what follows */
+        space_look_soon(core); /* the next turn updates the alarm */
         return core->space.quorum_full ? ERR_NO_SPACE : ERR_MEMBER_FULL;
     }
     return core->space.quorum_full ? ERR_NO_SPACE : 0;
 }
 
-/* In etcd's order: the quota (which raises the alarm), too many, the size; what its appliers refuse comes last. */
+/* Checks in etcd's order: the quota (which raises the alarm), too many requests, the size, then apply's own errors. */
 int space_admit(struct core *core, const Etcdserverpb__InternalRaftRequest *internal, size_t bytes)
 {
     bool over_quota = false;
@@ -101,8 +101,8 @@ int space_admit(struct core *core, const Etcdserverpb__InternalRaftRequest *inte
     return error != 0 ? error : admit_space(core, internal, bytes);
 }
 
-/* Entries of a leader that does not know yet, or of an etcd. As if they were lost: it sends them again. Of what the log
- * has kept back they take at most half, so that some is left for votes. */
+/* Drops an append that does not fit into the WAL, as if it were lost. It comes from an etcd leader, or from one that
+ * has not learned of the full disk. Appends may use at most half of the reserve, which leaves space for votes. */
 bool space_turns_away(const struct core *core, const struct raft_message *message)
 {
     if (message->type != RAFT_MSG_APPEND || message->entry_count == 0) {

@@ -8,28 +8,27 @@
 #include <protobuf-c/protobuf-c.h>
 #include <stdbool.h>
 
-/* A kind of request is the number of its field in InternalRaftRequest, counted from 0, which is none of them. */
+/* A request's kind is the index of its field in InternalRaftRequest's descriptor. 0 = no kind. */
 #define CORE_KINDS 36
 #define CORE_KIND_READ_TXN (CORE_KINDS - 1)
 
 struct core_times {
-    struct histogram requests[CORE_KINDS]
-                             [2]; /* from the question to the answer; [1]: the log took it, or could be read */
-    struct histogram entries[CORE_KINDS][2];  /* being applied; [1]: without an error */
-    struct histogram ranges[2];               /* looked up, once they might be; [1]: without an error */
-    struct histogram lease_ttls;              /* in seconds, of leases that were granted */
-    struct histogram hashes, revision_hashes; /* of the whole store; of the keys up to a revision */
-    struct histogram snapshots;               /* views of the store for somebody who takes it as an image */
+    struct histogram requests[CORE_KINDS][2]; /* total latency; [1]: those that reached the log or were read */
+    struct histogram entries[CORE_KINDS][2];  /* time to apply; [1]: those without an error */
+    struct histogram ranges[2];               /* lookup time after the barrier; [1]: those without an error */
+    struct histogram lease_ttls;              /* TTLs of granted leases, in seconds */
+    struct histogram hashes, revision_hashes; /* hashes of the whole backend; of the keys up to a revision */
+    struct histogram snapshots;               /* how long the views for snapshots stay open */
     struct histogram defragments;
-    struct histogram compaction_slices; /* of the index: what waits meanwhile */
+    struct histogram compaction_slices; /* pauses for compacting the index */
 };
 
 void core_times_init(struct core_times *times);
 
-/* Of a request, or of an entry that holds one. 0 = none. */
+/* The kind of a request type, or of the request in an InternalRaftRequest. 0 = none. */
 unsigned core_kind_of_request(const ProtobufCMessageDescriptor *request);
 unsigned core_kind_of_entry(const ProtobufCMessage *internal);
-/* As etcd's metrics call it: "Put", "LeaseGrant". */
+/* The kind's name in etcd's metrics, such as "Put" or "LeaseGrant". */
 void core_kind_name(unsigned kind, char out[64]);
 
 #endif

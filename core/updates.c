@@ -23,9 +23,9 @@ static void log_read_done(struct core_job *job)
     if (job->error != ERR_CORRUPT_DATA) {
         raft_log_entries(core->raft, job->log_read.from, job->log_read.entries, job->log_read.count, job->error);
     } else if (wal_repair_read_failed(core, &job->log_read)) {
-        raft_log_entries(core->raft, job->log_read.from, NULL, 0, ERR_ABSENT); /* the follower gets a snapshot */
+        raft_log_entries(core->raft, job->log_read.from, NULL, 0, ERR_ABSENT); /* Raft sends a snapshot instead */
     } else {
-        core->log_read.out = true; /* apply waits until the host ends this run */
+        core->log_read.out = true; /* apply waits until the host restarts the member */
     }
     free(job->log_read.damage);
     for (size_t i = 0; i < job->log_read.count; i++) {
@@ -64,7 +64,7 @@ static void soft_state(struct core *core, const struct raft_update *update)
         core->stats.leader_changes_total++;
     }
     core->role = update->role;
-    space_look_soon(core); /* what a full disk means depends on who leads */
+    space_look_soon(core); /* the response to a full disk depends on who leads */
     core->leader = update->leader;
     if (core->term != update->term) {
         core->term = update->term;
@@ -76,7 +76,7 @@ static void soft_state(struct core *core, const struct raft_update *update)
     }
 }
 
-/* Everything but what may bring new events: the update is open. */
+/* Handles an update. Nothing here may feed events to Raft, because the update is still open. */
 static void handle_update(struct core *core, const struct raft_update *update)
 {
     save_update(core, update);
@@ -100,7 +100,7 @@ static void handle_update(struct core *core, const struct raft_update *update)
     core->raft_deadline_ms = update->deadline_ms;
 }
 
-/* Those who wait for a leader, or for another one. */
+/* Notifies the requests that wait for a leader, or that a leader change affects. */
 static void notify_waiters(struct core *core)
 {
     if (core->elected.is_news) {

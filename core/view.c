@@ -13,10 +13,10 @@
 #define MAX_VIEWS 2
 #define MAX_CLIENT_VIEWS 1
 #define STALL_MS 30000
-#define COMMIT_WAIT_MS 1000    /* then the view no longer counts on a commit that has not started */
-#define BACKEND_WAIT_MS 300000 /* long, because the first commit may wait for the check of the whole store */
+#define COMMIT_WAIT_MS 1000    /* how long to wait for a commit to start before using an overlay */
+#define BACKEND_WAIT_MS 300000 /* long, because the first commit may wait for the backend's verification */
 
-/* WAITING: in view_waits; for the store since progress_ms. OPENING, WORKING: a job has it. */
+/* VIEW_WAITING: in views.waiting, since progress_ms. VIEW_OPENING and VIEW_WORKING: a job is using the view. */
 enum view_state { VIEW_NONE, VIEW_WAITING, VIEW_OPENING, VIEW_OPEN, VIEW_WORKING };
 
 void view_init(struct core *core)
@@ -25,7 +25,7 @@ void view_init(struct core *core)
     list_init(&core->views.open);
 }
 
-/* Hashes are never cut: the others are images that somebody takes. */
+/* Only views for snapshots are measured. They have a `cut` callback, and views for hashes do not. */
 static void record_duration(const struct core_view *view)
 {
     struct core *core = view->core;
@@ -34,7 +34,7 @@ static void record_duration(const struct core_view *view)
     }
 }
 
-/* Nobody has it any more. */
+/* Releases a view that neither its owner nor a job uses any more. */
 static void release_view(struct core_view *view, bool was_out)
 {
     struct core *core = view->core;
@@ -97,7 +97,7 @@ static void opened(struct core_job *job)
         release_view(view, true);
         return;
     }
-    /* The store ends the member itself when it meets damage; this is for stores that do not (tests). */
+    /* The real backend exits when it finds corruption. Only the backends of tests return an error here. */
     int error = read_facts(view);
     CHECK(error != 0 || view->at.index >= view->index, "snapshot view is at index %llu, expected %llu",
           (unsigned long long)view->at.index, (unsigned long long)view->index);
@@ -132,7 +132,7 @@ static bool is_stored(const struct core_view *view)
     return kv_stats(view->core->kv).stored_index >= view->index;
 }
 
-/* The store runs its jobs in order, so the view that is opened next has nothing newer than this copy. */
+/* The backend runs its jobs in order, so the view that opens next has nothing newer than this overlay. */
 static bool copy_unstored(struct core_view *view)
 {
     struct core *core = view->core;
@@ -149,7 +149,7 @@ static void open_waiting(struct core *core)
     {
         struct core_view *view = container_of(node, struct core_view, node);
         if (!may_open(view)) {
-            view->progress_ms = core->now_ms; /* no limit here: the open views make progress, or they are cut */
+            view->progress_ms = core->now_ms; /* no timeout here: the open views make progress or are closed */
             continue;
         }
         if (!is_stored(view) && !copy_unstored(view)) {
@@ -200,7 +200,7 @@ void core_view_progress(struct core_view *view)
     view->progress_ms = view->core->now_ms;
 }
 
-/* --- the end ------------------------------------------------------------------------------------------------------ */
+/* --- closing ------------------------------------------------------------------------------------------------------ */
 
 void core_view_close(struct core_view *view)
 {
@@ -209,7 +209,7 @@ void core_view_close(struct core_view *view)
     switch ((enum view_state)view->state) {
     case VIEW_OPENING:
     case VIEW_WORKING:
-        break; /* its job comes back */
+        break; /* the view is released when its job returns */
     case VIEW_OPEN:
         release_view(view, true);
         break;
@@ -231,9 +231,9 @@ static void cut_stalled(struct core *core)
     {
         struct core_view *view = container_of(node, struct core_view, node);
         if (stalls_at(view) <= core->now_ms) {
-            view->progress_ms = core->now_ms; /* told once, and again if nothing comes of it */
+            view->progress_ms = core->now_ms; /* ask again in 30 s if the owner does not close it */
             view->cut(view, ERR_TIMEOUT);
-            return; /* the list may be another one now: the rest in the next turn */
+            return; /* the callback may have changed the list; continue in the next turn */
         }
     }
 }
@@ -273,7 +273,7 @@ void view_fail_all(struct core *core, int error)
     struct list *node;
     while ((node = list_pop_front(&core->views.waiting)) != NULL) {
         struct core_view *view = container_of(node, struct core_view, node);
-        view->opened(view, error); /* closes it, now or soon */
+        view->opened(view, error); /* the owner closes it, now or soon */
     }
     struct list now;
     list_init(&now);

@@ -30,7 +30,7 @@ static void note_logged(struct core *core, const struct core_save *save)
     }
 }
 
-/* The first save that went so far. It is one of the last few, for what is logged is applied soon; or nobody knows. */
+/* Finds the first recent save that reached `index`. Apply follows soon after a save, so a short ring suffices. */
 uint64_t save_logged_ns(const struct core *core, uint64_t index)
 {
     size_t room = sizeof core->saves.logged / sizeof core->saves.logged[0], end = core->saves.logged_count;
@@ -49,13 +49,13 @@ static void saved(struct core_job *job)
     note_logged(core, save);
     core->saves.ended++;
     core->saves.ended_begun_ns += save->begun_ns;
-    core->stats.syncs.since_ms = --core->saves.out == 0 ? 0 : save->begun_ms; /* the next one began then or later */
+    core->stats.syncs.since_ms = --core->saves.out == 0 ? 0 : save->begun_ms; /* the next save started no earlier */
     for (size_t i = 0; i < save->count; i++) {
         core->saves.bytes -= raft_entry_bytes(&save->entries[i]);
         shared_unref(save->entries[i].data);
     }
     if (job->error != 0) {
-        core->saves.refused = true; /* raft is not told, so nothing that rests on it leaves */
+        core->saves.refused = true; /* Raft is not told, so these entries are never acknowledged */
     } else if (save->must_sync && !CANARY(ANSWER_BEFORE_SYNC)) {
         raft_durable(core->raft, save->save);
     }
@@ -84,7 +84,7 @@ static void save_start(struct core *core, const struct raft_update *update, stru
     }
     save->count = update->append_count;
     if (state.term != 0 && state.commit < install_commit(core)) {
-        state.commit = install_commit(core); /* the log says so already */
+        state.commit = install_commit(core); /* the WAL already records that commit index */
     }
     save->hard_state = state;
     save->must_sync = update->must_sync;
@@ -97,8 +97,8 @@ static void save_start(struct core *core, const struct raft_update *update, stru
     core_job_start(core, job);
 }
 
-/* A hard state in which only the commit index moved may wait (raft.md "Persistence order"): it rides on the next save,
- * which saves a hop to the log's thread for each commit. */
+/* A hard state in which only the commit index changed is deferred to the next save (raft.md "Persistence order"). That
+ * avoids a job on the WAL's thread for each commit. */
 void save_update(struct core *core, const struct raft_update *update)
 {
     if (update->append_count == 0 && !update->hard_state_changed) {

@@ -75,7 +75,7 @@ void wal_repair_slice(struct core *core)
     }
     repair->due_ms = 0;
     uint64_t last = raft_status(core->raft).last_index;
-    if (last < repair->index) { /* a new leader has replaced uncommitted entries with fewer */
+    if (last < repair->index) { /* a new leader has truncated uncommitted entries */
         repair->index = last;
     }
     wal_repair_checkpoint(core);

@@ -19,7 +19,7 @@ void wal_repair_stop(struct core *core);
 struct core_wal_repair *wal_repair_due(struct core *core, struct raft_position at);
 void wal_repair_done(struct core *core, int error);
 
-/* A read of the WAL has met damage. Returns false if the member itself needs those entries, and so cannot go on. */
+/* Handles corruption found by a WAL read. False if the member cannot continue, because apply needs those entries. */
 bool wal_repair_read_failed(struct core *core, const struct core_log_read *read);
 
 /* batches.c: starts the repair if it is due, without waiting for another commit. */

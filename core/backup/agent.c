@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include <stdlib.h>
 
-/* --- the survey --------------------------------------------------------------------------------------------------- */
+/* --- listing the destination -------------------------------------------------------------------------------------- */
 
 static int read_catalog(struct backup_job *job)
 {
@@ -50,7 +50,7 @@ static const struct backup_manifest *find_slot(const struct backup_catalog *cata
     for (size_t i = 0; i < catalog->count; i++) {
         const struct backup_lineage *lineage = &catalog->lineages[i];
         for (size_t k = 0; k < lineage->backup_count && lineage->cluster_id == cluster_id; k++) {
-            if (lineage->backups[k].slot_s >= slot_s) { /* retention may have removed that very one */
+            if (lineage->backups[k].slot_s >= slot_s) { /* retention may have removed that very backup */
                 return &lineage->backups[k];
             }
         }
@@ -76,7 +76,7 @@ static void learn_sharing(struct backup_agent *agent)
                                   : "the newest backup can be on any member: compare all of them before a restore"));
     }
     agent->sharing = SHARING_NO;
-    agent->wants_backup = true; /* retention only runs after a backup, and the archive would grow without end */
+    agent->wants_backup = true; /* retention runs only after a backup, so the archive would grow forever */
 }
 
 static void surveyed(struct backup_job *job)
@@ -145,7 +145,7 @@ void backup_agent_watch(struct backup_agent *agent)
     }
 }
 
-/* --- life --------------------------------------------------------------------------------------------------------- */
+/* --- lifecycle ---------------------------------------------------------------------------------------------------- */
 
 struct backup_agent *backup_agent_new(const struct backup_agent_config *config)
 {
@@ -190,7 +190,7 @@ void backup_agent_set_room(struct backup_agent *agent, bool has_room)
     }
 }
 
-/* --- facts -------------------------------------------------------------------------------------------------------- */
+/* --- status ------------------------------------------------------------------------------------------------------- */
 
 const struct backup_agent_stats *backup_agent_stats(const struct backup_agent *agent)
 {

@@ -1,8 +1,8 @@
 /* The backup agent makes every decision about one member's backups: it coordinates the schedule while the member leads
- * (orders.c), takes backups (run.c) and archives the WAL (archiver.c). Like the core, it never asks the operating system
- * for anything. Its host gives it the time and runs its jobs, so the server and the simulator run the same code.
+ * (orders.c), takes backups (run.c) and archives the WAL (archiver.c). Like the core, it never asks the operating
+ * system for anything. Its host gives it the time and runs its jobs, so the server and the simulator run the same code.
  *
- * Everything that touches the destination is a job on one of the host's lanes. A destination that hangs blocks that lane
+ * All access to the destination runs as jobs on the host's lanes (job queues). A destination that hangs blocks one lane
  * and nothing else: the member declines further backups, and another member takes over.
  *
  * Thread: the core's, unless noted. */
@@ -15,17 +15,17 @@
 #include "snapshot/backup/backup_coordinator.h"
 #include "snapshot/backup/backup_policy.h"
 
-/* A lane runs its jobs in order. Each has its own target. */
+/* A lane is a queue whose jobs run in order. Each lane has its own backup_target. */
 enum backup_lane { BACKUP_LANE_WRITE, BACKUP_LANE_READ, BACKUP_LANE_ARCHIVE, BACKUP_LANES };
 
 struct backup_job {
-    struct list node;                     /* the host's */
-    int (*run)(struct backup_job *job);   /* on the lane; on failure the reason is in the lane's store */
+    struct list node;                     /* for the host's use */
+    int (*run)(struct backup_job *job);   /* runs on the lane; on failure, it sets store->reason */
     void (*done)(struct backup_job *job); /* on the core's thread */
     int error;
     char reason[BACKUP_REASON_BYTES];
 
-    struct backup_store *store; /* the lane's; set by backup_agent_post */
+    struct backup_store *store; /* the lane's store; set by backup_agent_post */
 };
 /* For the host: call this on the lane, and then `done` on the core's thread. */
 void backup_job_run(struct backup_job *job);
@@ -36,7 +36,7 @@ struct backup_host {
     int64_t (*wall_ms)(struct backup_host *host);
     /* Call backup_agent_turn at this time; UINT64_MAX = never. Also give the core a turn soon: it may have new work. */
     void (*wake_at)(struct backup_host *host, uint64_t at_ms);
-    /* On the write lane, before so many bytes are written: may sleep, to leave the disk to clients. May be NULL. */
+    /* Called on the write lane before each write. It may sleep, to leave disk bandwidth to clients. May be NULL. */
     void (*pace)(struct backup_host *host, size_t bytes);
 };
 
@@ -46,7 +46,7 @@ struct backup_agent_config {
     struct core_env *env;
     struct wal *wal;
     const char *name, *destination;              /* for manifests and the log; they outlive the agent */
-    struct backup_target *targets[BACKUP_LANES]; /* the host's; all NULL if the member has no destination */
+    struct backup_target *targets[BACKUP_LANES]; /* owned by the host; all NULL if there is no destination */
     struct backup_schedule schedule;
     struct backup_policy keep;
     struct age_recipients recipients;
@@ -63,22 +63,22 @@ struct backup_agent_stats {
     bool failing; /* a backup or its retention failed, and this member has not taken one since */
 
     uint64_t segments, archive_failures, gaps;
-    int64_t archived_s, archived_revision;   /* how far the archive reaches; time 0 = it cannot be written */
+    int64_t archived_s, archived_revision;   /* the end of the archive; archived_s is 0 while it fails */
     char archive_error[BACKUP_REASON_BYTES]; /* "" once archiving works again */
 };
 
 struct backup_agent;
 
 struct backup_agent *backup_agent_new(const struct backup_agent_config *config);
-/* Starts nothing new and aborts what is under way. Jobs that are out still come back. */
+/* Aborts the work in progress and starts no more. Jobs that were already posted still return. */
 void backup_agent_stop(struct backup_agent *agent);
-/* No job may be running. Those that are out never come back. */
+/* No job may be running. Posted jobs that have not returned must be discarded. */
 void backup_agent_free(struct backup_agent *agent);
 
 void backup_agent_turn(struct backup_agent *agent);
 /* After each turn of the core: notices a change of leader or lineage. Cheap. */
 void backup_agent_watch(struct backup_agent *agent);
-/* The WAL is held for the archive only while its disk has room. */
+/* Reports whether the WAL's disk has free space. Only then are WAL segments kept for the archive. */
 void backup_agent_set_room(struct backup_agent *agent, bool has_room);
 
 /* POST requests from other members. Returns the HTTP status; with 200, *response is in the arena. */
@@ -90,9 +90,9 @@ int backup_agent_serve(struct backup_agent *agent, bool is_order, struct bytes b
 /* --- a backup outside the schedule -------------------------------------------------------------------------------- */
 
 struct backup_now {
-    /* Once, never from inside backup_now_start. With a manifest; or with an error, and whether the backup had started. */
+    /* Called once, never inside backup_now_start: with a manifest, or with an error and whether it had started. */
     void (*done)(struct backup_now *now, const struct backup_manifest *manifest, const char *error, bool started);
-    bool queue; /* behind a backup that is in progress, instead of failing */
+    bool queue; /* wait for a backup that is in progress, instead of failing */
 
     /* private */
     struct backup_agent *agent;
@@ -100,24 +100,24 @@ struct backup_now {
     struct core_peer_call call;
     struct arena arena;
     uint64_t ask_ms, until_ms, busy_since_ms;
-    bool waiting, calling; /* for the leader's permit */
+    bool waiting, calling; /* it waits for a permit; a request to the leader is in flight */
 };
-/* Asks the leader for a permit, then takes the backup on this member. NULL, or why it cannot. */
+/* Asks the leader for a permit, then takes the backup on this member. Returns NULL, or why it cannot start. */
 const char *backup_now_start(struct backup_agent *agent, struct backup_now *now);
-/* `done` does not come. A backup that has started continues. */
+/* Prevents the call of `done`. A backup that has already started continues. */
 void backup_now_cancel(struct backup_now *now);
 
 /* --- verification ------------------------------------------------------------------------------------------------- */
 
-/* Verifies a backup of this cluster with its WAL segments, and records in its manifest what it finds about the snapshot.
- * If the archive after the newest backup is broken, the agent counts a gap and takes a full backup. */
+/* Verifies a backup of this cluster with its WAL segments, and records in its manifest what it finds about the
+ * snapshot. If the archive after the newest backup is broken, the agent counts a gap and takes a full backup. */
 struct backup_verification {
     char name[BACKUP_NAME_BYTES]; /* "" = the newest */
     /* job.error: 0, ERR_ABSENT (no such backup), ERR_CORRUPT_DATA, or the target's error. */
     void (*done)(struct backup_verification *verification);
     struct backup_job job;
     struct backup_manifest manifest; /* out */
-    size_t segments;                 /* out: verified */
+    size_t segments;                 /* out: how many WAL segments were verified */
 
     /* private */
     struct backup_agent *agent;
@@ -127,17 +127,17 @@ struct backup_verification {
 };
 void backup_verification_start(struct backup_agent *agent, struct backup_verification *verification);
 
-/* --- facts -------------------------------------------------------------------------------------------------------- */
+/* --- status ------------------------------------------------------------------------------------------------------- */
 
 void backup_agent_post(struct backup_agent *agent, enum backup_lane lane, struct backup_job *job);
 const struct backup_agent_stats *backup_agent_stats(const struct backup_agent *agent);
 int64_t backup_agent_running_since_s(const struct backup_agent *agent); /* 0 = this member is taking no backup */
 bool backup_agent_hangs(const struct backup_agent *agent);              /* the destination does not respond */
-int64_t backup_agent_last_slot_s(const struct backup_agent *agent);     /* that any member took; 0 = unknown */
-/* The member's lineage in a catalog or, until that has a backup, the one that an upgrade has continued. May be NULL. */
+int64_t backup_agent_last_slot_s(const struct backup_agent *agent);     /* the last slot with a backup; 0 = unknown */
+/* Finds the member's lineage in a catalog, or NULL. After an upgrade, its parent counts until it has a backup. */
 const struct backup_lineage *backup_agent_lineage_in(const struct backup_catalog *catalog,
                                                      const struct kv_lineage *lineage);
-/* For how long this member has had entries that it does not know to be in the archive. */
+/* For how long this member has had applied entries that it has not seen in the archive. */
 uint64_t backup_agent_archive_lag_ms(const struct backup_agent *agent);
 
 #endif

@@ -7,12 +7,12 @@
 struct backup_run;
 struct archiver;
 
-/* A look at the destination: when the lineage becomes known, and to see whether the members share the destination. */
+/* Lists the destination when the lineage becomes known, and to find out whether the members share it. */
 struct survey {
     struct backup_job job;
     bool out;
-    struct kv_lineage lineage; /* that it is about */
-    int64_t slot_s;            /* not 0: another member has taken this slot's backup */
+    struct kv_lineage lineage; /* this member's lineage when the listing started */
+    int64_t slot_s;            /* if not 0, look for the backup that another member took in this schedule slot */
     struct backup_catalog catalog;
 };
 
@@ -26,20 +26,20 @@ struct backup_agent {
     uint64_t seen_lineage, surveyed_lineage;
     enum { SHARING_UNKNOWN, SHARING_YES, SHARING_NO } sharing;
     int64_t last_slot_s, checked_slot_s;
-    bool wants_backup; /* outside the schedule; the archiver orders it */
+    bool wants_backup; /* an unscheduled backup is needed; the archiver requests it */
 
     /* orders.c */
     struct backup_coordinator lead;
-    struct list orders;              /* on their way to other members */
+    struct list orders;              /* sent to other members, and awaiting a response */
     struct list requests;            /* of backup_now.node: waiting for a permit */
-    uint64_t seen_term, seen_number; /* of the last order that came */
+    uint64_t seen_term, seen_number; /* of the last valid order received */
     int64_t missed_s;                /* the last slot that was reported as missed */
 
     /* run.c */
     struct backup_run *run;
     uint64_t finished;
     bool finished_well;
-    bool warned_of_kept; /* the destination does not let old backups go */
+    bool warned_of_kept; /* it was logged that the destination forbids deletions */
 
     struct archiver *archiver; /* NULL = the WAL is not archived */
 };
@@ -59,7 +59,7 @@ static inline bool agent_has_destination(const struct backup_agent *agent)
     return agent->stores[BACKUP_LANE_WRITE].target != NULL;
 }
 
-/* Something has changed outside a turn: asks the host for one. */
+/* Asks the host for a turn, after a change outside a turn. */
 static inline void agent_wake(const struct backup_agent *agent)
 {
     if (!atomic_load(&agent->stopping)) {
@@ -68,23 +68,23 @@ static inline void agent_wake(const struct backup_agent *agent)
 }
 
 /* common.c */
-void agent_failed(struct backup_agent *agent, const char *message, const char *error); /* logs and counts it */
+void agent_failed(struct backup_agent *agent, const char *message, const char *error); /* logs and counts a failure */
 void agent_report_retention(struct backup_agent *agent, const struct backup_job *job, size_t removed);
 void agent_slot_taken(struct backup_agent *agent, int64_t slot_s);
 
-/* Each *_turn does what is due and returns when it wants its next turn. */
+/* Each *_turn function does the work that is due, and returns the time of its next turn. */
 
 /* orders.c */
 uint64_t orders_turn(struct backup_agent *agent);
 void orders_stop(struct backup_agent *agent);
 
-/* run.c. `now` (may be NULL) is told how it ends. */
+/* run.c. `now`, unless it is NULL, gets the result. */
 void run_start(struct backup_agent *agent, uint64_t number, int64_t slot_s, struct backup_now *now);
 uint64_t run_turn(struct backup_run *run);
-void run_permit(struct backup_run *run, uint64_t number); /* the leader has asked about this run */
+void run_permit(struct backup_run *run, uint64_t number); /* the leader has renewed the permit */
 void run_report(const struct backup_run *run, struct backup_report *report);
 void run_forget(struct backup_run *run, const struct backup_now *now);
-int64_t run_since_s(const struct backup_run *run); /* 0 = it has ended, and only its lane is still busy */
+int64_t run_since_s(const struct backup_run *run); /* its start; 0 if it has finished, and only its lane is busy */
 bool run_hangs(const struct backup_run *run);
 void run_abort(struct backup_run *run, const char *why);
 void run_free(struct backup_run *run);

@@ -1,10 +1,11 @@
 /* Decides when a member archives its WAL (--backup-log). snapshot/backup/backup_archive.h does the writing.
  *
- * The leader writes one segment for each interval with writes. Every few intervals each member inspects the destination.
- * A follower takes over if the archive lacks what it had at its previous look: the leader cannot reach the destination,
- * or each member has its own directory. A gap in the archive is counted, and closed with a full backup.
+ * The leader writes one segment for each interval with writes. Every few intervals each member inspects the
+ * destination. A follower takes over if the archive lacks entries that the follower had at its previous inspection.
+ * That happens if the leader cannot reach the destination, or if each member has its own directory. A gap in the
+ * archive is counted, and closed with a full backup.
  *
- * Entries that the archive lacks stay in the member's WAL, up to --backup-log-hold and while the disk has room. */
+ * Entries that the archive lacks stay in the member's WAL, up to --backup-log-hold and while the disk has space. */
 #include "core/backup/agent_impl.h"
 
 #include "base/check.h"
@@ -17,33 +18,33 @@
 
 #define SECOND_MS 1000
 #define LOOK_INTERVALS 4
-enum { MOMENTS = 300 }; /* in one segment */
+enum { MOMENTS = 300 }; /* the most moments (time, index and revision) in one segment */
 
 struct archiver {
     struct backup_agent *agent;
     uint64_t interval_ms, due_ms, look_due_ms;
     bool has_room, led;
 
-    /* The lane's while the job is out. */
+    /* The lane owns these while the job runs. */
     struct backup_job job;
     struct backup_archive work;
     struct backup_moment moments[MOMENTS];
     size_t count;
 
     bool job_out;
-    uint64_t successes;      /* the agent's when the job was posted */
-    uint64_t had_index;      /* what this member had at its previous look */
-    enum backup_need needed; /* what that look found */
+    uint64_t successes;      /* the agent's count of backups when the job was posted */
+    uint64_t had_index;      /* the backend's committed index at the previous inspection */
+    enum backup_need needed; /* what that inspection found */
     uint64_t counted_gap;    /* work.gap_after + 1 of the last gap that was counted */
 
     struct backup_now backup;
     bool backing_up;
     uint64_t backup_after_ms;
 
-    uint64_t look_index; /* the stored index when the look began, for the job's thread */
+    uint64_t look_index; /* the backend's committed index, copied for the inspection job */
     uint64_t archived_index;
     uint64_t unwritten_index;         /* the first entry of the last segment that could not be written */
-    uint64_t lag_index, lag_since_ms; /* this member has had lag_index since then */
+    uint64_t lag_index, lag_since_ms; /* lag_index was already applied at lag_since_ms */
 };
 
 static struct raft_status raft_of(const struct archiver *a)
@@ -66,7 +67,7 @@ static void wait_for(struct archiver *a, uint64_t ms)
     a->due_ms = agent_now_ms(a->agent) + ms;
 }
 
-/* While the end of the archive is unknown, this holds the whole WAL. */
+/* Keeps the entries that are not archived yet in the WAL. While the end of the archive is unknown, that is all. */
 static void hold_wal(struct archiver *a)
 {
     const struct backup_agent_config *config = &a->agent->config;
@@ -96,7 +97,7 @@ uint64_t archiver_lag_ms(const struct archiver *a)
 
 /* --- moments ------------------------------------------------------------------------------------------------------ */
 
-/* The first moment from this second on. It is now if nothing was applied since, or if nothing is known of that time. */
+/* The first recorded moment at or after from_s, or the current state if there is none. */
 static struct backup_moment moment_from(struct kv *kv, int64_t from_s, int64_t now_s)
 {
     struct moment m = {0};
@@ -107,7 +108,7 @@ static struct backup_moment moment_from(struct kv *kv, int64_t from_s, int64_t n
                  : (struct backup_moment){.time_s = now_s, .index = kv_applied_index(kv), .revision = kv_revision(kv)};
 }
 
-/* The position of log and store at each second since the end of the archive, as far as the store has it durably. */
+/* Collects the index and revision for each second since the end of the archive, up to the backend's last commit. */
 static void find_moments(struct archiver *a)
 {
     struct kv *kv = core_kv(a->agent->config.core);
@@ -142,7 +143,7 @@ static void order_backup(struct archiver *a)
     }
 }
 
-/* Nothing remembers the need: the next look finds it again if the backup fails. */
+/* Requests the full backup that the archive needs. If the backup fails, the next inspection finds the need again. */
 static void request_needed_backup(struct archiver *a)
 {
     struct backup_agent *agent = a->agent;
@@ -185,7 +186,7 @@ static void post(struct archiver *a, int (*run)(struct backup_job *job), void (*
     backup_agent_post(a->agent, BACKUP_LANE_ARCHIVE, &a->job);
 }
 
-/* A job has come back. False if it failed, or if its result no longer matters. */
+/* Handles a finished job. Returns false if it failed, or if its result no longer matters. */
 static bool finish_job(struct archiver *a)
 {
     struct backup_agent_stats *stats = &a->agent->stats;
@@ -195,7 +196,7 @@ static bool finish_job(struct archiver *a)
         return false;
     }
     if (a->job.error != 0) {
-        if (stats->archive_failures == 0 || stats->archived_s != 0) { /* once, until it works again */
+        if (stats->archive_failures == 0 || stats->archived_s != 0) { /* log only the first failure in a row */
             log_error("cannot archive the WAL", log_str("error", a->job.reason));
         }
         snprintf(stats->archive_error, sizeof stats->archive_error, "%s", a->job.reason);
@@ -227,7 +228,7 @@ static void write_segment(struct archiver *a)
         a->work.need = BACKUP_NEED_NONE;
         post(a, write_job, written);
     } else if (a->count == 0) {
-        wait_for(a, SECOND_MS); /* the store is a little behind */
+        wait_for(a, SECOND_MS); /* the backend has not committed the entries yet */
     }
 }
 
@@ -253,9 +254,9 @@ static void act_on_inspection(struct archiver *a)
 {
     struct raft_status status = raft_of(a);
     bool leads = status.role == RAFT_LEADER, behind = a->work.last.index < a->had_index;
-    /* A leader has every committed entry. The backup that this orders finds out for certain. */
+    /* A leader has every committed entry, so a longer archive suggests a diverged copy. The backup verifies that. */
     enum backup_need need = leads && a->work.last.index > status.last_index ? BACKUP_NEED_DIVERGED : a->work.need;
-    /* A listing is not atomic, and a follower leaves the first try to the leader: both call for a second look. */
+    /* A listing is not atomic, so act only if two inspections agree. The leader starts the first backup at once. */
     bool certain = need == a->needed || (leads && need == BACKUP_NEED_FIRST);
     a->needed = need;
     a->had_index = stored_index(a);
@@ -315,7 +316,7 @@ static void start_job(struct archiver *a)
 
 uint64_t archiver_turn(struct archiver *a)
 {
-    /* Until the member is ready, its store may still hold the lineage from before --force-new-cluster. */
+    /* Until the member is ready, its backend may still hold the lineage from before --force-new-cluster. */
     bool ready = core_ready(a->agent->config.core);
     track_lag(a);
     if (ready && a->agent->wants_backup) {
@@ -335,7 +336,7 @@ struct archiver *archiver_new(struct backup_agent *agent)
     struct archiver *a = mem_zalloc(sizeof *a);
     uint64_t interval_ms = agent->config.archive_interval_ms;
     a->agent = agent;
-    /* The writes of the current second go into the next segment. */
+    /* A segment omits the writes of the current second, so the interval is a second shorter. */
     a->interval_ms = interval_ms > 2 * SECOND_MS ? interval_ms - SECOND_MS : interval_ms;
     archiver_set_room(a, true);
     wait_for(a, SECOND_MS);

@@ -5,7 +5,7 @@
 
 enum { MOMENTS = 100 };
 
-/* The revisions at about a hundred times within the snapshot's own history. */
+/* Records the revision at about a hundred points in time within the snapshot's uncompacted history. */
 static void add_moments(struct backup_manifest *manifest, struct kv *kv, const struct core_view *view)
 {
     int64_t least = view->compact_revision > 0 ? view->compact_revision : 1;

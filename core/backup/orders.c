@@ -12,10 +12,10 @@
 #define BODY_MAX 1024
 #define REQUEST_MS 45000 /* how long a request waits for a leader that can decide */
 #define REQUEST_AGAIN_MS 250
-#define BUSY_MS 2000 /* the leader learns a little late that a backup is over */
+#define BUSY_MS 2000 /* how long to retry while another backup runs; the leader learns of its end late */
 #define LEAST_WAIT_MS 20
 
-/* An order on its way. */
+/* An order that awaits its response. */
 struct sent_order {
     struct list node;
     struct backup_agent *agent;
@@ -45,7 +45,7 @@ static const void *response_of(const struct core_peer_call *call, const Protobuf
     return call->error == 0 && call->status == 200 ? pb_unpack(type, call->response, arena, NULL) : NULL;
 }
 
-/* --- obeying ------------------------------------------------------------------------------------------------------ */
+/* --- following orders --------------------------------------------------------------------------------------------- */
 
 /* NULL, or why this member cannot start a backup now. */
 static const char *why_unable(const struct backup_agent *agent)
@@ -82,8 +82,8 @@ static struct backup_report report_of(const struct backup_agent *agent)
     return report;
 }
 
-/* True if the order comes from the leader of this member's term, and after all earlier orders. An order from a later term
- * is refused until Raft confirms that term: if it were remembered, one wrong order would block all real ones. */
+/* True if the order comes from the leader of this member's term, and after all earlier orders. An order from a later
+ * term is refused until Raft confirms that term: if it were remembered, one wrong order would block all real ones. */
 static bool is_valid(struct backup_agent *agent, const struct backup_order *order, uint64_t from)
 {
     struct raft_status status = core_raft_status(agent->config.core);
@@ -258,7 +258,7 @@ static uint64_t lead_deadline(const struct backup_agent *agent)
     if (wait_ms == UINT64_MAX) {
         return UINT64_MAX;
     }
-    wait_ms -= wait_ms >= 1000 ? (uint64_t)(wall_ms % 1000) : 0; /* it counts from the start of this second */
+    wait_ms -= wait_ms >= 1000 ? (uint64_t)(wall_ms % 1000) : 0; /* the wait is relative to the start of this second */
     return agent_now_ms(agent) + (wait_ms < LEAST_WAIT_MS ? LEAST_WAIT_MS : wait_ms);
 }
 

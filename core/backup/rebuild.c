@@ -12,12 +12,12 @@
 enum { AIM_REACHED = 1 };
 
 struct replaying {
-    struct backup_chain chain; /* first */
+    struct backup_chain chain; /* must be first: callbacks cast it to this struct */
     struct backup_rebuild *rebuild;
     struct replay *replay;
     uint64_t until;                       /* the last entry to apply, once that is known */
     const struct backup_content *content; /* of the current segment */
-    size_t moment;                        /* its first moment that has not been passed */
+    size_t moment;                        /* index of its first moment that has not been passed */
     int backend_error;
     bool other_history;
 };
@@ -35,7 +35,8 @@ static void take_content(struct backup_chain *chain, const struct backup_content
     }
 }
 
-/* A moment says which revision the cluster had after an entry. Segments of older releases have no other proof. */
+/* Checks the revision against the segment's moments, which record the cluster's revision after an entry. For segments
+ * of older releases, this is the only proof that they belong to the same history. */
 static void follow_moments(struct replaying *r, uint64_t index)
 {
     while (r->moment < r->content->count && r->content->moments[r->moment].index < index) {

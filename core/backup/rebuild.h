@@ -1,5 +1,5 @@
-/* The last step of a point-in-time restore: the WAL segments of a plan are applied to a store that holds the plan's
- * backup, by the code that members apply entries with. One thread, which waits for the destination. */
+/* The last step of a point-in-time restore: applies a plan's WAL segments to a backend that holds the plan's backup,
+ * with the same apply code as a member. Single-threaded; calls block on the destination. */
 #ifndef CORE_BACKUP_REBUILD_H
 #define CORE_BACKUP_REBUILD_H
 
@@ -18,8 +18,8 @@ struct backup_rebuild {
     const char *warning; /* with plan->allow_incomplete: why it stopped early; or NULL */
 };
 
-/* NULL, or what is wrong, in the arena. A plan without segments needs no backend. Also call it for such a plan: it says
- * which point the plan reaches, and checks that. */
+/* Returns NULL, or an error text in the arena. Call it for a plan without segments too, which needs no backend: it
+ * still computes and checks the point that the plan reaches. */
 const char *backup_rebuild(struct backup_rebuild *rebuild, struct backend *backend, struct arena *arena);
 
 #endif

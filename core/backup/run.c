@@ -1,8 +1,8 @@
-/* One backup, from the order to retention. The phases are listed below.
+/* Runs one backup, from the order to retention. The phases are listed below.
  *
- * The barrier makes a backup fresh: it has everything that was committed when it was ordered. It also shows whether the
- * destination's files are of this cluster. They were listed before the barrier, so this member must have all their entries
- * by then. If it does not, a copy of its data directory has written them, and the cluster starts a new lineage. */
+ * The barrier ensures that the backup has everything that was committed when it was ordered. It also shows whether this
+ * cluster wrote the destination's files: they were listed before the barrier, so this member must then have all their
+ * entries. If not, a copy of the cluster wrote them, and the cluster starts a new lineage. */
 #include "core/backup/agent_impl.h"
 
 #include "base/canary.h"
@@ -16,18 +16,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PIECE_BLOBS 8 /* no client waits for a backup, so each job of the worker is short */
+#define PIECE_BLOBS 8 /* per chunk; small, so that a backup never occupies the worker for long */
 #define TICK_MS 500
-#define HANG_MS 30000          /* for a write, a sync, a rename; and for a new lineage */
-#define VERIFY_HANG_MS 3600000 /* for reading it all back */
+#define HANG_MS 30000          /* the timeout for a write, a sync or a rename, and for a new lineage */
+#define VERIFY_HANG_MS 3600000 /* the timeout for reading the backup back */
 
 enum phase {
-    PHASE_SURVEY,  /* the lane reads what the destination has of this lineage */
-    PHASE_BARRIER, /* the member catches up with the cluster, then the lane compares the histories */
-    PHASE_FORK,    /* they differ: wait for a new lineage, then start over */
-    PHASE_COPY,    /* the core's worker makes pieces of a snapshot, and the lane writes them */
+    PHASE_SURVEY,  /* list this lineage's files in the destination */
+    PHASE_BARRIER, /* catch up with the cluster, then compare the WAL with those files */
+    PHASE_FORK,    /* the histories differ: wait for a new lineage, then start over */
+    PHASE_COPY,    /* the core's worker produces snapshot chunks, and the lane writes them */
     PHASE_VERIFY,  /* the snapshot is synced and read back */
-    PHASE_PERMIT,  /* wait for the leader's next question */
+    PHASE_PERMIT,  /* wait for the leader to renew the permit */
     PHASE_COMMIT,  /* the snapshot gets its name and its manifest */
     PHASE_RETAIN,  /* old backups are removed */
     PHASE_CLEAN,   /* after a failure, what was written is removed */
@@ -42,12 +42,12 @@ struct backup_run {
     bool ended; /* success or failure has been reported */
     uint64_t started_ms, permit_until_ms;
 
-    /* The lane's while a job is out. */
+    /* The lane owns these while a job runs. */
     struct backup_job job;
     struct backup_writer writer;
     struct snapshot_chunk piece;
-    bool slot_taken;    /* by a member that died before it could report that */
-    uint64_t end_index; /* of the lineage in the destination */
+    bool slot_taken;    /* the slot's backup exists; its member died before reporting it */
+    uint64_t end_index; /* the last index that the destination has for this lineage */
     struct backup_tips tips;
     uint64_t applied_index; /* a new leader may replace later entries, so the tips are compared only up to here */
     bool diverged;
@@ -55,13 +55,13 @@ struct backup_run {
 
     bool job_out;
     uint64_t job_since_ms;
-    unsigned moved; /* the target's counter, as last seen */
+    unsigned moved; /* the target's progress counter, as last seen */
     atomic_bool cancel;
 
     struct core_request barrier;
     struct snapshot_stream feed;
-    bool feeding, closing; /* the feed is not closed yet; it is about to be */
-    bool writable;         /* the target is ready for the first piece */
+    bool feeding, closing; /* the snapshot stream is open; its close was requested */
+    bool writable;         /* the writer is ready for the first chunk */
 };
 
 static struct backup_target *target_of(const struct backup_run *run)
@@ -192,7 +192,7 @@ static int clean_job(struct backup_job *job)
     return 0;
 }
 
-/* --- the end ------------------------------------------------------------------------------------------------------ */
+/* --- finishing ---------------------------------------------------------------------------------------------------- */
 
 void run_free(struct backup_run *run)
 {
@@ -237,7 +237,7 @@ static void cleaned(struct backup_job *job)
     free_if_unused(of_job(job));
 }
 
-/* Leaves a job out, so the run stays allocated until that comes back. */
+/* Removes the partial backup, or first interrupts the running job. Either way, a job keeps the run allocated. */
 static void clean(struct backup_run *run)
 {
     atomic_store(&target_of(run)->stop, run->job_out);
@@ -262,7 +262,7 @@ static void fail(struct backup_run *run, const char *why)
     agent_wake(run->agent);
 }
 
-/* A job has come back. False if the backup does not continue. */
+/* Handles a finished job. Returns false if the backup does not continue. */
 static bool finish_job(struct backup_run *run)
 {
     run->job_out = false;
@@ -505,7 +505,7 @@ void run_start(struct backup_agent *agent, uint64_t number, int64_t slot_s, stru
     start_survey(run);
 }
 
-/* --- from outside ------------------------------------------------------------------------------------------------- */
+/* --- calls from the agent ----------------------------------------------------------------------------------------- */
 
 void run_permit(struct backup_run *run, uint64_t number)
 {
@@ -521,7 +521,7 @@ void run_permit(struct backup_run *run, uint64_t number)
     }
 }
 
-/* A distant destination takes a piece little by little. The view of the store stays open as long as it does. */
+/* A slow destination takes long for one chunk. While it makes progress, neither the job nor the view times out. */
 static void note_progress(struct backup_run *run)
 {
     unsigned moved = atomic_load(&target_of(run)->moved);
@@ -550,7 +550,7 @@ uint64_t run_turn(struct backup_run *run)
     note_progress(run);
     if (run->phase == PHASE_RETAIN) {
         if (is_overdue(run)) {
-            report_end(run, NULL); /* the backup is there; only the old ones still are too */
+            report_end(run, NULL); /* the backup succeeded; only the removal of old ones hangs */
         }
     } else if (run->phase == PHASE_FORK &&
                core_lineage(run->agent->config.core)->id != run->writer.manifest.lineage.id) {

@@ -18,12 +18,12 @@ static const struct backup_manifest *find_backup(const struct backup_verificatio
     return backup != NULL && backup->cluster_id == v->cluster_id ? backup : NULL;
 }
 
-/* Retention and restores go by the manifest. If it cannot be written, the caller still gets the result. */
+/* Saves a changed result in the manifest, which retention and restores rely on. A failure to write it is ignored. */
 static void record(struct backup_store *store, struct backup_manifest *manifest, const struct backup_verified *found)
 {
     bool was_good = backup_manifest_is_good(manifest);
     if ((found->snapshot_good && !was_good) || (found->snapshot_corrupt && was_good)) {
-        struct backup_store other = *store; /* keeps the reason */
+        struct backup_store other = *store; /* a copy, so that store->reason is not overwritten */
         snprintf(manifest->damage, sizeof manifest->damage, "%s", found->damage);
         (void)backup_store_put_manifest(&other, manifest);
     }

@@ -1,4 +1,4 @@
-/* Builds the view of a cluster, and answers questions about it. */
+/* Builds the view of a cluster, and provides queries on it. */
 #include "core/health/cluster_view.h"
 
 #include "base/text/escape.h"
@@ -196,7 +196,7 @@ struct cluster_view view_of(struct arena *arena, const struct diagnosis_member *
     return view;
 }
 
-/* --- sets and texts ----------------------------------------------------------------------------------------------- */
+/* --- sets and formatting ------------------------------------------------------------------------------------------ */
 
 struct member_set view_select(const struct cluster_view *view, member_test *test)
 {

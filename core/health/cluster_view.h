@@ -11,7 +11,7 @@
 
 enum presence {
     PRESENCE_RESPONDING,
-    PRESENCE_REFUSED,    /* it runs, but it and a peer refuse each other */
+    PRESENCE_REFUSED,    /* it is running, but it and a peer refuse each other's connections */
     PRESENCE_RUNNING,    /* it did not respond, but a peer is connected to it or it began a handshake with the caller */
     PRESENCE_RESTARTING, /* it announced a clean stop less than five minutes ago */
     PRESENCE_DOWN,
@@ -65,11 +65,11 @@ bool member_has_slow_disk(const struct cluster_view *view, const struct member_v
 bool voter_has_slow_disk(const struct cluster_view *view, const struct member_view *member);
 const Kedgepb__Flood *view_busiest(const struct cluster_view *view); /* NULL if nothing is written */
 
-struct member_set view_select(const struct cluster_view *view, member_test *test); /* NULL selects nobody */
+struct member_set view_select(const struct cluster_view *view, member_test *test); /* a NULL test gives an empty set */
 struct member_set view_only(const struct cluster_view *view, struct member_view *member);
 void member_set_add(struct member_set *set, struct member_view *member); /* unless it is in the set */
 
-/* Texts for sentences. Whatever a member reports must be escaped, because it reaches terminals. */
+/* Formatting for findings. Any text that a member reports must be escaped, because it reaches terminals. */
 const char *view_names(const struct cluster_view *view, struct member_set set); /* "a, b and c" */
 const char *view_escape(const struct cluster_view *view, const char *text);
 const char *view_prefix(const struct cluster_view *view, const Kedgepb__Flood *flood, const char *if_hidden);

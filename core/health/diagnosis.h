@@ -50,8 +50,8 @@ struct gate_entry {
 /* Open if the voters other than `id` form a quorum that has caught up, can write and is connected, and that has stored
  * and applied the entry.
  *
- * Only a new entry shows that a member accepts entries now. So the caller asks with a zeroed entry first. If that opens the
- * gate, it takes gate_next_index, proposes an entry that changes nothing, and asks again with new health stats. */
+ * Only a new entry shows that a member accepts entries now. So the caller asks with a zeroed entry first. If that opens
+ * the gate, it takes gate_next_index, proposes an entry that changes nothing, and asks again with new health stats. */
 struct gate gate_safe_to_stop(struct arena *arena, const struct diagnosis_member *members, size_t count, uint64_t id,
                               struct gate_entry entry);
 uint64_t gate_next_index(const struct diagnosis_member *members, size_t count);

@@ -48,8 +48,8 @@ struct gate gate_ready(struct arena *arena, const struct diagnosis_member *membe
     return (struct gate){.open = true, .reason = "Every member answers and has caught up."};
 }
 
-/* kedge applies a committed entry before its own sync. An older release does not report what is durable, but a sync that
- * has been waiting for about as long as the entry exists may be that entry's. */
+/* kedge applies a committed entry before its own sync. An older release does not report its durable index. There, a
+ * sync that has been waiting for much of the entry's age may be the one for that entry. */
 static bool has_stored(const Kedgepb__Vitals *vitals, struct gate_entry entry)
 {
     bool synced = vitals->durable != 0 ? vitals->durable >= entry.index

@@ -46,7 +46,7 @@ struct growth_forecast growth_forecast(const struct growth *growth, uint64_t quo
     uint64_t first = complete - PERIODS * period, smallest = UINT64_MAX;
     uint64_t extra = least(complete, GROWTH_HOURS) % PERIODS;
     struct growth_range last = range_of(growth, first, period);
-    last.high = range_of(growth, first - extra, period + extra).high; /* the only known peak may be in those hours */
+    last.high = range_of(growth, first - extra, period + extra).high; /* includes older peaks */
     for (uint64_t i = 1; i < PERIODS; i++) {
         const struct growth_range next = range_of(growth, first + i * period, period);
         smallest = least(smallest, least(rise(last.low, next.low), rise(last.high, next.high)));

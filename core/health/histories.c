@@ -68,7 +68,7 @@ static bool is_older(const struct history_side *a, const struct history_side *b)
 struct histories histories_of(struct arena *arena, const Kedgepb__History *const *descriptions, size_t count)
 {
     struct histories out = {.sides = arena_alloc(arena, (count + 1) * sizeof *out.sides)};
-    /* Members that know their history come first, so that one that does not cannot join two sides into one. */
+    /* Members with a history ID come first, so that a member without one cannot merge two sides. */
     for (size_t i = 0; i < 2 * count; i++) {
         if ((descriptions[i % count]->id != 0) == (i < count)) {
             add(arena, &out, descriptions[i % count], count);
@@ -121,7 +121,7 @@ static const char *origin(struct arena *arena, const Kedgepb__History *history)
     return history->start == 0 ? verb : arena_printf(arena, "%s at %s", verb, human_time(arena, history->start));
 }
 
-/* A member without a leader has not applied the end of its log. */
+/* A member without a leader has not applied the end of its log, so its key count is a lower bound. */
 static const char *describe_side(struct arena *arena, const struct history_side *side, size_t number)
 {
     const Kedgepb__History *newest = side->members[0];
@@ -150,7 +150,7 @@ const char *histories_describe(struct arena *arena, struct histories histories)
 struct choice {
     struct arena *arena;
     const struct history_side *kept;
-    const Kedgepb__History **others; /* the members of the other sides, and then those of this one but its first */
+    const Kedgepb__History **others; /* the members of the other sides, and then the kept side's without its first */
     size_t foreign_count, count;
 };
 
@@ -174,7 +174,7 @@ static struct choice choose(struct arena *arena, struct histories histories, con
     return choice;
 }
 
-/* The text comes from another member, and the operator pastes it into a shell. */
+/* Quotes the text for a shell. It comes from another member, and the operator pastes it into a command. */
 static const char *word(struct arena *arena, const char *text)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.,:/@%+=";
@@ -240,7 +240,7 @@ static const char *steps_without_quorum(const struct choice *choice)
     return text;
 }
 
-/* A restore and a forced cluster are an operator's doing. A second bootstrap is nearly always an accident. */
+/* An operator starts a restore or a forced cluster on purpose. A second bootstrap is nearly always an accident. */
 static bool is_second_bootstrap(struct histories histories, size_t i)
 {
     const Kedgepb__History *first = histories.sides[0].members[0], *history = histories.sides[i].members[0];

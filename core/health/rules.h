@@ -14,12 +14,12 @@ struct report_entry;
 
 struct report {
     struct cluster_view *view;
-    bool slow_disks_reported; /* as the cause of another finding */
+    bool slow_disks_reported; /* another finding names slow disks as its cause */
 
     /* private */
     struct report_entry *findings, *notes;
-    const char *transition; /* the first one; NULL = none */
-    const char *remarks;    /* what follows "Healthy" */
+    const char *transition; /* the first transition; NULL = none */
+    const char *remarks;    /* the clauses that follow "Healthy" */
 };
 
 /* The finding has the usual severity of its kind, which the caller may raise. */
@@ -34,7 +34,7 @@ struct diagnosis report_summarize(const struct report *report);
 bool report_has(const struct report *report, enum finding_kind kind);
 void mark_explained(struct member_set members);
 
-/* In the order in which they run, since a rule may look at the findings of earlier ones. */
+/* The rules, in the order in which they run. A rule may use the findings of earlier ones. */
 void check_files(struct report *report);
 void check_histories(struct report *report);
 void check_certificates(struct report *report);

@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 
-#define OLD_BACKUP_S 100000        /* a day and a margin: worth a note */
+#define OLD_BACKUP_S 100000        /* a day plus a margin; an older backup gets a note */
 #define STALE_BACKUP_S (2 * DAY_S) /* a backup problem is critical from this age of the last good backup */
 #define ARCHIVE_MARGIN_MS 60000
 #define ARCHIVE_INTERVALS 3
@@ -13,8 +13,8 @@
 struct merged_backups {
     int64_t last_success, overdue_since;
     struct member_set without_destination;
-    struct member_view *failed;   /* whose failure is the newest, unless a backup succeeded since */
-    struct member_view *archiver; /* whose last attempt to archive failed */
+    struct member_view *failed;   /* the member with the newest failure, unless a backup succeeded since */
+    struct member_view *archiver; /* a member whose last attempt to archive failed */
     const Kedgepb__Backups *least_lag;
     const Kedgepb__StoredBackup *damaged; /* the newest one */
 };
@@ -79,7 +79,7 @@ static struct merged_backups merge(const struct cluster_view *view)
     return all;
 }
 
-/* Reports why no backup is taken. NULL: backups work. */
+/* Reports why backups are not being taken. Returns NULL if they work. */
 static Kedgepb__Finding *check_schedule(struct report *report, const struct merged_backups *all)
 {
     const struct cluster_view *view = report->view;

@@ -6,7 +6,7 @@
 #define EXPIRING_S (30 * DAY_S)
 #define CHAIN_MAX 8
 
-/* FINDING_KIND_COUNT: its dates are fine. */
+/* Returns FINDING_KIND_COUNT if the certificate's dates are fine. */
 static enum finding_kind date_problem(const Kedgepb__Certificate *certificate, int64_t now_s)
 {
     return now_s > certificate->not_after                ? FINDING_CERTIFICATE_EXPIRED
@@ -43,7 +43,7 @@ static bool is_in_own_chain(const Kedgepb__Vitals *vitals, const Kedgepb__Certif
     return false;
 }
 
-/* During a rotation, a bundle holds the old CA beside the new one. The dates of the unused one do not matter. */
+/* During a rotation, a bundle holds both the old and the new CA. The dates of the unused one do not matter. */
 static bool is_superseded(const Kedgepb__Vitals *vitals, const Kedgepb__Certificate *ca, int64_t now_s)
 {
     bool needed = ca->position != KEDGEPB__CERTIFICATE__POSITION__CA || is_in_own_chain(vitals, ca);

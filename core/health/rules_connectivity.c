@@ -7,7 +7,7 @@
 #define CHECK_NETWORK "check the network between their peer URLs: kedgectl member list"
 
 struct link_problem {
-    Kedgepb__Link__Cause cause; /* UNKNOWN stands for every cause that is no refusal */
+    Kedgepb__Link__Cause cause; /* UNKNOWN stands for every cause other than a refusal */
     enum finding_kind kind;
     const char *reason, *next;
 };
@@ -71,7 +71,7 @@ static bool is_restarting(const struct cluster_view *view, const struct member_v
     return member->presence == PRESENCE_RESTARTING && !member->explained;
 }
 
-/* A member may well run unless its port is closed. NULL: nothing suggests that it does. */
+/* Advice for absent members that may be running, because their port is not simply closed. NULL if there is none. */
 static const char *network_advice(const struct cluster_view *view, struct member_set absent)
 {
     for (size_t i = 0; i < absent.count; i++) {
@@ -308,7 +308,7 @@ static void report_no_leader(struct report *report, struct member_set members, c
     report_finding(report, FINDING_NO_LEADER, members, view_printf(view, "No leader%s: %s", since, cause), next);
 }
 
-/* Several broken connections cost the quorum together, so they form one finding. */
+/* Several broken connections together prevent a quorum, so they form one finding. */
 static void report_outages_without_leader(struct report *report, struct broken_links *broken, struct outage outage)
 {
     const struct cluster_view *view = report->view;
@@ -354,7 +354,7 @@ static void explain_no_leader(struct report *report, struct broken_links *broken
     }
 }
 
-/* Members name their leader for an election timeout after the quorum is gone. Only reported links can prove that. */
+/* Members report a leader for an election timeout after its quorum is gone. Only their links prove the loss. */
 static bool leader_lost_quorum(const struct cluster_view *view)
 {
     const struct member_view *leader = view_member(view, view->leader);

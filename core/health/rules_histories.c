@@ -17,7 +17,7 @@ static bool has_conflict(const struct cluster_view *view)
     return false;
 }
 
-/* What members say of themselves is newer than what others report about them, so it comes first. */
+/* A member's own description is newer than what others report about it, so it comes first. */
 static struct histories collect(const struct cluster_view *view)
 {
     size_t count = 0, capacity = view->count;

@@ -6,14 +6,14 @@
 #define SLOW_WRITE_MS 300         /* on average */
 #define SLOW_WRITE_ON_DISK_MS 100 /* if a quorum needs a slow disk */
 #define FLOOD_WRITES_PER_S 1000
-#define ELECTED_MS 15000   /* by then, an election has left the ten-second average */
+#define ELECTED_MS 15000   /* after this time, an election no longer affects the ten-second average */
 #define FAR_BEHIND 5000    /* entries; etcd refuses writes at that point */
 #define CATCH_UP_MS 300000 /* after its start, a member may lag for this long */
 #define MANY_ELECTIONS 4   /* in ten minutes */
 
 #define CHECK_DISK "check this disk with iostat -x, and look for other processes that write to it"
 
-/* "disk of b takes 410 ms to sync (normally 2 ms)" */
+/* For example: "disk of b takes 410 ms to sync (normally 2 ms)" */
 static const char *describe_disk(const struct cluster_view *view, const struct member_view *member)
 {
     const Kedgepb__Pace *syncs = member->vitals->syncs;

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #define NEAR_QUOTA_PERCENT 80
-#define AT_QUOTA_PERCENT 90  /* the next request may be refused */
-#define FLOOD_KEYS_PER_S 100 /* fewer new keys are no flood */
+#define AT_QUOTA_PERCENT 90  /* from here on, the next write may be refused */
+#define FLOOD_KEYS_PER_S 100 /* the minimum rate of new keys that counts as a flood */
 #define FLOOD_FULL_S 3600
 #define HISTORY_FULL_S 600 /* shorter, because the next compaction frees overwritten values */
 #define GROWTH_FULL_S (3 * DAY_S)
@@ -145,7 +145,7 @@ static struct member_set differing_from(const struct cluster_view *view, const s
     return members;
 }
 
-/* Both sides of a difference may report it. A member that a majority backs knows most. */
+/* Both sides of a difference may report it. Prefer the report of a member that a majority agrees with. */
 static void check_differences(struct report *report)
 {
     const struct cluster_view *view = report->view;

@@ -12,14 +12,14 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define RECENT_S 10  /* what "now" is */
-#define BEFORE_S 30  /* what was before that is taken for normal */
-#define GROWTH_S 120 /* how fast the store grows is seen over this time, */
+#define RECENT_S 10  /* the window for current rates and averages */
+#define BEFORE_S 30  /* samples older than this define what is normal */
+#define GROWTH_S 120 /* the window for the database's growth rate */
 #define GROWTH_LEAST_S 60
 #define RESTART_MS 300000 /* how long a member may take to return from a clean stop */
 #define STOP_MS 10000     /* how long it may stay connected after it announced the stop */
 
-/* --- seconds ------------------------------------------------------------------------------------------------------ */
+/* --- samples ------------------------------------------------------------------------------------------------------ */
 
 static struct vitals_second take_sample(const struct vitals *v)
 {
@@ -43,14 +43,14 @@ static uint64_t sample_count(const struct vitals *v)
     return v->count < VITALS_SECONDS ? v->count : VITALS_SECONDS;
 }
 
-/* The one that ended so many seconds before the last, or the oldest. NULL: there is none. */
+/* The sample from `seconds` before the newest one, or else the oldest sample. NULL if there is none. */
 static const struct vitals_second *sample_before(const struct vitals *v, uint64_t seconds)
 {
     uint64_t back = seconds < sample_count(v) ? seconds : sample_count(v) - 1;
     return v->count == 0 ? NULL : &v->seconds[(v->count - 1 - back) % VITALS_SECONDS];
 }
 
-/* In milliseconds. */
+/* The mean latency between two samples, in milliseconds. */
 static double mean(const struct core_pace *from, const struct core_pace *to)
 {
     return to->count == from->count ? 0 : (double)(to->ns - from->ns) / 1e6 / (double)(to->count - from->count);
@@ -106,7 +106,7 @@ static bool is_restarting(const struct vitals *v, uint64_t id)
     return false;
 }
 
-/* Otherwise a crash soon after a restart would look planned too. */
+/* Without this, a crash soon after a planned restart would look planned too. */
 static void forget_finished_restarts(struct vitals *v)
 {
     for (size_t i = 0; i < VITALS_STOPS; i++) {
@@ -197,7 +197,7 @@ static void notice_work(struct vitals *v, const struct core_stats *stats)
     v->told.copies = stats->defragments_total;
 }
 
-/* --- a second is over --------------------------------------------------------------------------------------------- */
+/* --- taking a sample ---------------------------------------------------------------------------------------------- */
 
 static void find_busiest(struct vitals *v)
 {
@@ -229,7 +229,7 @@ void vitals_second(struct vitals *v)
     }
 }
 
-/* --- telling ------------------------------------------------------------------------------------------------------ */
+/* --- reporting ---------------------------------------------------------------------------------------------------- */
 
 static Kedgepb__Pace *report_pace(const struct vitals *v, struct arena *arena, size_t field,
                                   const struct core_pace *last)
@@ -431,7 +431,7 @@ Kedgepb__Vitals *vitals_tell(const struct vitals *v, struct arena *arena)
     return out;
 }
 
-/* Object stores put account and bucket names into their errors. */
+/* Errors from object storage include account and bucket names. */
 static char *without_details(char *error)
 {
     return *error == '\0' ? error : (char *)(uintptr_t) "see the member's log";

@@ -9,7 +9,7 @@
 #include "core/health/growth.h"
 #include "core/health/vitals.pb-c.h"
 
-/* A message of kedgepb's with all its fields as they are by default: vitals_new(arena, MemberOverview, member_overview). */
+/* Allocates a kedgepb message with default values, as in vitals_new(arena, MemberOverview, member_overview). */
 #define vitals_new(arena, Type, init)                                                                                  \
     ({                                                                                                                 \
         Kedgepb__##Type *message_ = arena_alloc(arena, sizeof *message_);                                              \
@@ -19,7 +19,7 @@
 
 enum { VITALS_SECONDS = 600, VITALS_EVENTS = 50, VITALS_STOPS = 16 };
 
-/* Sums since the start, as they were at the end of a second. */
+/* The counters and gauges at the end of one second. The counters are totals since the start. */
 struct vitals_second {
     struct core_pace writes, syncs;
     uint64_t applied, keys, size, leader, leader_changes, leader_transfers;
@@ -32,28 +32,28 @@ struct vitals_event {
 
 /* The host's knowledge of the member's files. */
 struct vitals_integrity {
-    /* Texts are valid until the next turn. */
+    /* The strings in the result are valid until the next turn. */
     Kedgepb__Integrity *(*report)(struct vitals_integrity *self, struct arena *arena);
     void (*start_scrub)(struct vitals_integrity *self);
 };
 
 /* Adds what only the host knows: certificates, backups, the causes of failed links and the cluster's name. */
 struct vitals_host {
-    /* Called last, so `vitals` already has its links. Texts lie in the arena, or are valid until the next turn. */
+    /* Called last, so `vitals` already has its links. Strings are in the arena, or valid until the next turn. */
     void (*complete)(struct vitals_host *self, Kedgepb__Vitals *vitals, struct arena *arena);
 };
 
 struct vitals {
-    struct core *core; /* these three are the owner's to set */
+    struct core *core; /* the owner sets the fields above "private" */
     const struct core_env *env;
     const char *program;                /* "kedge 0.1.0" */
-    const int64_t *last_backup_s;       /* since 1970, 0 = there is none yet; NULL = there are none to be */
+    const int64_t *last_backup_s;       /* Unix time, or 0 if there is none yet; NULL = backups are off */
     struct vitals_integrity *integrity; /* NULL = unknown */
     struct vitals_host *host;           /* NULL = none */
 
     /* private */
     struct vitals_second seconds[VITALS_SECONDS]; /* a ring */
-    uint64_t count;                               /* ever */
+    uint64_t count;                               /* samples taken since the start */
     struct vitals_event events[VITALS_EVENTS];    /* a ring */
     uint64_t event_count;
     uint64_t started_ms, leader_since_ms;
@@ -65,22 +65,22 @@ struct vitals {
         uint8_t name[200];
         size_t len;
         double writes_per_s;
-    } busiest; /* group of keys, in the last ten seconds */
+    } busiest; /* the most written key prefix of the last ten seconds */
     struct {
         uint64_t leader, members, alarms, snapshots, copies;
         int64_t compact_revision;
         bool slow, full;
-    } told; /* what the last events were about */
+    } told; /* the state that the last events reported */
 };
 
-/* Once a second, after a turn of the core. */
+/* Takes a sample. Call it once a second, after a turn of the core. */
 void vitals_second(struct vitals *vitals);
 /* A peer has announced a clean stop. Its link is `restarting` until the peer reconnects, for at most five minutes. */
 void vitals_peer_stopping(struct vitals *vitals, uint64_t id);
-/* Something that the core does not know of has happened. */
+/* Records an event of the host. */
 void vitals_add_event(struct vitals *vitals, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Texts and lists lie in the arena, or in the core until its next turn. */
+/* Reports the health stats. Strings and lists are in the arena, or in the core and valid until its next turn. */
 Kedgepb__Vitals *vitals_tell(const struct vitals *vitals, struct arena *arena);
 /* A shallow copy that names no key, and reveals nothing about the backup destination. */
 Kedgepb__Vitals *vitals_without_names(const Kedgepb__Vitals *said, struct arena *arena);

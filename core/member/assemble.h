@@ -7,16 +7,16 @@
 #include "kv/watch/watch.h"
 #include "raft/wal/wal.h"
 
-/* What there is, and how it is to behave. Store and log are of one history (core/member/history.h). */
+/* The parts and settings of a member. The backend and the WAL must share one history (core/member/history.h). */
 struct assembly {
-    struct wal *wal; /* open; no other thread has it yet */
+    struct wal *wal; /* open, and not yet used by another thread */
     const struct wal_contents *log;
     struct kv *kv;
     struct core_env *env; /* jobs may be started from the first turn on */
     uint64_t now_ms;
     int64_t wall_ms;
 
-    /* Settings. Who the member is, its timeouts and where it stands are filled in from `core`, the log and the store. */
+    /* Settings. assemble() fills in the IDs, timeouts and Raft state from `core`, the WAL and the backend. */
     struct core_config core;
     struct raft_config raft;
     struct watch_config watch;
@@ -25,10 +25,10 @@ struct assembly {
 struct assembled {
     struct core *core; /* owns raft, and the assembly's kv */
     struct raft *raft;
-    struct watch_hub *hub; /* the caller's, freed after the core */
+    struct watch_hub *hub; /* the caller frees it, after the core */
 };
 
-/* 0, or what reading the log failed with, and a heap text in *reason: then nothing was made. */
+/* Returns 0, or the error from reading the WAL with a heap-allocated *reason. After an error, nothing was created. */
 int assemble(const struct assembly *assembly, struct assembled *out, char **reason);
 
 #endif

@@ -66,7 +66,7 @@ int volume_backend_job(struct backend **backend, struct core_job *job)
         return commit(*backend, &job->commit);
     case CORE_VIEW:
         return backend_view_open(*backend, &job->view);
-    case CORE_PLACE: /* who still reads from the old one goes on with it */
+    case CORE_PLACE: /* open reads continue on the old backend */
         *backend = kv_backend(job->install.kv);
         return 0;
     default:

@@ -4,18 +4,17 @@
 
 #include "core/job.h"
 
-/* Jobs of one queue are carried out one after another, in the order in which they were started. */
+/* The jobs of one queue run one at a time, in the order in which they were started. */
 enum job_queue {
     JOB_QUEUE_LOG,     /* log_jobs_run */
     JOB_QUEUE_BACKEND, /* volume_backend_job */
     JOB_QUEUE_WORKER,  /* job->work.run */
-    JOB_QUEUE_BUILDER, /* new stores from images: seconds */
+    JOB_QUEUE_BUILDER, /* builds backends from snapshots, which takes seconds */
 };
 enum job_queue job_queue(enum core_job_kind kind);
 
-/* Any of the store's but CORE_DEFRAGMENT, whose files are the environment's. *backend is the member's store;
- * CORE_PLACE, once the new one has its name on the disk, replaces it. 0, ERR_DISK_FULL, or a fault that ends the
- * member. */
+/* Runs a job of the backend's queue, except CORE_DEFRAGMENT, which the host implements. CORE_PLACE replaces *backend;
+ * the host must have renamed the new file into place first. Returns 0, ERR_DISK_FULL or a fatal error. */
 int volume_backend_job(struct backend **backend, struct core_job *job);
 
 #endif

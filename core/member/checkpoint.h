@@ -11,16 +11,16 @@ struct kv_member;
 
 /* The result points into `member`. */
 struct snap_file_member checkpoint_member(const struct kv_member *member);
-/* The v2 store's JSON of the members and the cluster's version as they are now. On the core's thread. */
+/* Writes the current membership and cluster version as etcd's v2 store JSON. Call it on the core's thread. */
 void checkpoint_v2_json(const struct kv *kv, struct buffer *out);
-/* The same as the checkpoint's data. kv: the core's own; an image's checkpoint tells of the image's members. */
+/* Sets checkpoint->data to that JSON. It uses `kv`, unless the checkpoint has its own (a received snapshot's). */
 void checkpoint_fill(struct core_checkpoint *checkpoint, const struct kv *kv);
 
-/* Writes the .snap file, then the log's record, and lets old segments and files go. On the log's thread. A
- * repair replaces the log instead, and moves its segments aside. Returns 0, an error that checkpoint_may_retry accepts,
- * or what log->trouble was told as fatal. */
+/* Writes the .snap file and then the WAL record, and removes obsolete segments and .snap files. A repair instead
+ * replaces the WAL, and sets its segments aside. Call it on the WAL's thread. Returns 0, an error that
+ * checkpoint_may_retry accepts, or an error that was reported to log->trouble as fatal. */
 int checkpoint_save(struct log_jobs *log, struct core_checkpoint *checkpoint);
-/* True if the log is unharmed by this error, and the core will come back with a later checkpoint. */
+/* True if this error leaves the WAL intact, so that the core can try again with a later checkpoint. */
 bool checkpoint_may_retry(const struct core_checkpoint *checkpoint, int error);
 
 #endif

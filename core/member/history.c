@@ -5,7 +5,7 @@
 #include "base/error.h"
 #include "kv/recovery/backend_meta.h"
 
-/* Up to which entry a restore made the store, while it was never started. 0 = another store. */
+/* The index at which a restore created this backend, if no member has started on it since. Otherwise 0. */
 static uint64_t restored_index(struct backend_read *read)
 {
     struct bytes value;
@@ -13,8 +13,8 @@ static uint64_t restored_index(struct backend_read *read)
     return error == 0 && value.len == 8 ? get_be64(value.data) : 0;
 }
 
-/* A restored store holds keys where its log has only had members so far: each of those is an entry, and so is each
- * change of a key. Its own log begins with a checkpoint there, and until the first start it ends there too. */
+/* Recognizes a restored backend: it has keys, but no more applied entries than members, so no entry can have written
+ * those keys. The WAL from the same restore has a checkpoint at that index, and ends there until the first start. */
 static bool is_restored_beside_other_log(const struct kv *kv, const struct kv_stats *stats, struct backend_read *read,
                                          const struct wal_contents *log)
 {
@@ -26,7 +26,7 @@ static bool is_restored_beside_other_log(const struct kv *kv, const struct kv_st
            (log->snapshot.index != stats->applied_index || (never_started && log->last_index != stats->applied_index));
 }
 
-/* What the log has not any more says nothing against it. */
+/* Compares the backend's checksum of an applied entry with the WAL. Also true if the WAL lacks that entry. */
 static bool has_applied_entry(struct backend_read *read, const struct wal_contents *log, struct wal *wal)
 {
     struct raft_entry *entry;

@@ -10,25 +10,25 @@
 
 enum history {
     HISTORY_ONE,              /* they belong together */
-    HISTORY_LOG_BEGINS_ABOVE, /* entries behind the last applied one are missing */
-    HISTORY_LOG_ENDS_BELOW,   /* the store has applied what the log does not have */
-    HISTORY_OTHER_RESTORE,    /* the store was restored from a backup, and this isn't the log that was made with it */
+    HISTORY_LOG_BEGINS_ABOVE, /* the WAL lacks the entries that follow the last applied one */
+    HISTORY_LOG_ENDS_BELOW,   /* the backend has applied entries that the WAL lacks */
+    HISTORY_OTHER_RESTORE,    /* the backend was restored, but the WAL is not the one from that restore */
     HISTORY_OTHER_TERM,       /* the last applied entry has another term in the log */
     HISTORY_OTHER_ENTRY,      /* the log has another entry at a position that was applied */
 };
 
 enum history history_check(const struct kv *kv, const struct wal_contents *log, struct wal *wal);
 
-/* Where a received image is installed at a start: the same as the jobs CORE_INSTALL and CORE_PLACE. */
+/* Installs a received snapshot at startup. The functions do the same as the jobs CORE_INSTALL and CORE_PLACE. */
 struct history_snapshots {
     int (*build)(struct history_snapshots *snapshots,
-                 struct core_install *install); /* ERR_ABSENT: there is no such image */
+                 struct core_install *install); /* ERR_ABSENT if the snapshot file is missing */
     int (*place)(struct history_snapshots *snapshots, const struct core_install *install);
 };
 
-/* The log may say that an image was taken over while the store is still the one before it: the process ended between
- * the two (core/install.c). What it would have done is done now, and *kv replaced; the old one is closed, with its
- * backend. 0 also if there is nothing to do, or no image: history_check then tells what is wrong. */
+/* Finishes an interrupted snapshot installation (core/install.c), in which the WAL records a snapshot that the backend
+ * does not have yet. Replaces *kv, and closes the old one with its backend. Also returns 0 if there is nothing to do,
+ * or if the snapshot file is missing; history_check then reports the mismatch. */
 int history_take_snapshot(struct kv **kv, const struct wal_contents *log, struct history_snapshots *snapshots);
 
 #endif

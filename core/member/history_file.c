@@ -9,7 +9,7 @@
 #define DIGITS 16
 
 struct found {
-    uint64_t id; /* of any one of them */
+    uint64_t id; /* from the last history file seen */
     size_t count;
 };
 

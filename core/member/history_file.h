@@ -1,6 +1,6 @@
-/* The history file: an empty file in the WAL directory, named "history-" and 16 hexadecimal digits. The database has the
- * history ID too (core/fence.h), so a member that loses either still knows which history it belongs to. The ID is in the
- * name because a name is written atomically and needs no free block. etcd ignores the file.
+/* The history file: an empty file in the WAL directory, named "history-" and 16 hexadecimal digits. The database has
+ * the history ID too (core/fence.h), so a member that loses either still knows which history it belongs to. The ID is
+ * in the name because a name is written atomically and needs no free block. etcd ignores the file.
  *
  * One thread at a time for each directory. */
 #ifndef CORE_MEMBER_HISTORY_FILE_H

@@ -35,7 +35,7 @@ static bool next_is_save(struct list *jobs)
     return !list_empty(jobs) && job_of(jobs->next)->kind == CORE_SAVE;
 }
 
-/* Nothing of it is taken if there is no room. */
+/* On a full disk, nothing of the save is written. */
 static int save(struct log_jobs *log, const struct core_save *save)
 {
     const struct raft_hard_state none = {0};
@@ -68,8 +68,8 @@ static void report_saves(struct log_jobs *log, struct list *jobs, size_t count)
     }
 }
 
-/* Writes the saves at the front, makes them durable with one sync, and only then reports them. ERR_DISK_FULL: there was
- * no room for the next one; those before it are through. */
+/* Writes the saves at the front of the list, makes them durable with one sync, and only then reports them. After
+ * ERR_DISK_FULL, the saves before the one that did not fit are finished. */
 static int save_group(struct log_jobs *log, struct list *jobs)
 {
     size_t saved = 0;
@@ -100,7 +100,7 @@ static int save_group(struct log_jobs *log, struct list *jobs)
     return error;
 }
 
-/* ERR_DISK_FULL only while somebody may still make room. */
+/* During shutdown, fails the saves with ERR_STOPPED instead of returning ERR_DISK_FULL. */
 static int save_or_refuse(struct log_jobs *log, struct list *jobs)
 {
     int error = log->refusing ? ERR_DISK_FULL : save_group(log, jobs);
@@ -114,7 +114,7 @@ static int save_or_refuse(struct log_jobs *log, struct list *jobs)
     return 0;
 }
 
-/* --- the others --------------------------------------------------------------------------------------------------- */
+/* --- other jobs --------------------------------------------------------------------------------------------------- */
 
 /* Only this thread releases segments. So if the log should have the entries but they are absent, a file was lost. */
 static bool is_damage(struct wal *wal, const struct core_log_read *read, int error)
@@ -142,7 +142,7 @@ static int read_entries(struct log_jobs *log, struct core_job *job)
     return error;
 }
 
-/* The same. */
+/* Returns a fatal error, or 0 with the outcome in job->error. */
 static int save_checkpoint(struct log_jobs *log, struct core_job *job)
 {
     job->error = checkpoint_save(log, &job->checkpoint);
@@ -172,7 +172,7 @@ static int other_job(struct log_jobs *log, struct core_job *job)
     return error;
 }
 
-/* What needn't wait for the saves that wait for room (core/job.h). */
+/* Runs the jobs that may overtake saves that wait for disk space (core_job_passes_saves). */
 static int run_overtaking_jobs(struct log_jobs *log, struct list *jobs)
 {
     int error = 0;

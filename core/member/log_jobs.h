@@ -11,11 +11,11 @@
 #include "core/job.h"
 #include "raft/wal/wal.h"
 
-/* What takes the log's time. */
+/* The WAL operations whose duration is measured. */
 enum log_work {
-    LOG_COLLECTING, /* a save's records, in memory */
+    LOG_COLLECTING, /* encoding a save's records in memory */
     LOG_SYNCING,
-    LOG_CHECKPOINTING, /* a .snap file, written and synced */
+    LOG_CHECKPOINTING, /* writing and syncing a .snap file */
     LOG_WORKS,
 };
 
@@ -29,10 +29,10 @@ struct log_retention {
     uint64_t (*now_ms)(void);                           /* monotonic */
     uint64_t (*free_bytes)(const struct log_jobs *log); /* on the WAL's disk */
     const char *wal_dir;                                /* for free_bytes */
-    uint64_t checkpoint_index;                          /* the newest; at first, the one that the WAL was opened at */
+    uint64_t checkpoint_index; /* the newest checkpoint; initially the one at which the WAL was opened */
 
     /* private */
-    bool checkpointed; /* in this run */
+    bool checkpointed; /* a checkpoint was saved since the start */
     uint64_t backend_bytes, due_ms;
 };
 
@@ -40,32 +40,32 @@ struct log_jobs {
     struct wal *wal;
     const struct wal_fs *fs; /* of the .snap files */
     const char *snap_dir;
-    size_t max_wals, max_snapshots; /* how many old files stay; 0 = all */
-    uint64_t catchup_entries;       /* that stay behind a checkpoint, for members that are behind */
+    size_t max_wals, max_snapshots; /* how many old files to keep; 0 = all */
+    uint64_t catchup_entries;       /* entries to keep before a checkpoint, for lagging followers */
     struct log_retention retention;
-    const struct repair_log *repairs; /* NULL: the log cannot be repaired, so damage is fatal */
+    const struct repair_log *repairs; /* NULL = the WAL cannot be repaired, so corruption is fatal */
 
-    /* The job is over, job->error says how: it is to go back to its core. */
+    /* Returns a finished job to its core. job->error has the result. */
     void (*done)(struct log_jobs *log, struct core_job *job);
-    /* Something failed: what, with file and offset in the reason. If it is fatal, the member has to end: the job isn't
-     * reported and log_jobs_run returns. Otherwise it did no harm. */
+    /* Reports a failure; `reason` names the file and offset. After a fatal one, log_jobs_run returns without finishing
+     * the job, and the member must exit. Other failures are harmless. */
     void (*trouble)(struct log_jobs *log, const char *what, const char *reason, bool fatal);
-    /* Called before and after such work, unless it failed: for who measures it. NULL = nobody does. */
+    /* For metrics: called before each operation, and after it unless it failed. May be NULL. */
     void (*working)(struct log_jobs *log, enum log_work work, bool begins);
 
-    /* The member stops, and a save that finds no room waits no longer: it comes back with ERR_STOPPED, and so do all
-     * saves after it. Nothing of them was acknowledged. */
+    /* Set this during shutdown. A save that finds the disk full then fails with ERR_STOPPED instead of waiting, and so
+     * do all later saves. None of their entries was acknowledged. */
     bool giving_up;
-    bool refusing; /* private: one came back so */
+    bool refusing; /* private: a save has failed in that way */
 };
 
-/* Carries out the jobs in their order and takes them out of the list. 0: none is left. ERR_DISK_FULL: the first one is
- * a save that there is no room for; it stays with those behind it, to be tried again, and what may pass it is done.
- * Any other error was fatal. */
+/* Runs the jobs in order and removes them from the list. Returns 0 if none is left. ERR_DISK_FULL means that a save
+ * found no space: it stays in the list for a retry, with the later jobs that may not overtake it. Any other error is
+ * fatal. */
 int log_jobs_run(struct log_jobs *log, struct list *jobs);
 
-/* Call when no job has come for about a second. It writes the sync marker that is due, so that damage to the last write
- * can be told from a torn write. Any error was fatal. */
+/* Call when no job has come for about a second. Writes the sync marker if one is due, so that corruption of the last
+ * write can be distinguished from a torn write. Any error is fatal. */
 int log_jobs_idle(struct log_jobs *log);
 
 static inline void log_jobs_working(struct log_jobs *log, enum log_work work, bool begins)

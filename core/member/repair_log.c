@@ -437,7 +437,7 @@ enum repair_kind repair_log_classify(const struct repair_log *log, enum core_dam
                                              [CORE_DAMAGE_DIVERGED] = REPAIR_REPLACE,
                                              [CORE_DAMAGE_LOST_ENTRIES] = REPAIR_REPLACE};
     if (damage == CORE_DAMAGE_DIVERGED) {
-        (void)repair_marks_set(log, REPAIR_MARK_DIVERGED); /* repair_log_need reports a disk that takes no marks */
+        (void)repair_marks_set(log, REPAIR_MARK_DIVERGED); /* repair_log_need reports it if marks cannot be written */
     }
     return kinds[damage];
 }

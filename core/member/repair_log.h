@@ -61,7 +61,7 @@ struct repair_record repair_record_of(enum repair_kind kind, uint64_t member_id,
 /* Appends a line durably. A "needed" or "declined" line that only repeats the last line is left out. */
 int repair_log_append(const struct repair_log *log, const struct repair_record *record);
 
-/* Whether a repair of this kind may begin: it resumes an unfinished one, or the rate limit has room. */
+/* Whether a repair of this kind may start: it resumes an unfinished one, or it is within the rate limit. */
 bool repair_log_allows(const struct repair_log *log, enum repair_kind kind, int64_t wall_ms);
 
 /* Records *record (from repair_record_of) as begun, and fills in its directory. If a repair of that kind is unfinished,
@@ -89,15 +89,15 @@ enum repair_mark {
     REPAIR_MARK_JOINING = 32,    /* the old data is set aside, and the new WAL may not exist yet */
     REPAIR_MARK_PROMOTE = 64,    /* this learner promotes itself; the host clears the mark when it is a voter */
     REPAIR_MARK_REBUILT = 128,   /* the database was rebuilt; the host clears the mark when the hashes agree */
-    REPAIR_MARK_REPLAYED = 256,  /* and it was rebuilt from the member's own files; cleared with that mark */
+    REPAIR_MARK_REPLAYED = 256,  /* the rebuild used the member's own files; cleared with REPAIR_MARK_REBUILT */
     REPAIR_MARK_CONFLICT = 512,  /* the last run met a member of another history */
     REPAIR_MARK_FORCED = 1024,   /* --force-new-cluster has taken effect; a start without it clears the mark */
     REPAIR_MARK_DIVERGED = 2048, /* the member has writes that its peers lack, so only an operator can choose */
 };
 
-const char *repair_mark_name(enum repair_mark mark); /* of its file */
+const char *repair_mark_name(enum repair_mark mark); /* the name of its file */
 
-/* Each takes or gives a set of marks. Changes are durable. */
+/* `marks` is a set of enum repair_mark bits. Changes are durable. */
 int repair_marks_read(const struct repair_log *log, unsigned *marks);
 int repair_marks_set(const struct repair_log *log, unsigned marks);
 int repair_marks_clear(const struct repair_log *log, unsigned marks);

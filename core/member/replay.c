@@ -31,7 +31,7 @@ static void run_apply(struct replay *r, struct kv_apply *apply)
     kv_apply_begin(r->kv, apply);
     int progress;
     while ((progress = kv_apply_step(r->kv, apply, KV_BUDGET)) == KV_MORE) {
-        kv_bulk_delete_step(r->kv, KV_BUDGET); /* it may wait for the end of a large deletion */
+        kv_bulk_delete_step(r->kv, KV_BUDGET); /* the entry may wait for a large range delete to finish */
     }
     CHECK(progress == KV_DONE, "entry %llu: %s", (unsigned long long)apply->index, error_name(progress));
     if (apply->effects & KV_EFFECT_CLUSTER_VERSION) {
@@ -39,7 +39,7 @@ static void run_apply(struct replay *r, struct kv_apply *apply)
     }
 }
 
-/* Rows that a compaction has left no use for go, as in a member. */
+/* Deletes the records that a compaction has made obsolete, as a running member does. */
 static void compact(struct kv *kv)
 {
     enum kv_compact_state state;

@@ -11,19 +11,19 @@
 struct kv;
 struct replay;
 
-/* The store is the caller's, and outlives it. 0, ERR_CORRUPT_DATA, ERR_IO: *reason gets a heap text. */
+/* The backend must outlive the replay. Returns 0, or ERR_CORRUPT_DATA or ERR_IO with a heap-allocated *reason. */
 int replay_open(struct backend *backend, struct replay **out, char **reason);
 
 /* The next entry. What the store has already is passed over. 0; ERR_ABSENT: entries before it are missing;
  * ERR_MALFORMED: it needs a newer version, and the result must be discarded; ERR_DISK_FULL, ERR_IO. */
 int replay_entry(struct replay *r, const struct raft_entry *e);
 
-/* Where it stands: the last entry, and the store's revision. */
+/* The last applied entry, and the revision after it. */
 struct raft_position replay_at(const struct replay *r);
 int64_t replay_revision(const struct replay *r);
 const struct kv *replay_kv(const struct replay *r); /* valid until replay_free */
 
-/* All of it is in the store: 0, ERR_DISK_FULL, ERR_IO. */
+/* Commits everything that was applied. Returns 0, ERR_DISK_FULL or ERR_IO. */
 int replay_end(struct replay *r);
 void replay_free(struct replay *r); /* NULL is allowed */
 

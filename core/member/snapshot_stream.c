@@ -5,7 +5,7 @@
 #include "base/error.h"
 #include <stdlib.h>
 
-/* Rows that are laid out at a time, for each blob that is made at a time: both take the worker about as long. */
+/* The records to lay out in one job, per blob of a chunk. Laying them out takes about as long as producing a blob. */
 #define PLAN_ROWS 625
 
 void snapshot_chunk_free(struct snapshot_chunk *piece)
@@ -91,7 +91,7 @@ void snapshot_stream_begin(struct snapshot_stream *feed, struct core_view *view)
     view->cut = cut;
     view->closed = closed;
     feed->view = view;
-    if (view->for_client) { /* a follower could wait forever for a leader that cannot send a snapshot */
+    if (view->for_client) { /* otherwise corruption must be fatal, or a follower could wait forever */
         backend_read_may_fail(view->read);
     }
     feed->export = snapshot_export_new(view->read, feed->checksum);

@@ -13,42 +13,42 @@
 #include "core/core.h"
 #include "snapshot/export.h"
 
-/* A blob is small enough to come from the heap and go back to it: larger ones would be mapped, and cleared by the
- * system, each time anew. */
+/* A chunk consists of blobs that are small enough for malloc to reuse. Larger ones would be mapped and zeroed by the
+ * kernel for each allocation. */
 enum { SNAPSHOT_BLOB_BYTES = 32768, SNAPSHOT_CHUNK_BLOBS = 32 };
 
 struct snapshot_chunk {
     struct shared *blobs[SNAPSHOT_CHUNK_BLOBS];
     size_t count;
     bool last;
-    uint8_t checksum[SNAPSHOT_CHECKSUM]; /* of the whole image: with its last piece, if it was asked for */
+    uint8_t checksum[SNAPSHOT_CHECKSUM]; /* of the whole snapshot; set in the last chunk, if requested */
 };
-/* Leaves it empty. */
+/* Frees the blobs, and leaves the chunk empty. */
 void snapshot_chunk_free(struct snapshot_chunk *piece);
 
 struct snapshot_stream;
 
-/* Each may close the feed. */
+/* The receiver's callbacks. Each may close the stream. */
 struct snapshot_consumer {
-    /* The view is open, and feed->view tells of which moment it is. NULL = the target needn't know. */
+    /* The stream's view is open, so its position and revision are known. May be NULL. */
     void (*opened)(struct snapshot_stream *feed);
-    /* There is a piece: the first one, or one that was asked for in vain. */
+    /* A chunk is ready: the first one, or the next one after snapshot_stream_take returned false. */
     void (*ready)(struct snapshot_stream *feed);
-    /* No more will come: ERR_TIMEOUT (the target took nothing for 30 s, or the view did not open), ERR_STOPPED, ERR_CORRUPT_DATA. The target
-     * closes the feed, soon. */
+    /* The stream has failed, and the receiver must close it soon. The error is ERR_STOPPED, ERR_CORRUPT_DATA, or
+     * ERR_TIMEOUT if the view did not open or the receiver took nothing for 30 s. */
     void (*failed)(struct snapshot_stream *feed, int error);
-    /* After snapshot_stream_close: nobody uses the feed any more. */
+    /* Called after snapshot_stream_close, when the stream may be freed. */
     void (*closed)(struct snapshot_stream *feed);
 };
 
-/* Embedded in its owner, zeroed, then the first three set. */
+/* The owner embeds this, zeroes it and sets the first three fields. */
 struct snapshot_stream {
     const struct snapshot_consumer *target;
-    size_t piece_blobs; /* in a piece; what other work waits for that is behind it at the worker */
+    size_t piece_blobs; /* blobs per chunk; larger chunks delay the worker's other jobs for longer */
     bool checksum;
 
-    struct core_view *view;        /* to be looked at from `opened` on */
-    struct snapshot_chunk reading; /* snapshot_stream_read's; has the checksum at the end */
+    struct core_view *view;        /* readable once `opened` is called */
+    struct snapshot_chunk reading; /* snapshot_stream_read's current chunk; has the checksum at the end */
 
     /* private */
     size_t read_blobs, read_bytes; /* the position in `reading` */
@@ -57,24 +57,23 @@ struct snapshot_stream {
     bool planned, working, wanted;
 };
 
-/* Of a view of its own, one that is for a client (core_view.for_client). 0, or ERR_STOPPED: then there is nothing to
- * close. */
+/* Opens a stream with a new client view (core_view.for_client). Returns 0, or ERR_STOPPED with nothing to close. */
 int snapshot_stream_open(struct snapshot_stream *feed, struct core *core);
-/* The same for another member, which does not wait for clients' views. The view has only what is stored. */
+/* Opens a stream for another member. It does not wait for clients' views, and includes only committed batches. */
 int snapshot_stream_open_for_member(struct snapshot_stream *feed, struct core *core);
-/* Of a view that is open already, heap memory, which becomes the feed's (core_env.send_snapshot). */
+/* Starts a stream on an open, heap-allocated view, and takes ownership of the view (core_env.send_snapshot). */
 void snapshot_stream_begin(struct snapshot_stream *feed, struct core_view *view);
 
-/* From the first `ready` on: without the checksum. */
+/* The snapshot's size without its checksum. Valid after the first `ready`. */
 uint64_t snapshot_stream_bytes(const struct snapshot_stream *feed);
-/* The next piece becomes the caller's. False: there is none, and `ready` comes when there is. Counts as progress. */
+/* Moves the next chunk to the caller, which counts as progress. If none is ready, returns false; `ready` follows. */
 bool snapshot_stream_take(struct snapshot_stream *feed, struct snapshot_chunk *piece);
-/* Instead of snapshot_stream_take: copies up to cap bytes. Returns their number, 0 at the end, or ERR_AGAIN if `ready` will
- * tell when there are more. */
+/* An alternative to snapshot_stream_take. Copies up to cap bytes and returns their number, or 0 at the end. After
+ * ERR_AGAIN, `ready` is called when there is more. */
 ptrdiff_t snapshot_stream_read(struct snapshot_stream *feed, uint8_t *out, size_t cap);
-/* Who takes a piece little by little tells of each bit: 30 s more. */
+/* Restarts the 30 s timeout. A receiver that consumes a chunk slowly calls this whenever it makes progress. */
 void snapshot_stream_progress(struct snapshot_stream *feed);
-/* Once. `closed` comes inside of it, or when the worker is back. */
+/* Call once. `closed` is called inside this call, or when the worker's job returns. */
 void snapshot_stream_close(struct snapshot_stream *feed);
 
 #endif

@@ -46,13 +46,13 @@ static unsigned last_resort(const struct start_facts *f)
                                                                                   : ADVICE_RESTORE_BACKUP;
 }
 
-/* For a member that cannot use its data as it is. */
+/* The advice for a member that cannot use its data as it is. */
 static unsigned recovery_advice(const struct start_facts *f)
 {
     const bool keeps_own = f->files.damage == START_ENTRIES_LOST && f->files.backend_intact && f->files.wal_intact &&
                            (f->survey.foreign || !f->files.has_peers || has_diverged(f));
     const unsigned own = keeps_own ? ADVICE_FORCE_HERE : last_resort(f);
-    /* Only another member can have told a member of one that it has lost entries. */
+    /* START_ENTRIES_LOST implies a peer, because only a peer can report lost entries. */
     const bool alone = !f->files.has_peers && f->survey.members == NULL && f->files.damage != START_ENTRIES_LOST;
     if (alone || forces(f)) {
         return own;
@@ -70,8 +70,8 @@ static unsigned waiting_advice(const struct start_facts *f)
 
 /* --- joining ------------------------------------------------------------------------------------------------------ */
 
-/* An operator, or an earlier request of this member, has added a learner for it. A minority may not know that this
- * learner has started and been promoted since they were cut off. */
+/* Joins as the learner that an operator or an earlier request added for this member. This needs a quorum, because a
+ * partitioned minority may not know that the learner has since started and been promoted. */
 static struct start_decision join_as_learner(const struct start_facts *f)
 {
     if (!f->survey.quorum) {
@@ -97,7 +97,7 @@ static struct start_decision join_by_flags(const struct start_facts *f)
 
 /* --- a new member ID ---------------------------------------------------------------------------------------------- */
 
-/* Whether giving up this member's data could lose the only copy of another history. */
+/* Returns a reason to refuse if setting this member's data aside could lose the only copy of another history. */
 static enum start_reason doubt_about_history(const struct start_facts *f)
 {
     if (CANARY(REPAIR_ACROSS_HISTORIES)) {
@@ -155,8 +155,8 @@ static struct start_decision get_new_id(const struct start_facts *f)
     return f->help == START_NOT_ASKED ? act(START_ASK_REPLACEMENT) : wait_for(START_NO_REPLACEMENT, 0);
 }
 
-/* The data is intact. It is given up only for a learner that waits for this member, or if the cluster shows that it
- * is an old copy: a member of the same history with these peer URLs has started since. */
+/* The data is intact, so it is set aside only if a learner was added for this member, or if it is an old copy: another
+ * member of the same history has started with these peer URLs since. */
 static struct start_decision decide_outcast(const struct start_facts *f)
 {
     const struct survey *survey = &f->survey;
@@ -170,12 +170,12 @@ static struct start_decision found(const struct start_facts *f)
 {
     const struct survey *survey = &f->survey;
     const bool is_founder = survey->self != NULL && survey->self->id == f->files.self.node_id;
-    /* As a founder it would stay alone, or exit as a removed member, and leave a WAL that is of no use. */
+    /* The running cluster does not list it as a founder. It would stay alone or exit, and leave a useless WAL. */
     if (survey->serves && !is_founder) {
         return survey->self != NULL ? refuse(START_ADDED_NOT_FOUNDER, ADVICE_JOIN_FLAGS)
                                     : refuse(START_NOT_A_MEMBER, ADVICE_REJOIN);
     }
-    /* A founder that is late only joins the history that the others have started. */
+    /* A founder that starts late may proceed, because it only joins the history that the others have started. */
     if (f->settings->must_not_found && !survey->serves) {
         return wait_for(START_FOUNDED_BEFORE,
                         ADVICE_START_OTHERS | ADVICE_FORCE_SURVIVOR | ADVICE_RESTORE_BACKUP | ADVICE_ALLOW_FOUNDING);
@@ -183,7 +183,7 @@ static struct start_decision found(const struct start_facts *f)
     return act(f->checked || survey->failure != NULL ? START_FOUND : START_CHECK_CLUSTER);
 }
 
-/* A replaced member's flags may be outdated, but they describe the member itself. */
+/* A replaced member's --initial-cluster may be outdated, but it must list the member's own name and peer URL. */
 static bool flags_list_self(const struct start_settings *settings)
 {
     for (const struct start_member *m = settings->initial; m < settings->initial + settings->initial_count; m++) {
@@ -228,7 +228,7 @@ static struct start_decision without_peer(const struct start_facts *f, bool hope
     if (files->damage == START_BACKEND_CORRUPT && files->wal_intact && files->has_spare && gave_up && !helper) {
         return act(START_USE_SPARE);
     }
-    /* A passing fault of shared storage marks the databases of all members, which must not wait for each other. */
+    /* A transient fault of shared storage can mark all members' databases. They must not wait for each other. */
     if (files->damage == START_BACKEND_CORRUPT && (files->marks & REPAIR_MARK_DATABASE) != 0 && !f->reverifying &&
         gave_up) {
         return act(START_REVERIFY);
@@ -278,7 +278,7 @@ static struct start_decision decide_damaged(const struct start_facts *f)
         if (rebuilds) {
             return refuse(START_REPAIRS_OFF, ADVICE_REMOVE_DATABASE);
         }
-        /* The advice must say so if the others have another history, because rejoining them then loses data. */
+        /* Survey first: the advice must warn if the others have another history, because rejoining then loses data. */
         return f->surveys == 0 && !forces(f) ? act(START_SURVEY) : refuse(START_REPAIRS_OFF, recovery_advice(f));
     }
     if (files->damage < START_WAL_END) {
@@ -293,8 +293,8 @@ static struct start_decision decide_damaged(const struct start_facts *f)
     return files->damage == START_OUTCAST ? decide_outcast(f) : get_new_id(f);
 }
 
-/* The new cluster would stop a quorum that still runs, and that quorum may have later writes. A copy of the data that
- * is started under other peer URLs takes no member's place. */
+/* Refuses to force a new cluster while the old one has a quorum, which would be stopped and may have later writes. A
+ * copy of the data that is started under other peer URLs is allowed, because it takes no member's place. */
 static struct start_decision force(const struct start_facts *f)
 {
     const struct survey *survey = &f->survey;

@@ -15,7 +15,7 @@
 
 /* --- facts -------------------------------------------------------------------------------------------------------- */
 
-/* In the order of severity. The worst damage decides. */
+/* In ascending order of severity. The most severe one that is found determines the repair. */
 enum start_damage {
     START_INTACT,
     START_WAL_GAP, /* the WAL is corrupt, but its end is intact */
@@ -28,7 +28,7 @@ enum start_damage {
     START_WAL_MISSING,
     START_ENTRIES_LOST, /* REPAIR_MARK_LOST */
     START_EMPTY,        /* there is no data */
-    START_OUTCAST,      /* the data is intact, but the cluster may have replaced the member */
+    START_OUTCAST,      /* the data is intact, but the member may have been removed and replaced */
 };
 
 /* Files that are intact, but mixed up. That is an operator's mistake, so it is never repaired. */
@@ -48,42 +48,42 @@ struct start_files {
     enum history agreement;
 
     /* 0 = unknown. */
-    struct wal_metadata self, stored; /* stored: the IDs in the database */
+    struct wal_metadata self, stored; /* self: the IDs in the WAL; stored: those in the database */
     uint64_t configured_id;           /* the member of the database's list that fits the flags best */
     uint64_t history;
 
     bool has_wal, wal_intact;
-    bool wal_complete; /* it still has every entry that the database was built from */
+    bool wal_complete; /* the WAL still has every entry that the database was built from */
     bool has_checkpoint;
-    bool unused;           /* it has only what a founder writes before any peer or client has reached it */
-    bool failed_bootstrap; /* and the flags say to join */
+    bool unused;           /* the WAL has only bootstrap entries: no peer or client has used the member */
+    bool failed_bootstrap; /* `unused` is set, and the flags say to join */
     bool etcd_backend;     /* the database is still etcd's */
     bool backend_intact, has_keys;
-    bool gap_covered;      /* the database has applied everything that the gap in the WAL took */
-    bool snapshot_pending; /* the WAL records a received snapshot that the database is older than */
-    bool has_spare;        /* start_host.has_spare */
-    bool has_peers;        /* the database, or failing that the flags or the WAL, name another member */
+    bool gap_covered;      /* the database has applied all entries that the gap destroyed */
+    bool snapshot_pending; /* the WAL records a received snapshot that is not installed yet */
+    bool has_spare;        /* there is an older copy of the database for etcd */
+    bool has_peers;        /* another member is known, from the database or else the flags or the WAL */
     bool apart;            /* restored or forced data, which the other members in the flags may not share */
-    bool may_repair;       /* the rate limit has room */
+    bool may_repair;       /* the rate limit allows another repair */
 };
 
-/* How asking the peers for a snapshot or a replacement ended. */
+/* The outcome of asking the peers for a snapshot or a replacement. */
 enum start_help { START_NOT_ASKED, START_HELP_LATER, START_HELP_NEVER };
 
 struct start_facts {
     const struct start_settings *settings;
     struct start_files files;
 
-    /* These are forgotten after each wait. */
+    /* These are reset after each wait. */
     unsigned surveys;
     struct survey survey;
     enum start_help help;
     bool checked;       /* start_host.check_cluster has accepted the cluster */
-    uint64_t joiner_id; /* and found this member under this ID */
+    uint64_t joiner_id; /* this member's ID, as check_cluster found it */
 
     bool prepared;         /* start_host.prepare has accepted the flags */
     bool known_as_started; /* some survey showed this member as started, so an empty directory means a loss */
-    bool out_of_patience;  /* the member has waited long for a peer's snapshot */
+    bool out_of_patience;  /* the member has waited too long for a peer's snapshot */
     bool reverifying;      /* the database is verified again, in spite of REPAIR_MARK_DATABASE */
 };
 
@@ -137,7 +137,7 @@ enum start_reason {
     START_ALREADY_STARTED,
     START_NO_CLUSTER,
     START_FOUNDED_BEFORE,
-    /* Only an action finds these. */
+    /* start_decide never returns these; an action sets them. */
     START_REMOVED_CANNOT_FORCE,
     START_BAD_FLAGS,
 };
@@ -162,7 +162,7 @@ enum start_advice {
 struct start_decision {
     enum start_action action;
     enum start_reason reason; /* with START_WAIT and START_REFUSE */
-    unsigned advice;          /* the same; enum start_advice */
+    unsigned advice;          /* a set of enum start_advice, with the same two actions */
 };
 
 struct start_decision start_decide(const struct start_facts *facts);
@@ -170,7 +170,7 @@ struct start_decision start_decide(const struct start_facts *facts);
 /* --force-new-cluster is set, and has not taken effect yet. */
 bool start_forces(const struct start_settings *settings, unsigned marks);
 
-/* One sentence without a full stop. NULL if only the peers' or the host's words can explain it. */
+/* One sentence without a full stop. NULL if the text must come from the peers or the host. */
 const char *start_reason_text(enum start_reason reason);
 
 #endif

@@ -125,7 +125,7 @@ int start_join(struct start *start)
     return error;
 }
 
-/* The database goes first. Without it the WAL is still whole, and the next start comes here again. */
+/* The database is set aside first. After a crash, the intact WAL leads the next start to this action again. */
 int start_discard_bootstrap(struct start *start)
 {
     const struct repair_record *record;

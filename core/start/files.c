@@ -31,7 +31,7 @@ void start_close_backend(struct start *start)
 /* --- setting files aside ------------------------------------------------------------------------------------------ */
 
 struct listing {
-    const char *part; /* of the names that are wanted */
+    const char *part; /* a substring of the names to collect */
     struct buffer names;
 };
 
@@ -73,7 +73,7 @@ int start_set_wal_aside(struct start *start, const struct repair_record *record)
     return error != 0 ? error : set_files_aside(start, record, true, HISTORY_FILE_PREFIX);
 }
 
-/* The marks that condemn the database go with it. */
+/* Also clears the marks that declare this database corrupt or wrong. */
 int start_set_backend_aside(struct start *start, const struct repair_record *record, bool keep_spare)
 {
     char *dir;

@@ -15,12 +15,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* Who is a member once all of the log was applied: the store's members, and changes above its position. */
+/* The membership after the whole log is applied: the backend's members, plus the changes in later entries. */
 struct standing {
     struct raft_ids ids;
-    bool learner; /* this member itself */
+    bool learner; /* this member is a learner */
     uint64_t self;
-    uint64_t removed_at; /* of the entry that removes it; what follows wasn't looked at */
+    uint64_t removed_at; /* the index of an entry that removes this member; later entries are ignored */
 };
 
 static void add_stored(struct standing *standing, const struct kv *kv)
@@ -65,10 +65,10 @@ static struct raft_entry *append(struct raft_entry *entries, size_t *count, enum
     return entries;
 }
 
-/* Itself first, so that there is always a voter. */
+/* Builds the membership changes. This member becomes a voter first, so that there is always one. */
 static size_t changes(const struct standing *standing, struct raft_entry *entries)
 {
-    static char *const url[] = {"http://localhost:2380"}; /* as etcd; `member update` gives the right one */
+    static char *const url[] = {"http://localhost:2380"}; /* as in etcd; correct it with `member update` */
     size_t count = 0;
     struct buffer json = {0};
     if (!raft_ids_has(&standing->ids, standing->self)) {
@@ -139,8 +139,8 @@ static int find_standing(struct start *start, struct standing *standing, uint64_
     return 0;
 }
 
-/* The entry is in the same write as the membership changes, so no crash leaves the new history under the old lineage. It
- * has no attributes: the member publishes those before it serves clients. */
+/* The entry is in the same write as the membership changes, so no crash leaves the new history under the old lineage.
+ * It has no attributes: the member publishes those before it serves clients. */
 static struct raft_entry lineage_entry(struct wal_metadata self, uint64_t lineage_id, int64_t wall_s)
 {
     const struct kv_lineage forced = {
@@ -180,8 +180,8 @@ static int append_entries(struct start *start, const struct standing *standing, 
     return error;
 }
 
-/* The new cluster starts from this data as it is, whatever the old one thought of it. Only a rebuilt database remembers
- * how it was made. REPAIR_MARK_FORCED comes last: until the member has run, forcing again does no harm. */
+/* The new cluster accepts this data as it is, so all marks are cleared except those of a rebuilt database.
+ * REPAIR_MARK_FORCED is set last: until the member has run, forcing again after a crash does no harm. */
 int start_force(struct start *start)
 {
     const struct wal_config *wal = &start->settings.wal;

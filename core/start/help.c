@@ -21,7 +21,7 @@ static void ask_urls(struct start *start, const struct survey_asker *asker, stru
     }
 }
 
-/* Asks the URLs from `asked` on, and then those that their replies name. Returns how many replies there are. */
+/* Asks the URLs from index `asked` on, and then those that their replies name. Returns the total number of replies. */
 static size_t ask_all(struct start *start, const struct survey_asker *asker, struct survey_reply *replies, size_t asked)
 {
     while (asked < start->urls.count && asked < MAX_URLS) {
@@ -90,7 +90,7 @@ static int no_help(struct start *start, enum start_help help, const char *why)
     return 0;
 }
 
-/* Takes the reason. */
+/* Frees `reason`. */
 static void note_refusal(struct start *start, struct survey_peer *peer, int error, char *reason)
 {
     peer->problem = arena_printf(&start->arena, "%s", reason != NULL ? reason : error_text(error));
@@ -142,8 +142,8 @@ int start_download(struct start *start)
     return all_refused(start, survey, "no peer provides a snapshot");
 }
 
-/* This process has no peer port yet, so an answer at its peer URLs comes from another one. To wait for that one's
- * silence would turn its next restart into its removal. Returns that URL, or NULL. */
+/* Returns one of this member's peer URLs at which another process responds, or NULL. This process has no peer port yet.
+ * If it waited for the other one to go silent, that one's next restart would get it removed. */
 static const char *find_twin(struct start *start, const struct survey_asker *asker)
 {
     const struct url_list *own = &start->settings.self.peer_urls;
@@ -160,7 +160,7 @@ static const char *find_twin(struct start *start, const struct survey_asker *ask
     return NULL;
 }
 
-/* Whether a peer has heard an ID is only known to a survey in that ID's name. */
+/* Surveys again under the old ID, because a peer reports only whether it has recently heard from the asker's ID. */
 static int request_replacement(struct start *start, const struct survey_asker *asker)
 {
     struct arena *arena = &start->arena;
@@ -216,7 +216,7 @@ int start_ask_replacement(struct start *start)
     if (old_id == 0) {
         return no_help(start, START_HELP_NEVER, start_reason_text(START_NOT_A_MEMBER));
     }
-    /* A WAL that is missing may come back, with its volume or the right --wal-dir. Then nothing is lost. */
+    /* A missing WAL may reappear, with its volume or the right --wal-dir, so it is not marked as lost. */
     const unsigned lost = files->damage == START_WAL_MISSING ? 0 : REPAIR_MARK_LOST;
     const unsigned promote = survey->self != NULL && !survey->self->learner ? REPAIR_MARK_PROMOTE : 0;
     files->self = (struct wal_metadata){old_id, survey->cluster_id};

@@ -1,5 +1,5 @@
-/* Tells whose data a directory holds. The data determines a member's ID, and the flags only say where it runs. So a
- * start on a copy of another member's data would create two processes that share one vote. */
+/* Determines whose data a directory holds. The data determines a member's ID, and the flags only say where it runs. So
+ * a start on a copy of another member's data would create two processes that share one vote. */
 #include "base/check.h"
 #include "base/pb/pb.h"
 #include "core/start/start_impl.h"
@@ -41,7 +41,7 @@ int start_claim_backend(struct kv *kv, struct wal_metadata self)
 
 /* --- the flags ---------------------------------------------------------------------------------------------------- */
 
-/* An address belongs to one member only, but several may have one name. */
+/* A matching peer URL counts more than a matching name, because only URLs are unique. */
 enum { SAME_NAME = 1, SAME_URL = 2, SAME_BOTH = SAME_NAME | SAME_URL };
 
 static int likeness(const struct kv_member *member, const struct start_member *self)
@@ -83,7 +83,7 @@ void start_find_mixup(const struct start_settings *settings, const struct kv *kv
 
 /* --- a failed bootstrap ------------------------------------------------------------------------------------------- */
 
-/* What a leader writes without clients: an empty entry, its name and client URLs, and the cluster's version. */
+/* Whether a leader writes this entry without any client: an empty entry, its attributes or the cluster version. */
 static bool is_own_entry(const struct raft_entry *entry)
 {
     const struct bytes data = shared_bytes(entry->data);

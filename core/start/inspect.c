@@ -6,7 +6,7 @@
 
 #include <inttypes.h>
 
-/* Takes the cause. */
+/* Records the damage, unless a more severe one is known. Takes ownership of `cause`. */
 static void found(struct start *start, enum start_damage damage, char *cause)
 {
     if (damage <= start->facts.files.damage) {
@@ -18,7 +18,7 @@ static void found(struct start *start, enum start_damage damage, char *cause)
     start->cause = cause;
 }
 
-/* Takes the reason. */
+/* Frees `reason`. */
 static int failed(struct start *start, enum start_subject subject, int error, char *reason)
 {
     start_because(start, reason != NULL ? reason : error_text(error));
@@ -27,8 +27,8 @@ static int failed(struct start *start, enum start_subject subject, int error, ch
     return error;
 }
 
-/* The marks that ask for a repair. With --self-heal=off or --force-new-cluster, the operator wants the data as it is.
- * But only a new cluster can excuse lost entries. */
+/* The marks that this start must honor. With --self-heal=off or --force-new-cluster, the operator wants the data as it
+ * is. But only --force-new-cluster overrides the marks for lost entries. */
 static unsigned binding_marks(const struct start *start)
 {
     const unsigned marks = start->facts.files.marks;
@@ -53,8 +53,8 @@ int start_salvage(struct start *start)
     return error == 0 ? 0 : failed(start, START_OF_WAL, error, reason);
 }
 
-/* Opening reads only the segments since the last checkpoint. The gap that an interrupted repair was about may be in an
- * older one. */
+/* Opening the WAL reads only the segments since the last checkpoint. If a WAL repair was interrupted, its gap may be in
+ * an older segment, so this reads them all. */
 static void resume_wal_repair(struct start *start)
 {
     struct wal_salvage salvage;
@@ -98,7 +98,7 @@ static int open_wal(struct start *start)
     return 0;
 }
 
-/* A restore writes a WAL that starts at index 1 too, but the restored data is not in it. */
+/* Whether the WAL alone can rebuild the database. A restored WAL starts at index 1 too, but lacks the restored data. */
 static bool wal_is_complete(const struct start *start)
 {
     struct wal_salvage all;
@@ -116,7 +116,7 @@ static bool wal_is_complete(const struct start *start)
 
 /* --- the database ------------------------------------------------------------------------------------------------- */
 
-/* A first start creates the database after the WAL. And a replay begins by setting the database aside. */
+/* A missing database is normal in two cases: a first start creates it after the WAL, and a replay sets it aside. */
 static bool may_lack_backend(const struct start *start)
 {
     const bool replays = start->settings.self_heal == SELF_HEAL_OFF || start->contents.last_term <= 1 ||
@@ -157,7 +157,7 @@ static int open_backend(struct start *start)
     return 0;
 }
 
-/* --- both together ------------------------------------------------------------------------------------------------ */
+/* --- comparing the WAL and the database --------------------------------------------------------------------------- */
 
 struct raft_position start_applied(const struct start *start)
 {
@@ -166,7 +166,7 @@ struct raft_position start_applied(const struct start *start)
     return (struct raft_position){stats.applied_index, stats.applied_term != 0 ? stats.applied_term : logged_term};
 }
 
-/* Whether the database has everything that the gap took, and belongs to the same history as the rest of the WAL. */
+/* Whether the database has applied all entries lost in the gap, and has the same history as the rest of the WAL. */
 static bool covers_gap(const struct start *start)
 {
     const struct wal_salvage *salvage = &start->salvage;
@@ -246,7 +246,7 @@ static void apply_marks(struct start *start)
     }
 }
 
-/* What only the choice of a repair needs. */
+/* Collects the facts that are needed only to choose a repair. */
 static void describe_damage(struct start *start)
 {
     struct start_files *files = &start->facts.files;

@@ -8,8 +8,8 @@
 
 /* Zeroed is empty and valid. */
 struct peer_urls {
-    const struct url_list *own; /* these are left out; NULL = none */
-    char **items;               /* each once, in the order in which they were added */
+    const struct url_list *own; /* the member's own URLs, which are not added; NULL = none */
+    char **items;               /* without duplicates, in the order in which they were added */
     size_t count;
 };
 

@@ -86,7 +86,7 @@ int start_begin_repair(struct start *start, const struct repair_record **out)
     return error;
 }
 
-/* The data is in order, so every repair is over, including those that an earlier run began. */
+/* The data is intact now, so this records every repair as finished, including those that an earlier run started. */
 void start_finish_repairs(struct start *start)
 {
     struct repair_history history;

@@ -67,8 +67,8 @@ int start_replay(struct start *start, bool from_spare)
     return error != 0 ? error : start_set_backend_aside(start, record, from_spare);
 }
 
-/* Entries after a snapshot are void if the WAL has another entry at its position. If that entry is lost, a lower term
- * in the next one proves the same; otherwise the entries stay, and a leader overwrites them if they are wrong. */
+/* Whether the WAL's entries after a snapshot must be dropped, because the WAL has another entry at its position. If
+ * that entry is lost, a lower term in the next one proves it too. A leader overwrites any wrong entries that stay. */
 static bool contradicts(const struct wal_salvage *salvage, struct raft_position at)
 {
     if (at.index >= salvage->last_index) {

@@ -12,7 +12,7 @@ struct start_member {
     struct url_list peer_urls;
 };
 
-/* Everything that it points to outlives the procedure. */
+/* Everything that this struct points to must outlive the procedure. */
 struct start_settings {
     struct start_member self;           /* --name and --initial-advertise-peer-urls */
     const struct start_member *initial; /* --initial-cluster */
@@ -21,7 +21,7 @@ struct start_settings {
     bool joins;             /* --initial-cluster-state=existing */
     bool must_not_found;    /* --bootstrap-file is set, and the file does not exist */
     bool discovers;         /* --discovery-srv: start_host.find_peers may know more peers */
-    bool force_new_cluster; /* it takes effect once */
+    bool force_new_cluster; /* takes effect at one start only */
     uint64_t lineage_id;    /* random and not 0: the history that a forced cluster starts */
     enum self_heal self_heal;
 

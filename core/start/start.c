@@ -39,7 +39,7 @@ static enum start_result stop(struct start *start)
     return start->decision.action == START_WAIT ? START_WAITING : START_REFUSED;
 }
 
-/* A refusal that is about the flags or about mixed-up files concerns no repair. */
+/* Records a refusal as a declined repair, unless its cause is the flags or mixed-up files. */
 static void record_refusal(struct start *start)
 {
     const struct start_facts *facts = &start->facts;

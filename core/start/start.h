@@ -25,7 +25,7 @@ struct start_host {
      * ERR_NOT_CAPABLE: it is still etcd's. Any other error ends the procedure. With `create`, an empty one is made. */
     int (*open_backend)(struct start *start, bool create, struct kv **kv, char **reason);
     void (*close_backend)(struct start *start);
-    /* Only for a host that can meet etcd's databases. start->contents describes the WAL. */
+    /* Converts etcd's database; needed only if open_store can find one. start->contents describes the WAL. */
     int (*convert)(struct start *start, char **reason);
     /* Calls history_take_snapshot with start->contents. *kv is the open database, before and after. */
     int (*take_snapshot)(struct start *start, struct kv **kv, char **reason);
@@ -36,15 +36,16 @@ struct start_host {
     /* Durably renames the downloaded database into place. From then on it is the open database. */
     int (*place)(struct start *start, struct raft_position at, char **reason);
 
-    /* Fills in each reply, in start->arena. With `patient`, a peer has longer to answer. */
+    /* Asks the peers, and fills in each reply in start->arena. `patient` selects a longer timeout. */
     void (*ask)(struct start *start, const struct survey_asker *asker, struct survey_reply *replies, size_t count,
                 bool patient);
     /* Optional. Adds the URLs of DNS discovery to start->urls. */
     void (*find_peers)(struct start *start);
-    /* Requests to a peer. ERR_AGAIN: it may help later. ERR_NOT_CAPABLE: not until an operator acts. */
+    /* Asks a peer to replace this member. Here and in `download`, ERR_AGAIN means that the peer may help later, and
+     * ERR_NOT_CAPABLE that it will not until an operator acts. */
     int (*replace)(struct start *start, const struct survey_peer *peer, uint64_t old_id, char **reason);
     /* Fetches a snapshot at or above min_index, and builds a database from it under a temporary name. *kv is that
-     * database, which the host keeps open. ERR_NO_SPACE: this member's disk is the obstacle, for now. */
+     * database, which the host keeps open. ERR_NO_SPACE: this member's disk is too full for now. */
     int (*download)(struct start *start, const struct survey_peer *peer, uint64_t min_index, struct raft_position *at,
                     struct kv **kv, char **reason);
 
@@ -80,8 +81,8 @@ struct start {
     /* Results. */
     struct start_facts facts;
     struct start_decision decision; /* the last one */
-    char *cause;                    /* of facts.files.damage */
-    char *why;                      /* the member is not ready */
+    char *cause;                    /* a description of facts.files.damage */
+    char *why;                      /* why the member is not ready */
     int error;                      /* with START_FAILED */
     enum start_subject subject;
 
@@ -90,7 +91,7 @@ struct start {
     struct wal_contents contents;
     struct kv *kv;
     bool is_new;       /* this start created the WAL */
-    bool joined;       /* and facts.survey has the members, which its log does not name yet */
+    bool joined;       /* it joined a cluster; facts.survey has the members, which its log lacks so far */
     bool kept_backend; /* the database was marked as corrupt, but no peer could replace it, and it was found intact */
     struct force_new_report {
         uint64_t commit_index, last_index, dropped_entries, member_changes;
@@ -111,8 +112,8 @@ struct start {
 
 enum start_result start_run(struct start *start);
 
-/* Inspects and decides, but stops before the first action that writes or needs an answer from a peer. That action is in
- * start->decision, and START_READY means that the member would take it. host->ask may be NULL. */
+/* Inspects and decides, but stops before the first action that writes or needs a response from a peer. That action is
+ * in start->decision, and START_READY means that the member would take it. host->ask may be NULL. */
 enum start_result start_preview(struct start *start);
 
 /* For a member that was removed while it ran: whether a restart would bring it back under a new ID. Of the host, only

@@ -9,7 +9,7 @@
 /* inspect.c */
 int start_inspect(struct start *start); /* sets facts.files; a database that is open stays open */
 int start_salvage(struct start *start); /* closes an intact WAL, and opens it as start->salvage */
-struct raft_position start_applied(const struct start *start); /* of the database, beside a salvaged WAL */
+struct raft_position start_applied(const struct start *start); /* the database's position; needs a salvaged WAL */
 
 /* identity.c */
 struct wal_metadata start_stored_ids(const struct kv *kv);
@@ -19,7 +19,7 @@ bool start_is_unused(struct wal *wal, const struct wal_contents *contents);
 
 /* record.c */
 enum repair_kind start_repair_kind(const struct start *start);
-int start_begin_repair(struct start *start, const struct repair_record **out); /* records it as begun, once */
+int start_begin_repair(struct start *start, const struct repair_record **out); /* records its start, only once */
 void start_finish_repairs(struct start *start);
 void start_record_declined(struct start *start, enum repair_kind kind, const char *why);
 char *start_recorded_cause(const struct start *start, enum repair_kind kind, const char *otherwise);

@@ -11,7 +11,7 @@
 struct combining {
     const struct start_settings *settings;
     const struct survey_asker *asker;
-    struct survey_reply *replies; /* a copy, in which those of other clusters have a failure */
+    struct survey_reply *replies; /* a copy, in which replies from other clusters are marked as failed */
     size_t count;
     struct arena *arena;
 };
@@ -38,9 +38,9 @@ static const struct kv_member *self_in(const struct combining *c, const struct s
 
 /* --- the cluster -------------------------------------------------------------------------------------------------- */
 
-/* Whether the flags ask for a new cluster with another token than this one's. Only proof counts: a cluster whose ID
- * follows from its members' IDs still has its first members, so all of those IDs come from its token. The default token
- * asks for nothing, and --self-heal=replace asks to rejoin. */
+/* Whether the flags ask for a new cluster whose token differs from the responding cluster's. This needs proof: if the
+ * cluster ID is derived from its current member IDs, those are the founders' IDs, which the token determines. The
+ * default token never asks for a new cluster, and --self-heal=replace asks to rejoin. */
 static bool is_superseded(const struct start_settings *settings, const struct survey_asker *asker,
                           const struct survey_reply *reply)
 {
@@ -70,7 +70,7 @@ bool survey_follows(const struct start_settings *settings, const struct survey_a
     return survey_find(reply->members, reply->member_count, 0, &settings->self.peer_urls) != NULL;
 }
 
-/* Returns the ID of a superseded cluster, or 0. */
+/* Marks replies from unjoined members and superseded clusters as failed. Returns such a cluster's ID, or 0. */
 static uint64_t drop_useless_lists(struct combining *c)
 {
     uint64_t superseded = 0;
@@ -85,7 +85,7 @@ static uint64_t drop_useless_lists(struct combining *c)
     return superseded;
 }
 
-/* Whether the cluster has served, and lists this member as not started: it was added there. */
+/* Whether the cluster has served and lists this member as not started, which means that the member was added to it. */
 static bool expects_self(const struct combining *c, const struct survey_reply *reply)
 {
     bool serves = false;
@@ -95,7 +95,7 @@ static bool expects_self(const struct combining *c, const struct survey_reply *r
     return serves && self_in(c, reply)->client_url_count == 0;
 }
 
-/* A member without data takes the cluster that lists it. Of several, it takes the one that it was added to. */
+/* A member without data chooses the cluster that lists it. Of several, it prefers the one that it was added to. */
 static uint64_t choose_cluster(const struct combining *c)
 {
     uint64_t listing = 0, any = 0;
@@ -114,8 +114,8 @@ static uint64_t choose_cluster(const struct combining *c)
     return listing != 0 ? listing : any;
 }
 
-/* Returns whether one of them lists this member's peer URLs. A restore gives a cluster another ID unless it has the token and
- * the first members of the old one. */
+/* Marks the replies of other clusters as failed, and returns whether one of them lists this member's peer URLs. That
+ * can follow a restore, which changes the cluster ID unless the token and the founders stay the same. */
 static bool drop_other_clusters(struct combining *c)
 {
     const uint64_t id = choose_cluster(c);
@@ -137,7 +137,7 @@ static bool is_of(const struct survey_reply *reply, uint64_t history)
     return reply->failure == NULL && (reply->status.history == 0 || reply->status.history == history);
 }
 
-/* etcd does not tell its applied index, so its list is used only if no kedge member answers. */
+/* etcd does not report its applied index, so its member list is used only if no kedge member responds. */
 static const struct survey_reply *most_advanced(const struct combining *c, uint64_t history)
 {
     const struct survey_reply *best = NULL;
@@ -270,8 +270,8 @@ static struct survey view_of(const struct combining *c, uint64_t history)
     return view;
 }
 
-/* A learner that waits for this member is an operator's decision, so it counts most. A peer that does not know its
- * history speaks for the cluster only if no other does. */
+/* Ranks the views of different histories. A learner that was added for this member counts most, because it is an
+ * operator's decision. The view of a peer without a known history counts least. */
 static unsigned weight(const struct combining *c, const struct survey *view)
 {
     const bool own = view->history != 0 && view->history == c->asker->history;

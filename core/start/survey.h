@@ -7,27 +7,27 @@
 #include "core/start/settings.h"
 #include "kv/kv.h"
 
-/* What one peer URL said to GET /members and GET /kedge/repair/status. The caller sets `url` and zeroes the rest. */
+/* One peer URL's responses to GET /members and GET /kedge/repair/status. The caller sets `url` and zeroes the rest. */
 struct survey_reply {
     const char *url;
-    const char *failure; /* NULL: the next three are valid */
+    const char *failure; /* why GET /members failed; if NULL, the next three are valid */
     uint64_t cluster_id;
     const struct kv_member *members;
     size_t member_count;
 
-    const char *status_failure; /* NULL: it answered the second request too */
+    const char *status_failure; /* why the status request failed, or NULL */
     bool has_status;            /* false for etcd, and for a kedge release without repairs */
     struct core_repair_status status;
 };
 
-/* Who asks, as far as the member's files tell. 0 = unknown. */
+/* The identity of the starting member, as far as its files show it. 0 = unknown. */
 struct survey_asker {
     uint64_t member_id, cluster_id, history;
     bool empty; /* it has no data */
 };
 
 enum survey_peer_kind {
-    SURVEY_SILENT,   /* it did not answer, refused the request, or belongs to another history */
+    SURVEY_SILENT,   /* it did not respond, refused the request, or belongs to another history */
     SURVEY_DECLINES, /* etcd, an older kedge, --self-heal=off, or a refusal that only an operator can resolve */
     SURVEY_HELPER,
 };
@@ -35,9 +35,9 @@ enum survey_peer_kind {
 struct survey_peer {
     const struct kv_member *member;
     enum survey_peer_kind kind;
-    const char *url;     /* the one that answered */
+    const char *url;     /* the peer URL that responded */
     const char *problem; /* NULL for a helper */
-    bool leads, heard;   /* heard: from the asker's ID, recently */
+    bool leads, heard;   /* heard: it has recently heard from a member with the asker's ID */
     uint64_t applied, history;
 };
 
@@ -52,7 +52,7 @@ struct survey {
     size_t member_count;
     bool foreign; /* that history is not the asker's; with a failure: a cluster with another ID lists its peer URLs */
     bool serves;  /* some member has started; until then the list may be incomplete */
-    bool quorum;  /* a majority of the voters answered, so this is more than a stale member's view */
+    bool quorum;  /* a majority of the voters responded, so the view is not stale */
 
     const struct kv_member *self; /* the member with the asker's ID, or else with one of its peer URLs; may be NULL */
     bool started;                 /* self has published its client URLs, according to any reply */
@@ -78,7 +78,7 @@ const struct kv_member *survey_find(const struct kv_member *members, size_t coun
 
 bool survey_has_helper(const struct survey *survey);
 
-/* Every other member has answered and none can ever help, or no other member is known. */
+/* True if no other member is known, or if all have responded and none can ever help. */
 bool survey_is_hopeless(const struct survey *survey);
 
 /* Why no peer helps: `what`, followed by each peer's problem. */
