@@ -20,7 +20,7 @@ struct endpoint {
     bool holding_panics;
 };
 
-/* NULL if it contains a NUL byte. */
+/* Copies the bytes to a string. Returns NULL if they contain a NUL byte. */
 static char *as_text(struct http1_request *request, struct bytes bytes)
 {
     char *text = arena_printf(&request->arena, "%.*s", (int)bytes.len, bytes.len == 0 ? "" : (const char *)bytes.data);

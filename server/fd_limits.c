@@ -7,7 +7,7 @@
 
 /* Descriptors that are kept back from clients (limits.tsv). */
 #define RESERVED 150
-/* Of those, for the member itself. */
+/* The part of RESERVED that the member itself uses. */
 #define OWN 64
 
 void fd_limits_raise(void)
@@ -16,7 +16,7 @@ void fd_limits_raise(void)
     CHECK(getrlimit(RLIMIT_NOFILE, &limit) == 0);
     if (limit.rlim_cur < limit.rlim_max) {
         limit.rlim_cur = limit.rlim_max;
-        setrlimit(RLIMIT_NOFILE, &limit); /* refused: what there is has to do */
+        setrlimit(RLIMIT_NOFILE, &limit); /* on failure, keep the current limit */
     }
 }
 

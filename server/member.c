@@ -20,8 +20,8 @@
 #include "server/storage/wal_settings.h"
 #include <unistd.h>
 
-/* Entries that are kept in memory behind the log: what a member that is a little behind asks for. Older ones come back
- * from the files. */
+/* The limit for Raft entries cached in memory, which serve slightly lagging followers. Older entries are read back from
+ * the WAL. */
 #define LOG_MEMORY_BYTES ((size_t)16 << 20)
 
 int64_t member_wall_ms(void)
@@ -48,7 +48,7 @@ bool member_has_spare(const struct member *member)
     return member->config->etcd_readable && convert_is_needed(member->db_path);
 }
 
-/* --- the parts together ------------------------------------------------------------------------------------------- */
+/* --- assembly ----------------------------------------------------------------------------------------------------- */
 
 static struct core_config core_settings(struct member *member, bool have_log)
 {
@@ -87,7 +87,7 @@ static void on_repair(void *arg, enum core_repair_outcome outcome)
 {
     const struct member *member = arg;
     if (outcome != CORE_REPAIR_HASH_DIFFERS_AGAIN) {
-        /* A mark that stays only makes the next run come to the same outcome. */
+        /* If clearing fails, the next run merely repeats the check, with the same outcome. */
         (void)repair_marks_clear(member->repairs, repair_marks_settled_by(outcome));
     }
 }
@@ -112,7 +112,7 @@ static void make_core(struct member *member, bool have_log)
     };
     char *reason = NULL;
     struct assembled parts;
-    member->engine.env.damaged = repair_restart_damaged; /* core_new looks at it */
+    member->engine.env.damaged = repair_restart_damaged; /* must be set before core_new */
     if (assemble(&assembly, &parts, &reason) != 0) {
         refuse_start("failed to read the write-ahead log", member->wal_dir, reason, NULL);
     }

@@ -19,42 +19,42 @@ struct member {
     const struct repair_log *repairs;
     struct engine engine;
     struct generation_config generation;
-    struct kv_rows *rows; /* between the opening of the store and that of kv */
+    struct kv_rows *rows; /* held from opening the backend until kv is opened */
     struct kv *kv;
     struct watch_hub *hub;
     struct traffic *traffic; /* shared by all generations, and outlives them */
     struct core *core;
     struct loop *loop;
-    struct auth_signer *signer; /* --auth-token; NULL = tokens are simple ones */
+    struct auth_signer *signer; /* --auth-token; NULL = simple tokens */
     /* The existing members, if this member joins at this start (peer_add_remote); otherwise none. */
     const struct kv_member *remotes;
     size_t remote_count;
     bool left_for_etcd; /* set at shutdown: `db` is in etcd's format and up to date */
-    /* while it starts */
+    /* used only during startup */
     struct wal *wal;
     struct backend *backend;
     struct wal_contents contents;
     unsigned marks; /* enum repair_mark */
 };
 
-/* Opens or creates the data directory and starts the member on the loop. On any error, logs the cause and the path
- * and exits without overwriting anything. Damage is repaired first, as far as --self-heal allows. */
+/* Opens or creates the data directory and starts the member on the loop. On any error, logs the cause and the path and
+ * exits without overwriting anything. Corruption is repaired first, as far as --self-heal allows. */
 void member_start(struct member *member, struct config *config, struct loop *loop);
-/* After core_stopped. */
+/* Call after core_stopped. */
 void member_stop(struct member *member);
 
 /* For the host of the start procedure (server/startup/host.h). Those that return an error set *reason to a
- * heap-allocated text or to NULL; the others exit if they fail. */
+ * heap-allocated string or to NULL; the others exit if they fail. */
 struct wal_config member_wal_settings(const struct member *member);
 bool member_needs_conversion(const struct member *member);
 bool member_has_spare(const struct member *member); /* --etcd-readable has written its copy of the database */
 void member_check_lmdb(struct config *config);      /* exits if the LMDB library is of an unsupported version */
-int member_open_backend(struct member *member, char **reason); /* or creates an empty one; this locks it */
+int member_open_backend(struct member *member, char **reason); /* locks it; creates it if it is missing */
 int member_open_state(struct member *member, char **reason);
 void member_set_generation(struct member *member);
-/* Installs the snapshot that the WAL records, if the last run ended before it had done so. */
+/* Installs the snapshot that the WAL records, if the last run stopped before installing it. */
 void member_take_snapshot(struct member *member, const struct wal_contents *log);
-/* Closes the state machine and the database, as far as they are open. */
+/* Closes the state machine and the database, if they are open. */
 void member_close_backend(struct member *member);
 
 /* Exits if the database belongs to a cluster whose version is too new for this binary. */

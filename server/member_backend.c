@@ -80,7 +80,7 @@ static uint32_t election_ticks(const struct config *config)
 static struct kv_config state_settings(const struct member *member)
 {
     const struct config *config = member->config;
-    /* ceil(3/2 election timeouts) in seconds, from ticks as etcd reckons it (mvcc.md "Leases") */
+    /* 1.5 election timeouts, rounded up to seconds, computed from ticks as in etcd (mvcc.md "Leases") */
     uint64_t min_ttl_ms = (uint64_t)(3 * election_ticks(config)) / 2 * config->heartbeat_interval_ms;
     return (struct kv_config){
         .member_id = member->id,
@@ -121,7 +121,7 @@ void member_check_cluster_version(const struct kv *kv)
     }
 }
 
-/* --- images ------------------------------------------------------------------------------------------------------- */
+/* --- received snapshots ------------------------------------------------------------------------------------------- */
 
 void member_set_generation(struct member *member)
 {
@@ -155,7 +155,7 @@ static int build_snapshot(struct history_snapshots *snapshots, struct core_insta
         if (error == ERR_CORRUPT_DATA && member->config->self_heal != SELF_HEAL_OFF) {
             log_warn("the received snapshot is corrupt", log_str("path", snapshot), log_str("error", reason));
             free(reason);
-            error = ERR_ABSENT; /* the repair fetches another */
+            error = ERR_ABSENT; /* the repair downloads another snapshot */
         } else if (error != 0) {
             refuse_start("cannot recover from a received snapshot", snapshot, reason, NULL);
         }

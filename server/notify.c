@@ -20,14 +20,14 @@ struct word {
 };
 
 static struct {
-    const char *socket; /* NULL: there is nobody to tell */
+    const char *socket; /* NULL = NOTIFY_SOCKET is not set */
     pthread_t thread;
     struct mailbox words;
     struct word ready, stopping;
     atomic_bool busy, ending;
 } manager;
 
-/* A path, or an abstract name behind "@". */
+/* Parses a socket path, or "@" followed by an abstract socket name. */
 static bool find(const char *name, struct address *out)
 {
     if ((name[0] != '/' && name[0] != '@') || address_literal(name, -1, out) != 0) {
@@ -35,12 +35,12 @@ static bool find(const char *name, struct address *out)
     }
     if (name[0] == '@') {
         out->local.sun_path[0] = 0;
-        out->len--; /* the zero at the end would be part of the name */
+        out->len--; /* the terminating NUL is not part of an abstract name */
     }
     return true;
 }
 
-/* 0 or an errno; EAGAIN: nobody took it within a second. */
+/* Sends one datagram. Returns 0 or an errno; EAGAIN means that the socket stayed full for a second. */
 static int tell(const char *text)
 {
     struct address address;
@@ -80,7 +80,7 @@ static void *run(void *arg)
     list_init(&words);
     while (mailbox_wait_ms(&manager.words, &words, EXTEND_EACH_MS)) {
         if (list_empty(&words) && atomic_load(&manager.busy)) {
-            tell(EXTEND); /* lost: the next one does as well */
+            tell(EXTEND); /* a failure is harmless: the message is repeated */
         }
         for (struct list *node; (node = list_pop_front(&words)) != NULL;) {
             struct word *word = container_of(node, struct word, node);

@@ -29,9 +29,9 @@
 #define NOT_READY_ELECTIONS 3
 #define NOT_READY_MAX_MS 3000
 
-/* --- the core's turn on the loop ---------------------------------------------------------------------------------- */
+/* --- running the core on the event loop --------------------------------------------------------------------------- */
 
-/* The turn that follows frees their connections. */
+/* Stops the peers, and then the loop after one more iteration, which frees their connections. */
 static void end_peers(struct serving *serving)
 {
     if (serving->peers_gone) {
@@ -43,9 +43,8 @@ static void end_peers(struct serving *serving)
     loop_again(&serving->loop);
 }
 
-/* Nobody tells a removed member what becomes of its clients' calls, so they end, and new ones are refused. One that
- * leads learns that by itself until it has handed over (core/apply.c), which may take longer than clients should
- * wait. */
+/* A removed member never learns the outcome of its clients' calls, so it fails them and refuses new ones. A leader
+ * still learns outcomes until it has transferred leadership (core/apply.c), so it waits, but only briefly. */
 static void end_calls_of_removed(struct serving *serving)
 {
     struct core *core = serving->member.core;
@@ -61,11 +60,11 @@ static bool run_core(struct loop_hook *hook)
 {
     struct serving *serving = container_of(hook, struct serving, core_hook);
     struct core *core = serving->member.core;
-    /* Later than all that was read in this turn: a lease counts from no time before its renewal was sent. */
+    /* Read the clock after the sockets, so that a lease's TTL never starts before its renewal was sent. */
     uint64_t now_ms = clock_monotonic_ns() / 1000000;
     log_events_late(&serving->news, now_ms);
     bool more = core_turn(core, now_ms, member_wall_ms());
-    member_check_cluster_version(core_kv(core)); /* before anything of this turn is sent */
+    member_check_cluster_version(core_kv(core)); /* before this iteration's output is sent */
     uint64_t deadline = core_deadline(core);
     if (deadline == UINT64_MAX) {
         loop_timer_stop(&serving->loop, &serving->core_timer);
@@ -76,7 +75,7 @@ static bool run_core(struct loop_hook *hook)
     log_events_write(&serving->news, now_ms, deadline);
     log_maintenance_write(&serving->member);
     if (!serving->served && !serving->stopping) {
-        notify_busy(core_has_leader(core)); /* what others have is on its way, or being applied */
+        notify_busy(core_has_leader(core)); /* with a leader, the member is catching up */
     }
     end_calls_of_removed(serving);
     if (serving->clients_gone && core_stopped(core) && trace_finish(&serving->services.trace)) {
@@ -88,7 +87,7 @@ static bool run_core(struct loop_hook *hook)
 
 static void core_due(struct loop_timer *timer)
 {
-    (void)timer; /* the turn that follows does what is due */
+    (void)timer; /* the timer only wakes the loop, which then runs the core */
 }
 
 /* --- stopping ----------------------------------------------------------------------------------------------------- */
@@ -117,7 +116,7 @@ static void clients_stopped(void *owner)
     loop_wake(&serving->loop);
 }
 
-/* How long the loop's turns were since the last such line. */
+/* Logs the durations of the event loop iterations since the last call. */
 static void log_turns(struct serving *serving)
 {
     struct loop_turns *turns = &serving->loop.turns;
@@ -134,7 +133,7 @@ static void stop_clients(void *owner)
     server_stop(serving->server, STOP_GRACE_MS, clients_stopped, serving);
 }
 
-/* Leadership goes first, while clients are still served: what they ask meanwhile is forwarded. */
+/* Transfers leadership while clients are still served, so that their requests are forwarded to the new leader. */
 static void transfer_and_stop(void *owner)
 {
     struct serving *serving = owner;
@@ -148,7 +147,7 @@ void serve_stop(struct serving *serving)
         log_info("closing etcd server", log_str("name", serving->config->name),
                  log_str("data-dir", serving->config->data_dir));
         if (serving->removed_ms == 0 || serving->config->self_heal == SELF_HEAL_OFF) {
-            notify_stopping(); /* systemd would end a removed member that then rejoins */
+            notify_stopping(); /* otherwise systemd would kill a removed member that rejoins */
         }
         backup_abort(&serving->backup);
         stop_notice_send(&serving->stop_notice, &serving->peers, transfer_and_stop, serving);
@@ -315,7 +314,7 @@ static void open_client_ports(struct serving *serving)
                                           .slow = {.apply = {.limit_ns = (uint64_t)config->warning_apply_duration_ns},
                                                    .unary = {.limit_ns = (uint64_t)config->warning_unary_duration_ns}}};
     begin_tracing(serving);
-    /* In the order in which a turn runs them: what the server lets through, the core, what the services go on with. */
+    /* Hooks run in the order in which they are added: the gRPC server, the core, then the services. */
     serving->core_hook.run = run_core;
     serving->core_timer.fire = core_due;
     loop_hook_add(&serving->loop, &serving->core_hook);
@@ -347,7 +346,7 @@ static void tell_served(const struct url_list *urls, const char *traffic)
     }
 }
 
-/* The member has published itself: clients may come (grpc.md "Ports"). */
+/* Starts serving clients, once the member has published itself (grpc.md "Ports"). */
 static void ready(void *arg)
 {
     struct serving *serving = arg;
@@ -385,9 +384,9 @@ static void await_ready(struct serving *serving)
     core_on_ready(serving->member.core, ready, serving);
 }
 
-/* Blocks of 64 KiB and more (a batch's rows are in such) come from the system and go back to it one by one. The heap of
- * small ones is never cut: that comes in pieces of any size, and takes a millisecond for a few MiB, in the midst of a
- * turn. Nor are the smallest kept in lists of their own, all of which one later allocation would have to join. */
+/* Tunes malloc to avoid pauses. Blocks of 64 KiB or more, such as a batch's records, use mmap and go back to the OS
+ * individually. The heap is never trimmed, which would stall an iteration for a millisecond per few MiB. Fastbins are
+ * off, because one later allocation would have to consolidate them all. */
 static void settle_memory(void)
 {
     mallopt(M_MXFAST, 0);
@@ -395,7 +394,7 @@ static void settle_memory(void)
     mallopt(M_TRIM_THRESHOLD, -1);
 }
 
-/* Members see this one under the address that it advertises (tls.md, "Local address"). */
+/* Connects to peers from the advertised address (tls.md, "Local address"). */
 static void choose_source(struct serving *serving)
 {
     static struct address from;

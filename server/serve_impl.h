@@ -66,7 +66,7 @@ struct serving {
     struct loop_timer core_timer, removal, restart, not_ready;
     uv_signal_t signals[4];
     int stop_signal;
-    uint64_t removed_ms; /* from the cluster; 0 = it is a member */
+    uint64_t removed_ms; /* when this member was removed from the cluster; 0 = it was not */
     bool served, stopping, calls_ended, clients_gone, peers_gone;
 };
 

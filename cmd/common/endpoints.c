@@ -86,7 +86,7 @@ struct client *endpoints_client(const struct session *s, const char *endpoint)
     return client_of(s, endpoint, false);
 }
 
-/* --- asking all of them ------------------------------------------------------------------------------------------- */
+/* --- querying all endpoints --------------------------------------------------------------------------------------- */
 
 struct task {
     const struct session *session;

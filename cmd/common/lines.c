@@ -30,7 +30,7 @@ static int take_mark(void)
     return 0;
 }
 
-/* -1 at the end. */
+/* Reads one UTF-16 code unit. Returns -1 at the end of the input. */
 static int32_t next_unit(int mark)
 {
     int first = getc(stdin), second = getc(stdin);
@@ -53,7 +53,7 @@ static size_t get_utf16(int mark, char **text)
     return len;
 }
 
-/* --- a line ------------------------------------------------------------------------------------------------------- */
+/* --- reading a line ----------------------------------------------------------------------------------------------- */
 
 static size_t get_line(struct lines *lines, char **text)
 {
@@ -90,7 +90,7 @@ char *lines_next(struct lines *lines)
     return text;
 }
 
-/* --- what is told of it ------------------------------------------------------------------------------------------- */
+/* --- error reporting ---------------------------------------------------------------------------------------------- */
 
 void lines_report_position(const struct lines *lines, const char *text)
 {
@@ -101,7 +101,7 @@ void lines_report_position(const struct lines *lines, const char *text)
     }
 }
 
-/* Of a pipe that somebody still has open more may come whenever he likes. */
+/* Whether reading cannot block: stdin is a regular file, or a pipe that its writer has closed. */
 static bool has_ended(void)
 {
     struct stat is;

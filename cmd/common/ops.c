@@ -22,7 +22,7 @@ int ops_consistency(const struct cli_call *call, bool *serializable)
     return 0;
 }
 
-/* Key and end of the range from the arguments and --prefix or --from-key. */
+/* Sets the key and the range end from the arguments and --prefix or --from-key. */
 static int fill_range(struct cli_call *call, ProtobufCBinaryData *key, ProtobufCBinaryData *end)
 {
     bool prefix = cli_bool(call, "prefix"), from_key = cli_bool(call, "from-key");
@@ -91,7 +91,7 @@ static int fill_sort(const struct cli_call *call, Etcdserverpb__RangeRequest *ou
                         cli_advice(" (CREATE, KEY, MODIFY, VALUE or VERSION)"));
     }
     out->sort_target = targets[i].target;
-    /* Keys ascending is how they come anyway; etcd's client leaves that out too. */
+    /* Ascending by key is the default order, so it is not sent, as in etcd's client. */
     if (out->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY &&
         out->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND) {
         out->sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE;
@@ -156,7 +156,7 @@ static ProtobufCBinaryData read_all(struct arena *arena, FILE *input)
         uint8_t *room = buffer_reserve(&text, 65536);
         got = fread(room, 1, 65536, input);
         text.len += got;
-    } while (got > 0 && !feof(input)); /* a terminal would be read on behind its end */
+    } while (got > 0 && !feof(input)); /* on a terminal, another read after EOF would block */
     struct bytes copy = arena_copy(arena, buffer_bytes(&text));
     buffer_free(&text);
     return (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)copy.data, .len = copy.len};

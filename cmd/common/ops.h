@@ -17,7 +17,7 @@ int ops_delete(struct cli_call *call, Etcdserverpb__DeleteRangeRequest *out);
 /* Warns about extra command-line arguments, which are ignored as in etcdctl. */
 void ops_warn_extra_args(const struct cli_call *call, int most);
 
-/* --consistency: "l" or "s". 0, or the exit status after a message. */
+/* Parses --consistency, "l" or "s". Returns 0, or prints an error and returns an exit status. */
 int ops_consistency(const struct cli_call *call, bool *serializable);
 
 /* Returns the range end for a prefix, or "\0" if the range is unbounded. */

@@ -17,7 +17,7 @@ const char *password_read(struct arena *arena)
     return password;
 }
 
-static struct termios shown; /* the terminal as it was */
+static struct termios shown; /* the terminal's original settings */
 
 static void on_ending(int number)
 {
@@ -25,7 +25,7 @@ static void on_ending(int number)
     raise(number);
 }
 
-/* etcdctl asks on standard output. Where that is a file, the question would be in the file and nobody would see it. */
+/* etcdctl prompts on standard output. If that is redirected, prompt on standard error so that the user sees it. */
 static FILE *place_to_ask(void)
 {
     return isatty(STDIN_FILENO) && !isatty(STDOUT_FILENO) ? stderr : stdout;

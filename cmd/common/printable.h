@@ -4,7 +4,7 @@
 
 #include "base/arena.h"
 
-/* The text as escape_text prints it, cut at a length that no genuine name or message reaches. */
+/* Escapes the string with escape_text, and truncates it at a length that no genuine name or message reaches. */
 const char *printable(struct arena *arena, const char *text);
 
 #endif

@@ -14,7 +14,7 @@
 #define MS INT64_C(1000000)
 #define DEFAULT_SEND_LIMIT ((size_t)2 << 20)
 #define RETRY_MS 25
-#define RETRY_ATTEMPTS 100 /* of a call without a time limit, as etcd's client */
+#define RETRY_ATTEMPTS 100 /* for a call without a timeout, as in etcd's client */
 
 /* --- settings ----------------------------------------------------------------------------------------------------- */
 
@@ -42,7 +42,7 @@ static const char *shown_value(struct arena *arena, const struct cli_value *valu
     return redact_url(arena, text);
 }
 
-/* --debug: what the settings are, as variables. */
+/* For --debug: prints the global settings in the form of environment variables. */
 static void tell_settings(struct cli_call *call)
 {
     const struct cli_value *sorted[64];
@@ -68,7 +68,7 @@ static bool is_socket(const char *endpoint)
     return strncmp(endpoint, "unix:", 5) == 0 || strncmp(endpoint, "unixs:", 6) == 0;
 }
 
-/* "host:99999" would be tried in vain. What has no port gets 2379. */
+/* Rejects an invalid port, as in "host:99999". A missing port is fine and defaults to 2379. */
 static bool good_port(const char *endpoint)
 {
     const char *scheme = strstr(endpoint, "://");
@@ -82,19 +82,19 @@ static bool good_port(const char *endpoint)
     return end != colon + 1 && (*end == '\0' || *end == '/') && port > 0 && port <= 65535;
 }
 
-/* "http//host", "http:/host", "https:host". */
+/* Rejects a mistyped scheme, as in "http//host", "http:/host" or "https:host". */
 static bool good_scheme(const char *endpoint)
 {
     size_t len = strncasecmp(endpoint, "http", 4) == 0 ? 4 : 0;
     len += len > 0 && tolower((unsigned char)endpoint[4]) == 's';
     return len == 0 || (endpoint[len] != ':' && endpoint[len] != '/') || strncmp(endpoint + len, "://", 3) == 0 ||
-           strspn(endpoint + len + 1, "0123456789") > 0; /* a host of that name */
+           strspn(endpoint + len + 1, "0123456789") > 0; /* a host named http, with a port */
 }
 
 int session_check_endpoints(const char *const *endpoints)
 {
     for (; *endpoints != NULL; endpoints++) {
-        const char *wrong = is_socket(*endpoints)                 ? NULL /* whose name may have anything */
+        const char *wrong = is_socket(*endpoints)                 ? NULL /* a socket path may contain any character */
                             : strcmp(*endpoints, "=") == 0        ? "remove the spaces around the flag's \"=\""
                             : strpbrk(*endpoints, " ;") != NULL   ? "separate endpoints with commas"
                             : !good_scheme(*endpoints)            ? "the URL must start with http:// or https://"
@@ -111,7 +111,7 @@ int session_check_endpoints(const char *const *endpoints)
     return 0;
 }
 
-/* Spaces around an endpoint ("a:1, b:1") are none of it. */
+/* Strips the spaces around each endpoint, as in "a:1, b:1". */
 static const char *const *trimmed(struct arena *arena, const char *const *texts)
 {
     size_t count = 0;
@@ -176,8 +176,8 @@ static uint64_t now_ms(void)
     return clock_monotonic_ns() / 1000000;
 }
 
-/* What a command waits for is told once: soon to who sits at a terminal, later into a log. Whether a command that
- * succeeds in the end had to wait is nothing that scripts should find in its output. */
+/* Reports a wait for a connection once: after 1 s on a terminal, otherwise after 5 s. The longer delay keeps brief
+ * waits out of the output that scripts read. */
 static void on_waiting(void *owner, struct client *client, uint64_t since_ms)
 {
     enum { PERSON_MS = 1000, LOG_MS = 5000 };
@@ -190,7 +190,7 @@ static void on_waiting(void *owner, struct client *client, uint64_t since_ms)
     }
 }
 
-/* etcd's client does not begin with limits that are the wrong way round. */
+/* Like etcd's client, rejects a receive limit that is below the send limit. */
 static int check_limits(const struct cli_call *call)
 {
     long long receive = cli_number(call, "max-recv-bytes"), send = cli_number(call, "max-request-bytes");
@@ -206,7 +206,7 @@ static void tell_left_out(const char *url)
     fprintf(stderr, "ignoring discovered insecure endpoint \"%s\"\n", url);
 }
 
-/* --discovery-srv. 0, and maybe no endpoint; or the exit status after a message. */
+/* Replaces *out with the endpoints that --discovery-srv finds, if any. Returns 0, or an exit status after an error. */
 static int discover(struct cli_call *call, const char *const **out)
 {
     const char *domain = cli_string(call, "discovery-srv");
@@ -223,7 +223,7 @@ static int discover(struct cli_call *call, const char *const **out)
     return 0;
 }
 
-/* known: the servers are those of --endpoints, whatever DNS knows. */
+/* If `known` is set, the endpoints come from --endpoints and DNS discovery is skipped. */
 static int open_settings(struct session *s, struct cli_call *call, bool known)
 {
     static const char *const watch_variables[] = {"ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END", NULL};
@@ -359,7 +359,7 @@ const char *session_error(struct arena *arena, enum grpc_code code, const char *
     return session_status(arena, code, text);
 }
 
-/* A member answers this also without a leader. */
+/* Explains a timeout by requesting the endpoint's Status, which a member serves even without a leader. */
 static void explain_answer(const struct session *s, struct arena *arena, const char *endpoint)
 {
     enum { ASK_MS = 500 };
@@ -436,7 +436,7 @@ const char *session_unary_code(const struct session *s, struct client *client, s
         if (status.text != NULL && error_text_is_refusal(status.text)) {
             refusal = status;
         } else if (*code == GRPC_DEADLINE_EXCEEDED && refusal.text != NULL) {
-            status = refusal; /* it names the cause */
+            status = refusal; /* the earlier refusal explains the timeout */
         }
         uint64_t now = now_ms();
         bool again = *code == GRPC_UNAVAILABLE && what->repeatable &&

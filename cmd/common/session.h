@@ -43,12 +43,12 @@ int session_end(struct session *s, int status);
  * error and returns an exit status. */
 int session_read_tls_flags(struct cli_call *call, const char *prefix, struct session_tls *out);
 
-/* Refuses endpoints that cannot be used: 0, or the exit status after a message. */
+/* Rejects malformed endpoints. Returns 0, or prints an error and returns an exit status. */
 int session_check_endpoints(const char *const *endpoints);
 /* Options for a client like the session's own, for these endpoints. */
 struct client_options session_options(const struct session *s, const char *const *endpoints);
-/* The timeout of work that grows with the store: none, unless --command-timeout was given. Such a call still fails if it gets
- * no connection in time, or if the server stops answering keepalive pings. */
+/* The timeout of work that grows with the database: none, unless --command-timeout was given. Such a call still fails
+ * if it gets no connection in time, or if the server stops answering keepalive pings. */
 uint64_t session_long_timeout_ms(const struct session *s);
 
 /* A unary RPC, with its retry policy and timeout. */

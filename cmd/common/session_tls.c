@@ -8,7 +8,7 @@ static const char *file(struct cli_call *call, const char *prefix, const char *n
     return cli_string(call, arena_printf(&call->arena, "%s%s", prefix, name));
 }
 
-/* Whoever names a certificate wants TLS, also where his endpoints don't say so (tls.md "etcdctl, clientv3"). */
+/* Giving a certificate enables TLS, even for endpoints without a scheme (tls.md "etcdctl, clientv3"). */
 int session_read_tls_flags(struct cli_call *call, const char *prefix, struct session_tls *out)
 {
     const char *cert = file(call, prefix, "cert"), *key = file(call, prefix, "key");
@@ -22,7 +22,7 @@ int session_read_tls_flags(struct cli_call *call, const char *prefix, struct ses
     out->options = (struct tls_options){
         .cert_file = cert, .key_file = key, .ca_file = ca, .crl_file = "", .verify = !skip, .http2 = true};
     out->always = *ca != '\0' || *cert != '\0' || skip || !insecure;
-    /* Files that can't be used are told before anything is begun. */
+    /* Report unusable files before connecting. */
     struct tls *tried = *ca != '\0' || *cert != '\0' ? tls_new(&out->options, &reason) : NULL;
     int status = reason == NULL ? 0 : cli_fail(CLI_BAD_ARGS, "%s", reason);
     tls_free(tried);

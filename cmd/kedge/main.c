@@ -17,11 +17,11 @@
 static void end_at_once(int signum)
 {
     (void)signum;
-    _exit(2); /* as Go's programs do it */
+    _exit(2); /* the exit status that Go programs use */
 }
 
-/* The first process of a container gets no signal that it has no handler for. A start that converts a store or asks
- * other members takes long, and is to end like any other process's; serve.c has its own handlers later. */
+/* PID 1 of a container ignores signals that have no handler. Startup can take long, converting a database or waiting
+ * for peers, and must be interruptible. serve.c installs its own handlers later. */
 static void end_by_signals(void)
 {
     static const int numbers[] = {SIGHUP, SIGINT, SIGTERM};
@@ -30,8 +30,8 @@ static void end_by_signals(void)
     }
 }
 
-/* etcd ends by the signal that stopped it (errors.tsv, server-exit). Without one there are no destructors either:
- * libuv's waits for its threads, and one of them may be asking a name server that is silent. */
+/* Exits by re-raising the stop signal, as etcd does (errors.tsv, server-exit). Otherwise uses _exit to skip
+ * destructors: libuv's joins its threads, and one of them may be waiting for an unresponsive DNS server. */
 static __attribute__((noreturn)) void end(int stop_signal)
 {
     log_finish();

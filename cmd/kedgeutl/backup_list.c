@@ -19,7 +19,7 @@ struct listing {
     struct arena *arena;
     const struct backup_catalog *catalog;
     uint64_t only;                         /* --lineage */
-    const struct backup_lineage *restored; /* what a restore without flags would use; NULL = it would ask */
+    const struct backup_lineage *restored; /* what a restore without flags would use; NULL = ambiguous */
     struct buffer out;
 };
 

@@ -22,7 +22,7 @@ const char commands_backup_prune_about[] = "Removes a lineage from a backup dire
                                            "touches another lineage.";
 
 struct pruning {
-    struct backup_removal removal; /* first */
+    struct backup_removal removal; /* must be the first field */
     bool json;
     size_t files;
 };
@@ -50,7 +50,7 @@ static bool is_last_of_family(const struct backup_catalog *catalog, const struct
     return backup_lineage_newest_good(lineage) != NULL;
 }
 
-/* Without it, a restore would silently return the older data of its parent. */
+/* Whether this is the latest lineage after its parent. Without it, a restore would silently use the parent's data. */
 static bool is_current_successor(const struct backup_catalog *catalog, const struct backup_lineage *lineage)
 {
     const struct backup_lineage *parent = backup_catalog_lineage(catalog, lineage->about.parent);
@@ -102,7 +102,7 @@ static int prune(struct cli_call *call, struct destination *destination, const s
         return status;
     }
     printf("%s", json ? "{\"files\":[" : "");
-    /* A time of 0 leaves unfinished backups alone: nothing says whose they are. */
+    /* A time of 0 keeps unfinished backups, because their lineage is unknown. */
     int error = cli_given(call, "keep") ? backup_retain(&destination->store, catalog, lineage, &keep, 0, &p.removal)
                                         : backup_remove_lineage(&destination->store, lineage, &p.removal);
     if (json) {

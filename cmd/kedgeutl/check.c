@@ -13,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-/* The store of a data folder; a file is taken for the store itself. */
+/* Returns the database of a data directory. If the argument is a file, it is the database itself. */
 static const char *backend_path(struct cli_call *call)
 {
     struct stat st;
@@ -22,7 +22,7 @@ static const char *backend_path(struct cli_call *call)
     return folder ? data_backend_in_use(call, given) : given;
 }
 
-/* Waits until no member holds the store, for as long as --timeout. The lock is kept until the process ends. */
+/* Waits up to --timeout for the database's lock, and keeps it until the process exits. */
 static int lock_backend(struct cli_call *call, const char *path)
 {
     int64_t wait_ns = cli_number(call, "timeout");

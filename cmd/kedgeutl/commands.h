@@ -10,10 +10,10 @@ extern const struct cli_program kedgeutl;
 int commands_check(struct cli_call *call);
 /* export DATA-DIR OUTPUT-DIR: converts a member's data directory to etcd's format. Exit statuses as for check. */
 int commands_export(struct cli_call *call);
-/* snapshot status FILE: what a backup holds. */
+/* snapshot status FILE: prints a summary of a snapshot. */
 int commands_snapshot_status(struct cli_call *call);
 extern const struct cli_flag commands_status_flags[];
-/* snapshot restore FILE: a data directory of a backup. The flags and the text are for kedgectl's old spelling too. */
+/* snapshot restore FILE: creates a data directory from a backup. kedgectl shares the flags and the help text. */
 int commands_snapshot_restore(struct cli_call *call);
 extern const struct cli_flag commands_restore_flags[];
 extern const char commands_restore_about[];
@@ -21,11 +21,11 @@ extern const char commands_restore_about[];
 int commands_open(struct cli_call *call);
 extern const struct cli_flag commands_open_flags[];
 extern const char commands_open_about[];
-/* diff FROM TO: what changed between two moments. */
+/* diff FROM TO: prints what changed between two points in time. */
 int commands_diff(struct cli_call *call);
 extern const struct cli_flag commands_diff_flags[];
 extern const char commands_diff_about[];
-/* backup list, verify, prune DESTINATION: work on the backups of a cluster that may be gone. */
+/* backup list, verify, prune DESTINATION: these work on the backups directly, without a running cluster. */
 int commands_backup_list(struct cli_call *call);
 int commands_backup_verify(struct cli_call *call);
 int commands_backup_prune(struct cli_call *call);
@@ -36,13 +36,13 @@ extern const char commands_backup_list_about[], commands_backup_verify_about[], 
 int commands_init(struct cli_call *call);
 extern const struct cli_flag commands_init_flags[];
 extern const char commands_init_about[];
-/* hashkv FILE: the hash of its history. */
+/* hashkv FILE: prints the hash of the file's key-value history. */
 int commands_hashkv(struct cli_call *call);
 extern const struct cli_flag commands_hashkv_flags[];
-/* defrag --data-dir=DIR: gives the store's free pages back to the file system. */
+/* defrag --data-dir=DIR: returns the database's free pages to the file system. */
 int commands_defrag(struct cli_call *call);
 extern const struct cli_flag commands_defrag_flags[];
-/* migrate --data-dir=DIR --target-version=X.Y: changes the version that the store says it is of. */
+/* migrate --data-dir=DIR --target-version=X.Y: changes the storage version recorded in the database. */
 int commands_migrate(struct cli_call *call);
 extern const struct cli_flag commands_migrate_flags[];
 

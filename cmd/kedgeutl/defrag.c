@@ -25,7 +25,7 @@ const struct cli_flag commands_defrag_flags[] = {
 struct copy {
     struct backend *to;
     enum backend_table table;
-    struct backend_op ops[BATCH_OPS]; /* keys and values are of the read, which outlives the batch */
+    struct backend_op ops[BATCH_OPS]; /* point into the read transaction, which outlives the batch */
     size_t count, bytes;
     int error;
 };
@@ -83,7 +83,7 @@ static int sync_file(const char *path)
     return error;
 }
 
-/* Behind "db.tmp" a start of the member removes what is left of it. */
+/* The copy's name starts with "db.tmp", so the member's next start removes any leftovers. */
 static void remove_copy(struct cli_call *call, const char *path)
 {
     unlink(path);

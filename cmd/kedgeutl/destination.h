@@ -13,16 +13,16 @@
 struct destination {
     struct backup_store store;
     struct backup_catalog catalog;
-    int error; /* of the listing */
+    int error; /* from reading the catalog */
 };
 
-/* Each returns NULL, or what is wrong. Call destination_close in both cases. */
+/* Both return NULL or the error. Call destination_close in either case. */
 const char *destination_connect(struct arena *arena, const char *where, struct destination *out);
 const char *destination_open(struct arena *arena, const char *where,
                              struct destination *out); /* reads the catalog too */
 void destination_close(struct destination *destination);
 
-/* The value of --lineage; 0 if it was not given. CLI_OK, or the exit status after a message. */
+/* Parses --lineage; *id is 0 if it is absent. Returns CLI_OK, or prints an error and returns an exit status. */
 int destination_lineage_flag(struct cli_call *call, uint64_t *id);
 
 /* Runs a `kedgeutl backup` command on the destination in its argument. only: the lineage of --lineage, or NULL. An
@@ -31,10 +31,10 @@ int destination_command(struct cli_call *call, int (*run)(struct cli_call *call,
                                                           const struct backup_lineage *only, bool json));
 
 const char *destination_path(struct arena *arena, const char *where, const char *name);
-/* The destination that a file is in; *name is the file's name in it. */
+/* Splits a file's path into its destination, which is returned, and *name. */
 const char *destination_of(struct arena *arena, const char *path, const char **name);
 
-/* "1 backup", "2 backups" */
+/* Formats a count: "1 backup", "2 backups". */
 const char *destination_count(struct arena *arena, size_t count, const char *noun);
 
 #endif

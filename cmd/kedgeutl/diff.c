@@ -43,7 +43,7 @@ const char commands_diff_about[] = "Shows which keys changed between two points 
 enum change { SAME, CREATED, CHANGED, DELETED };
 
 struct pair {
-    struct diff_key *before, *after; /* NULL or deleted: it does not live there */
+    struct diff_key *before, *after; /* NULL or marked deleted if the key is absent on that side */
 };
 
 static bool lives(const struct diff_key *key)
@@ -51,7 +51,7 @@ static bool lives(const struct diff_key *key)
     return key != NULL && key->deleted == 0;
 }
 
-/* Revisions tell nothing: a key may have been written again as it was, and another cluster has others. */
+/* Compares values, not revisions: a key may be rewritten with the same value, and revisions differ between clusters. */
 static enum change change_of(const struct pair *p)
 {
     if (lives(p->before) != lives(p->after)) {
@@ -127,7 +127,7 @@ static void json_side(struct printing *p, const char *name, const struct diff_ke
     buffer_printf(&p->out, "}");
 }
 
-/* Keys and values in base64, as etcdctl has them. */
+/* Keys and values are in base64, as in etcdctl. */
 static void print_json(struct printing *p, enum change change, const struct pair *pair, int64_t time_s, bool first)
 {
     buffer_printf(&p->out, "%s{\"change\":\"%s\",\"key\":", first ? "" : ",", names[change]);

@@ -6,9 +6,9 @@
 #include "cmd/kedgeutl/diff_side.h"
 #include "grpc/insight.pb-c.h"
 
-#define PAGE_KEYS 1000 /* with their values, of 1.5 MB at most */
+#define PAGE_KEYS 1000 /* values included, each of up to 1.5 MB */
 #define TIMEOUT_MS 30000
-#define HISTORY 10000 /* changes */
+#define HISTORY 10000 /* the limit of the History request */
 
 static int open_session(struct cli_call *call, const char *url, struct session *s)
 {
@@ -56,8 +56,7 @@ static const char *read_pages(struct session *s, struct bytes prefix, bool value
     buffer_prefix_end(&end, prefix);
     do {
         Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-        const struct session_call what = {KV_RANGE, more,
-                                          TIMEOUT_MS}; /* who can't be reached at first is told at once */
+        const struct session_call what = {KV_RANGE, more, TIMEOUT_MS}; /* the first page is not retried */
         request.key = session_binary(buffer_bytes(&from));
         request.range_end = session_binary(buffer_bytes(&end));
         request.limit = PAGE_KEYS;
@@ -86,7 +85,7 @@ static const char *read_pages(struct session *s, struct bytes prefix, bool value
     return error;
 }
 
-/* --- when it was, and what was deleted: a kedge tells, an etcd knows no such question ------------------------------- */
+/* --- change times and deletions: only kedge has the History RPC --------------------------------------------------- */
 
 static struct diff_key *find(const struct diff_side *side, size_t count, struct bytes name)
 {

@@ -14,9 +14,9 @@
 #define STEP_ROWS 100000
 
 struct scan {
-    struct snapshot_visitor visitor; /* first */
+    struct snapshot_visitor visitor; /* must be the first field */
     struct kv_validation *content;
-    enum backend_table table; /* BACKEND_TABLES: none of etcd's */
+    enum backend_table table; /* BACKEND_TABLES = an unknown bucket */
     int64_t to;
     diff_side_visitor *visit;
     void *arg;
@@ -32,7 +32,7 @@ struct reading {
 
 void diff_side_add(struct cli_call *call, struct diff_side *side, struct diff_key *key)
 {
-    if ((side->count & (side->count + 1)) == 0) { /* 0, 1, 3, 7, … */
+    if ((side->count & (side->count + 1)) == 0) { /* the array is full at 0, 1, 3, 7, … */
         struct diff_key **more = arena_alloc(&call->arena, (2 * side->count + 2) * sizeof *more);
         if (side->count > 0) {
             memcpy(more, side->keys, side->count * sizeof *more);
@@ -80,7 +80,7 @@ static int visit_row(struct snapshot_visitor *visitor, struct bytes name, struct
     if (row_revision_get(name, &at, &gone) != 0 || row_decode(value, &fields) != 0) {
         return ERR_CORRUPT_DATA;
     }
-    bool bump = fields.key.len == 0; /* the row that a restore has left to raise the revision */
+    bool bump = fields.key.len == 0; /* a record that a restore added to bump the revision */
     if (!bump && at.main <= r->to) {
         r->visit(r->arg, at.main, gone, &fields);
     }
@@ -172,7 +172,7 @@ int64_t diff_side_time(const struct diff_side *side, const struct diff_key *key)
     return side->note != NULL ? backup_manifest_time_of(side->note, last) : key->time_s;
 }
 
-/* "127.0.0.1:2379" is no file, and most likely a server. */
+/* Detects an argument such as "127.0.0.1:2379", which is not a file and is probably meant as a server. */
 static bool lacks_scheme(const char *name)
 {
     const char *colon = strrchr(name, ':');
@@ -180,7 +180,7 @@ static bool lacks_scheme(const char *name)
            colon[1 + strspn(colon + 1, "0123456789")] == '\0' && access(name, F_OK) != 0;
 }
 
-/* "backup.db@918269", "backups@2026-11-23T03:14:05Z": a file of that very name is itself. */
+/* Splits "backup.db@918269" or "backups@2026-11-23T03:14:05Z", unless a file has exactly that name. */
 static const char *split(struct cli_call *call, const char *what, struct backup_restore_goal *aim)
 {
     const char *at = strrchr(what, '@');

@@ -10,11 +10,11 @@
 
 struct diff_key {
     struct keymap_node node;
-    struct bytes key, value; /* value: only if it was asked for */
-    uint64_t hash[2];        /* hash128's of the value */
+    struct bytes key, value; /* value: only if requested */
+    uint64_t hash[2];        /* hash128 of the value */
     int64_t created, changed, version;
-    int64_t deleted; /* it does not live: the revision at which it went */
-    int64_t time_s;  /* of a server's: when its last change was; 0 = not known */
+    int64_t deleted; /* revision of its deletion; 0 = the key exists */
+    int64_t time_s;  /* time of the last change, from a server; 0 = unknown */
 };
 
 struct backup_manifest;
@@ -22,21 +22,21 @@ struct restore_point;
 
 struct diff_side {
     int64_t revision;
-    const struct backup_manifest *note; /* of a backup: when was what; NULL = not known */
+    const struct backup_manifest *note; /* a backup's manifest, which maps revisions to times; may be NULL */
     struct diff_key **keys;             /* sorted by name: live keys, and deleted ones if the history has them */
     size_t count;
 };
 
-/* what: a snapshot file or backup destination, with an optional "@REVISION" or "@TIME"; or "http://host:port", with
- * an optional "@REVISION". prefix: only keys with this prefix. Allocates from the call's arena. CLI_OK, or the exit
- * status after a message. */
+/* what: a snapshot file or backup destination, with an optional "@REVISION" or "@TIME"; or "http://host:port", with an
+ * optional "@REVISION". prefix: only keys with this prefix. Allocates from the call's arena. Returns CLI_OK, or prints
+ * an error and returns an exit status. */
 int diff_side_read(struct cli_call *call, const char *what, struct bytes prefix, bool values, struct diff_side *out);
 
-/* When its last change was: seconds since 1970, 0 = not known. */
+/* Returns the Unix time of the key's last change, or 0 if it is unknown. */
 int64_t diff_side_time(const struct diff_side *side, const struct diff_key *key);
 
-/* Calls `visit` for each change in a backup, oldest first, up to past->at_revision. The caller checks in *facts that the
- * backup has that revision. CLI_OK, or the exit status after a message. */
+/* Calls `visit` for each change in a backup, oldest first, up to past->at_revision. The caller checks in *facts that
+ * the backup has that revision. Returns CLI_OK, or prints an error and returns an exit status. */
 typedef void diff_side_visitor(void *arg, int64_t revision, bool tombstone, const struct row_fields *row);
 int diff_side_scan(struct cli_call *call, const struct restore_point *past, diff_side_visitor *visit, void *arg,
                    struct kv_validation_facts *facts);

@@ -22,7 +22,7 @@
 struct export
 {
     struct cli_call *call;
-    const char *snap_dir, *wal_dir, *db; /* of kedge's folder */
+    const char *snap_dir, *wal_dir, *db; /* in kedge's data directory */
     struct export_files files;
     struct backend *backend;
     struct backend_read *read;
@@ -39,9 +39,9 @@ static int fail(struct export *e, const char *path, char *reason)
                                                   : cli_fail(CLI_ERROR, "%s: %s", path, text);
 }
 
-/* --- what is there ------------------------------------------------------------------------------------------------ */
+/* --- reading the source ------------------------------------------------------------------------------------------- */
 
-/* etcd knows no marks, and would let the member vote. */
+/* Refuses a member that has lost entries: etcd ignores repair marks, and would let it vote. */
 static int check_marks(struct export *e)
 {
     const struct repair_log log = {.fs = wal_fs_posix(), .data_dir = e->call->args[0]};
@@ -61,7 +61,7 @@ static int check_marks(struct export *e)
                     log.data_dir, repair_mark_name(REPAIR_MARK_LOST));
 }
 
-/* Opening walks all of it. A member that runs holds it: waited for as long as --timeout. */
+/* Opening verifies the whole database. Waits up to --timeout if a running member holds its lock. */
 static int open_backend(struct export *e)
 {
     const struct backend_lmdb_config config = {.path = e->db, .read_only = true};
@@ -100,8 +100,8 @@ static int read_log(struct export *e)
     return error == 0 ? CLI_OK : fail(e, e->wal_dir, reason != NULL ? reason : mem_strdup(error_text(error)));
 }
 
-/* What kedge asks at its start (core/start/identity.c). A log that begins above the store has an image beside it, which
- * etcd takes over as kedge would. */
+/* Checks that the database and the WAL match, as startup does (core/start/identity.c). The WAL may start after the
+ * database if a received snapshot fills the gap; etcd installs it as kedge would. */
 static int check_fit(struct export *e)
 {
     uint64_t id = backend_get_number(e->read, BACKEND_KEDGE, MARK_MEMBER_ID);
@@ -123,7 +123,7 @@ static int check_fit(struct export *e)
     return CLI_OK;
 }
 
-/* --- what is made ------------------------------------------------------------------------------------------------- */
+/* --- writing the output ------------------------------------------------------------------------------------------- */
 
 static int write_pages(struct export *e, struct snapshot_export *pages, int fd, const char *path)
 {

@@ -49,9 +49,9 @@ void export_files_abort(struct export_files *files)
     remove_part(files);
 }
 
-/* --- beginning ---------------------------------------------------------------------------------------------------- */
+/* --- creating ----------------------------------------------------------------------------------------------------- */
 
-/* Nothing in it but what an earlier try left. */
+/* Whether the directory is empty, apart from the leftovers of an earlier attempt. */
 static bool is_empty(const char *path)
 {
     DIR *stream = opendir(path);
@@ -134,7 +134,7 @@ static bool is_zero(const char *data, size_t len)
     return data[0] == 0 && memcmp(data, data + 1, len - 1) == 0;
 }
 
-/* A segment of the log is mostly zeroes: those become a hole. */
+/* A WAL segment is mostly zeros, so the copy is a sparse file. */
 static bool copy_content(struct export_files *files, int from, const char *from_path, int to, const char *to_path)
 {
     enum { PIECE = 1 << 16 };
@@ -192,7 +192,7 @@ bool export_files_copy(struct export_files *files, const char *from, const char 
     return good;
 }
 
-/* --- the end ------------------------------------------------------------------------------------------------------ */
+/* --- committing --------------------------------------------------------------------------------------------------- */
 
 static bool sync_folder(struct export_files *files, const char *path)
 {

@@ -6,11 +6,11 @@
 #include "cmd/common/output/printer.h"
 #include "cmd/common/output/table.h"
 
-/* --write-out, for a command that has all formats but protobuf. CLI_OK, or the exit status after a message. */
+/* Parses --write-out, allowing all formats but protobuf. Returns CLI_OK, or an exit status after an error. */
 int formats_find(struct cli_call *call, enum print_format *format);
-/* "no such file or directory": the system's words as Go has them. In the call's arena. */
+/* Returns Go's text for an errno, such as "no such file or directory", in the call's arena. */
 const char *formats_errno(struct cli_call *call, int error_number);
-/* A table on stdout, in format simple or table. */
+/* Prints a table to stdout, in the simple or the table format. */
 void formats_print(const struct table *table, enum print_format format);
 
 #endif

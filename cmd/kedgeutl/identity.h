@@ -11,7 +11,7 @@
             "age identity file (from age-keygen) for decrypting an encrypted backup"                                   \
     }
 
-/* *out: in the call's arena; NULL = the flag was not given. CLI_OK, or the exit status after a message. */
+/* Reads the keys into the call's arena; *out is NULL without the flag. Returns CLI_OK or an exit status. */
 int identity_find(struct cli_call *call, const struct age_keys **out);
 
 #endif

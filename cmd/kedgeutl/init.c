@@ -186,7 +186,7 @@ static const char *host_of(const struct init_member *member)
     return member->peer_urls.items[0].host;
 }
 
-/* A path in the directory, for a shell. */
+/* Returns a path under the root directory, quoted for a shell. */
 static const char *shown(const struct init *init, const char *path)
 {
     return init_shell_word(init->arena, arena_printf(init->arena, "%s/%s", init->root, path));

@@ -135,7 +135,7 @@ void init_ca_free(struct init_ca *ca)
     EVP_PKEY_free(ca->key);
 }
 
-/* --- what it issues ----------------------------------------------------------------------------------------------- */
+/* --- issuing certificates ----------------------------------------------------------------------------------------- */
 
 static void issue(const struct init_ca *ca, struct init_tree *tree, const char *directory, const char *file,
                   const char *common_name, const char *alt_names)

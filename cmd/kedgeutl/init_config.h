@@ -17,7 +17,7 @@ struct init_settings {
     const char *backup_dir, *backup_recipient; /* backup_dir is "" without backups */
 };
 
-/* What is the same on all members. */
+/* The configuration that all members share. */
 struct init_shared {
     const char *yaml;        /* the second part of kedge.yaml; NULL if the file that was read has none */
     const char *environment; /* kedge.env; NULL if it could not be read */

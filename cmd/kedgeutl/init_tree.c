@@ -106,7 +106,7 @@ const char *init_tree_write(const struct init_tree *tree, const char *path)
     if (problem != NULL) {
         return arena_printf(tree->arena, "%s %s; name a new directory", path, problem);
     }
-    sigset_t all, before; /* an interruption would leave private keys in the temporary directory */
+    sigset_t all, before; /* block signals, or an interruption would leave private keys on disk */
     sigfillset(&all);
     pthread_sigmask(SIG_BLOCK, &all, &before);
     int error = write_and_rename(tree, path);

@@ -139,7 +139,7 @@ static const char *copy_database(const struct reading *r, const char *path)
     return error == 0 ? NULL : arena_printf(r->arena, "cannot copy %s to %s: %s", r->files->db, path, strerror(error));
 }
 
-/* Equal IDs do not prove it, because a restore with the same flags gives the same IDs. */
+/* Whether the database and the WAL share one history. Equal IDs do not prove it: a restore can reuse the IDs. */
 static bool is_one_history(const struct reading *r, const struct replay *replay)
 {
     const struct wal_contents contents = {
@@ -214,7 +214,7 @@ const char *member_files_combine(struct arena *arena, const struct member_files 
 
 /* --- a database that is used alone -------------------------------------------------------------------------------- */
 
-/* The directory to name in place of DIR/member/snap/db, or NULL if the file is not in a directory `snap`. */
+/* Returns the data directory that contains DIR/member/snap/db, or NULL if the file is not in a directory `snap`. */
 static const char *directory_of(struct arena *arena, const char *path)
 {
     char *absolute = realpath(path, NULL);

@@ -23,14 +23,14 @@ const struct cli_flag commands_migrate_flags[] = {
     {0},
 };
 
-/* "X.Y" and nothing behind it. */
+/* Parses exactly "X.Y". */
 static bool parse_target(const char *text, unsigned *major, unsigned *minor)
 {
     int end = 0;
     return sscanf(text, "%3u.%3u%n", major, minor, &end) == 2 && text[end] == '\0' && text[0] >= '0' && text[0] <= '9';
 }
 
-/* What there is: "3.5" without a row of its own. False: the store is of no version that can be. */
+/* Reads the storage version; a database without that record is 3.5. Returns false if it is invalid or too old. */
 static bool find_current(struct backend *backend, unsigned *major, unsigned *minor)
 {
     struct backend_read *read;

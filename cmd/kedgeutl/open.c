@@ -22,7 +22,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define END_S 30 /* a server that was told to end and has not is killed */
+#define END_S 30 /* seconds after SIGTERM until the server is killed */
 
 #define SECOND_NS 1000000000
 
@@ -51,7 +51,7 @@ const char commands_open_about[] =
 
 /* --- addresses ---------------------------------------------------------------------------------------------------- */
 
-/* "127.0.0.1:12379": what isn't loopback would show a past without passwords to everybody. */
+/* Accepts only a loopback address, such as "127.0.0.1:12379", because the backup is served without authentication. */
 static const char *take_address(struct arena *arena, const char *text, struct sockaddr_in *out)
 {
     const char *colon = strrchr(text, ':');
@@ -66,7 +66,7 @@ static const char *take_address(struct arena *arena, const char *text, struct so
                                gotext_quoted(arena, text));
 }
 
-/* Asked again and again, and never waited for: whoever has the port may take a question and say nothing. */
+/* Polls /readyz with a short timeout, because another process may own the port and never respond. */
 static bool answers(const struct sockaddr_in *address)
 {
     static const char question[] = "GET /readyz HTTP/1.0\r\nHost: localhost\r\n\r\n";
@@ -91,7 +91,7 @@ static void on_ending(int number)
     ending = number;
 }
 
-/* The kedge beside this program, or the one that the shell would find. */
+/* Returns the kedge in this program's directory, or else "kedge", to be found in PATH. */
 static const char *program(struct arena *arena)
 {
     char own[4096];
@@ -155,8 +155,8 @@ static pid_t start(struct scratch *p, const char *listen)
                                NULL};
     pid_t child = fork();
     if (child == 0) {
-        fcntl(p->lock, F_SETFD, 0); /* the folder is in use for as long as its server lives, whoever started it */
-        setpgid(0, 0);              /* a terminal's Ctrl-C is this command's: it ends the server */
+        fcntl(p->lock, F_SETFD, 0); /* the server inherits the lock, so the directory stays while it runs */
+        setpgid(0, 0);              /* Ctrl-C reaches only this command, which stops the server */
         prctl(PR_SET_PDEATHSIG, SIGTERM);
         if (chdir(folder) == 0) {
             execvpe(name, (char *const *)(uintptr_t)arguments, environment);
@@ -172,7 +172,7 @@ static void nap(void)
     nanosleep(&(struct timespec){.tv_nsec = 50000000}, NULL);
 }
 
-/* When it returns there is no server any more, and its folder may go. */
+/* Stops the server and waits for it, so that its directory can be removed. */
 static void stop(pid_t child)
 {
     time_t begun = time(NULL);
@@ -185,7 +185,7 @@ static void stop(pid_t child)
     }
 }
 
-/* Until it is interrupted, or the server ends by itself. */
+/* Runs the server until this command is interrupted or the server exits. */
 static const char *serve(struct scratch *p, const char *listen, const struct sockaddr_in *address, int64_t revision,
                          int64_t wait_s)
 {

@@ -62,9 +62,9 @@ const char commands_restore_about[] =
     "watch\n"
     "caches, would get the same revisions again with different data. --bump-revision=auto prevents that.";
 
-/* --- what was asked for ------------------------------------------------------------------------------------------- */
+/* --- arguments ---------------------------------------------------------------------------------------------------- */
 
-/* "auto" is both flags in one. */
+/* --bump-revision=auto implies --mark-compacted. */
 static int find_bump(struct cli_call *call, uint64_t *bump)
 {
     const char *text = cli_string(call, "bump-revision");
@@ -84,7 +84,7 @@ static int find_bump(struct cli_call *call, uint64_t *bump)
     return CLI_OK;
 }
 
-/* Reads and checks the cluster as etcd does. NULL or its words. */
+/* Parses and validates the initial cluster as etcd does. Returns NULL or etcd's error. */
 static const char *find_cluster(struct cli_call *call, struct config *c)
 {
     static const char not_here[] = "error setting up initial cluster: ";
@@ -120,7 +120,7 @@ static const struct snapshot_restore_member *members_of(struct config *c)
     return members;
 }
 
-/* --- what is told ------------------------------------------------------------------------------------------------- */
+/* --- output ------------------------------------------------------------------------------------------------------- */
 
 static void log_restore(struct cli_call *call, const struct snapshot_restore_config *config, const char *message)
 {
@@ -215,12 +215,12 @@ static void print_dry(struct cli_call *call, const struct snapshot_restore_confi
     }
 }
 
-/* --- doing it ----------------------------------------------------------------------------------------------------- */
+/* --- restoring ---------------------------------------------------------------------------------------------------- */
 
 /* A file without a checksum is either a copy of a member's db file or the wrong file. */
 static const char *missing_hash_hint(const struct snapshot_restore_config *config)
 {
-    static const uint8_t magic[] = {0xed, 0xda, 0x0c, 0xed}; /* of bbolt, behind the page's head */
+    static const uint8_t magic[] = {0xed, 0xda, 0x0c, 0xed}; /* bbolt's, after the page header */
     uint8_t begin[16 + sizeof magic] = {0};
     FILE *file = fopen(config->file, "re");
     if (file == NULL) {
@@ -258,7 +258,7 @@ static int run(struct cli_call *call, const struct snapshot_restore_config *conf
     return status;
 }
 
-/* Where a store may lie for a while: beside the directory that is made, if somebody may write there. */
+/* Returns a place for a temporary database: the nearest existing parent of data_dir, or NULL if it is not writable. */
 static const char *beside(struct arena *arena, const char *data_dir)
 {
     const char *path = data_dir;

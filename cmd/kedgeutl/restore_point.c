@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-/* --- what is asked for -------------------------------------------------------------------------------------------- */
+/* --- arguments ---------------------------------------------------------------------------------------------------- */
 
 bool restore_point_time(const char *text, int64_t *time_s)
 {
@@ -50,7 +50,7 @@ static int read_request(struct cli_call *call, struct backup_restore_goal aim, s
 
 /* --- a file ------------------------------------------------------------------------------------------------------- */
 
-/* NULL, or why the file has no usable manifest. */
+/* Returns NULL, or the reason why the file has no usable manifest. */
 static const char *read_manifest(struct arena *arena, const char *path, struct backup_manifest *out)
 {
     const char *name, *where = destination_of(arena, path, &name);
@@ -163,7 +163,7 @@ static const char *find_in_data_dir(struct arena *arena, const struct member_fil
 
 /* --- any source --------------------------------------------------------------------------------------------------- */
 
-/* In a bucket, only the name can tell. */
+/* A bucket has no directories, so guess from the name. */
 static bool looks_like_destination(struct arena *arena, const char *where)
 {
     struct stat about;
@@ -175,7 +175,7 @@ static bool looks_like_destination(struct arena *arena, const char *where)
     return strncmp(where, "s3://", 5) == 0 && strstr(name, ".db") == NULL;
 }
 
-/* A snapshot that was saved by hand can have any name. */
+/* Checks whether the object exists, because a manually saved snapshot can have any name. */
 static bool is_object(struct arena *arena, const char *path)
 {
     const char *name, *where = destination_of(arena, path, &name);

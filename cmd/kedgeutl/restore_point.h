@@ -1,6 +1,5 @@
-/* Finds the point in time that a command is about, and a file that has it. The source is a snapshot file, the
- * destination that a cluster writes its backups and its WAL archive to (--backup-dir, --backup-log), or the data
- * directory of a stopped member. */
+/* Finds the point in time that a command asks for, and a file with that state. The source is a snapshot file, a backup
+ * destination with its WAL archive (--backup-dir, --backup-log), or the data directory of a stopped member. */
 #ifndef CMD_KEDGEUTL_RESTORE_POINT_H
 #define CMD_KEDGEUTL_RESTORE_POINT_H
 
@@ -24,44 +23,44 @@
 
 struct restore_point {
     struct backup_restore_goal aim;
-    const char *file;    /* a snapshot, or a store that was made from one and the WAL after it */
-    int64_t at_revision; /* cut the file there; 0 = take all of it */
+    const char *file;    /* a snapshot, or a database built from one and the WAL after it */
+    int64_t at_revision; /* ignore later revisions in the file; 0 = use all */
     const struct age_keys *keys;
     const volatile sig_atomic_t *stop;
 
-    /* Where the data is from. NULL for a snapshot file without a manifest. */
+    /* The manifest of the source backup. NULL for a snapshot file without one. */
     const struct backup_manifest *backup;
-    struct backup_point reached; /* index 0 = unknown, or the file is cut; time 0 = unknown */
+    struct backup_point reached; /* index 0 = unknown, or at_revision is set; time 0 = unknown */
     bool is_data_dir;            /* the file was made from a member's database and WAL */
     bool lags;                   /* the file is a member's database, and the user was warned that its WAL has more */
-    /* Of a destination; plan.lineage is NULL for a file. */
+    /* Used if the source is a destination; plan.lineage is NULL for a file. */
     struct destination destination;
     struct backup_plan plan;
 
-    struct scratch scratch; /* holds the store */
+    struct scratch scratch; /* holds the temporary database */
 };
 
-/* Reads --revision and --at. CLI_OK, or the exit status after a message. */
+/* Reads --revision and --at. Returns CLI_OK, or prints an error and returns an exit status. */
 int restore_point_parse_goal(struct cli_call *call, struct backup_restore_goal *aim);
-/* For a past that has its aim and maybe `stop` (a value other than 0 interrupts the work), and is zeroed otherwise.
- * store: a directory below which a store may be made; NULL = the one for temporary files. CLI_OK, or the exit status after
- * a message. Call restore_point_end in both cases. */
+/* Fills in *past, which must be zeroed except for `aim` and optionally `stop` (nonzero interrupts the work). `backend`
+ * is the directory for a temporary database; NULL = the default. Returns CLI_OK, or prints an error and returns an exit
+ * status. Call restore_point_end in either case. */
 int restore_point_reach(struct cli_call *call, const char *where, const char *backend, struct restore_point *past);
-/* Both in one, for the command's first argument. */
+/* restore_point_parse_goal and restore_point_reach together, for the command's first argument. */
 int restore_point_find(struct cli_call *call, const char *backend, const volatile sig_atomic_t *stop,
                        struct restore_point *out);
 void restore_point_end(struct restore_point *past);
 
 /* Parses a time with its zone. Fractions of a second are cut off. */
 bool restore_point_time(const char *text, int64_t *time_s);
-/* After the file turned out to be unusable: what else the user can try, starting with "; ". Or "". */
+/* Returns advice for a file that proved unusable, starting with "; ", or "" if there is none. */
 const char *restore_point_hint(struct cli_call *call, const struct restore_point *past);
-/* "cluster …, lineage …, backup …, revision …, TIME", as far as that is known. */
+/* Formats "cluster …, lineage …, backup …, revision …, TIME", omitting what is unknown. */
 const char *restore_point_describe(struct arena *arena, const struct restore_point *past, int64_t revision);
 
 #define RESTORE_POINT_OLDER_BACKUP_HINT "; if this backup is corrupt, start from the one before it with --backup %s"
 
-/* restore_point_build.c: carries out past->plan. NULL, or what is wrong. */
+/* restore_point_build.c: carries out past->plan. Returns NULL or the error. */
 const char *restore_point_build(struct arena *arena, const char *where, const char *backend,
                                 struct restore_point *past);
 

@@ -1,5 +1,5 @@
-/* Carries out the plan of a restore. If the plan has WAL segments, its backup becomes a temporary store, and the segments
- * are applied to that. */
+/* Carries out the plan of a restore. If the plan has WAL segments, its backup is restored to a temporary database, and
+ * the segments are applied to that. */
 #include "base/error.h"
 #include "cmd/common/output/progress.h"
 #include "cmd/kedgeutl/restore_point.h"
@@ -13,7 +13,7 @@
 #define STEP_ROWS 100000
 
 struct building {
-    struct backup_rebuild rebuild; /* first */
+    struct backup_rebuild rebuild; /* must be the first field */
     struct arena *arena;
     const struct restore_point *past;
     struct progress progress;
@@ -72,7 +72,7 @@ static bool show_progress(struct backup_rebuild *rebuild, size_t segments_done)
 
 static const char *apply_segments(struct building *b)
 {
-    /* No syncs: the store is copied, and removed afterwards. */
+    /* No syncs: the database is copied, and removed afterwards. */
     const struct backend_lmdb_config config = {.path = b->past->file, .unsafe_no_sync = true};
     struct backend *backend = NULL;
     char *reason = NULL;
@@ -104,8 +104,8 @@ static const char *build_backend(struct building *b, const char *backend, struct
     return error != NULL ? error : apply_segments(b);
 }
 
-/* A segment of an older release proves which history it continues only at its moments, and a replay to a revision stops
- * before the next of them. So a trial first replays to the end of that segment. */
+/* A segment from an older release can be checked against the history only at its recorded points in time, and a replay
+ * to a revision stops before the next one. So a trial first replays to the end of that segment. */
 static const char *prove_legacy_segment(const struct building *b, const char *backend, struct restore_point *past)
 {
     struct backup_plan plan = past->plan;

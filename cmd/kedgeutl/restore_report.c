@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* Appends a word as a shell reads it. */
+/* Appends a word, quoted for a shell if needed. */
 static void append_word(struct buffer *out, const char *word)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=:,./@%";
@@ -69,7 +69,7 @@ static void append_command(struct buffer *out, struct cli_call *call, const stru
     }
     buffer_printf(out, "  kedgeutl snapshot restore");
     if (strcmp(redact_url(&call->arena, source), source) != 0) {
-        buffer_printf(out, " \"$URL\""); /* it has a signature or a password */
+        buffer_printf(out, " \"$URL\""); /* the URL contains a signature or a password */
     } else {
         append_word(out, source);
     }

@@ -1,12 +1,12 @@
-/* What `snapshot restore` says after it has made a data directory: where the data is from, and the commands that give the
- * other members exactly the same data. */
+/* The summary that `snapshot restore` prints: where the data came from, and the commands that give the other members
+ * exactly the same data. */
 #ifndef CMD_KEDGEUTL_RESTORE_REPORT_H
 #define CMD_KEDGEUTL_RESTORE_REPORT_H
 
 #include "cmd/kedgeutl/restore_point.h"
 #include "snapshot/restore.h"
 
-/* To standard error: etcdutl prints nothing on standard output. */
+/* Prints to standard error, because etcdutl prints nothing on standard output. */
 void restore_report(struct cli_call *call, const struct snapshot_restore_config *config,
                     const struct restore_point *past, const struct snapshot_restore_result *result);
 

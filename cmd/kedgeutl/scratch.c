@@ -15,7 +15,7 @@
 #define FOLDER "kedge-open."
 #define LOCK "lock"
 
-/* A signal's handler calls it too, so it takes no lock, as fork would. */
+/* Also called from a signal handler, so it uses _Fork, which takes no locks, instead of fork. */
 static bool remove_tree(const char *path)
 {
     char *const arguments[] = {"rm", "-rf", "--", (char *)(uintptr_t)path, NULL};
@@ -28,7 +28,7 @@ static bool remove_tree(const char *path)
     return child > 0 && waitpid(child, &status, 0) == child && status == 0;
 }
 
-/* --- a command that is ended by a signal -------------------------------------------------------------------------- */
+/* --- cleanup on a signal ------------------------------------------------------------------------------------------ */
 
 static const int endings[] = {SIGINT, SIGTERM, SIGHUP};
 static const char *_Atomic in_use;
@@ -40,22 +40,22 @@ static void on_ending(int number)
     raise(number);
 }
 
-/* A signal that is ignored, or that the command handles itself, stays so. */
+/* Replaces the handler `from` with `to`. Signals that are ignored, or that the command handles, are left alone. */
 static void hand_endings(void (*from)(int), void (*to)(int))
 {
     for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) {
         struct sigaction action;
         if (sigaction(endings[i], NULL, &action) == 0 && action.sa_handler == from) {
             action.sa_handler = to;
-            sigfillset(&action.sa_mask); /* rm inherits it: a second Ctrl-C does not stop that half way */
+            sigfillset(&action.sa_mask); /* rm inherits the mask, so a second Ctrl-C cannot interrupt it */
             sigaction(endings[i], &action, NULL);
         }
     }
 }
 
-/* --- the folder --------------------------------------------------------------------------------------------------- */
+/* --- the directory ------------------------------------------------------------------------------------------------ */
 
-/* What commands left that were killed: nobody has its lock. */
+/* Removes the directories of killed commands, which are those whose lock is free. */
 static void sweep(const struct scratch *s)
 {
     DIR *parent = opendir(s->parent);

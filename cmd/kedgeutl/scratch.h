@@ -7,14 +7,14 @@
 #include "base/arena.h"
 
 struct scratch {
-    struct arena *arena; /* set by the caller, with this: */
+    struct arena *arena; /* the caller sets arena and parent */
     const char *parent;  /* NULL = the default temporary directory */
-    const char *path;    /* NULL = it is not there */
+    const char *path;    /* NULL = the directory does not exist */
     int lock;            /* held while the directory is in use, also by child processes */
 };
 
-/* NULL, or what is wrong. */
+/* Both return NULL or the error. */
 const char *scratch_make(struct scratch *s);
-const char *scratch_remove(struct scratch *s); /* no effect if it is not there */
+const char *scratch_remove(struct scratch *s); /* does nothing if there is no directory */
 
 #endif

@@ -6,7 +6,7 @@
 #include <sys/statvfs.h>
 
 #define BYTES_PER_SECOND ((uint64_t)128 << 20)
-#define FREE_PERCENT 20 /* of the WAL's disk, below which the WAL is no longer held for the archive */
+#define FREE_PERCENT 20 /* below this share of free space on its disk, the WAL is not kept for the archive */
 
 static struct backup *of_host(struct backup_host *host)
 {
@@ -43,7 +43,7 @@ static void wake_at(struct backup_host *host, uint64_t at_ms)
     loop_wake(loop);
 }
 
-/* No client waits for a scheduled backup, but clients do wait for the disk. */
+/* Limits the write rate. No client waits for a scheduled backup, but clients do wait for the disk. */
 static void pace(struct backup_host *host, size_t bytes)
 {
     struct backup *backup = of_host(host);
@@ -64,7 +64,7 @@ static bool watch_core(struct loop_hook *hook)
     return false;
 }
 
-/* --- room on the WAL's disk --------------------------------------------------------------------------------------- */
+/* --- free space on the WAL's disk --------------------------------------------------------------------------------- */
 
 static void measure_room(struct loop_work *work)
 {
@@ -161,9 +161,9 @@ static void print_metrics(struct metrics_source *source, struct buffer *out)
     }
 }
 
-/* --- life --------------------------------------------------------------------------------------------------------- */
+/* --- startup and shutdown ----------------------------------------------------------------------------------------- */
 
-/* config.c has checked every value. */
+/* Parse errors are ignored, because config_validate.c has checked every value. */
 static void read_settings(struct backup *backup, const struct config *config)
 {
     struct member *member = backup->member;

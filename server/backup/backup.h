@@ -1,7 +1,7 @@
-/* The server as the host of the backup agent (core/backup/agent.h): a thread for each lane, a timer, the peer port's
- * endpoints, metrics, and the gRPC service kedgepb.Backup. Nothing here decides.
+/* Hosts the backup agent (core/backup/agent.h) in the server: a thread for each job queue, a timer, the peer endpoints,
+ * metrics, and the gRPC service kedgepb.Backup. The agent makes all decisions.
  *
- * Thread: the loop's. */
+ * Thread: the event loop. */
 #ifndef SERVER_BACKUP_BACKUP_H
 #define SERVER_BACKUP_BACKUP_H
 
@@ -15,7 +15,7 @@ struct backup_thread {
     pthread_t thread;
     struct mailbox jobs, finished;
     struct loop_hook hook;
-    size_t waiting; /* jobs that are not back */
+    size_t waiting; /* jobs posted whose results have not come back */
     bool started;
 };
 
@@ -32,7 +32,7 @@ struct backup {
     struct backup_thread threads[BACKUP_LANES];
     struct loop_hook hook;
     struct loop_timer timer;
-    uint64_t next_write_ns; /* the write lane's */
+    uint64_t next_write_ns; /* earliest time of the next write; owned by the write thread */
 
     struct loop_timer room_timer;
     struct loop_work room_work;
@@ -41,14 +41,14 @@ struct backup {
     struct metrics_source metrics;
 };
 
-/* After peers_start and services_register. */
+/* Call after peers_start and services_register. */
 void backup_start(struct backup *backup, struct member *member, struct services *services);
 /* Aborts the current backup and starts no more. The event loop continues. */
 void backup_abort(struct backup *backup);
-/* The loop has ended. */
+/* Call after the event loop has stopped. */
 void backup_stop(struct backup *backup);
 
-/* For struct pages: another member's request on the peer port. owner is the struct backup. */
+/* For struct pages: handles another member's request on the peer port. owner is the struct backup. */
 bool backup_handle_peer_request(void *owner, struct http1_request *request);
 
 /* backup_calls.c */

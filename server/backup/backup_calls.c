@@ -1,5 +1,5 @@
-/* kedgepb.Backup: what `kedgectl backup` calls. Requests that read the destination queue on the agent's read lane. If the
- * client goes away, its request still runs. */
+/* The kedgepb.Backup service, which `kedgectl backup` calls. Requests that read the destination are queued for the
+ * agent's read thread. A request still runs if its client disconnects. */
 #include "server/backup/backup.h"
 
 #include "base/error.h"
@@ -51,7 +51,7 @@ static Etcdserverpb__ResponseHeader *header_of(const struct backup *backup, stru
 
 struct reading {
     struct backup *backup;
-    struct call *call; /* NULL: the client has gone */
+    struct call *call; /* NULL if the client has disconnected */
     struct backup_verification verification;
     struct backup_job list;
     struct backup_catalog catalog;
@@ -122,7 +122,7 @@ static void add_spans(Kedgepb__BackupListResponse *response, struct arena *arena
     }
 }
 
-/* The current lineage first, then the others that have this cluster's id. */
+/* Lists the backups of the current lineage first, then those of other lineages with this cluster's ID. */
 static void reply_list(struct reading *reading)
 {
     const struct backup_catalog *catalog = &reading->catalog;
@@ -203,10 +203,10 @@ static void verify(void *service, struct call *call, const ProtobufCMessage *mes
     }
 }
 
-/* --- a backup now ------------------------------------------------------------------------------------------------- */
+/* --- on-demand backups -------------------------------------------------------------------------------------------- */
 
 struct now_call {
-    struct backup_now now; /* first */
+    struct backup_now now; /* must be the first field */
     struct backup *backup;
     struct call *call;
 };

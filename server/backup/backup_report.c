@@ -1,4 +1,4 @@
-/* Describes the backups in a member's vitals, from the agent's statistics and a cached listing of the destination. */
+/* Builds the backup part of the health stats from the agent's statistics and a cached listing of the destination. */
 #include "server/backup/backup_report.h"
 
 #include "base/text/escape.h"
@@ -10,7 +10,7 @@
 #define HANG_MS 60000
 #define OVERDUE_GRACE_S 600
 
-/* The age at which a listing is repeated. Requests to a bucket cost money. */
+/* How old a listing may get, with and without clients that request it. Requests to a bucket cost money. */
 struct max_age {
     uint64_t watched_ms, idle_ms;
 };
@@ -31,10 +31,10 @@ static char *printable(struct arena *arena, const char *text)
 static void set_last_success(Kedgepb__Backups *out, const struct backup_manifest *manifest)
 {
     out->last_success = manifest->time_s;
-    out->last_verified = manifest->time_s; /* every backup is read back before it gets its name */
+    out->last_verified = manifest->time_s; /* every backup is verified before it gets its final name */
 }
 
-/* --- the listing, on the read lane -------------------------------------------------------------------------------- */
+/* --- the listing, on the read thread ------------------------------------------------------------------------------ */
 
 static void summarize_backups(struct backup_summary *summary, const struct backup_lineage *lineage)
 {
@@ -115,7 +115,7 @@ static void refresh(struct backup_report_cache *cache)
     struct loop *loop = backup->member->loop;
     const struct backup_agent_stats *stats = backup_agent_stats(backup->agent);
     loop_timer_set(loop, &cache->timer, loop_now_ms(loop) + max_age_of(backup).idle_ms);
-    /* Behind a long verification, the listing would look like a destination that hangs. */
+    /* If queued after a long verification, the listing would make the destination appear to hang. */
     if (backup->threads[BACKUP_LANE_READ].waiting > 0) {
         return;
     }
@@ -158,8 +158,8 @@ static int64_t later(int64_t a, int64_t b)
     return a > b ? a : b;
 }
 
-/* The first slot after the last backup, once there was time to take it. A cluster that was down catches up at its
- * start. */
+/* Returns the scheduled time after the last backup if its grace period has passed, otherwise 0. The grace period counts
+ * from startup at the earliest, because a cluster that was down catches up then. */
 static int64_t overdue_since(const struct backup_report_cache *cache, int64_t last_s, int64_t now_s)
 {
     const struct backup *backup = cache->backup;
@@ -168,7 +168,7 @@ static int64_t overdue_since(const struct backup_report_cache *cache, int64_t la
     return due_s != 0 && now_s > later(due_s, cache->started_s) + grace_s ? due_s : 0;
 }
 
-/* What the last listing found, unless this member has taken a backup since. */
+/* Reports what the last listing found, unless this member has taken a backup since. */
 static void report_destination(struct backup_report_cache *cache, Kedgepb__Backups *out, struct arena *arena)
 {
     const struct backup_agent_stats *stats = backup_agent_stats(cache->backup->agent);

@@ -1,5 +1,5 @@
-/* Describes the backups in a member's vitals. The list of stored backups is cached: the agent's read lane refreshes it
- * periodically, and sooner while someone asks. The same listing finds a destination that is gone between two backups.
+/* Describes the backups in a member's health stats. The agent's read thread refreshes a cached listing periodically,
+ * and sooner on request. This also detects a destination that disappears between backups.
  *
  * Thread: the event loop. */
 #ifndef SERVER_BACKUP_BACKUP_REPORT_H
@@ -12,8 +12,8 @@ struct backup_summary {
     struct arena arena;
     Kedgepb__Backups backups; /* only stored, spans, last_success and last_verified */
     struct kv_lineage lineage;
-    uint64_t successes; /* of the agent, when the listing began */
-    bool had_backup;    /* the agent knew of one in this destination then */
+    uint64_t successes; /* the agent's success count when the listing started */
+    bool had_backup;    /* the agent then knew of a backup in this destination */
     const char *error;  /* NULL = none */
 };
 
@@ -21,17 +21,17 @@ struct backup_report_cache {
     struct backup *backup;
     struct loop_timer timer;
     struct backup_job job;
-    struct backup_summary current, next; /* `next` belongs to the lane while `listing` is set */
+    struct backup_summary current, next; /* the read thread owns `next` while `listing` is set */
     bool listing, listed;
     uint64_t listing_ms; /* when the last listing began */
     int64_t started_s;
 };
 
-/* After backup_start. */
+/* Call after backup_start. */
 void backup_report_start(struct backup_report_cache *cache, struct backup *backup);
-/* Before backup_stop. */
+/* Call before backup_stop. */
 void backup_report_stop(struct backup_report_cache *cache);
-/* NULL if the member has no destination. Texts are valid until the next turn. */
+/* Returns NULL if the member has no destination. The strings are valid until the next event loop iteration. */
 Kedgepb__Backups *backup_report(struct backup_report_cache *cache, struct arena *arena);
 
 #endif

@@ -1,4 +1,4 @@
-/* The threads that run the backup agent's blocking jobs, one for each lane. */
+/* The threads that run the backup agent's blocking jobs, one for each queue (BACKUP_LANES). */
 #include "server/backup/backup.h"
 
 #include "base/check.h"
@@ -73,7 +73,7 @@ bool backup_thread_stop(struct backup_thread *thread)
     if (pthread_clockjoin_np(thread->thread, NULL, CLOCK_MONOTONIC, &until) != 0) {
         return false;
     }
-    struct list left; /* nobody is told any more; what they are about ends with the process */
+    struct list left; /* finished jobs are dropped without their callbacks, because the process is exiting */
     list_init(&left);
     mailbox_take(&thread->finished, &left);
     mailbox_destroy(&thread->jobs);

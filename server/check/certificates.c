@@ -1,4 +1,4 @@
-/* Loads the certificates as a start does, and then judges them as clients and peers would. */
+/* Loads the certificates as startup does, and then validates them as clients and peers would. */
 #include "server/security/certificates.h"
 #include "base/net/tls/tls_own.h"
 #include "server/check/steps.h"
@@ -45,7 +45,7 @@ static void check_chain(const struct side *side, const char *file, const struct 
     }
 }
 
-/* judge: the context that has the settings with which the other side presumably verifies this certificate. */
+/* `judge` is a TLS context with the settings that the other side presumably uses to verify this certificate. */
 static void check_certificate(const struct side *side, const char *file, const struct tls *own, const struct tls *judge,
                               const char *usage)
 {
@@ -74,7 +74,7 @@ static void check_listener(const struct side *side, const struct tls *own, const
     check_certificate(side, file, own, judge, "serverAuth");
     for (size_t i = 0; i < side->advertised->count; i++) {
         const struct url *url = &side->advertised->items[i];
-        const char *host = arena_printf(arena, "%.*s", (int)strcspn(url->host, "%"), url->host); /* without a zone */
+        const char *host = arena_printf(arena, "%.*s", (int)strcspn(url->host, "%"), url->host); /* no IPv6 zone */
         const char *error = url->scheme == URL_HTTPS ? tls_own_host_error(arena, own, host) : NULL;
         if (error != NULL) {
             report_defect(arena_printf(arena, "%s is not valid for the advertised URL %s", file, url->text), error,
@@ -85,7 +85,7 @@ static void check_listener(const struct side *side, const struct tls *own, const
     }
 }
 
-/* A listener applies its CRL to the certificates of those who connect. For clients, those are not this member's. */
+/* A listener checks connecting certificates against its CRL. Revoking this member's own matters only among peers. */
 static void check_crl(const struct side *side, const struct tls *own, const struct tls *listener)
 {
     struct arena *arena = &side->config->arena;

@@ -1,4 +1,4 @@
-/* kedge --check-config: runs the checks of a start, and some more, without starting or changing anything. */
+/* kedge --check-config: runs the startup checks, and a few more, without starting or changing anything. */
 #ifndef SERVER_CHECK_CHECK_H
 #define SERVER_CHECK_CHECK_H
 

@@ -99,7 +99,7 @@ static int open_backend(struct start *start, bool create, struct kv **kv, char *
     return error;
 }
 
-/* Each step of the check is a process of its own, and frees nothing. */
+/* Nothing to free: each step of the check runs in its own process. */
 static void close_backend(struct start *start)
 {
     (void)start;
@@ -118,7 +118,7 @@ static int64_t wall_ms(struct start *start)
 
 /* --- the decision ------------------------------------------------------------------------------------------------- */
 
-/* The member list is in the database, which cannot be read now. The ID of an initial member also follows from the flags. */
+/* Detects another member's data directory. The database cannot be read now, so the IDs are computed from the flags. */
 static void check_initial_identity(struct member *member)
 {
     struct config *c = member->config;
@@ -140,7 +140,7 @@ static void note_ids(struct member *member, struct wal_metadata ids)
                              member->config->data_dir, ids.node_id, ids.cluster_id));
 }
 
-/* A running member may change the WAL while it is read, so an error means nothing. */
+/* A running member may change the WAL while it is read, so read errors are ignored. */
 static void check_running(struct member *member)
 {
     const struct wal_config settings = member_wal_settings(member);

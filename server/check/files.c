@@ -31,7 +31,7 @@ static int write_error(const char *path)
     return access(dirname(copy), W_OK | X_OK) == 0 ? 0 : errno;
 }
 
-/* A start creates the data directory and its parents. */
+/* Startup creates the data directory and its parents. */
 static bool will_be_created(const struct config *c, const char *dir)
 {
     const size_t len = strlen(dir);
@@ -44,7 +44,7 @@ int check_write_error(struct config *c, const char *path)
     return will_be_created(c, dirname(arena_printf(&c->arena, "%s", path))) ? 0 : write_error(path);
 }
 
-/* A start opens these before it creates the data directory. */
+/* Startup opens the log outputs before it creates the data directory. */
 void check_log_outputs(struct config *c)
 {
     const char *error = log_outputs_check(c, write_error);
@@ -80,7 +80,7 @@ void check_audit_log(struct config *c)
 
 static struct backup_target *listed;
 
-/* The client would retry for minutes. The second alarm ends a process that ignores the flag. */
+/* Stops the S3 client, which would retry for minutes. If it ignores the stop flag, a second alarm kills the process. */
 static void stop_listing(int signum)
 {
     atomic_store(&listed->stop, true);

@@ -89,7 +89,7 @@ void check_listeners(struct config *c)
     const bool running = check_member_is_running(c);
     for (size_t i = 0; i < count; i++) {
         for (size_t place = 0; place < lists[i]->count; place++) {
-            if (url_can_bind(&lists[i]->items[place])) { /* the others are invalid settings */
+            if (url_can_bind(&lists[i]->items[place])) { /* other URLs are reported as invalid settings */
                 check_url(c, &lists[i]->items[place], running);
             }
             for (size_t j = i; j < count && !c->reuse_port; j++) {

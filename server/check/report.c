@@ -20,7 +20,7 @@
 enum kind { REFUSAL, DEFECT, WARNING, NOTE, KINDS };
 
 struct section {
-    unsigned count; /* includes findings for which the text had no room */
+    unsigned count; /* includes findings that did not fit into `text` */
     size_t len;
     char text[SECTION_BYTES];
 };

@@ -10,8 +10,8 @@
 struct check_step {
     const char *subject;
     void (*run)(struct config *config);
-    const char *advice; /* for an error that brings none */
-    unsigned limit_s;   /* 0 = none */
+    const char *advice; /* used for an error that has no advice of its own */
+    unsigned limit_s;   /* time limit; 0 = none */
 };
 
 /* Findings belong to this step until the next one runs. */
@@ -20,7 +20,7 @@ void report_begin(const struct check_step *step);
 void report_run(const struct check_step *step, struct config *config);
 /* An error that does not stop the start, but keeps the member from working as configured. */
 void report_defect(const char *what, const char *cause, const char *advice);
-/* A fact that is no problem, or something that the check cannot know. */
+/* Reports a harmless fact, or something that could not be checked. */
 void report_note(const char *text);
 /* Prints the report and returns the exit status. */
 int report_end(void);

@@ -18,7 +18,7 @@ static struct core *the_core(const struct leadership *leadership)
     return leadership->peers->member->core;
 }
 
-/* --- the log ------------------------------------------------------------------------------------------------------ */
+/* --- logging ------------------------------------------------------------------------------------------------------ */
 
 static void log_role(uint64_t id, const struct raft_status *status)
 {
@@ -94,7 +94,7 @@ static void log_transfer_ended(const struct raft_status *status, int error, uint
     }
 }
 
-/* The transfers that the core begins on its own. */
+/* Logs the transfers that the core starts automatically, because of leader priorities. */
 static void log_transfers(struct leadership *leadership, const struct raft_status *status)
 {
     const struct core *core = the_core(leadership);
@@ -134,7 +134,7 @@ void leadership_log(struct leadership *leadership)
     }
 }
 
-/* --- leaving ------------------------------------------------------------------------------------------------------ */
+/* --- transfer at shutdown ----------------------------------------------------------------------------------------- */
 
 static size_t voters(const struct kv *kv)
 {

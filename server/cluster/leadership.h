@@ -1,5 +1,5 @@
-/* Logs leader changes as etcd's raft logger does (logs.tsv), logs what a full disk means for the cluster, and
- * transfers leadership before this member stops. */
+/* Logs leader changes as etcd's raft logger does (logs.tsv), logs the effects of a full disk, and transfers leadership
+ * before this member stops. */
 #ifndef SERVER_CLUSTER_LEADERSHIP_H
 #define SERVER_CLUSTER_LEADERSHIP_H
 
@@ -7,11 +7,11 @@
 
 struct leadership {
     struct peers *peers;
-    uint64_t leader, term; /* as told last */
+    uint64_t leader, term; /* as last logged */
     enum raft_role role;
-    enum leadership_room { ROOM_LEFT, ROOM_DEGRADED, ROOM_NEEDED } room; /* on this member's disk */
-    uint64_t transfers_begun, transfers_ended;                           /* of priority_status, as logged */
-    /* leaving */
+    enum leadership_room { ROOM_LEFT, ROOM_DEGRADED, ROOM_NEEDED } room; /* state of this member's disk */
+    uint64_t transfers_begun, transfers_ended;                           /* priority_status counters, as last logged */
+    /* the leadership transfer at shutdown */
     struct core_request request;
     uint64_t begun_ns;
     uint64_t to;

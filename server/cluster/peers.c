@@ -17,11 +17,11 @@
 #include <stdlib.h>
 
 #define MIN_CLUSTER_VERSION "3.0.0"
-/* etcd looks every 50 ms, for 5 s, whether two others are reached (limits.tsv "initial tick advance"). */
+/* etcd checks every 50 ms, for 5 s, whether two peers are connected (limits.tsv "initial tick advance"). */
 #define ADVANCE_CHECK_MS 50
 #define ADVANCE_TRIES 100
 #define ADVANCE_PEERS 2
-/* How long a member that was removed still gets what was sent to it before. */
+/* How long the connection to a removed member stays open to deliver queued messages. */
 #define FAREWELL_MS 500
 
 static struct peers *of_env(struct core_env *env)
@@ -29,7 +29,7 @@ static struct peers *of_env(struct core_env *env)
     return container_of(env, struct engine, env)->peers;
 }
 
-/* --- connections follow the members ------------------------------------------------------------------------------- */
+/* --- keeping connections in sync with the membership -------------------------------------------------------------- */
 
 static const char *joined(struct arena *arena, char *const *urls, size_t count)
 {
@@ -56,7 +56,7 @@ static void tell_removal(struct peers *peers)
     if (!peers->removal_told) {
         peers->removal_told = true;
         struct arena arena = {0};
-        /* A member that was told of its removal, and did not apply it, may be older than a forced cluster. */
+        /* If a peer reported the removal and this member never applied it, --force-new-cluster may be the cause. */
         const char *otherwise =
             kv_member_removed(core_kv(peers->member->core), peers->member->id)
                 ? ""
@@ -75,8 +75,8 @@ static void tell_removal(struct peers *peers)
     }
 }
 
-/* The last that a removed member is sent is the commit of its own removal. It answers its clients when it knows that:
- * who asked it to remove itself waits for nothing else. */
+/* Delays disconnecting a removed member, so that it learns that its removal is committed. It needs that last message to
+ * respond to a client that asked it to remove itself. */
 static void say_farewell(struct peers *peers, uint64_t id)
 {
     struct loop *loop = peers->member->loop;
@@ -203,7 +203,7 @@ static void peer_call_cancelled(struct core_env *env, struct core_peer_call *cor
     }
 }
 
-/* --- from others -------------------------------------------------------------------------------------------------- */
+/* --- from peers --------------------------------------------------------------------------------------------------- */
 
 static void message(void *owner, const struct raft_message *received)
 {
@@ -258,7 +258,7 @@ static bool was_removed(void *owner, uint64_t id)
     return kv_member_removed(core_kv(peers->member->core), id);
 }
 
-/* --- members of another history ----------------------------------------------------------------------------------- */
+/* --- peers with a different history ------------------------------------------------------------------------------- */
 
 static void describe(void *owner, struct buffer *out)
 {
@@ -292,7 +292,7 @@ static void conflict(void *owner, struct bytes description)
     arena_free(&arena);
 }
 
-/* --- the first election after a start need not wait for all of its time ------------------------------------------- */
+/* --- shortening the first election timeout after startup ---------------------------------------------------------- */
 
 static size_t reached(const struct peers *peers)
 {
@@ -324,7 +324,7 @@ static void advance(struct loop_timer *timer)
     loop_again(peers->member->loop);
 }
 
-/* --- life --------------------------------------------------------------------------------------------------------- */
+/* --- startup and shutdown ----------------------------------------------------------------------------------------- */
 
 static const struct peer_events events = {
     .message = message,

@@ -14,12 +14,12 @@ struct peers {
     struct member *member;
     struct peer_transport *transport;
     struct tls *tls;       /* for connections to peers; NULL = none */
-    struct vitals *vitals; /* learns of announced stops; may be NULL */
-    uint64_t *known;       /* members that the transport was given, ascending */
+    struct vitals *vitals; /* receives peers' shutdown notices; may be NULL */
+    uint64_t *known;       /* IDs added to the transport, ascending */
     size_t known_count;
     uint64_t *leaving; /* removed members that still get messages */
     size_t leaving_count;
-    struct loop_timer farewell; /* their end */
+    struct loop_timer farewell; /* disconnects the members in `leaving` */
     struct loop_timer advance;  /* checks soon after startup whether peers are reachable */
     unsigned advance_tries;
     void (*removed)(void *owner);

@@ -14,18 +14,18 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* What may wait for the thread that writes. Beyond it the connection isn't read. */
+/* Reading from the connection pauses while more than this is queued for the writer thread. */
 #define WAITING_BYTES ((size_t)1 << 20)
 
 struct snapshot_receive {
     struct loop_work work;
     struct peers *peers;
     struct peer_snapshot *snapshot; /* NULL: aborted */
-    /* Of one that was aborted while it was saved. */
+    /* A copy of the Raft message, kept if the transfer is aborted while the file is being saved. */
     struct raft_message message;
     struct raft_message_owner owner;
     int file;
-    off_t written, settled; /* bytes in the file; those of them that are on the disk */
+    off_t written, settled; /* bytes written; bytes flushed to disk */
     struct buffer waiting, writing;
     bool busy, paused, complete, saving;
     int error; /* errno of the first failure */
@@ -33,7 +33,7 @@ struct snapshot_receive {
     char temporary[512], final[512];
 };
 
-/* --- another thread's --------------------------------------------------------------------------------------------- */
+/* --- on a pool thread --------------------------------------------------------------------------------------------- */
 
 static int save(struct snapshot_receive *in)
 {
@@ -85,7 +85,7 @@ static void cleaned_up(struct loop_work *work)
     free(in);
 }
 
-/* --- the loop's --------------------------------------------------------------------------------------------------- */
+/* --- on the event loop -------------------------------------------------------------------------------------------- */
 
 static void queue(struct snapshot_receive *in, void (*work)(struct loop_work *), void (*after)(struct loop_work *))
 {
@@ -100,7 +100,7 @@ static void end(struct snapshot_receive *in)
 
 static void go_on(struct snapshot_receive *in);
 
-/* All of it is there, under its name: raft takes it, or has it removed. */
+/* Passes the snapshot message to Raft once the file has its final name. The core installs or deletes the file. */
 static void tell(struct peers *peers, const struct raft_message *message)
 {
     core_step(peers->member->core, message);

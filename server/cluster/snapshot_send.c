@@ -7,16 +7,16 @@
 #include "core/member/snapshot_stream.h"
 #include <stdlib.h>
 
-#define PIECE_BLOBS 8 /* nobody waits for it, so a job of the worker is short */
+#define PIECE_BLOBS 8 /* keeps the worker's jobs short; no client waits for this snapshot */
 
 struct outgoing_export {
-    struct list node; /* of peers.images */
+    struct list node; /* in peers.snapshots */
     struct peers *peers;
     struct snapshot_stream feed;
     struct raft_message message; /* without pointers; they are filled in when it is sent */
     struct buffer v2;
     struct peer_source source;
-    bool sending; /* the transport has the source */
+    bool sending; /* the transport is reading from `source` */
     int error;
 };
 
@@ -25,7 +25,7 @@ static struct outgoing_export *of_feed(struct snapshot_stream *feed)
     return container_of(feed, struct outgoing_export, feed);
 }
 
-/* --- the transport's side ----------------------------------------------------------------------------------------- */
+/* --- transport callbacks ------------------------------------------------------------------------------------------ */
 
 static ssize_t take(struct peer_source *source, uint8_t *out, size_t cap)
 {
@@ -53,7 +53,7 @@ static void send_off(struct outgoing_export *snapshot)
     peer_send_snapshot(snapshot->peers->transport, &message, &snapshot->source);
 }
 
-/* --- the feed's side ---------------------------------------------------------------------------------------------- */
+/* --- snapshot stream callbacks ------------------------------------------------------------------------------------ */
 
 static void ready(struct snapshot_stream *feed)
 {
@@ -65,7 +65,7 @@ static void ready(struct snapshot_stream *feed)
     }
 }
 
-/* Before the transport has it: nobody else will report. */
+/* Reports a failure to the core. Used before the transport has the snapshot; after that, the transport reports it. */
 static void give_up(struct outgoing_export *snapshot)
 {
     struct member *member = snapshot->peers->member;
@@ -80,9 +80,9 @@ static void failed(struct snapshot_stream *feed, int error)
     struct outgoing_export *snapshot = of_feed(feed);
     snapshot->error = error;
     if (snapshot->sending && error == ERR_STOPPED) {
-        peer_source_abort(&snapshot->source); /* the member waits for the view, and the receiver may take nothing */
+        peer_source_abort(&snapshot->source); /* shutdown waits for the view, and the receiver may be stalled */
     } else if (snapshot->sending) {
-        peer_source_ready(&snapshot->source); /* take says it */
+        peer_source_ready(&snapshot->source); /* the transport gets the error from its next read */
     } else {
         give_up(snapshot);
     }

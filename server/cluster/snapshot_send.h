@@ -8,7 +8,7 @@
 #include "core/core.h"
 #include "server/cluster/peers.h"
 
-/* core_env.send_snapshot */
+/* Implements core_env.send_snapshot. */
 void snapshot_send_start(struct peers *peers, const struct raft_message *message, struct core_view *view);
 
 #endif

@@ -14,7 +14,7 @@ struct stop_notice {
     void *owner;
 };
 
-/* Calls `done` once, within 250 ms; before it returns if no peer is connected. */
+/* Calls `done` once, within 250 ms. If no peer is connected, calls it before returning. */
 void stop_notice_send(struct stop_notice *notice, struct peers *peers, void (*done)(void *owner), void *owner);
 
 #endif

@@ -16,9 +16,9 @@
 #define DEFAULT_QUOTA (INT64_C(2) << 30)
 #define MS INT64_C(1000000)
 
-/* --- defaults that depend on others ------------------------------------------------------------------------------- */
+/* --- defaults that depend on other settings ----------------------------------------------------------------------- */
 
-/* The address that this host would send from to the outside, as text; NULL without a route. No packet is sent. */
+/* Returns this host's source address for outbound traffic, or NULL if there is no route. No packet is sent. */
 static const char *outside_address(struct arena *arena)
 {
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(9)}, from = {0};
@@ -28,7 +28,7 @@ static const char *outside_address(struct arena *arena)
     if (fd < 0) {
         return NULL;
     }
-    inet_pton(AF_INET, "192.0.2.1", &to.sin_addr); /* TEST-NET-1: stands for "anywhere" */
+    inet_pton(AF_INET, "192.0.2.1", &to.sin_addr); /* TEST-NET-1, as an arbitrary remote address */
     bool found = connect(fd, (struct sockaddr *)&to, sizeof to) == 0 &&
                  getsockname(fd, (struct sockaddr *)&from, &size) == 0 &&
                  inet_ntop(AF_INET, &from.sin_addr, text, sizeof text) != NULL;
@@ -36,7 +36,7 @@ static const char *outside_address(struct arena *arena)
     return found ? arena_printf(arena, "%s", text) : NULL;
 }
 
-/* A member that listens everywhere and advertises nothing of its own: "localhost" would be of no use to others. */
+/* If the member listens on 0.0.0.0, replaces the default advertised "localhost", which other hosts cannot reach. */
 static bool replace_default_host(struct config *c, struct url_list *advertised, const struct url_list *listen,
                                  const char *preset)
 {
@@ -76,7 +76,7 @@ static void fill_defaults(struct config *c)
     c->watch_progress_notify_interval_ns = notify == 0 ? 600000 * MS : notify < 100 * MS ? 100 * MS : notify;
 }
 
-/* --- all together ------------------------------------------------------------------------------------------------- */
+/* --- loading ------------------------------------------------------------------------------------------------------ */
 
 static void print_help(void)
 {
@@ -121,7 +121,7 @@ static void warn_of_deprecated(const struct flags_given *given)
     }
 }
 
-/* RKE2 is known by where it puts the configuration: into the data directory, as `config`. */
+/* "auto" detects RKE2, which stores the configuration file in the data directory under the name `config`. */
 static bool is_read_by_etcd(struct config *c, const char *file)
 {
     if (strcmp(c->etcd_readable_when, "auto") != 0) {
@@ -200,7 +200,7 @@ bool config_load_for_check(struct config *c, int argc, char **argv, char **env)
     *c = (struct config){0};
     struct flags_given given = {.set = arena_zalloc(&c->arena, flag_count), .keep_going = true};
     const char *error = NULL;
-    bool conflict; /* it is logged as an error */
+    bool conflict; /* unused: a conflict is logged as an error */
     flags_set_defaults(c, true);
     flags_parse(c, argc, argv, &given, &error);
     const char *empty = flag_that_took_check(&given);
@@ -258,7 +258,7 @@ int config_load(struct config *c, int argc, char **argv, char **env)
         warn_of_deprecated(&given);
     }
     log_arguments(c, argc, argv);
-    c->discovery.user = arena_printf(&c->arena, "%s", c->discovery.user); /* main.c hides the arguments' */
+    c->discovery.user = arena_printf(&c->arena, "%s", c->discovery.user); /* copied, because main.c masks argv */
     c->discovery.password = arena_printf(&c->arena, "%s", c->discovery.password);
     if (error != NULL) {
         return give_up(c, error);

@@ -10,13 +10,13 @@
 #include "server/config/feature_gates.h"
 
 struct string_list {
-    const char **items; /* sorted, each once */
+    const char **items; /* sorted, without duplicates */
     size_t count;
 };
 
 #define CONFIG_INITIAL_CLUSTER "default=http://localhost:2380" /* --initial-cluster, if it is not given */
 
-/* One name of --initial-cluster. */
+/* One member in --initial-cluster. */
 struct config_member {
     const char *name;
     struct url_list peer_urls;
@@ -44,7 +44,7 @@ struct config_discovery {
     const char *fallback;
 };
 
-/* Fields are named like their flags; durations carry their unit. Values are effective ones: defaults are filled in. */
+/* Fields are named after their flags, and durations end in their unit. Defaults are already filled in. */
 struct config {
     struct arena arena;
 
@@ -57,7 +57,7 @@ struct config {
     struct url_list listen_peer_urls, listen_client_urls, listen_metrics_urls; /* http or https, host is an address */
     struct url_list listen_client_http_urls; /* empty: the client URLs also serve HTTP */
     uint64_t max_snapshots, max_wals;        /* files kept, 0 = all */
-    bool etcd_log_retention;                 /* the operator has set the length of the log with the flags of etcd */
+    bool etcd_log_retention;                 /* an etcd flag sets how much of the Raft log is kept */
     int64_t quota_backend_bytes;             /* > 0, or negative: no quota */
     int64_t backend_batch_interval_ns;
     uint64_t max_txn_ops, max_request_bytes, max_concurrent_streams;
@@ -100,10 +100,10 @@ struct config {
     bool enable_log_rotation;
     const char *log_rotation_json;
 
-    /* upkeep by itself */
+    /* automatic maintenance */
     const char *auto_compaction_mode, *auto_compaction_retention;
-    int64_t auto_compaction_period_ns, auto_compaction_revisions; /* of the two texts; both 0 = off */
-    int64_t corrupt_check_ns, compact_hash_check_ns;              /* the first 0 = off */
+    int64_t auto_compaction_period_ns, auto_compaction_revisions; /* parsed from the above; both 0 = off */
+    int64_t corrupt_check_ns, compact_hash_check_ns;              /* corrupt_check_ns: 0 = off */
     uint64_t defrag_threshold_mb;
 
     struct gates gates;
@@ -113,7 +113,7 @@ struct config {
     struct {
         bool enabled;
         const char *address, *service_name, *instance_id;
-        int64_t sampling_rate; /* of a million */
+        int64_t sampling_rate; /* per million */
     } tracing;
 
     /* kedge's own */
@@ -141,7 +141,7 @@ struct config {
     int64_t scrub_interval_ns; /* 0 = only on request */
     uint64_t leader_priority;
 
-    /* raw texts that config.c turns into the fields above */
+    /* raw strings that are parsed into the fields above */
     const char *log_level_text, *log_format_text, *logger;
     const char *config_file;
     bool print_version, check_config;
@@ -162,9 +162,9 @@ bool config_load_for_check(struct config *c, int argc, char **argv, char **env);
 /* Validates the syntax of --backup-dir and --backup-credentials. Returns NULL or the error. */
 const char *config_check_backup_destination(struct config *c);
 
-/* --- the initial cluster: of meaning only for a member without data ----------------------------------------------- */
+/* --- the initial cluster: used only by a member without data ------------------------------------------------------ */
 
-/* --initial-cluster's text into initial_members (config_load does it). NULL, or the error. */
+/* Parses --initial-cluster into initial_members; config_load calls it. Returns NULL or the error. */
 const char *config_parse_members(struct config *c);
 
 /* Validates the --discovery-* flags. With them, --initial-cluster has no default. Returns NULL or the error. */

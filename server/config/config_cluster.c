@@ -10,7 +10,7 @@
 
 #define RESOLVE_TIMEOUT_S 30
 
-/* --- the text ----------------------------------------------------------------------------------------------------- */
+/* --- parsing ------------------------------------------------------------------------------------------------------ */
 
 static struct config_member *find_member(const struct config *c, const char *name)
 {
@@ -27,7 +27,7 @@ static int compare_members(const void *a, const void *b)
     return strcmp(((const struct config_member *)a)->name, ((const struct config_member *)b)->name);
 }
 
-/* Without the blanks around it: people write them behind commas. */
+/* Strips surrounding spaces, which people often write after commas. */
 static const char *trimmed(struct arena *arena, const char *text, size_t len)
 {
     for (; len > 0 && *text == ' '; len--) {
@@ -39,7 +39,7 @@ static const char *trimmed(struct arena *arena, const char *text, size_t len)
     return arena_printf(arena, "%.*s", (int)len, text);
 }
 
-/* One "name=url"; a name that comes again adds to its URLs. */
+/* Adds one "name=url". A repeated name adds a URL to that member. */
 static const char *add_member(struct config *c, const char *text, size_t len)
 {
     const char *equals = memchr(text, '=', len);
@@ -103,7 +103,7 @@ const struct config_member *config_self(const struct config *c)
     return find_member(c, c->name);
 }
 
-/* --- who finds it out by itself ----------------------------------------------------------------------------------- */
+/* --- discovery ---------------------------------------------------------------------------------------------------- */
 
 const char *config_check_discovery(struct config *c)
 {
@@ -133,9 +133,9 @@ const char *config_check_discovery(struct config *c)
     return (*d->cert != '\0') == (*d->key != '\0') ? NULL : "--discovery-cert and --discovery-key must be set together";
 }
 
-/* --- are these the same URLs? ------------------------------------------------------------------------------------- */
+/* --- comparing URLs ----------------------------------------------------------------------------------------------- */
 
-/* ["a" "b"], as Go prints a list of strings. */
+/* Formats the URLs as Go prints a list of strings: ["a" "b"]. */
 static const char *quoted_list(struct arena *arena, const struct url_list *urls)
 {
     const char *text = "[";
@@ -152,7 +152,7 @@ static bool is_name(const struct url *url)
            inet_pton(AF_INET, url->host, address) != 1 && inet_pton(AF_INET6, url->host, address) != 1;
 }
 
-/* With an address in the place of a host's name. NULL, or the resolver's error. */
+/* Copies the URL to *out with its host name replaced by an address. Returns NULL or the resolver's error. */
 static const char *resolve(struct arena *arena, const struct url *url, struct url *out)
 {
     struct address address;
@@ -214,7 +214,7 @@ const char *config_same_urls(struct arena *arena, const struct url_list *a, cons
 
 /* --- checks ------------------------------------------------------------------------------------------------------- */
 
-/* Those of a that b has not, as the list of texts with `prefix` before each; NULL = none. */
+/* Lists the URLs that are in a but not in b, each preceded by `prefix`. Returns NULL if there are none. */
 static const char *missing(struct arena *arena, const char *prefix, const struct url_list *a, const struct url_list *b)
 {
     const char *text = NULL;
@@ -281,7 +281,7 @@ static bool url_twice(const struct config *c)
     return false;
 }
 
-/* Members' sockets speak no TLS, whatever their URLs say: etcd's do the same without a word. */
+/* Rejects unixs:// peer URLs, because peers never use TLS over Unix sockets. etcd silently skips TLS there. */
 static const char *check_schemes(struct config *c)
 {
     for (size_t i = 0; i < c->initial_member_count; i++) {

@@ -18,7 +18,7 @@ struct reading {
     size_t line; /* of the current key */
 };
 
-/* --- a value as the flag's text ----------------------------------------------------------------------------------- */
+/* --- converting a value to the flag's syntax ---------------------------------------------------------------------- */
 
 /* The YAML type of a flag's key, its name in Go, and advice for the error message. */
 struct type {
@@ -64,7 +64,7 @@ static const char *kind_name(const struct yaml_value *value)
     return names[value->kind];
 }
 
-/* "configYAML.Config.name": as etcd's error names a key. */
+/* Returns a key's name as etcd's errors print it, such as "configYAML.Config.name". */
 static const char *field_name(struct arena *arena, const char *path, const struct flag_info *flag)
 {
     const char *dot = strrchr(path, '.');
@@ -105,7 +105,7 @@ static const char *joined(struct arena *arena, const struct yaml_value *value)
     return copy;
 }
 
-/* etcd says what is wrong with a URL on stderr, without a log line. */
+/* Words the error for an invalid value as etcd does. (etcd prints a URL error to stderr, without a log line.) */
 static const char *refused(struct arena *arena, const struct flag_info *flag, const char *path,
                            const struct yaml_value *value, const char *error)
 {
@@ -165,7 +165,7 @@ static const char *flag_text(struct arena *arena, const struct flag_info *flag, 
 {
     enum yaml_kind wanted = type_of(flag).kind;
     if (value->kind == YAML_NUMBER && wanted == YAML_TEXT) {
-        return value->written; /* a token 010 is not 8 */
+        return value->written; /* keep the spelling: the token 010 must not become 8 */
     }
     if (value->kind == YAML_NUMBER && wanted == YAML_NUMBER) {
         bool whole = value->text[strspn(value->text, "-0123456789")] == '\0';
@@ -222,7 +222,7 @@ static void note_ignored(struct reading *r, const char *above, const struct yaml
     const char *attached = item->key + strlen(name);
     bool is_template = item->value->aliased && !item->alias && file_keys_section(above) == NULL;
     if (is_template && !ignored_is_tls_section(name)) {
-        return; /* it has its effect where the alias is */
+        return; /* a YAML anchor takes effect where its alias is used */
     }
     if (ignored_protects(flag)) {
         const char *value = *attached != '\0' && item->value->kind == YAML_NULL ? attached + strspn(attached, ":= ")

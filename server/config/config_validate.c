@@ -19,7 +19,7 @@
 
 /* --- checks: each returns NULL or the error ----------------------------------------------------------------------- */
 
-/* As etcd's logger reads them: in small letters, capitals or both, and some have two names. */
+/* Parses a log level as etcd's logger does: case is ignored, and some levels have two names. */
 static bool find_level(const char *text, enum log_level *out)
 {
     static const struct {
@@ -84,7 +84,7 @@ static const char *check_advertised(struct config *c, const struct url_list *url
     return NULL;
 }
 
-/* One URL can't be for both kinds of traffic and for one alone. */
+/* A URL must not be in both --listen-client-urls and --listen-client-http-urls. */
 static const char *check_http_urls(struct config *c)
 {
     for (size_t i = 0; i < c->listen_client_http_urls.count; i++) {
@@ -152,7 +152,7 @@ static const char *check_times(struct config *c)
     return NULL;
 }
 
-/* A bare number is hours, or revisions; anything else a time, which as a number of revisions makes little sense. */
+/* A bare number means hours, or revisions in revision mode. Anything else is parsed as a duration. */
 static const char *read_retention(struct config *c, bool by_revision)
 {
     const char *text = c->auto_compaction_retention, *error = NULL;
@@ -322,7 +322,7 @@ static const char *check_tracing(struct config *c)
     return NULL;
 }
 
-/* Flags of which only some values work so far. */
+/* Rejects the values that kedge does not support. */
 static const char *check_partial(struct config *c)
 {
     return c->io_threads == 0
@@ -341,7 +341,7 @@ static const char *check_old_config_flag(struct config *c, const struct flags_gi
                               path);
 }
 
-/* --- all together ------------------------------------------------------------------------------------------------- */
+/* --- running all checks ------------------------------------------------------------------------------------------- */
 
 /* Each row has one of the two functions. */
 static const struct {

@@ -54,7 +54,7 @@ static int find(const char *name)
     return -1;
 }
 
-/* One "Name=bool". */
+/* Parses one "Name=bool". */
 static const char *read_one(struct arena *arena, const char *text, size_t len, int *gate, bool *on)
 {
     const char *equals = memchr(text, '=', len);
@@ -71,7 +71,7 @@ static const char *read_one(struct arena *arena, const char *text, size_t len, i
     return *gate >= 0 ? NULL : arena_printf(arena, "unrecognized feature gate: %s", name);
 }
 
-/* Gates that were named, now or before, stay as they are: so a later "AllAlpha=false" switches nothing off. */
+/* Applies AllAlpha or AllBeta to the gates that are not set yet. A later "AllAlpha=false" thus turns nothing off. */
 static void switch_stage(struct gates *gates, enum gate all)
 {
     for (int i = 0; i < GATE_COUNT; i++) {

@@ -5,7 +5,7 @@
 
 const char FLAG_UNSUPPORTED[] = "not supported by kedge yet";
 
-/* A parsed value; which member counts follows from the flag's type. */
+/* A parsed value. The flag's type determines which field is valid. */
 struct value {
     const char *text;
     bool truth;
@@ -94,7 +94,7 @@ static const char *check_enums(struct arena *arena, const struct flag_info *flag
 
 /* --- any flag ----------------------------------------------------------------------------------------------------- */
 
-/* Package flag says only "parse error" or "value out of range" about numbers; what is right is added. */
+/* Reduces a number's error to the text of Go's flag package, and adds what was expected to "parse error". */
 static const char *shorten(struct arena *arena, const char *error, const char *right)
 {
     if (error == NULL) {
@@ -112,7 +112,7 @@ static const char *wrong_choice(struct arena *arena, const char *allowed)
     return arena_printf(arena, "invalid value: expected %s", choices);
 }
 
-/* "localhost:2379" is what most people type; Go's words for it are of path segments and colons. */
+/* Adds a hint for the common mistake "localhost:2379", because Go's error about path segments is confusing. */
 static const char *parse_urls(struct arena *arena, const char *text, struct url_list *out)
 {
     const char *error = *text == '\0' ? NULL : url_list_parse(arena, text, out);
@@ -147,7 +147,7 @@ static const char *parse_value(struct arena *arena, const struct flag_info *flag
         return is_allowed(flag->allowed, text, strlen(text)) ? NULL : wrong_choice(arena, flag->allowed);
     case FLAG_ENUMS:
         return *text == '\0' ? NULL : check_enums(arena, flag, text);
-    case FLAG_GATES: /* added to what was given before: flags_set */
+    case FLAG_GATES: /* flags_set merges these with the earlier gates */
     case FLAG_STRING:
     case FLAG_IGNORED:
         return NULL;
@@ -170,7 +170,7 @@ static void store_value(struct config *c, const struct flag_info *flag, const st
     case FLAG_UINT32:
         *(uint64_t *)field = value->natural;
         break;
-    case FLAG_URLS: /* an empty text, as of a script's variable that is not set, leaves what there was */
+    case FLAG_URLS: /* an empty string, such as an unset shell variable, keeps the previous value */
         if (*value->text != '\0') {
             *(struct url_list *)field = value->urls;
         }
@@ -198,7 +198,7 @@ const char *flags_set(struct config *c, const struct flag_info *flag, const char
     if (flag->field != FLAG_NO_FIELD) {
         store_value(c, flag, &value);
     }
-    /* kubeadm always passes the default --snapshot-count, which is no choice of the operator's. */
+    /* kubeadm always passes the default --snapshot-count, so that value does not count as the operator's choice. */
     c->etcd_log_retention |=
         (flag->field == offsetof(struct config, snapshot_count) && strcmp(text, flag->preset) != 0) ||
         flag->field == offsetof(struct config, snapshot_catchup_entries) ||

@@ -78,7 +78,7 @@ static const char *set_given(struct config *c, const struct flag_info *flag, con
     return invalid_value(c, flag->name, value, error);
 }
 
-/* The flag's value: behind "=", or in the next argument. A bool is true without one. NULL = there is none. */
+/* Returns the flag's value, from after "=" or from the next argument, or NULL. A bool without "=" is true. */
 static const char *value_at(int argc, char **argv, int *at, const char *equals, bool truth)
 {
     if (*equals == '=') {
@@ -87,7 +87,7 @@ static const char *value_at(int argc, char **argv, int *at, const char *equals, 
     return truth ? "true" : *at + 1 < argc ? argv[++*at] : NULL;
 }
 
-/* One flag at argv[*at]; steps over its value if that stands in the next argument. Returns NULL or the error. */
+/* Parses the flag at argv[*at], and advances *at if the value is the next argument. Returns NULL or the error. */
 static const char *parse_one(struct config *c, int argc, char **argv, int *at, struct flags_given *given)
 {
     const char *name = argv[*at] + 1, *prefix = "";

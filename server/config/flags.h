@@ -27,7 +27,7 @@ enum flag_state {
     FLAG_WORKS,
     FLAG_MUTE,      /* accepted without effect, as in etcd */
     FLAG_NO_EFFECT, /* has an effect in etcd but not in kedge; the help says why */
-    FLAG_OWN,       /* not etcd's: its variable begins with KEDGE_ */
+    FLAG_OWN,       /* kedge only; its environment variable starts with KEDGE_ */
 };
 
 struct flag_info {
@@ -52,19 +52,19 @@ void flags_hide_in_text(char *text);
 void flags_hide_in_value(const char *name, size_t len, char *value);
 /* Overwrites passwords with asterisks, because the arguments are visible in the process list and in /debug/vars. */
 void flags_hide_secrets(int argc, char **argv);
-/* "ETCD_LISTEN_CLIENT_URLS" */
+/* Returns the name of the flag's environment variable, such as "ETCD_LISTEN_CLIENT_URLS". */
 const char *flags_variable(struct arena *arena, const struct flag_info *flag);
 
 extern const char FLAG_UNSUPPORTED[]; /* the error for a valid value that is not supported yet */
 
-/* Stores the flag's value in the config. NULL, or what is wrong with it (package flag's or etcd's text). */
+/* Stores the flag's value in the config. Returns NULL or the error, worded as in Go's flag package or etcd. */
 const char *flags_set(struct config *c, const struct flag_info *flag, const char *text);
-/* Sorts at least one string in place, and drops duplicates. */
+/* Sorts the strings in place and drops duplicates. count must be at least 1. */
 struct string_list flags_sorted_strings(const char **items, size_t count);
 /* Resets every field to its flag's default. If own is false, kedge's own flags are skipped. */
 void flags_set_defaults(struct config *c, bool own);
 
-/* Which flags argv set, by their place in the table. */
+/* Which flags the command line set, indexed like flag_table, and what was noticed while reading the settings. */
 struct flags_given {
     bool *set; /* flag_count long, in the config's arena */
     bool help;
@@ -72,9 +72,9 @@ struct flags_given {
     const char **values;             /* what argv set each flag to; flag_count long */
     bool file;                       /* a configuration file replaces etcd's flags and variables */
     struct string_list old;          /* warnings about former names */
-    const char *maybe_encryption;    /* the first setting that must not be ignored if backups are in plain text */
+    const char *maybe_encryption;    /* first ignored setting that may have been meant to encrypt backups */
     bool empty_encryption;           /* --backup-encrypt was set to "" somewhere */
-    bool keep_going;                 /* --check-config: an error is logged, and does not end the reading */
+    bool keep_going;                 /* --check-config: log errors and continue */
 };
 
 bool flags_was_given(const struct flags_given *given, const char *name);
@@ -94,8 +94,8 @@ const char *flags_set_old(struct config *c, struct flags_given *given, const cha
                           bool argument);
 void flags_print_removed(struct buffer *out); /* a Markdown table of the removed flags */
 
-/* Go's flag syntax: -name value, --name=value, a bool needs "=". 0; 2 after a message on stderr; 1 for an argument that
- * is no flag (message in *error). */
+/* Parses Go's flag syntax: -name value or --name=value; a bool's value needs "=". Returns 0, or 2 after printing an
+ * error to stderr, or 1 with *error set for an argument that is not a flag. */
 int flags_parse(struct config *c, int argc, char **argv, struct flags_given *given, const char **error);
 
 /* Parses the command line of a running etcd. Prints nothing, and returns the error of every flag that is refused. */
@@ -104,20 +104,20 @@ struct string_list flags_parse_all(struct config *c, int argc, char **argv, stru
  * Returns NULL or the first error. */
 const char *config_dry_run(struct config *c, struct flags_given *given);
 
-/* Takes ETCD_BACKUP_* as defaults of the backup flags: the flag, its KEDGE_ variable and the configuration file all override
- * them. Call it after flags_parse and before the others. NULL, or the error. */
+/* Reads ETCD_BACKUP_* as defaults for the backup flags: the flag, its KEDGE_ variable and the configuration file all
+ * override them. Call it after flags_parse and before the functions below. Returns NULL or the error. */
 const char *flags_from_backup_aliases(struct config *c, char **env, struct flags_given *given);
 
-/* Takes the variables of flags that argv did not set. NULL, or the error; conflicts and unknown variables are logged,
- * *conflict is set for the former. */
+/* Reads the environment variables of the flags that argv did not set. Returns NULL or the error. Logs unknown variables
+ * and those that conflict with a flag; a conflict also sets *conflict. */
 const char *flags_from_environment(struct config *c, char **env, struct flags_given *given, bool *conflict);
 
-/* Takes a configuration file (YAML or JSON, as etcd 3.7.1 reads it) in place of etcd's flags and variables. kedge's own
- * flags count as they were given, or else as the file has them. NULL, or the error. */
+/* Reads a configuration file (YAML or JSON, as in etcd 3.7.1), which replaces etcd's flags and variables. kedge's own
+ * flags override the file. Returns NULL or the error. */
 const char *flags_from_file(struct config *c, const char *path, struct flags_given *given);
 /* Like flags_from_file, for the file's contents. path is used only in log messages. */
 const char *flags_from_text(struct config *c, const char *path, struct bytes text, struct flags_given *given);
-/* --config-file, or its variable; "" = neither. */
+/* Returns the path from --config-file or its environment variable, or "" if neither is set. */
 const char *flags_file(const struct config *c, char **env);
 
 /* config_tls.c: validates the TLS flags and warns about those that have no effect. Returns NULL or the error. */
@@ -127,7 +127,7 @@ const char *config_check_tls(struct config *c, const struct flags_given *given);
 void flags_note_unused_variable(struct config *c, struct flags_given *given, const char *entry);
 void flags_note_unknown_key(struct config *c, struct flags_given *given, const char *path);
 void flags_note_file(struct config *c, struct flags_given *given, struct bytes text);
-/* The error if one was noted and the member would write unencrypted backups; otherwise NULL. */
+/* Returns an error if such a setting was noted and the member would write unencrypted backups; otherwise NULL. */
 const char *flags_check_encryption(struct config *c, const struct flags_given *given);
 
 void flags_print_usage(struct buffer *out);    /* the short form, for stderr */

@@ -48,7 +48,7 @@ void flags_note_unknown_key(struct config *c, struct flags_given *given, const c
     }
 }
 
-/* By lines, so that it also finds a key at any depth below an unknown section, or in a second YAML document. */
+/* Scans line by line, so that it also finds a public key under an unknown section or in a second YAML document. */
 void flags_note_file(struct config *c, struct flags_given *given, struct bytes text)
 {
     char *rest = arena_printf(&c->arena, "%.*s", (int)text.len, text.len == 0 ? "" : (const char *)text.data);

@@ -17,7 +17,7 @@ static const char *lookup(char **env, const char *name)
     return NULL;
 }
 
-/* ETCD_EXPERIMENTAL_...: not fatal beside its flag, as etcd 3.7 knows neither. */
+/* Handles old names such as ETCD_EXPERIMENTAL_*. A conflict with the flag is not fatal: etcd 3.7 knows neither. */
 static bool take_old_variable(struct config *c, const char *variable, const char *value, struct flags_given *given,
                               const char **error)
 {
@@ -56,20 +56,20 @@ static const char *take_variable(struct config *c, const struct flag_info *flag,
     return NULL;
 }
 
-/* A variable must not turn the start of a member into a check. */
+/* --check-config has no environment variable, which could turn the start of a member into a mere check. */
 static bool has_variable(const struct flag_info *flag)
 {
     return flag->field != offsetof(struct config, check_config);
 }
 
-/* Whether the variable counts next to a configuration file. ETCD_FORCE_NEW_CLUSTER can only turn the setting on. */
+/* Whether the variable applies despite a configuration file. ETCD_FORCE_NEW_CLUSTER can only turn the setting on. */
 static bool counts_with_file(const struct config *c, const struct flag_info *flag)
 {
     return flag->state == FLAG_OWN ||
            (flag->field == offsetof(struct config, force_new_cluster) && !c->force_new_cluster);
 }
 
-/* The place of the flag that a variable "NAME=value" belongs to. */
+/* Returns the index in flag_table of the flag for the variable "NAME=value", or NONE. */
 static size_t place_of_variable(struct arena *arena, const char *entry)
 {
     size_t len = strcspn(entry, "=");
@@ -82,7 +82,7 @@ static size_t place_of_variable(struct arena *arena, const char *entry)
     return NONE;
 }
 
-/* The backup flag that a variable "ETCD_BACKUP_NAME=value" stands for; NULL = none. */
+/* Returns the backup flag for the variable "ETCD_BACKUP_NAME=value", or NULL. */
 static const struct flag_info *flag_of_alias(struct arena *arena, const char *entry)
 {
     static const char prefix[] = "ETCD_BACKUP_";

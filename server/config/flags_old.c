@@ -8,7 +8,7 @@
 
 static const struct old_flag {
     const char *name;
-    const char *gate; /* NULL = a flag of that name */
+    const char *gate; /* NULL = the current flag has the same name */
 } old_flags[] = {
     {"bootstrap-defrag-threshold-megabytes", NULL},
     {"compact-hash-check-enabled", "CompactHashCheck="},
@@ -43,7 +43,7 @@ static const struct old_flag {
         name, type, FLAG_MUTE, harmless, NULL, FLAG_NO_FIELD, NULL, lack                                               \
     }
 
-/* If there is a help text, only the preset is harmless, and the text says why. */
+/* If a flag has a help text, only its default value is harmless, and the text says why. */
 static const struct flag_info removed_flags[] = {
     REMOVED("enable-v2", FLAG_BOOL, "false", NO_V2_API),
     REMOVED("experimental-enable-v2v3", FLAG_STRING, "", NO_V2_API),

@@ -62,7 +62,7 @@ bool ignored_protects(const struct flag_info *flag)
     return flag != NULL && protection_of(flag->name) != NULL;
 }
 
-/* --- what a name was meant to be ---------------------------------------------------------------------------------- */
+/* --- guessing the intended name ----------------------------------------------------------------------------------- */
 
 static size_t letters_of(const char *name, char out[MAX_NAME])
 {

@@ -6,7 +6,7 @@
 
 #include "server/config/flags.h"
 
-/* Is it a flag whose loss weakens security? */
+/* Whether ignoring this flag would weaken security. */
 bool ignored_protects(const struct flag_info *flag);
 /* Returns the flag that a misspelled or misplaced name was probably meant to be, or NULL. `above` is the path of the
  * map that contains the name, or "". */

@@ -13,7 +13,7 @@ struct anchor {
     const char *name;
     struct yaml_value *value;
     bool complete;
-    size_t nodes, bytes, height; /* what each alias adds */
+    size_t nodes, bytes, height; /* the size that each alias of this anchor adds */
 };
 
 struct parsing {

@@ -1,5 +1,5 @@
-/* Parses YAML or JSON into a tree, with the meaning that etcd's YAML library gives it (YAML 1.1: yes and on are true,
- * 1_000 and 0x10 are numbers). Tags, aliases and merge keys are resolved. */
+/* Parses YAML or JSON into a tree, interpreting it as etcd's YAML library does (YAML 1.1: yes and on are true, 1_000
+ * and 0x10 are numbers). Tags, aliases and merge keys are resolved. */
 #ifndef SERVER_CONFIG_YAML_H
 #define SERVER_CONFIG_YAML_H
 
@@ -32,8 +32,8 @@ struct yaml_item {
     bool alias;   /* the value is written as an alias */
     bool merged;  /* the item came from a merge key */
     bool repeats; /* the previous item has the same key */
-    /* The different value that the map itself gave this key above the merge key. etcd lets the merge key win, although
-     * the YAML specification does not. */
+    /* The value that a merge key replaced, if the map had set this key to something else on an earlier line. etcd lets
+     * the merge key win, although the YAML specification does not. */
     const struct yaml_value *overridden;
 };
 

@@ -62,7 +62,7 @@ static const char *number(struct arena *arena, const char *text, bool *integer)
     }
     *integer = false;
     double value = is_float(plain) ? strtod(plain, NULL) : NAN;
-    if (!isfinite(value)) { /* 1234e567 is a string */
+    if (!isfinite(value)) { /* too large for a double: 1234e567 is a string */
         return NULL;
     }
     return arena_printf(arena, fabs(value) < 1e21 && value == floor(value) ? "%.0f" : "%.17g", value);

@@ -28,18 +28,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define NEW_NAME "db.tmp.etcd" /* begins as what remove_leftovers of member.c removes */
+#define NEW_NAME "db.tmp.etcd" /* the prefix db.tmp marks a leftover, which startup removes */
 #define KEPT_NAME "db.etcd."
-#define PROGRESS_NS 2000000000ll /* between two lines of the log */
+#define PROGRESS_NS 2000000000ll /* interval between progress messages */
 
 struct convert {
     const struct convert_config *config;
     const struct wal_contents *log;
     struct arena arena;
-    int lock;           /* etcd's database, open for its lock */
-    struct stat before; /* of it */
-    const char *built;  /* path of the new store */
-    const char *kept;   /* path under which the original stays */
+    int lock;           /* descriptor that holds the lock on etcd's database */
+    struct stat before; /* of etcd's database */
+    const char *built;  /* path of the new database */
+    const char *kept;   /* path where the original is kept */
     struct convert_source source;
     struct convert_position at;
     int64_t begun_ns, said_ns;
@@ -66,7 +66,7 @@ bool convert_is_needed(const char *db_path)
     return convert_source_is_etcd(db_path);
 }
 
-/* --- 1, 2: alone, and from the beginning -------------------------------------------------------------------------- */
+/* --- steps 1 and 2: lock, and remove leftovers -------------------------------------------------------------------- */
 
 static int lock(struct convert *c)
 {
@@ -98,7 +98,7 @@ static void remove_built(const struct convert *c)
     }
 }
 
-/* Second names of the original: a try ended before the first one was taken over, and an etcd may have run since. */
+/* Removes hard links to `db` left by an attempt that stopped between steps 6 and 7. etcd may have run since. */
 static int remove_second_names(struct convert *c)
 {
     struct stat st;
@@ -117,14 +117,14 @@ static int remove_second_names(struct convert *c)
     return 0;
 }
 
-/* --- 3: before any work ------------------------------------------------------------------------------------------- */
+/* --- step 3: check the source ------------------------------------------------------------------------------------- */
 
 static int look(struct convert *c)
 {
     return convert_source_read(c->config->db_path, &c->source, c->reason);
 }
 
-/* --- 4: the new store --------------------------------------------------------------------------------------------- */
+/* --- step 4: build the new database ------------------------------------------------------------------------------- */
 
 static void say_progress(struct convert *c, const struct snapshot_install *install)
 {
@@ -165,7 +165,7 @@ static struct convert_backend_config backend_settings(const struct convert *c)
                                            .disable_auth = c->source.auth_enabled && c->config->disable_auth};
 }
 
-/* 4 and 5. */
+/* Steps 4 and 5. */
 static int make(struct convert *c)
 {
     uint8_t id[8], cluster[8];
@@ -205,7 +205,7 @@ static int save_v2_keys(struct convert *c)
     return error == NULL ? 0 : refuse(c, ERR_IO, "%s", error);
 }
 
-/* --- 6 to 8: names ------------------------------------------------------------------------------------------------ */
+/* --- steps 6 to 8: link and rename -------------------------------------------------------------------------------- */
 
 static int sync_folder(struct convert *c)
 {
@@ -240,7 +240,7 @@ static int place(struct convert *c)
     return error;
 }
 
-/* --- all of it ---------------------------------------------------------------------------------------------------- */
+/* --- the whole conversion ----------------------------------------------------------------------------------------- */
 
 static int run(struct convert *c)
 {
@@ -260,7 +260,7 @@ static int run(struct convert *c)
     error = error != 0 ? error : check_cluster_version(c);
     error = error != 0 ? error : save_v2_keys(c);
     error = error != 0 ? error : place(c);
-    remove_built(c); /* of a failed one all, of a placed one the lock file */
+    remove_built(c); /* after a success, only the lock file is left to remove */
     return error;
 }
 

@@ -39,7 +39,7 @@ static int commit(struct backend *backend, struct backend_op *ops, size_t count,
     return error == 0 ? 0 : refuse(reason, error, "cannot write to the new database: %s", error_text(error));
 }
 
-/* --- looking ------------------------------------------------------------------------------------------------------ */
+/* --- validation --------------------------------------------------------------------------------------------------- */
 
 static int read_version(struct backend_read *read, struct convert_position *at, char **reason)
 {
@@ -63,7 +63,7 @@ static int read_version(struct backend_read *read, struct convert_position *at, 
     return 0;
 }
 
-/* As in core/member/history.c: keys where the log has only had members come from a restore. members: how many there are. */
+/* `members` is the member count. A WAL's first entries only add members, so keys at that index come from a restore. */
 static int check_log(const struct convert_position *at, uint64_t members, const struct wal_contents *log, char **reason)
 {
     if (at->rows > 0 && at->index <= members && log->snapshot.index < at->index) {
@@ -86,7 +86,7 @@ static int check_log(const struct convert_position *at, uint64_t members, const 
     return 0;
 }
 
-/* etcd was to take over an image that its leader had sent: the start does it after the conversion (member.c). */
+/* Whether etcd stopped before installing a snapshot from its leader. Startup installs it after the conversion. */
 static bool has_later_snapshot(const struct convert_backend_config *config, const struct convert_position *at)
 {
     if (config->log->snapshot.index <= at->index) {
@@ -135,7 +135,7 @@ static int check_may_disable(struct backend_read *read, const struct convert_pos
     return 0;
 }
 
-/* As the entry of `auth disable` does it: the revision goes up, users and roles stay. */
+/* Has the same effect as `auth disable`: increments the auth revision, and keeps users and roles. */
 static int disable_auth(struct backend *backend, uint64_t revision, char **reason)
 {
     static const uint8_t off[] = {0};
@@ -150,7 +150,7 @@ static int disable_auth(struct backend *backend, uint64_t revision, char **reaso
     return commit(backend, ops, 2, reason);
 }
 
-/* --- the face ----------------------------------------------------------------------------------------------------- */
+/* --- public functions --------------------------------------------------------------------------------------------- */
 
 int convert_backend_finish(const struct convert_backend_config *config, struct convert_position *out, char **reason)
 {

@@ -7,14 +7,14 @@
 
 struct convert_backend_config {
     const char *path, *snap_dir, *wal_dir;
-    const struct wal_contents *log; /* that it has to fit to */
-    bool disable_auth;              /* switch authentication off in it */
+    const struct wal_contents *log; /* the WAL that the database must match */
+    bool disable_auth;              /* disable authentication in the database */
 };
 
-/* What it holds. */
+/* Describes the converted database. */
 struct convert_position {
     uint64_t index, term;
-    uint64_t rows;    /* of table key */
+    uint64_t rows;    /* records in the key table */
     char version[32]; /* storage version; "3.5.0" if absent, as etcd assumes */
 };
 

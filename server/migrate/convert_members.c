@@ -8,12 +8,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* What the log says. A change in it may have been voided when it was applied (a URL that somebody had already), and
- * nothing in the log tells: who was only added is a member perhaps. */
+/* The membership according to the WAL. The WAL does not show whether apply rejected a change (for a duplicate URL, for
+ * example), so an ID that was only added may or may not be a member. */
 struct standing {
-    struct raft_ids voters, learners; /* for certain */
-    struct raft_ids added;            /* perhaps, as whatever */
-    uint64_t last;                    /* entry that counts */
+    struct raft_ids voters, learners; /* known members */
+    struct raft_ids added;            /* possible members, in either role */
+    uint64_t last;                    /* index of the last entry to consider */
     struct backend_read *backend;
     struct arena arena;
     char **reason;
@@ -48,7 +48,7 @@ static int take(void *arg, const struct raft_entry *entry)
     return 0;
 }
 
-/* --- beside the store --------------------------------------------------------------------------------------------- */
+/* --- comparing with the database ---------------------------------------------------------------------------------- */
 
 static int differ(struct standing *s, uint64_t id, const char *backend, const char *log)
 {
@@ -75,7 +75,7 @@ struct comparison {
     int result;
 };
 
-/* A row that is none is noticed when the store is opened for good. */
+/* Skips an invalid record, which is reported when the member opens the database. */
 static bool visit(void *arg, struct bytes key, struct bytes value)
 {
     struct comparison *at = arg;
@@ -126,7 +126,7 @@ int convert_members_check(struct backend_read *backend, uint64_t index, const st
     const struct wal_config config = {.fs = wal_fs_posix(), .dir = wal_dir};
     struct wal_contents again;
     if (log->snapshot.index > 0 && log->conf.voters.count == 0) {
-        return 0; /* written before 3.5, without its members */
+        return 0; /* etcd before 3.5 wrote checkpoints without the membership */
     }
     copy_ids(&s.voters, &log->conf.voters);
     copy_ids(&s.learners, &log->conf.learners);

@@ -5,9 +5,9 @@
 #include "snapshot/input.h"
 #include <stdio.h>
 
-/* --- is it etcd's? ------------------------------------------------------------------------------------------------ */
+/* --- detecting a bbolt file --------------------------------------------------------------------------------------- */
 
-/* As LMDB, bbolt has a magic number behind the head of the first page. */
+/* Like LMDB, bbolt has a magic number after the header of the first page. */
 enum { MAGIC_AT = 16, MAGIC_BYTES = 4 };
 static const uint8_t bbolt_magic[MAGIC_BYTES] = {0xed, 0xda, 0x0c, 0xed};
 
@@ -31,7 +31,7 @@ static bool is_bbolt(struct snapshot_source *source)
     if (!found && snapshot_input_is_lmdb(source)) {
         return false;
     }
-    /* The first meta page may be the one that is damaged: the other stands where the second page begins. */
+    /* The first meta page may be corrupt, so look for the second one at each possible page size. */
     for (uint64_t offset = PAGE_BYTES_MIN; !found && offset <= PAGE_BYTES_MAX; offset *= 2) {
         found = has_meta(source, offset);
     }
@@ -49,10 +49,10 @@ bool convert_source_is_etcd(const char *path)
     return is;
 }
 
-/* --- what is in it ------------------------------------------------------------------------------------------------ */
+/* --- reading the metadata ----------------------------------------------------------------------------------------- */
 
 struct look {
-    struct snapshot_visitor visitor; /* first */
+    struct snapshot_visitor visitor; /* must be the first field */
     struct convert_source *out;
     char bucket[16];
     bool has_keys, has_position;
@@ -70,7 +70,7 @@ static bool is(const struct look *look, const char *bucket, struct bytes key, co
     return strcmp(look->bucket, bucket) == 0 && bytes_equal(key, bytes_str(name));
 }
 
-/* Buckets come in the order of their names: auth and cluster before the keys, the position behind them. */
+/* Buckets are visited in name order: auth and cluster come before key, and meta (with the position) after it. */
 static int look_row(struct snapshot_visitor *visitor, struct bytes key, struct bytes value)
 {
     struct look *look = (struct look *)visitor;

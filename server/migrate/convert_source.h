@@ -11,10 +11,10 @@ struct convert_source {
     bool is_fresh;
 };
 
-/* Is it a bbolt file? */
+/* Whether the file is a bbolt database. */
 bool convert_source_is_etcd(const char *path);
 
-/* Reads up to the first key. 0, or ERR_CORRUPT_DATA, ERR_IO with a heap text in *reason. */
+/* Reads up to the first key. Returns 0, or ERR_CORRUPT_DATA or ERR_IO with a heap-allocated *reason. */
 int convert_source_read(const char *path, struct convert_source *out, char **reason);
 
 #endif

@@ -15,8 +15,8 @@
 #define RETRY_MS 30000
 #define NOT_CONVERTED "failed to prepare the data directory for the downgrade; run kedgeutl export before starting etcd"
 
-/* No rename: until there is an image, the store must keep a name that nobody takes for a leftover's. A store
- * that has the other name already stays: `db` may be an image whose head is damaged. */
+/* Links instead of renaming: until a snapshot exists, the backend needs a name that is not removed as a leftover. An
+ * existing file under the live name is kept, because `db` may be a snapshot with a corrupt header. */
 void etcd_readable_adopt(const struct member *member)
 {
     if (!member->config->etcd_readable || access(member->db_path, F_OK) != 0 || convert_is_needed(member->db_path)) {
@@ -43,7 +43,7 @@ static void tell(const struct readable *r, int error)
     }
 }
 
-/* --- one image ---------------------------------------------------------------------------------------------------- */
+/* --- writing a snapshot ------------------------------------------------------------------------------------------- */
 
 static void closed(struct core_view *view)
 {
@@ -88,9 +88,9 @@ static void opened(struct core_view *view, int error)
     go_on(view, error == 0 ? SNAPSHOT_MORE : error);
 }
 
-/* --- when --------------------------------------------------------------------------------------------------------- */
+/* --- scheduling --------------------------------------------------------------------------------------------------- */
 
-/* A large store waits until the log has grown by half of its size: images cost the disk twice what the log does, at most. */
+/* Waits until the WAL has grown by half a snapshot's size, so snapshots write at most twice as much as the WAL. */
 static bool is_due(const struct readable *r)
 {
     const struct member *member = r->member;

@@ -25,7 +25,7 @@ struct readable {
     struct core_view view;
     struct etcd_readable_file file;
     uint64_t log_bytes; /* WAL bytes written when the last snapshot was made */
-    uint64_t rest_ms;   /* until the next look */
+    uint64_t rest_ms;   /* delay until the next check */
 };
 
 /* Call before opening the database. If `db` is in kedge's format, links it to the live name. Exits on failure. */
@@ -36,7 +36,7 @@ void etcd_readable_init(struct readable *r, struct member *member);
 void etcd_readable_begin(struct readable *r);
 /* Call after core_stopped. Brings `db` fully up to date, as after a clean shutdown of etcd. */
 void etcd_readable_end(struct readable *r);
-/* Call after that, once the WAL's thread has stopped. Saves the checkpoint that an etcd older than 3.7 needs
+/* Call after etcd_readable_end, once the WAL thread has stopped. Saves the checkpoint that an etcd older than 3.7 needs
  * (core/member/etcd_version.h). */
 void etcd_readable_checkpoint(struct member *member);
 

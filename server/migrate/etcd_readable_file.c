@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #define PLAN_ROWS 20000
-#define SPARE_BYTES ((uint64_t)64 << 20) /* an image never takes the room that the log needs for its next segment */
+#define SPARE_BYTES ((uint64_t)64 << 20) /* disk space left free for the next WAL segment */
 
 void etcd_readable_file_init(struct etcd_readable_file *file, const struct generation_config *config)
 {
@@ -73,7 +73,7 @@ static int place(struct etcd_readable_file *file)
     return SNAPSHOT_DONE;
 }
 
-/* Nobody reads it soon, so it does not stay in the page cache, where the store is. */
+/* Drops the written data from the page cache: it is not read soon, and would evict the backend's pages. */
 static int write_piece(struct etcd_readable_file *file, struct bytes piece)
 {
     int fd = file->next.fd, failed = write_all(fd, piece);

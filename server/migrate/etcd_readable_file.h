@@ -17,7 +17,7 @@ struct etcd_readable_file {
 
     /* private */
     const struct generation_config *config;
-    int held; /* that snapshot, locked as etcd locks it until the process exits */
+    int held; /* descriptor of that snapshot; holds etcd's file lock until the process exits */
     struct {
         struct snapshot_export *export;
         struct buffer piece;
@@ -28,9 +28,9 @@ struct etcd_readable_file {
 };
 
 void etcd_readable_file_init(struct etcd_readable_file *file, const struct generation_config *config);
-/* index: the last entry that the view has. */
+/* Starts a snapshot of the view. index is the last entry that the view includes. */
 void etcd_readable_file_begin(struct etcd_readable_file *file, struct backend_read *view, uint64_t index);
-/* SNAPSHOT_MORE, SNAPSHOT_DONE, ERR_IO or ERR_CORRUPT_DATA. */
+/* Writes the next chunk. Returns SNAPSHOT_MORE, SNAPSHOT_DONE, ERR_IO or ERR_CORRUPT_DATA. */
 int etcd_readable_file_step(struct etcd_readable_file *file);
 /* Cleans up, and removes an incomplete snapshot. Safe to call if none was started. */
 void etcd_readable_file_end(struct etcd_readable_file *file);

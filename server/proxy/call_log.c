@@ -11,7 +11,7 @@ void call_log_enable(void)
     enabled = true;
 }
 
-/* Of a path: "/etcdserverpb.KV/Range". */
+/* Logs one message. The service and method come from the call's path, such as "/etcdserverpb.KV/Range". */
 static void write_line(const struct call *call, const char *line, const char *field, const ProtobufCMessage *message)
 {
     const char *path = call->route->path, *slash = strrchr(path, '/');

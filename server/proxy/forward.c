@@ -7,14 +7,14 @@
 #include "server/proxy/namespace.h"
 #include <stdlib.h>
 
-/* One call, in the arena of its client's side. */
+/* One forwarded call. It lives in the arena of the client's call. */
 struct passage {
     struct forward *forward;
-    struct call *call;       /* NULL: it is over, and the members' side ends too */
-    struct client_call *far; /* NULL: it is over */
-    struct bytes answer;     /* of a unary call */
+    struct call *call;       /* from the client; NULL once it has ended, which also ends `far` */
+    struct client_call *far; /* to the member; NULL once it has ended */
+    struct bytes answer;     /* the response, for a unary call */
     bool answered;
-    bool translated; /* its keys are in the namespace */
+    bool translated; /* its keys get the --namespace prefix */
 };
 
 /* --- from the members --------------------------------------------------------------------------------------------- */
@@ -197,7 +197,7 @@ static void pass_on(void *service, struct call *call, const ProtobufCMessage *re
     send_request(p);
 }
 
-/* Clients that look for all members are to come back here. */
+/* With --advertise-client-url, lists proxies instead of members, so that clients that sync endpoints stay here. */
 static void list_members(void *service, struct call *call, const ProtobufCMessage *request)
 {
     struct forward *forward = service;
@@ -256,7 +256,7 @@ static void count(void *arg, const struct call_route *route, const struct call_c
     ++*(size_t *)arg;
 }
 
-/* The members' own table tells which there are: a server that listens nowhere has it. */
+/* Gets the list of methods by registering a member's services on a temporary server that does not listen. */
 void forward_register(struct forward *forward, struct server *server)
 {
     static void (*const each[])(struct services *, struct server *) = {

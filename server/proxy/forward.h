@@ -11,14 +11,14 @@
 #include "server/proxy/registry.h"
 #include "server/proxy/watches.h"
 
-/* Zeroed, then filled in, all to outlive the server. */
+/* The caller zeroes and fills in this struct. It and everything that it points to must outlive the server. */
 struct forward {
     struct members *members;
     struct bytes prefix;             /* --namespace; empty = none */
     const struct registry *registry; /* supplies the MemberList response instead of the cluster */
     struct ordering ordering;
-    size_t max_send_bytes;     /* longest request */
-    struct call_route *routes; /* the proxy's own */
+    size_t max_send_bytes;     /* maximum request size */
+    struct call_route *routes; /* the routes that the proxy serves */
     struct watches watches;
 };
 

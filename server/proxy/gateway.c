@@ -85,7 +85,7 @@ int proxy_find_servers(struct cli_call *call, const char *ca_file, struct srv_cl
     return count > 0 ? 0 : cli_fail(CLI_ERROR, "no endpoints found");
 }
 
-/* A gateway that calls itself would never end. */
+/* Rejects an endpoint that is the gateway's own address, which would forward connections in a loop. */
 static int check_servers(const struct relay *relay, const struct address *own, const char *listen)
 {
     char own_text[160], text[160];
@@ -142,7 +142,7 @@ static const char **addresses(struct arena *arena, const struct relay *relay)
 
 int proxy_run_gateway(struct cli_call *call)
 {
-    static struct loop loop; /* as the relay: until the process ends */
+    static struct loop loop; /* like the relay, lives until the process exits */
     static struct relay relay = {.loop = &loop};
     const char *host = "";
     char reason[256];

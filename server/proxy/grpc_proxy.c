@@ -18,7 +18,7 @@
 #include <string.h>
 
 #define MS INT64_C(1000000)
-#define RECEIVE_BYTES ((size_t)4 << 20) /* grpc-go's limit, which etcd's proxy leaves */
+#define RECEIVE_BYTES ((size_t)4 << 20) /* grpc-go's default, which etcd's proxy keeps */
 
 struct grpc_proxy {
     struct cli_call *call;
@@ -42,7 +42,7 @@ static uint64_t milliseconds(const struct cli_call *call, const char *flag)
 
 /* --- flags -------------------------------------------------------------------------------------------------------- */
 
-/* -1: it is no version. */
+/* Returns 12 for TLS 1.2, 13 for TLS 1.3, 0 for "" and -1 for anything else. */
 static int version(const char *text)
 {
     return *text == '\0' ? 0 : strcmp(text, "TLS1.2") == 0 ? 12 : strcmp(text, "TLS1.3") == 0 ? 13 : -1;
@@ -94,7 +94,7 @@ static int check_flags(const struct cli_call *call)
     return status != 0 || cli_reject_unsupported(call) ? status : CLI_ERROR;
 }
 
-/* --- TLS: both sides have files of their own ---------------------------------------------------------------------- */
+/* --- TLS: separate certificates for clients and for members ------------------------------------------------------- */
 
 static int open_tls(const struct tls_options *options, struct tls **out)
 {
@@ -138,7 +138,7 @@ static int check_identity(const struct cli_call *call)
     return status;
 }
 
-/* A pair of its own: no certificate is given, and --auto-tls is. */
+/* Generates a self-signed certificate and key, for --auto-tls without a certificate. */
 static int make_pair(struct cli_call *call, const char **cert, const char **key)
 {
     struct arena *arena = &call->arena;
@@ -188,7 +188,7 @@ static int open_to_clients(struct grpc_proxy *proxy)
     return open_tls(&options, &proxy->to_clients);
 }
 
-/* --- the way to the members --------------------------------------------------------------------------------------- */
+/* --- connecting to the members ------------------------------------------------------------------------------------ */
 
 static int find_members(struct grpc_proxy *proxy)
 {
@@ -292,7 +292,7 @@ static void connect_parts(struct grpc_proxy *proxy)
 
 int proxy_run_grpc(struct cli_call *call)
 {
-    static struct grpc_proxy proxy; /* until the process ends */
+    static struct grpc_proxy proxy; /* lives until the process exits */
     proxy.call = call;
     signal(SIGPIPE, SIG_IGN);
     log_configure(cli_bool(call, "debug") ? LOG_DEBUG : LOG_INFO, LOG_JSON);

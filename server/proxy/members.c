@@ -43,7 +43,7 @@ static const char **urls_of(const struct members *members, const Etcdserverpb__M
     return urls;
 }
 
-/* Calls under way go on at the client that there was. It stays, with a few kilobytes: clusters change members rarely. */
+/* Calls in progress continue on the old client. It is never freed: it is small, and membership rarely changes. */
 static void on_message(struct client_call *call, struct bytes message)
 {
     struct members *members = client_call_state(call);

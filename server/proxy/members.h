@@ -9,10 +9,10 @@
 struct members {
     struct client *client; /* for new calls; replaced when the membership changes */
     struct loop *loop;
-    struct client_options options; /* what it points to lives as long */
+    struct client_options options; /* what it points to must outlive this struct */
     uint64_t interval_ms;
     struct loop_timer timer;
-    struct arena urls; /* those that are called */
+    struct arena urls; /* holds the current endpoints */
 };
 
 void members_open(struct members *members, struct loop *loop, const struct client_options *options);

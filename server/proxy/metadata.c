@@ -1,7 +1,7 @@
 /* Selects the gRPC metadata that the proxy forwards. */
 #include "server/proxy/metadata.h"
 
-/* What members ask the metadata of a call for, and who traces it. */
+/* The metadata that members use. The first JUDGED_BY names decide whether a member accepts the call. */
 static const char *const names[] = {"token",       "authorization", "hasleader", "client-api-version",
                                     "traceparent", "tracestate",    "baggage"};
 enum { JUDGED_BY = 3, ALL = sizeof names / sizeof names[0] };

@@ -18,7 +18,7 @@ static size_t count_of(const ProtobufCMessage *message, const ProtobufCFieldDesc
     return pb_is_set(field, message);
 }
 
-/* Calls `visit` with the message and each one in it. */
+/* Calls `visit` for the message and every nested message. */
 static void walk(ProtobufCMessage *message, void (*visit)(void *arg, ProtobufCMessage *message), void *arg)
 {
     visit(arg, message);
@@ -90,7 +90,7 @@ void namespace_add_prefix(struct arena *arena, struct bytes prefix, ProtobufCMes
     walk(request, enter, &e);
 }
 
-/* --- answers ------------------------------------------------------------------------------------------------------ */
+/* --- responses ---------------------------------------------------------------------------------------------------- */
 
 static bool cut(struct bytes prefix, ProtobufCBinaryData *key)
 {

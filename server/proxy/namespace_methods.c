@@ -10,9 +10,9 @@
 #define ELECTION "/v3electionpb.Election/"
 #define HEALTH "/grpc.health.v1.Health/"
 
-/* A method without a row is refused. Usage, Activity, Vitals and Scrub have none on purpose: they concern the keys,
- * clients and files of the whole cluster. Snapshots and role permissions are not confined to the namespace, because etcd's proxy forwards
- * them unchanged and scripts rely on that. */
+/* A method without a row is refused. Usage, Activity, Vitals and Scrub are omitted on purpose: they concern the keys,
+ * clients and files of the whole cluster. Snapshots and role permissions are not confined to the namespace, because
+ * etcd's proxy forwards them unchanged and scripts rely on that. */
 static const struct {
     const char *path;
     enum namespace_rule rule;

@@ -3,7 +3,7 @@
 #include "base/pb/pb.h"
 #include "kv/rpc.pb-c.h"
 
-/* Each answer begins with a header, and this type has nothing else. */
+/* Every response has its header in field 1, so it can be parsed as a LeaseRevokeResponse, which has nothing else. */
 static int64_t revision_of(struct bytes answer)
 {
     struct arena arena = {0};
@@ -32,7 +32,7 @@ static bool ops_were_serializable(Etcdserverpb__RequestOp **ops, size_t count)
     return were;
 }
 
-/* Was any of it? Now none is. */
+/* Makes every read in the request linearizable. Returns whether any was serializable. */
 static bool was_serializable(ProtobufCMessage *request)
 {
     if (request->descriptor == &etcdserverpb__range_request__descriptor) {

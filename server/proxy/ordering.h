@@ -7,7 +7,7 @@
 
 #include "grpc/call.h"
 
-/* Zeroed = it is off. */
+/* A zeroed struct disables the feature. */
 struct ordering {
     bool on;
     int64_t newest; /* highest revision seen in a response */

@@ -18,7 +18,7 @@ const char *const *proxy_texts(const struct cli_call *call, const char *flag);
 /* Finds the servers through --discovery-srv or --endpoints. If ca_file is set, only TLS endpoints are accepted from
  * DNS. Returns 0, or the exit status after logging an error. */
 int proxy_find_servers(struct cli_call *call, const char *ca_file, struct srv_clients *out);
-/* "http://10.0.0.1:2379", "[::1]:2379", "host:2379": false if there is no port. */
+/* Splits an address such as "http://10.0.0.1:2379", "[::1]:2379" or "host:2379". Returns false if it has no port. */
 bool proxy_read_address(struct arena *arena, const char *text, const char **host, uint16_t *port);
 
 #endif

@@ -15,7 +15,7 @@
 
 struct relayed {
     struct http1_client client;
-    struct http1_request *request; /* NULL: who asked has gone */
+    struct http1_request *request; /* NULL if the client has disconnected */
     struct buffer body;
     bool too_long;
     struct loop_later freeing;
@@ -54,7 +54,7 @@ static void remove_key_names(struct buffer *page)
     page->len = kept;
 }
 
-/* What the member has refused is no page of metrics, and is told as the member told it. */
+/* Relays the member's response. An error response is not metrics, so it keeps the member's content type. */
 static void pass_on(struct http1_client *client, struct http1_request *request, struct bytes body)
 {
     struct bytes type = http1_client_header(client, "content-type");
@@ -100,7 +100,7 @@ static void relay_metrics(struct proxy_pages *pages, struct http1_request *reque
 /* --- health ------------------------------------------------------------------------------------------------------- */
 
 struct question {
-    struct http1_request *request; /* NULL: who asked has gone */
+    struct http1_request *request; /* NULL if the client has disconnected */
 };
 
 /* The proxy has no credentials. A member that has a leader and rejects the read for that reason is healthy. */
@@ -152,7 +152,7 @@ static void ask_health(struct proxy_pages *pages, struct http1_request *request)
     client_half_close(call);
 }
 
-/* --- all of them -------------------------------------------------------------------------------------------------- */
+/* --- routing ------------------------------------------------------------------------------------------------------ */
 
 static bool is_path(const struct http1_request *request, const char *path)
 {
@@ -169,7 +169,7 @@ void proxy_pages_handle(void *owner, struct http1_request *request)
             ask_health(pages, request);
         }
     } else if (is_path(request, "/proxy/metrics")) {
-        metrics_endpoint(&pages->own, request, true); /* a proxy knows no keys */
+        metrics_endpoint(&pages->own, request, true); /* the proxy's own metrics contain no key names */
     } else {
         http1_not_found(request);
     }

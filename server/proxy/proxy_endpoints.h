@@ -12,10 +12,10 @@
 
 struct tls;
 
-/* Filled in, to outlive the ports. */
+/* The caller fills in this struct, which must outlive the listeners. */
 struct proxy_pages {
     struct members *members;
-    struct srv_record measured; /* whose metrics */
+    struct srv_record measured; /* the member whose metrics are relayed */
     struct tls *tls;            /* TLS for the request to the member; NULL = plain text */
     struct metrics_endpoint own;
 };

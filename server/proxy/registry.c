@@ -28,7 +28,7 @@ static struct client_call *ask(const struct registry *registry, const char *path
     return call;
 }
 
-/* --- being registered --------------------------------------------------------------------------------------------- */
+/* --- registering -------------------------------------------------------------------------------------------------- */
 
 enum step { GRANT, PUT, KEEP };
 
@@ -134,7 +134,7 @@ void registry_begin(struct registry *registry)
     }
 }
 
-/* --- who is registered -------------------------------------------------------------------------------------------- */
+/* --- listing the registered proxies ------------------------------------------------------------------------------- */
 
 struct listing {
     const struct registry *registry;
@@ -167,7 +167,7 @@ static const ProtobufCMessage *from_json(const ProtobufCMessageDescriptor *type,
     return message;
 }
 
-/* What is no proxy's is left out. */
+/* Skips a value that is not a proxy's registration. */
 static void add_proxy(struct listing *listing, const Mvccpb__KeyValue *row, struct arena *arena)
 {
     const Proxy__Endpoint *endpoint = (const Proxy__Endpoint *)from_json(
@@ -196,7 +196,7 @@ static void on_rows(struct client_call *far, struct bytes message)
     arena_free(&arena);
 }
 
-/* With nobody registered, or nobody who knows, there is at least this one. */
+/* If no proxy is registered or the lookup failed, lists only this proxy. */
 static void answer(struct listing *listing)
 {
     if (listing->answer.n_members == 0) {

@@ -8,11 +8,11 @@
 #include "grpc/call.h"
 #include "server/proxy/members.h"
 
-/* Zeroed, then filled in down to ttl_s. */
+/* The caller zeroes this struct and fills in the fields up to ttl_s. */
 struct registry {
     struct members *members;
     const char *advertised; /* "" = clients get the cluster's member list */
-    const char *prefix;     /* with --namespace before it; "" = none */
+    const char *prefix;     /* includes the --namespace prefix; "" = none */
     int64_t ttl_s;
     int step;
     bool taken;
@@ -20,7 +20,7 @@ struct registry {
     struct loop_timer timer;
 };
 
-/* Registers, if there is a prefix, and stays registered. */
+/* If there is a prefix, registers the proxy and keeps the registration alive. */
 void registry_begin(struct registry *registry);
 /* Responds to MemberList with the registered proxies, if so configured. */
 void registry_list(const struct registry *registry, struct call *call);

@@ -8,13 +8,13 @@
 
 #define MS INT64_C(1000000)
 #define CONNECT_MS 10000
-#define HELD_BYTES ((size_t)256 * 1024) /* from one side, not taken by the other: it isn't read until there is room */
+#define HELD_BYTES ((size_t)256 * 1024) /* reading from one side pauses while more is queued for the other */
 
-/* One of the two connections of a client. */
+/* One of the two connections of a relayed pair: to the client, or to the server. */
 struct side {
     struct pair *pair;
-    struct connection *connection; /* NULL: not there yet, or gone */
-    struct buffer out;             /* what the other one said */
+    struct connection *connection; /* NULL: not connected yet, or closed */
+    struct buffer out;             /* data from the other side, to be sent on this one */
     size_t sent;
 };
 
@@ -28,7 +28,7 @@ struct pair {
 
 static void dial_next(struct pair *pair);
 
-/* --- bytes -------------------------------------------------------------------------------------------------------- */
+/* --- relaying data ------------------------------------------------------------------------------------------------ */
 
 static struct side *other(struct side *side)
 {
@@ -39,7 +39,7 @@ static void on_read(struct connection *connection, struct bytes in)
 {
     struct side *to = other(connection->state);
     if (to->connection == NULL) {
-        return; /* it has gone, and this one is on its way out */
+        return; /* the other side has closed, and this one is closing */
     }
     if (to->sent > HELD_BYTES) {
         memmove(to->out.data, to->out.data + to->sent, to->out.len - to->sent);
@@ -63,7 +63,7 @@ static size_t produce(struct connection *connection, uint8_t *out, size_t cap)
     memcpy(out, side->out.data + side->sent, n);
     side->sent += n;
     if (side->sent == side->out.len) {
-        buffer_free(&side->out); /* most connections are silent most of the time */
+        buffer_free(&side->out); /* most connections are idle most of the time */
         side->sent = 0;
     }
     if (side->out.len - side->sent <= HELD_BYTES / 2 && other(side)->connection != NULL) {
@@ -80,7 +80,7 @@ static void free_pair(struct loop_later *later)
     free(pair);
 }
 
-/* What one side said before it went still gets to the other, which is closed then. */
+/* When one side closes, the other is closed after the queued data has been sent to it. */
 static void on_close(struct connection *connection)
 {
     struct side *side = connection->state, *rest = other(side);
@@ -95,9 +95,9 @@ static void on_close(struct connection *connection)
 
 static const struct connection_protocol protocol = {.on_read = on_read, .produce = produce, .on_close = on_close};
 
-/* --- the way to a server ------------------------------------------------------------------------------------------ */
+/* --- choosing a server and connecting ----------------------------------------------------------------------------- */
 
-/* Those with weight 0 get little beside others that have one. */
+/* Picks a server of this priority at random, in proportion to its weight. Skips servers with weight 0. */
 static struct relay_server *by_weight(struct relay *relay, uint16_t priority, uint64_t sum, uint64_t dice)
 {
     struct relay_server *last = NULL;

@@ -16,22 +16,22 @@ struct relay_server {
     const char *address; /* "host:port" */
     bool down;
     struct relay *relay;
-    struct dial trial; /* of one that is down */
+    struct dial trial; /* connection attempt while the server is down */
 };
 
-/* Zeroed, then filled in down to count. */
+/* The caller zeroes this struct and fills in the fields up to count. */
 struct relay {
     struct loop *loop;
-    uint64_t retry_ms; /* between two trials */
-    size_t most;       /* clients at a time, each with two descriptors; others wait. 0 = no limit */
+    uint64_t retry_ms; /* interval between retries of servers that are down */
+    size_t most;       /* client limit (two descriptors each); further clients wait. 0 = no limit */
     struct relay_server *servers;
     size_t count;
     struct listener listener;
     struct loop_timer retry;
-    size_t turn; /* whose it is */
+    size_t turn; /* round-robin position */
 };
 
-/* As listener_open. */
+/* Starts listening. The arguments and errors are those of listener_open. */
 int relay_open(struct relay *relay, const char *host, int port, char *reason, size_t reason_size);
 
 /* Picks the next server; NULL = all are down. dice is any random number. */

@@ -1,4 +1,4 @@
-/* The proxy's watches on the members, and how clients come to share them (watches.h). */
+/* Upstream watches: the proxy's watches on the members, which identical client watches share (watches.h). */
 #include "base/error.h"
 #include "base/pb/pb.h"
 #include "server/proxy/metadata.h"
@@ -6,9 +6,9 @@
 #include "server/proxy/watches_impl.h"
 #include <stdlib.h>
 
-#define AGAIN_MS 100 /* after a member was lost */
+#define AGAIN_MS 100 /* delay before re-creating a watch whose member was lost */
 
-/* --- what is equal ------------------------------------------------------------------------------------------------ */
+/* --- grouping identical watches ----------------------------------------------------------------------------------- */
 
 static struct bytes key_of(const struct call *call, const Etcdserverpb__WatchCreateRequest *create, struct arena *arena)
 {
@@ -48,7 +48,7 @@ static struct kind *kind_of(struct viewer *viewer, const Etcdserverpb__WatchCrea
     return kind;
 }
 
-/* --- beginning and end -------------------------------------------------------------------------------------------- */
+/* --- opening and closing ------------------------------------------------------------------------------------------ */
 
 static const struct client_handler members_side;
 
@@ -108,7 +108,7 @@ static void free_trunk(struct loop_later *later)
     free(container_of(later, struct upstream, freeing));
 }
 
-/* Whoever works with it may go on doing so until the turn is over. */
+/* The struct is freed at the end of the event loop iteration, so callers may still use it. */
 static void close_trunk(struct upstream *t)
 {
     struct loop *loop = t->all->members->loop;
@@ -136,9 +136,9 @@ void upstream_leave(struct watcher *w)
     }
 }
 
-/* --- alone and together ------------------------------------------------------------------------------------------- */
+/* --- splitting and merging ---------------------------------------------------------------------------------------- */
 
-/* From where it is. */
+/* Moves the watcher to a new upstream watch of its own, which continues from the watcher's revision. */
 static struct upstream *by_itself(struct watcher *w)
 {
     struct upstream *before = w->upstream;
@@ -150,7 +150,7 @@ static struct upstream *by_itself(struct watcher *w)
     return own;
 }
 
-/* Does it tell all that this one's clients still have to be told? */
+/* Whether t will deliver every event that the watchers of `other` still need. */
 static bool covers(const struct upstream *t, const struct upstream *other)
 {
     return t != other && t->begun && !t->inside && !t->held && t->next <= other->next &&
@@ -188,7 +188,7 @@ void upstream_ask_progress(struct upstream *t)
     Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST;
     request.progress_request = &progress;
-    if (t->begun) { /* else it is asked when it begins */
+    if (t->begun) { /* otherwise the request is sent once the watch is created */
         client_send_message(t->far, &request.base);
     }
 }
@@ -203,10 +203,10 @@ void upstream_resume(struct upstream *t)
     }
 }
 
-/* --- what members say --------------------------------------------------------------------------------------------- */
+/* --- responses from the members ----------------------------------------------------------------------------------- */
 
-/* One that goes on here after its member was lost, and may not, is told that it was lost: its client begins again as it would with the
- * members themselves, with another token if need be. */
+/* Handles the response to a create request. If the member rejects a resumed watch, the stream fails with Unavailable.
+ * The client then reconnects, with a new token if needed, as it would after losing a member. */
 static void begun(struct upstream *t, const Etcdserverpb__WatchResponse *answer)
 {
     struct watcher *w = first_of(t);
@@ -228,7 +228,7 @@ static void begun(struct upstream *t, const Etcdserverpb__WatchResponse *answer)
     }
 }
 
-/* What is compacted for the one that began this watch may be there for others who joined it. */
+/* A watcher whose next revision is not compacted gets its own upstream watch. The others are canceled. */
 static void canceled(struct upstream *t, const Etcdserverpb__WatchResponse *answer)
 {
     while (!list_empty(&t->watchers)) {
@@ -242,14 +242,14 @@ static void canceled(struct upstream *t, const Etcdserverpb__WatchResponse *answ
     }
 }
 
-/* All up to the header's revision was told. t->next stays: a lower one is as true, and lets more watches join. */
+/* Handles a progress notification. t->next stays as it is: a lower value is valid too, and lets more watches join. */
 static void progressed(struct upstream *t, const Etcdserverpb__WatchResponse *answer)
 {
     list_each(node, &t->watchers)
     {
         struct watcher *w = container_of(node, struct watcher, among);
         if (w->next > t->header.revision + 1) {
-            continue; /* it was told more elsewhere, or begins in the future */
+            continue; /* this watcher is already further ahead, or starts at a future revision */
         }
         w->next = t->header.revision + 1;
         if (answer->watch_id < 0) {
@@ -282,7 +282,7 @@ static struct shared *encode(const Etcdserverpb__WatchResponse *answer, size_t f
     return encoded;
 }
 
-/* encoded: all events without and with previous pairs, for those who get all. */
+/* Sends the events that w has not seen. `encoded` caches the whole batch, without and with prev_kv. */
 static void tell_events(struct watcher *w, const Etcdserverpb__WatchResponse *answer, struct shared *encoded[2])
 {
     size_t from = 0;
@@ -349,7 +349,7 @@ static void on_message(struct client_call *far, struct bytes message)
         (Etcdserverpb__WatchResponse *)pb_unpack(&etcdserverpb__watch_response__descriptor, message, &arena, NULL);
     if (answer != NULL && answer->header != NULL && events_have_keys(answer)) {
         t->header = *answer->header;
-        t->header.base.n_unknown_fields = 0; /* they lie in the message */
+        t->header.base.n_unknown_fields = 0; /* the unknown fields are freed with the message */
         if (t->all->prefix.len > 0) {
             namespace_strip_prefix(t->all->prefix, &answer->base);
         }

@@ -7,9 +7,9 @@
 #include "server/proxy/watches_impl.h"
 #include <stdlib.h>
 
-#define NO_ID (-1) /* of answers that are no single watcher's */
+#define NO_ID (-1) /* watch ID of a response that belongs to no single watcher */
 
-/* --- answers ------------------------------------------------------------------------------------------------------ */
+/* --- responses ---------------------------------------------------------------------------------------------------- */
 
 static void say(struct viewer *viewer, const Etcdserverpb__WatchResponse *head, struct shared *events)
 {
@@ -25,7 +25,7 @@ void watch_stream_send(struct watcher *w, const Etcdserverpb__WatchResponse *ans
 {
     Etcdserverpb__WatchResponse head = *answer;
     w->viewer->header = *answer->header;
-    w->viewer->header.base.n_unknown_fields = 0; /* they lie in the answer */
+    w->viewer->header.base.n_unknown_fields = 0; /* the unknown fields are freed with the response */
     head.watch_id = w->id;
     head.n_events = 0;
     say(w->viewer, &head, events);
@@ -108,7 +108,7 @@ void viewer_progressed(struct watcher *w, const Etcdserverpb__ResponseHeader *he
 
 /* --- requests ----------------------------------------------------------------------------------------------------- */
 
-/* The next request is read when the member has answered this one: clients tell answers apart by their order. */
+/* Holds the next request until the member responds to this one, because clients match create responses by order. */
 static void create(struct viewer *viewer, Etcdserverpb__WatchCreateRequest *request)
 {
     if (request->watch_id != 0 && find(viewer, request->watch_id) != NULL) {
@@ -146,8 +146,8 @@ static void cancel(struct viewer *viewer, int64_t id)
     }
 }
 
-/* One answer for all watchers together, as far as the slowest of them is. A member that is not as far as it has to be says
- * nothing, and then the client asks again. */
+/* The client gets one progress response, with the lowest revision among its watchers. A lagging member does not
+ * respond, and the client then asks again. */
 static void ask_progress(struct viewer *viewer)
 {
     if (viewer->asked == 0) {
@@ -185,7 +185,7 @@ static void on_message(struct call *call, const ProtobufCMessage *message)
     default:
         break;
     }
-    arena_free(&call->message_arena); /* a watch may stand for days before another request comes */
+    arena_free(&call->message_arena); /* the next request may not come for days */
 }
 
 /* --- streams ------------------------------------------------------------------------------------------------------ */
@@ -223,7 +223,7 @@ void viewer_fail(struct viewer *viewer, enum grpc_code code, const char *text)
 
 void watches_open(struct watches *watches, struct call *call)
 {
-    /* A client that sends no more goes on receiving. */
+    /* A client that half-closes its stream keeps receiving events. */
     static const struct call_handler handler = {
         .on_message = on_message, .on_writable = on_writable, .on_cancel = on_cancel};
     struct viewer *viewer = arena_zalloc(&call->arena, sizeof *viewer);
@@ -236,7 +236,7 @@ void watches_open(struct watches *watches, struct call *call)
     call->handler = &handler;
 }
 
-/* --- figures ------------------------------------------------------------------------------------------------------ */
+/* --- metrics ------------------------------------------------------------------------------------------------------ */
 
 static void print(struct metrics_source *source, struct buffer *out)
 {

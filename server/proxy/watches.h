@@ -15,7 +15,7 @@
 #include "grpc/metrics/metrics_endpoint.h"
 #include "server/proxy/members.h"
 
-/* Zeroed, then members and prefix filled in; to outlive its calls. */
+/* The caller zeroes this struct and sets members and prefix. It must outlive its calls. */
 struct watches {
     struct members *members;
     struct bytes prefix; /* --namespace; empty = none */
@@ -26,7 +26,7 @@ struct watches {
 };
 
 void watches_init(struct watches *watches, struct metrics_endpoint *page);
-/* A call of Watch. */
+/* Handles a new Watch stream. */
 void watches_open(struct watches *watches, struct call *call);
 
 #endif

@@ -20,15 +20,15 @@ struct upstream {
     struct watches *all;
     struct kind *kind;
     struct list node;     /* of kind.upstreams */
-    struct list watchers; /* of watcher.among: never empty but when it closes */
+    struct list watchers; /* of watcher.among; empty only while closing */
     size_t count;
-    struct client_call *far; /* NULL: not yet, or it has ended */
-    struct loop_timer timer; /* until it is asked for */
+    struct client_call *far; /* the stream to the member; NULL if not open */
+    struct loop_timer timer; /* delays the create request */
     struct loop_later freeing;
-    Etcdserverpb__ResponseHeader header; /* the last one */
+    Etcdserverpb__ResponseHeader header; /* the last header received */
     int64_t next;                        /* all events before this revision have been delivered */
     bool prev_kv;
-    bool begun;  /* the member has taken it */
+    bool begun;  /* the member has created the watch */
     bool inside; /* more fragments of the last message follow */
     bool held;   /* paused: its only client's buffer is full */
     bool closing;
@@ -40,10 +40,10 @@ struct viewer {
     struct call *call;
     struct list watchers; /* of watcher.mine */
     int64_t next_id;
-    bool numbered;                         /* the client has chosen an id itself */
+    bool numbered;                         /* the client has chosen a watch ID itself */
     Etcdserverpb__ResponseHeader header;   /* the last header sent to the client */
     size_t asked;                          /* watchers whose progress is awaited */
-    Etcdserverpb__ResponseHeader progress; /* the lowest so far */
+    Etcdserverpb__ResponseHeader progress; /* the lowest progress reported so far */
 };
 
 /* A watch of a client. */
@@ -54,7 +54,7 @@ struct watcher {
     int64_t id;
     int64_t next; /* next revision; until created, as the client requested (0 = now) */
     bool begun, progress, prev_kv;
-    bool asked; /* how far it is */
+    bool asked; /* a progress request is pending */
 };
 
 /* --- watches.c ---------------------------------------------------------------------------------------------------- */
@@ -68,10 +68,10 @@ void viewer_end(struct watcher *w);
 void viewer_progressed(struct watcher *w, const Etcdserverpb__ResponseHeader *header);
 void viewer_fail(struct viewer *viewer, enum grpc_code code, const char *text);
 
-/* --- upstream_watches.c ----------------------------------------------------------------------------------------------------- */
+/* --- upstream_watches.c ------------------------------------------------------------------------------------------- */
 void upstream_begin(struct watcher *w, const Etcdserverpb__WatchCreateRequest *create);
 void upstream_leave(struct watcher *w);
 void upstream_ask_progress(struct upstream *t);
-void upstream_resume(struct upstream *t); /* its client has room */
+void upstream_resume(struct upstream *t); /* call when its client can receive again */
 
 #endif

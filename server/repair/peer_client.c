@@ -22,7 +22,7 @@ static const char *headers(struct arena *arena, uint64_t cluster_id, uint64_t fr
                         cluster_id, from, to);
 }
 
-/* The reason of a refusal, or the failure of a request that got no response. */
+/* Returns the reason that the peer gave for a refusal, or the request's error if the peer gave none. */
 static const char *refusal(const struct question *question, struct arena *arena)
 {
     const struct bytes text = question->answer;
@@ -104,7 +104,7 @@ void peer_client_ask(const struct config *config, struct start *start, const str
     }
 }
 
-/* --- requests for help -------------------------------------------------------------------------------------------- */
+/* --- snapshot and replacement requests ---------------------------------------------------------------------------- */
 
 /* The request names the history that the survey found, in case another process has taken the peer's place since. */
 static struct question request_to(struct start *start, const struct survey_peer *peer, uint64_t from, const char *path)
@@ -149,6 +149,6 @@ int peer_client_replace(const struct config *config, struct start *start, const 
     const uint64_t request_timeout_ms = 5000 + 2 * config->election_timeout_ms;
     struct question question = request_to(start, peer, old_id, REPAIR_REPLACE_PATH);
     question.body = url_list_text(&start->arena, &config->initial_advertise_peer_urls);
-    ask_peers(config, &start->arena, &question, 1, 3 * request_timeout_ms, NULL); /* it takes two proposals */
+    ask_peers(config, &start->arena, &question, 1, 3 * request_timeout_ms, NULL); /* two Raft proposals */
     return question.failure == NULL ? 0 : refused(start, &question, reason);
 }

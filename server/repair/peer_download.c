@@ -61,7 +61,7 @@ static const char *begin_database(struct peer_download *download)
     return NULL;
 }
 
-/* Paced, because other members' logs may be on the same disk. */
+/* Paces the writeback, because other members' WALs may be on the same disk. */
 static const char *write_database(struct peer_download *download, struct bytes data)
 {
     int error = write_all(download->file, data);

@@ -5,12 +5,12 @@
 #include "server/repair/peer_frame.h"
 #include "server/startup/ask.h"
 
-/* Zeroed, then the first four set. */
+/* The caller zeroes this struct and sets the first four fields. */
 struct peer_download {
     const struct config *config;
     const char *snap_dir;
     uint64_t min_index;
-    struct arena *arena; /* for texts */
+    struct arena *arena; /* for error messages */
 
     struct peer_frame frame; /* the caller frees it */
     bool failed_locally;     /* this member's disk is the cause, so no other peer can do better */

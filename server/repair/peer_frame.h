@@ -19,26 +19,26 @@ void peer_frame_head(struct buffer *out, uint64_t database_bytes, struct raft_po
 
 enum peer_frame_part { FRAME_PADDING, FRAME_SIZES, FRAME_METADATA, FRAME_DATABASE, FRAME_CHECKSUM, FRAME_END };
 
-/* A parser. Zeroed before the first byte. */
+/* An incremental parser. Zero it before the first byte. */
 struct peer_frame {
-    enum peer_frame_part part; /* the one that is being read; FRAME_END: complete and verified */
+    enum peer_frame_part part; /* the part being read; FRAME_END = complete and verified */
 
-    /* From FRAME_DATABASE on. */
+    /* Valid from FRAME_DATABASE on. */
     uint64_t database_bytes;
     struct raft_position at;
     struct raft_conf_state conf;
     struct bytes v2_json;
 
     /* private */
-    uint64_t left; /* of the part */
+    uint64_t left; /* bytes remaining in the current part */
     struct buffer collected, metadata;
     EVP_MD_CTX *digest;
 };
 
-/* Consumes the start of *in, at most to the end of one part. *database: the consumed bytes if they belong to the database,
- * else empty. Returns NULL, or what is wrong; the parser must then be freed. */
+/* Consumes bytes from *in, at most to the end of the current part. Sets *database to those bytes if they belong to the
+ * database, otherwise to empty. Returns NULL or an error; after an error, the parser must be freed. */
 const char *peer_frame_read(struct peer_frame *frame, struct bytes *in, struct bytes *database);
-/* Leaves it zeroed. */
+/* Frees the parser's memory and zeroes it. */
 void peer_frame_free(struct peer_frame *frame);
 
 #endif

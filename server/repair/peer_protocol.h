@@ -15,7 +15,7 @@
 #define REPAIR_REMOVED_HEADER "X-Kedge-Sender-Removed"
 #define REPAIR_REPLACES_VOTER_HEADER "X-Kedge-Sender-Replaces-Voter"
 
-/* The body of a refusal is its reason. 404 is never used, because etcd and older releases answer with it. */
+/* The body of a refusal is its reason. 404 is never used, because etcd and older releases respond with it. */
 enum {
     REFUSAL_UNKNOWN_SENDER = 403,
     REFUSAL_DECLINED = 409, /* repeating the request cannot help */

@@ -1,4 +1,4 @@
-/* The HTTP side of the repair requests. core/repair_service.h decides. */
+/* The HTTP handlers for repair requests. core/repair_service.h makes the decisions. */
 #include "server/repair/peer_service.h"
 
 #include "base/error.h"
@@ -24,7 +24,7 @@ static uint64_t id_header(const struct http1_request *request, const char *name)
     return peer_hexadecimal(http1_header(request, name), &id) ? id : RAFT_NONE;
 }
 
-/* False: the request was refused. */
+/* Returns false after responding with a refusal. */
 static bool admit_sender(const struct peer_service *self, struct http1_request *request, enum core_repair_request kind,
                          uint64_t from)
 {
@@ -92,7 +92,7 @@ static void snapshot(struct peer_service *self, struct http1_request *request, u
 
 /* --- replacement -------------------------------------------------------------------------------------------------- */
 
-/* In the request's arena. */
+/* A member replacement in progress. It lives in the request's arena. */
 struct replacing {
     struct core_replacement replacement;
     struct core *core;

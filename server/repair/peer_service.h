@@ -12,7 +12,7 @@ struct peer_service {
 };
 
 void peer_service_start(struct peer_service *self, struct member *member);
-/* When the member stops serving clients, before the core stops. */
+/* Call when the member stops serving clients, before the core stops. */
 void peer_service_stop(struct peer_service *self);
 /* For pages_delegate; owner is the service. */
 bool peer_service_handle(void *owner, struct http1_request *request);

@@ -30,7 +30,7 @@ static void end(struct peer_upload *upload)
 {
     *upload->slot = NULL;
     loop_timer_stop(upload->member->loop, &upload->timer);
-    loop_again(upload->member->loop); /* another view may be waiting for this one's place */
+    loop_again(upload->member->loop); /* another request may be waiting for a free view */
     snapshot_stream_close(&upload->stream);
 }
 
@@ -63,7 +63,7 @@ static void send_checksum(struct loop_timer *timer)
     http1_stream_end(request);
 }
 
-/* Opening the view and laying out a large file take long. The padding lets the receiver tell that from a stall. */
+/* Opening the view and planning a large snapshot are slow. The padding shows the receiver that the sender is alive. */
 static void send_padding(struct loop_timer *timer)
 {
     struct peer_upload *upload = container_of(timer, struct peer_upload, timer);

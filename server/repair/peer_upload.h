@@ -9,11 +9,11 @@
 
 struct peer_upload;
 
-/* Answers the request with a snapshot of everything that is applied. *slot points to the upload until it ends, and is NULL
- * afterwards. Returns 0, or ERR_STOPPED without an answer. */
+/* Responds with a snapshot of everything that is applied. *slot points to the upload until it ends, and is NULL
+ * afterwards. Returns 0, or ERR_STOPPED without responding. */
 int peer_upload_start(struct peer_upload **slot, struct member *member, struct http1_request *request, uint64_t to);
 uint64_t peer_upload_receiver(const struct peer_upload *upload);
-/* Closes its connection. */
+/* Aborts the upload and closes its connection. */
 void peer_upload_cancel(struct peer_upload *upload, const char *reason);
 
 #endif

@@ -25,14 +25,14 @@
 static struct {
     char **arguments, **environment;
     const char *program;
-    uint64_t inherited; /* bit n: descriptor n belongs to whoever started the process, such as flock(1) */
+    uint64_t inherited; /* bit n: descriptor n was inherited from the parent, such as flock(1) */
     sigset_t mask;
 
     struct member *_Atomic member;
     char mark_path[PATH_MAX]; /* of REPAIR_MARK_DATABASE, for the signal handler */
     struct loop_timer *leave;
     bool leaving;
-    char *_Atomic corruption; /* what a read has found */
+    char *_Atomic corruption; /* first report of a corrupt record */
     atomic_bool cancelled, database_exempt;
 } process;
 
@@ -64,9 +64,9 @@ void repair_restart_remember(int argc, char **argv)
     }
 }
 
-/* --- executing: safe in a signal handler -------------------------------------------------------------------------- */
+/* --- exec: safe in a signal handler ------------------------------------------------------------------------------- */
 
-/* Other threads still use the descriptors, so the kernel has to close them. LMDB leaves the flag off its data file. */
+/* Sets close-on-exec, because other threads still use the descriptors. LMDB does not set it on its data file. */
 static void close_descriptors_on_exec(void)
 {
     struct rlimit limit;
@@ -181,7 +181,7 @@ void repair_restart(enum repair_kind kind, const char *reason)
     }
 }
 
-/* For corruption with which the member can go on for a moment: it restarts in a later turn. */
+/* For corruption that the member can survive briefly: it transfers leadership first, and restarts later. */
 static bool restart_after_transfer(enum repair_kind kind, const char *reason)
 {
     const struct member *member = process.member;

@@ -1,5 +1,5 @@
-/* Restarts a running member that has found damage, so that the next start repairs it (core/start/start.h). The process
- * executes itself again, with the same process ID, arguments and environment. */
+/* Restarts a running member that has found corruption, so that the next start repairs it (core/start/start.h). The
+ * process executes itself again, with the same process ID, arguments and environment. */
 #ifndef SERVER_REPAIR_RESTART_H
 #define SERVER_REPAIR_RESTART_H
 
@@ -11,15 +11,15 @@ struct member;
 
 /* Copies the arguments and the environment, and notes the inherited descriptors. Call it first in main. */
 void repair_restart_remember(int argc, char **argv);
-/* Allows restarts for this member, or with NULL forbids them. They are forbidden at first. With --self-heal=off, only
- * lost entries cause one. */
+/* Allows restarts for this member; NULL forbids them, which is the initial state. With --self-heal=off, only lost
+ * entries cause a restart. */
 void repair_restart_allow(struct member *member);
-/* A restart has already failed to repair this database, so the next fault in it ends the process. */
+/* Call if a restart has already failed to repair this database. The next fault in it then makes the process exit. */
 void repair_restart_exempt_database(void);
 /* The timer fires when repair_restart_damaged wants a restart. Its owner transfers leadership, and then calls
  * repair_restart_exec. */
 void repair_restart_attach(struct loop_timer *leave);
-/* The process was told to stop. Damage is still recorded for the next start. */
+/* Call when the process is asked to stop. It will not restart, but still records corruption for the next start. */
 void repair_restart_cancel(void);
 
 /* Records that a repair is needed, and restarts at once. Any thread. Returns only if restarts are not allowed: the
@@ -34,7 +34,7 @@ bool repair_restart_record(enum repair_kind kind, const char *reason);
 
 /* For backend_lmdb_config.corrupt_record. Keeps the first report for repair_restart_take_corruption. Any thread. */
 bool repair_restart_corrupt_record(const char *reason);
-/* The report of a read that has failed since the last call, or NULL. The caller frees it. */
+/* Returns the first corrupt-record report since the last call, or NULL. The caller frees it. */
 char *repair_restart_take_corruption(void);
 
 /* For core_env.damaged. If only the database is affected, the member transfers leadership before it restarts. */

@@ -12,11 +12,11 @@
 
 #define LATE_MS 100
 #define WAITING_BYTES ((size_t)8 << 20)
-#define STUCK_MS 5000 /* a target that has taken nothing for so long takes nothing */
-#define AGAIN_S 1     /* what it did not take is tried again */
+#define STUCK_MS 5000 /* a destination that accepts nothing for this long is considered stuck */
+#define AGAIN_S 1     /* delay before a failed write is retried */
 #define END_S 1
 
-/* --- the thread's ------------------------------------------------------------------------------------------------- */
+/* --- on the writer thread ----------------------------------------------------------------------------------------- */
 
 static void lose(struct audit_log *log, uint64_t count)
 {
@@ -33,7 +33,7 @@ static uint64_t count_lines(struct bytes lines)
     return count;
 }
 
-/* False: the process ends. */
+/* Waits before a retry. Returns false if the process is exiting. */
 static bool may_try_again(struct audit_log *log)
 {
     struct timespec until;
@@ -87,7 +87,7 @@ static void *run(void *arg)
         pthread_mutex_unlock(&log->lock);
         lines = taken;
         write_lines(log, buffer_bytes(&lines));
-        if (anew) { /* what was said before it belongs to the old file */
+        if (anew) { /* lines queued before the reopen request belong in the old file */
             audit_target_close(&log->target);
         }
         lines.len = 0;
@@ -98,9 +98,9 @@ static void *run(void *arg)
     return NULL;
 }
 
-/* --- the loop's side ---------------------------------------------------------------------------------------------- */
+/* --- on the event loop -------------------------------------------------------------------------------------------- */
 
-/* A gap is told with the first lines behind it, and once in ten seconds in the server's own log. */
+/* Records dropped lines in the audit log, and at most once every ten seconds in the server log. */
 static void tell_losses(struct audit_log *log, struct buffer *into)
 {
     uint64_t lost = atomic_exchange(&log->lost_untold, 0), now_ms = loop_now_ms(log->loop);
@@ -120,7 +120,7 @@ static void tell_losses(struct audit_log *log, struct buffer *into)
     }
 }
 
-/* As a rule the thread has taken all that came before, and nothing is copied. */
+/* Usually the queue is empty, so the buffers are swapped instead of copied. */
 static void add_waiting(struct audit_log *log, struct buffer *lines)
 {
     struct buffer before = log->waiting;
@@ -158,7 +158,7 @@ static void hand_over(struct audit_log *log)
     pthread_mutex_unlock(&log->lock);
     lines.len = 0;
     buffer_free(&log->audit.lines);
-    log->audit.lines = lines; /* its memory is used again */
+    log->audit.lines = lines; /* reuse the buffer */
 }
 
 static void due(struct loop_timer *timer)
@@ -178,7 +178,7 @@ static void begun(struct audit *audit)
     }
 }
 
-/* Why what is said now would not be written soon; NULL = it would. */
+/* Returns the reason why a new line would not be written promptly, or NULL. */
 static const char *obstacle(struct audit_log *log, uint64_t safe)
 {
     uint64_t now_ms = loop_now_ms(log->loop), behind = log->audit.end - safe;
@@ -193,7 +193,7 @@ static const char *obstacle(struct audit_log *log, uint64_t safe)
                : NULL;
 }
 
-/* Each turn: lines go out at once, and what waited for them goes on. */
+/* Runs in each iteration: passes new lines to the writer, and releases the responses whose lines are written. */
 static bool settle(struct loop_hook *hook)
 {
     struct audit_log *log = container_of(hook, struct audit_log, hook);
@@ -237,7 +237,7 @@ void audit_log_start(struct audit_log *log, struct loop *loop, const struct conf
     }
     log->target.name = config->audit_log;
     log->target.durable = config->audit_strict;
-    size_parse(config->audit_log_max, &log->target.max_bytes); /* config.c has checked it */
+    size_parse(config->audit_log_max, &log->target.max_bytes); /* already validated */
     log->due.fire = due;
     log->audit.level = level_of(config->audit);
     log->audit.member = config->name;

@@ -24,14 +24,14 @@ struct audit_log {
     struct loop_hook hook;         /* with --audit-strict */
     struct audit_target target;    /* owned by the writer thread once it runs */
     uint64_t written, told_ms;     /* lines written; when dropped lines were last logged */
-    uint64_t safe_before, safe_ms; /* what was safe at the last look, and since when no more came */
+    uint64_t safe_before, safe_ms; /* `safe` at the last check, and since when it has not advanced */
     _Atomic uint64_t lost, lost_untold, safe;
     _Atomic int error; /* error of the last write to the destination; 0 = none */
 
     pthread_t thread;
     pthread_mutex_t lock;
     pthread_cond_t more;
-    struct buffer waiting; /* with the lock */
+    struct buffer waiting; /* protected by `lock` */
     bool anew, ending;
 };
 
@@ -40,7 +40,7 @@ void audit_log_start(struct audit_log *log, struct loop *loop, const struct conf
 /* Is the destination a file? If so, SIGHUP reopens it. Otherwise the signal keeps its usual meaning. */
 bool audit_log_is_file(const struct audit_log *log);
 void audit_log_reopen(struct audit_log *log);
-/* Before the process ends: waits for the thread, a second at most. */
+/* Call before exiting. Waits up to a second for the writer thread. */
 void audit_log_end(struct audit_log *log);
 
 #endif

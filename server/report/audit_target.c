@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #define PAGE 4096
-#define PIECE ((size_t)256 << 10) /* of a file, at a time: less than half of the least max_bytes */
+#define PIECE ((size_t)256 << 10) /* limit for one write to a file; under half the smallest max_bytes */
 #define SOCKET "unix:"
 
 /* --- open, close -------------------------------------------------------------------------------------------------- */
@@ -28,14 +28,14 @@ bool audit_target_is_file(const struct audit_target *t)
     return t->name != NULL && strcmp(t->name, "-") != 0 && !is_socket(t);
 }
 
-/* Packets are lines that stay whole; who listens for a stream gets one. */
+/* Prefers a datagram socket, which keeps lines whole. Falls back to a stream socket if the listener is one. */
 static int open_socket(struct audit_target *t)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     const char *path = t->name + strlen(SOCKET);
     int fd = -1, error = ENAMETOOLONG;
     if (strlen(path) < sizeof address.sun_path) {
-        memcpy(address.sun_path, path, strlen(path)); /* what is behind it is zero */
+        memcpy(address.sun_path, path, strlen(path)); /* the rest of sun_path is already zero */
         for (int packets = 1; packets >= 0; packets--) {
             fd = socket(AF_UNIX, (packets ? SOCK_DGRAM : SOCK_STREAM) | SOCK_CLOEXEC, 0);
             error = connect(fd, (struct sockaddr *)&address, sizeof address) == 0 ? 0 : errno;
@@ -77,7 +77,7 @@ void audit_target_close(struct audit_target *t)
 
 /* --- lines -------------------------------------------------------------------------------------------------------- */
 
-/* The first of them that fit into `most` bytes, or the first one alone. */
+/* Returns the leading whole lines that fit in `most` bytes, but at least one line. */
 static struct bytes first_lines(struct bytes lines, size_t most)
 {
     const uint8_t *last = lines.len <= most ? lines.data + lines.len - 1 : memrchr(lines.data, '\n', most);
@@ -85,7 +85,7 @@ static struct bytes first_lines(struct bytes lines, size_t most)
     return last == NULL ? lines : bytes_of(lines.data, (size_t)(last + 1 - lines.data));
 }
 
-/* A piece that was not taken whole counts as not taken: somebody else may listen when it comes again. */
+/* A partly written chunk counts as unwritten, because the retry may go to a new listener. */
 static size_t write_stream(int fd, struct bytes lines, int *error)
 {
     size_t done = 0;
@@ -114,7 +114,7 @@ static size_t write_packets(int fd, struct bytes lines, int *error)
 
 /* --- a file ------------------------------------------------------------------------------------------------------- */
 
-/* The lines with blanks between them, so that none crosses a page's border in the file, which has `size` bytes. */
+/* Pads the lines with spaces so that none crosses a page boundary. `size` is the file's current size. */
 static void lay_out(struct buffer *out, struct bytes lines, uint64_t size)
 {
     while (lines.len > 0) {
@@ -127,14 +127,14 @@ static void lay_out(struct buffer *out, struct bytes lines, uint64_t size)
         size_t whole = last == NULL ? 0 : (size_t)(last + 1 - lines.data);
         const uint8_t *end = memchr(lines.data + whole, '\n', lines.len - whole);
         size_t next = end == NULL ? lines.len - whole : (size_t)(end + 1 - lines.data) - whole;
-        if (next > PAGE) { /* it crosses one wherever it begins */
+        if (next > PAGE) { /* a line longer than a page always crosses a boundary */
             buffer_append(out, lines.data, whole + next);
             lines = bytes_skip(lines, whole + next);
             continue;
         }
         buffer_append(out, lines.data, whole);
         lines = bytes_skip(lines, whole);
-        if (room > whole) { /* blanks stand behind a line's end: JSON readers pass over them */
+        if (room > whole) { /* pad after the newline; JSON readers skip the spaces */
             uint8_t *blanks = buffer_reserve(out, room - whole);
             memset(blanks, ' ', room - whole);
             out->len += room - whole;
@@ -142,7 +142,7 @@ static void lay_out(struct buffer *out, struct bytes lines, uint64_t size)
     }
 }
 
-/* Where it ends. One that was deleted would never be read by anybody: it is made again. */
+/* Opens the file if needed and stats it. A file that was deleted is re-created, or its lines would be lost. */
 static int find_end(struct audit_target *t, struct stat *info)
 {
     for (bool again = false;; again = true) {
@@ -157,7 +157,7 @@ static int find_end(struct audit_target *t, struct stat *info)
     }
 }
 
-/* The file becomes the one before it, and that one goes. */
+/* Rotates: renames the file to NAME.1, replacing the previous one, and opens a new file. */
 static int begin_anew(struct audit_target *t)
 {
     char before[4096];
@@ -177,13 +177,13 @@ static void lay_out_behind(struct audit_target *t, struct bytes lines, uint64_t 
     uint8_t last = '\n';
     out->len = 0;
     if (size > 0 && pread(t->fd, &last, 1, (off_t)size - 1) == 1 && last != '\n' && last != ' ') {
-        buffer_append(out, "\n", 1); /* somebody has left half a line */
+        buffer_append(out, "\n", 1); /* the file ends with an incomplete line */
     }
     lay_out(out, lines, size);
 }
 
-/* The page cache is for the store, and what the kernel gathers it writes all at once, before the log's syncs. The first advice
- * about a stretch sends it to the disk, the second one frees its pages. */
+/* Evicts written data from the page cache. It would displace the backend's pages, and a large writeback would delay WAL
+ * syncs. The first POSIX_FADV_DONTNEED on a range starts its writeback, and the second frees its pages. */
 static void leave_cache(const struct audit_target *t, off_t before, off_t now)
 {
     off_t end = now / WRITEBACK_BYTES * WRITEBACK_BYTES;
@@ -192,15 +192,15 @@ static void leave_cache(const struct audit_target *t, off_t before, off_t now)
     }
 }
 
-/* All of it or nothing. */
+/* Appends all of the bytes, or none on error. Returns 0 or an errno. */
 static int append(const struct audit_target *t, struct bytes bytes, uint64_t size)
 {
     int error = write_all(t->fd, bytes);
-    if (error == 0 && t->durable && fdatasync(t->fd) != 0 && errno != EINVAL) { /* EINVAL: it is no file on a disk */
+    if (error == 0 && t->durable && fdatasync(t->fd) != 0 && errno != EINVAL) { /* EINVAL: not a regular file */
         error = errno;
     }
     if (error != 0) {
-        (void)!ftruncate(t->fd, (off_t)size); /* or half a line stays, and the next one begins behind it */
+        (void)!ftruncate(t->fd, (off_t)size); /* on failure, the next line starts after the partial one */
     }
     leave_cache(t, (off_t)size, (off_t)(size + bytes.len));
     return error;
@@ -234,7 +234,7 @@ static size_t write_file(struct audit_target *t, struct bytes lines, int *error)
     return done;
 }
 
-/* --- */
+/* --- any destination  */
 
 size_t audit_target_write(struct audit_target *t, struct bytes lines, int *error)
 {
@@ -248,7 +248,7 @@ size_t audit_target_write(struct audit_target *t, struct bytes lines, int *error
     }
     size_t done = (is_socket(t) && t->packets ? write_packets : write_stream)(t->fd, lines, error);
     if (*error != 0 && is_socket(t)) {
-        audit_target_close(t); /* whoever listens may have been started again */
+        audit_target_close(t); /* the listener may have restarted */
     }
     return done;
 }

@@ -15,11 +15,11 @@ struct audit_target {
     /* private */
     int fd; /* -1: not open */
     bool packets;
-    struct buffer laid_out; /* its memory is kept while the file is open */
+    struct buffer laid_out; /* scratch buffer, kept while the file is open */
 };
 
 bool audit_target_is_file(const struct audit_target *target);
-/* 0 or an errno. */
+/* Returns 0 or an errno. */
 int audit_target_open(struct audit_target *target);
 /* The next write reopens the destination: the file may have been renamed, or the listener restarted. */
 void audit_target_close(struct audit_target *target);

@@ -1,4 +1,4 @@
-/* Completes a member's vitals with what only the server knows. */
+/* Adds to a member's health stats what only the server knows. */
 #include "server/report/host_facts.h"
 
 /* The transport has no entry for a member whose URLs it cannot use. */

@@ -1,5 +1,5 @@
-/* Completes a member's vitals with what only the server knows: its certificates, its backups, why its peers cannot be
- * reached, and the cluster's name.
+/* Completes a member's health stats with what only the server knows: its certificates, its backups, why its peers
+ * cannot be reached, and the cluster's name.
  *
  * Thread: the event loop. */
 #ifndef SERVER_REPORT_HOST_FACTS_H
@@ -17,7 +17,7 @@ struct host_facts {
     struct backup_report_cache backups;
 };
 
-/* After peers_start, backup_start and cert_expiry_start. */
+/* Call after peers_start, backup_start and cert_expiry_start. */
 void host_facts_start(struct host_facts *facts, struct vitals *vitals, struct peers *peers, struct backup *backup,
                       struct cert_expiry *expiry);
 

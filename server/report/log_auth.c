@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "base/pb/pb.h"
 
-/* Of a user's row; NULL at the end. */
+/* Returns the roles in a user's record, as a NULL-terminated array. */
 static const char *const *roles_of(const struct shared *row, struct arena *arena)
 {
     const Authpb__User *user =
@@ -59,7 +59,7 @@ static void tell_role(const Etcdserverpb__InternalRaftRequest *r)
         log_info("deleted a role", log_str("role-name", r->auth_role_delete->role));
     } else if (r->auth_role_grant_permission != NULL) {
         const Authpb__Permission *permission = r->auth_role_grant_permission->perm;
-        log_info("granted/updated a permission to a user", /* etcd's words, for a role */
+        log_info("granted/updated a permission to a user", /* etcd's message, although this is a role */
                  log_str("user-name", r->auth_role_grant_permission->name),
                  log_str("permission-name", permission_name(permission->permtype)),
                  log_bytes("key", view(permission->key)), log_bytes("range-end", view(permission->range_end)));

@@ -11,12 +11,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Two lines of a kind that could come many times a second are at least so far apart. */
+/* The minimum interval between repeats of a message that could occur many times a second. */
 #define QUIET_MS 5000
 
 /* --- alarms ------------------------------------------------------------------------------------------------------- */
 
-/* The alarm is raised by a request that would have gone beyond it. */
+/* Allows a margin, because the alarm is raised by a request that would exceed the quota, before it is reached. */
 static bool at_quota(const struct log_events *news, const struct kv_stats *stats)
 {
     return stats->quota_bytes != 0 &&
@@ -51,7 +51,7 @@ static void tell_disarmed(const struct log_events_alarm *alarm)
     log_warn("alarm disarmed", log_str("alarm", alarm_name((int)alarm->type)), log_hex("from", alarm->member_id));
 }
 
-/* error: why, or NULL. */
+/* `error` may be NULL. */
 static void tell_quota(const struct log_events *news, enum log_level level, const char *message, const char *error)
 {
     struct arena arena = {0};
@@ -134,7 +134,7 @@ static void tell_compacted(const struct log_events *news, uint64_t took_ns)
     arena_free(&arena);
 }
 
-/* Of several that wait the last is told: it takes the others' rows too. */
+/* If several compactions are pending, only the last is logged, because it also covers the earlier ones. */
 static void look_at_compaction(struct log_events *news)
 {
     int64_t revision = kv_compact_revision(news->kv);
@@ -185,7 +185,7 @@ static void look_at_hold(struct log_events *news, const struct core *core)
 
 /* --- descriptors -------------------------------------------------------------------------------------------------- */
 
-/* etcd says it each ten minutes; here once, and anew when more than half had been free again. */
+/* etcd warns every ten minutes. kedge warns once, and again only after usage has dropped below half. */
 static void look_at_descriptors(struct log_events *news)
 {
     const struct loop *loop = news->member->loop;
@@ -197,7 +197,7 @@ static void look_at_descriptors(struct log_events *news)
     news->crowded = loop->connections >= most || (news->crowded && loop->connections >= loop->max_connections / 2);
 }
 
-/* --- what is late ------------------------------------------------------------------------------------------------- */
+/* --- late heartbeats ---------------------------------------------------------------------------------------------- */
 
 static void look_at_reads(struct log_events *news, const struct core_stats *stats, uint64_t now_ms)
 {
@@ -211,8 +211,8 @@ static void look_at_reads(struct log_events *news, const struct core_stats *stat
     }
 }
 
-/* A leader's heartbeats go out in turns of the core. One that comes late by more than an interval has kept the others
- * waiting: the process had no processor, was stopped, or waited for a page of its store. */
+/* A leader sends heartbeats from the event loop, so an iteration that is over one interval late delays them. The cause
+ * may be CPU starvation, a suspended process, or a page fault in the backend. */
 void log_events_late(struct log_events *news, uint64_t now_ms)
 {
     uint64_t interval = news->member->config->heartbeat_interval_ms;
@@ -235,7 +235,7 @@ void log_events_late(struct log_events *news, uint64_t now_ms)
     }
 }
 
-/* --- the turn ----------------------------------------------------------------------------------------------------- */
+/* --- each iteration ----------------------------------------------------------------------------------------------- */
 
 void log_events_init(struct log_events *news, const struct member *member)
 {

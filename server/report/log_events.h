@@ -7,7 +7,7 @@
 
 struct log_events {
     const struct member *member;
-    const struct kv *kv; /* the generation that was looked at last */
+    const struct kv *kv; /* the generation seen at the last check */
     uint64_t alarm_changes;
     struct log_events_alarm {
         uint64_t member_id;
@@ -15,19 +15,19 @@ struct log_events {
     } * alarms;
     size_t alarm_count;
     char cluster_version[32];
-    bool version_held;             /* the hold was logged */
-    int64_t compacted, compacting; /* last one logged or done before startup; last one requested */
+    bool version_held;             /* "holding the cluster version" was logged */
+    int64_t compacted, compacting; /* revisions: last finished; last requested */
     uint64_t compacting_since_ns;
     bool crowded; /* the warning about file descriptors was logged */
     uint64_t reads_repeated, reads_told_ms;
-    uint64_t due_ms, late_told_ms; /* of the core's next turn; 0 = before the first */
+    uint64_t due_ms, late_told_ms; /* due_ms: the core's next deadline; 0 = none yet */
     /* For the metrics. */
     uint64_t late_heartbeats, keys_compacted;
-    int64_t compacted_at_s; /* since 1970; 0 = not since the start */
+    int64_t compacted_at_s; /* Unix time; 0 = no compaction since startup */
     struct histogram compactions;
 };
 
-/* member has started. */
+/* Call after member_start. */
 void log_events_init(struct log_events *news, const struct member *member);
 /* Call before an iteration of the core. Warns if the iteration is late. */
 void log_events_late(struct log_events *news, uint64_t now_ms);

@@ -19,7 +19,7 @@
 
 /* --- the setting -------------------------------------------------------------------------------------------------- */
 
-/* JSON is YAML too. Names that it does not know are ignored, as by etcd. */
+/* Applies one key of the JSON, which was parsed as YAML. Unknown keys are ignored, as in etcd. */
 static const char *take(struct arena *arena, struct log_rotation *out, const char *key, const struct yaml_value *value)
 {
     const struct {
@@ -68,9 +68,9 @@ const char *log_rotation_parse(struct arena *arena, const char *json, struct log
     return error;
 }
 
-/* --- older files -------------------------------------------------------------------------------------------------- */
+/* --- rotated files ------------------------------------------------------------------------------------------------ */
 
-/* The path up to its ending, and that: "/var/log/e", ".log". */
+/* Returns the length of the path without its extension: of "/var/log/e" for "/var/log/e.log". */
 static int stem_length(const char *path)
 {
     const char *slash = strrchr(path, '/'), *dot = strrchr(slash == NULL ? path : slash, '.');
@@ -103,7 +103,7 @@ static int newest_first(const struct dirent **a, const struct dirent **b)
     return strcmp((*b)->d_name, (*a)->d_name); /* the time is in the name */
 }
 
-/* Is it the log's file of an earlier time? Names that only begin alike are somebody else's. */
+/* Whether `name` is a rotated copy of this log, rather than another file with the same prefix. */
 static bool is_older(const char *name, const char *stem, size_t stem_len, const char *ending)
 {
     int end = 0;
@@ -166,14 +166,14 @@ static void rotate(struct log_file *file)
     strftime(stamp, sizeof stamp, "%Y-%m-%dT%H-%M-%S", &parts);
     char *path = mem_printf("%.*s-%s.%03d%s", stem, file->path, stamp, (int)(now.tv_nsec / 1000000), file->path + stem);
     int old = file->fd;
-    bool moved = rename(file->path, path) == 0 || errno == ENOENT; /* else somebody has removed it */
+    bool moved = rename(file->path, path) == 0 || errno == ENOENT; /* ENOENT: the file was deleted */
     if (moved && log_file_open(file) == 0) {
         close(old);
         if (file->rotation.compress) {
             compress_file(path);
         }
         remove_old(file);
-    } else { /* it goes on, and is tried again when as much was written once more */
+    } else { /* keep the old file, and retry after another max_bytes */
         file->fd = old;
         file->bytes = 0;
         rename(path, file->path);

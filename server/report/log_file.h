@@ -11,9 +11,9 @@
 struct log_rotation {
     bool enabled, local_time, compress;
     uint64_t max_bytes;
-    uint64_t max_age_days, max_backups; /* 0 = all stay */
+    uint64_t max_age_days, max_backups; /* 0 = no limit */
 };
-/* --log-rotation-config-json. NULL, or what is wrong with it. */
+/* Parses --log-rotation-config-json. Returns NULL or the error. */
 const char *log_rotation_parse(struct arena *arena, const char *json, struct log_rotation *out);
 
 struct log_file {
@@ -23,7 +23,7 @@ struct log_file {
     uint64_t bytes;
 };
 
-/* Appends to what is there. 0, or an errno. */
+/* Opens the file for appending. Returns 0 or an errno. */
 int log_file_open(struct log_file *file);
 /* Writes whole lines. Never reports an error: lines that cannot be written are lost. */
 void log_file_write(struct log_file *file, struct bytes lines);

@@ -7,7 +7,7 @@
 
 /* --- compaction --------------------------------------------------------------------------------------------------- */
 
-/* The field that both modes have, each with its own name. */
+/* The retention field, whose name depends on the compaction mode. */
 static struct log_field retention(const struct config *config)
 {
     return config->auto_compaction_period_ns != 0
@@ -30,7 +30,7 @@ static void tell_compaction(const struct config *config, const struct core_event
     }
 }
 
-/* --- all members' data -------------------------------------------------------------------------------------------- */
+/* --- periodic corruption check ------------------------------------------------------------------------------------ */
 
 static void tell_difference(const struct core_event *note)
 {
@@ -60,7 +60,7 @@ static void tell_own_change(const struct core_event *note)
              log_int("compact-revision-2", note->other.compact_revision), log_uint("hash-2", note->other.hash));
 }
 
-/* --- before this member serves anybody ---------------------------------------------------------------------------- */
+/* --- initial corruption check ------------------------------------------------------------------------------------- */
 
 static void tell_initial_peer(const struct member *member, const struct core_event *note)
 {
@@ -96,7 +96,7 @@ static void tell_initial_end(const struct member *member, int error)
             "`kedgectl member replace`; a copy of a wrong member is wrong too"));
 }
 
-/* --- compactions' hashes ------------------------------------------------------------------------------------------ */
+/* --- compaction hash check ---------------------------------------------------------------------------------------- */
 
 static void tell_compaction_differs(const struct member *member, const struct core_event *note)
 {
@@ -171,7 +171,7 @@ void log_maintenance_write(const struct member *member)
     }
 }
 
-/* --- at the start ------------------------------------------------------------------------------------------------- */
+/* --- defragmentation at startup ----------------------------------------------------------------------------------- */
 
 static void defragmented(struct core_request *request, int error, ProtobufCMessage *response)
 {
@@ -182,7 +182,7 @@ static void defragmented(struct core_request *request, int error, ProtobufCMessa
     }
 }
 
-/* etcd does it before it serves anybody; here it holds nobody back. */
+/* etcd defragments before it serves requests. kedge does it in the background. */
 static void defragment(const struct member *member)
 {
     static struct core_request request;

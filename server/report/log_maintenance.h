@@ -4,7 +4,7 @@
 
 #include "server/member.h"
 
-/* Once, after member_start. */
+/* Call once, after member_start. */
 void log_maintenance_begin(const struct member *member);
 /* Call after each iteration of the core. */
 void log_maintenance_write(const struct member *member);

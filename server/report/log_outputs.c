@@ -14,10 +14,10 @@
 #include <unistd.h>
 
 #define PIPE_BYTES (1 << 20)
-#define PATIENCE_MS 1000 /* of who ends the process */
+#define PATIENCE_MS 1000 /* how long an exiting process waits for the output to drain */
 
 struct outputs {
-    struct log_file *files; /* stderr and stdout are such too, without rotation */
+    struct log_file *files; /* includes stderr and stdout, which are never rotated */
     size_t count;
     int from;
     atomic_bool writing;
@@ -25,7 +25,7 @@ struct outputs {
 
 static struct outputs *the_outputs;
 
-/* Lines are kept together: rotation cuts none. */
+/* Writes only whole lines, so that rotation never splits one. */
 static void *pass_on(void *arg)
 {
     struct outputs *outputs = arg;
@@ -45,8 +45,8 @@ static void *pass_on(void *arg)
     return NULL;
 }
 
-/* The process ends: what was said is to be read. Between reading and writing the thread looks idle for a moment, so that it
- * has to be so twice. */
+/* Waits at exit until the pipe is drained. The thread briefly looks idle between a read and its write, so it must be
+ * seen idle twice in a row. */
 static void drain(void)
 {
     int quiet = 0;
@@ -129,14 +129,14 @@ const char *log_outputs_begin(struct config *c)
         log_output(error != NULL ? STDERR_FILENO : one);
         return error;
     }
-    struct outputs *outputs = mem_zalloc(sizeof *outputs); /* the thread has it until the process ends */
+    struct outputs *outputs = mem_zalloc(sizeof *outputs); /* owned by the thread until the process exits */
     int ends[2];
     error = open_files(c, outputs, &rotation);
     if (error != NULL) {
         return error;
     }
     CHECK(pipe2(ends, O_CLOEXEC) == 0, "%s", address_error(errno));
-    (void)fcntl(ends[1], F_SETPIPE_SZ, PIPE_BYTES); /* refused: a smaller one does */
+    (void)fcntl(ends[1], F_SETPIPE_SZ, PIPE_BYTES); /* on failure, the default size still works */
     outputs->from = ends[0];
     the_outputs = outputs;
     thread_start(NULL, "log-outputs", pass_on, outputs);

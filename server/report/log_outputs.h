@@ -5,7 +5,7 @@
 
 #include "server/config/config.h"
 
-/* Once. NULL, or what is wrong. */
+/* Opens the outputs; call it once. Returns NULL or the error. */
 const char *log_outputs_begin(struct config *config);
 /* The error that log_outputs_begin would return, without opening anything. open_error predicts a file's errno. */
 const char *log_outputs_check(struct config *config, int (*open_error)(const char *path));

@@ -12,7 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
-/* /proc/self/statm begins with the pages that are mapped, and those of them that are in memory. */
+/* The first two numbers in /proc/self/statm are the mapped and the resident pages. */
 static void print_memory(struct buffer *out)
 {
     char line[256] = "", *rest;
@@ -30,7 +30,7 @@ static void print_memory(struct buffer *out)
     }
 }
 
-/* Linux tells their number as the folder's size since 6.2; before that they are counted. */
+/* Since Linux 6.2, the size of /proc/self/fd is the number of descriptors. On older kernels, count the entries. */
 static double open_descriptors(void)
 {
     struct stat stat_of;
@@ -38,7 +38,7 @@ static double open_descriptors(void)
         return (double)stat_of.st_size;
     }
     DIR *folder = opendir("/proc/self/fd");
-    double count = -3; /* ".", "..", and the folder itself */
+    double count = -3; /* excludes ".", ".." and the directory's own descriptor */
     while (folder != NULL && readdir(folder) != NULL) {
         count++;
     }
@@ -48,7 +48,7 @@ static double open_descriptors(void)
     return count < 0 ? 0 : count;
 }
 
-/* Of the process's network namespace, as Go's collector has it: line "IpExt:" with names, then one with numbers. */
+/* Totals for the network namespace, as in Go's collector. One "IpExt:" line has the names, and the next the values. */
 static void network_bytes(double *received, double *sent)
 {
     char names[2048], numbers[2048], *name_at, *number_at;

@@ -9,7 +9,7 @@
 
 struct process_metrics {
     struct metrics_source source;
-    double started_s; /* since 1970 */
+    double started_s; /* Unix time */
 };
 
 void process_metrics_add(struct process_metrics *process, struct metrics_endpoint *page);

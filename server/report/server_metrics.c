@@ -90,7 +90,7 @@ static void print_consensus(struct core *core, struct buffer *out)
     print_promotions(&stats, out);
 }
 
-/* --- the store ---------------------------------------------------------------------------------------------------- */
+/* --- the backend -------------------------------------------------------------------------------------------------- */
 
 static void print_backend(const struct member *member, struct buffer *out)
 {
@@ -144,7 +144,7 @@ static void print_leases(struct core *core, struct buffer *out)
     metrics_counter(out, "etcd_debugging_server_lease_expired_total", "Leases expired.", stats.expired);
 }
 
-/* --- work that was done ------------------------------------------------------------------------------------------- */
+/* --- operation counters ------------------------------------------------------------------------------------------- */
 
 static void print_work(const struct server_metrics *metrics, struct buffer *out)
 {
@@ -220,7 +220,7 @@ static void print_alarms(const struct log_events *news, struct buffer *out)
     }
 }
 
-/* --- the other members -------------------------------------------------------------------------------------------- */
+/* --- peers -------------------------------------------------------------------------------------------------------- */
 
 struct link {
     const struct peer_counts *counts;
@@ -404,7 +404,7 @@ static void print_priority(const struct core *core, struct buffer *out)
                     "Automatic leadership transfers from this member that failed.", status->failed);
 }
 
-/* --- all together ------------------------------------------------------------------------------------------------- */
+/* --- all metrics -------------------------------------------------------------------------------------------------- */
 
 static void print(struct metrics_source *source, struct buffer *out)
 {

@@ -19,7 +19,7 @@ struct server_metrics {
     const struct services *services;
 };
 
-/* member and peers have started. */
+/* Call after member_start and peers_start. */
 void server_metrics_add(struct server_metrics *metrics, struct metrics_endpoint *page);
 
 #endif

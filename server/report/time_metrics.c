@@ -5,7 +5,7 @@
 
 /* --- by kind of request ------------------------------------------------------------------------------------------- */
 
-/* Rows come with the first of a kind. */
+/* A kind of request has no histogram until its first request. */
 static void print_kinds(struct buffer *out, const char *name, const char *format, struct histogram (*kinds)[2])
 {
     for (unsigned kind = 0; kind < CORE_KINDS; kind++) {
@@ -33,7 +33,7 @@ static void print_requests(struct core_times *times, struct buffer *out)
     }
 }
 
-/* --- the others --------------------------------------------------------------------------------------------------- */
+/* --- other histograms --------------------------------------------------------------------------------------------- */
 
 static void print(struct buffer *out, const char *name, const struct histogram *histogram, const char *help)
 {

@@ -13,13 +13,13 @@
 #include <unistd.h>
 
 #define SLICE_BYTES ((size_t)1 << 20)
-#define BYTES_PER_MS 32000 /* the highest pace */
-#define REST_FACTOR 3      /* the disk is left alone for three quarters of the time, however slow it is */
+#define BYTES_PER_MS 32000 /* the speed limit */
+#define REST_FACTOR 3      /* sleep three times as long as a read took, so even a slow disk is mostly idle */
 #define REST_MOST_MS 10000
 #define RETRY_MS 100
-#define REPLACED_TRIES 600 /* a snapshot or a defragmentation replaces the file a moment before the core learns of it */
+#define REPLACED_TRIES 600 /* a snapshot or defragmentation replaces the file just before the core switches to it */
 
-/* False if the pass was canceled. */
+/* Sleeps. Returns false if the pass was canceled. */
 static bool rest(struct scrub_pass *pass, uint64_t ms)
 {
     struct list none;
@@ -208,7 +208,7 @@ static void estimate_total(struct scrub_pass *pass)
     }
 }
 
-/* No sync: a time that a crash loses only brings the next scrub forward. */
+/* Not synced: if a crash loses the timestamp, the next scrub merely runs earlier. */
 static void record_time(const char *path)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);

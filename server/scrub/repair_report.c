@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define MEASURE_MS 10000 /* an operator may remove damaged files without changing the record */
+#define MEASURE_MS 10000 /* an operator may delete files in damaged/ without changing the repair log */
 
 static uint64_t damaged_bytes(const char *parent)
 {
@@ -15,7 +15,7 @@ static uint64_t damaged_bytes(const char *parent)
     uint64_t bytes = 0;
     FTS *tree = fts_open(paths, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
     for (const FTSENT *entry; tree != NULL && (entry = fts_read(tree)) != NULL;) {
-        if (entry->fts_info == FTS_F && entry->fts_level > 1) { /* the record itself is at level 1 */
+        if (entry->fts_info == FTS_F && entry->fts_level > 1) { /* level 1 holds only the repair log */
             bytes += (uint64_t)entry->fts_statp->st_size;
         }
     }

@@ -1,5 +1,5 @@
-/* A summary of the record of repairs (core/member/repair_log.h) for the status and the metrics. It comes from the disk, so
- * it includes the repairs of earlier runs.
+/* A summary of the repair log (core/member/repair_log.h) for the status and the metrics. It comes from the disk, so it
+ * includes the repairs of earlier runs.
  *
  * Thread: event loop only. */
 #ifndef SERVER_SCRUB_REPAIR_REPORT_H
@@ -23,19 +23,19 @@ struct repair_report {
     struct loop *loop;
     struct repair_log log;
     char *log_path;
-    int64_t log_bytes; /* when it was last read; -1 = there was none */
+    int64_t log_bytes; /* size at the last read; -1 = no file */
     uint64_t read_ms;
     struct loop_work work;
-    struct repair_summary next; /* the worker's */
+    struct repair_summary next; /* owned by the pool thread */
     bool reading;
 };
 
-/* Reads the record before it returns. The report must live until the process exits. */
+/* Reads the repair log before it returns. The report must live until the process exits. */
 void repair_report_init(struct repair_report *report, struct loop *loop, const struct repair_log *log);
-/* Reads the record again in the background if it has changed. */
+/* Rereads the repair log in the background if it has changed. */
 void repair_report_refresh(struct repair_report *report);
 
-/* NULL if there has been no repair, or if the last one was declined by a member that this one has replaced. */
+/* Returns the last repair, or NULL if there is none or it was declined by the member that this one replaced. */
 Kedgepb__Repair *repair_report_last(const struct repair_report *report, uint64_t member_id, struct arena *arena);
 void repair_report_metrics(const struct repair_report *report, struct buffer *out);
 

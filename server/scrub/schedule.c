@@ -18,10 +18,10 @@ int64_t scrub_due_ms(const struct scrub_schedule *s, int64_t now_ms)
     }
     int64_t share_ms = s->interval_ms / s->count;
     int64_t phase_ms = (int64_t)(s->cluster_id % (uint64_t)s->interval_ms) + s->rank * share_ms;
-    /* A time in the future comes from a wrong clock, and must not put off scrubs until then. */
+    /* A last scrub in the future means that the clock was wrong. It must not postpone the next scrub. */
     int64_t earliest_ms = s->scrubbed_ms > now_ms + s->interval_ms ? 0 : s->scrubbed_ms + s->interval_ms / 2;
     int64_t wait_ms = ((phase_ms - earliest_ms) % s->interval_ms + s->interval_ms) % s->interval_ms;
-    /* After an outage or an upgrade all members are overdue at once. */
+    /* Stagger the members, which are all overdue at once after an outage or an upgrade. */
     int64_t settled_ms = s->started_ms + least(share_ms, AFTER_START_MS) * (s->rank + 1);
     return earliest_ms + wait_ms > settled_ms ? earliest_ms + wait_ms : settled_ms;
 }

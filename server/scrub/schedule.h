@@ -1,5 +1,5 @@
-/* When a member scrubs. Each member has one fixed point in each interval of the wall clock, and the points of a cluster's
- * members are evenly apart. So restarts do not shift the schedule, and members do not scrub at the same time. */
+/* The scrub schedule. Each member has a fixed offset within each wall-clock interval, and the offsets of a cluster's
+ * members are evenly spaced. Restarts thus do not shift the schedule, and members do not scrub at the same time. */
 #ifndef SERVER_SCRUB_SCHEDULE_H
 #define SERVER_SCRUB_SCHEDULE_H
 
@@ -9,7 +9,7 @@
 struct scrub_schedule {
     int64_t interval_ms;
     uint64_t cluster_id;  /* spreads out clusters that share disks */
-    int64_t rank, count;  /* the member's place among the cluster's members, from 0; and their number */
+    int64_t rank, count;  /* this member's index among the members, from 0; the member count */
     int64_t scrubbed_ms;  /* when a scrub last found nothing, or else when the data directory was created */
     int64_t attempted_ms; /* when the last scrub ended, if it failed or found corruption; otherwise 0 */
     int64_t started_ms;   /* when the process started */

@@ -278,7 +278,7 @@ void scrub_start(struct scrub *self, struct member *member, struct services *ser
                            .hook = {.run = poll_pass},
                            .scrubbed_path = arena_printf(&member->arena, "%s/last-scrub", member->member_dir)};
     self->last_clean_s = modified_s(self->scrubbed_path);
-    /* Ordinary restarts do not change member/ itself, so its time tells how long a member has gone without a scrub. */
+    /* Before the first scrub, use the modification time of member/, which ordinary restarts do not change. */
     int64_t since_s = self->last_clean_s != 0 ? self->last_clean_s : modified_s(member->member_dir);
     self->schedule = (struct scrub_schedule){.interval_ms = config->scrub_interval_ns / 1000000,
                                              .cluster_id = member->cluster_id,

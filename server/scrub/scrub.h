@@ -1,5 +1,5 @@
-/* Reads the database and the WAL from disk on a schedule or on request, to find corruption early, and starts the repair of
- * what it or a failed read finds. It also reports scrubs and repairs to the status and the metrics.
+/* Reads the database and the WAL from disk, on a schedule or on request, to find corruption early. Starts a repair when
+ * a scrub or a failed read finds corruption. Reports scrubs and repairs in the status and the metrics.
  *
  * Thread: event loop only. */
 #ifndef SERVER_SCRUB_SCRUB_H
@@ -29,23 +29,23 @@ struct scrub {
     /* The current or last pass. */
     struct scrub_pass pass;
     bool running;
-    int64_t started_ms; /* wall clock; 0 = there has been none */
+    int64_t started_ms; /* wall clock; 0 = no pass yet */
     uint64_t started_ns, ended_ns;
 
     /* Corruption of the WAL that is not repaired yet. */
     bool wal_corrupt;
     char wal_reason[512];
-    uint64_t wal_repairs; /* that had finished before the finding */
+    uint64_t wal_repairs; /* WAL repairs that had finished before it was found */
 
     /* Corruption of the database, which the core keeps track of. */
     enum restart_decision decision; /* the last one that was logged */
     bool marked;                    /* the next start repairs the database */
 };
 
-/* After the status page has started. `self` must live until the process exits. */
+/* Call after the status page has started. `self` must live until the process exits. */
 void scrub_start(struct scrub *self, struct member *member, struct services *services,
                  struct metrics_endpoint *metrics);
-/* When the member stops serving clients, before the core stops. */
+/* Call when the member stops serving clients, before the core stops. */
 void scrub_stop(struct scrub *self);
 
 #endif

@@ -15,7 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define MOST_YEARS 290 /* as far as etcd can count */
+#define MOST_YEARS 290 /* etcd's limit: a longer time overflows Go's time.Duration */
 #define TEXT_OF_(x) #x
 #define TEXT_OF(x) TEXT_OF_(x)
 
@@ -25,7 +25,7 @@ static void add_names(struct buffer *out, const struct url_list *urls, bool addr
 {
     for (size_t i = 0; i < urls->count; i++) {
         const struct url *url = &urls->items[i];
-        bool named = strcmp(url->host, "localhost") == 0; /* the only name that one can listen at */
+        bool named = strcmp(url->host, "localhost") == 0; /* the only host name allowed in a listen URL */
         if ((url->scheme == URL_HTTP || url->scheme == URL_HTTPS) && named != addresses) {
             const int len = (int)strcspn(url->host, "%"); /* a certificate cannot hold the zone of an IPv6 address */
             buffer_printf(out, "%s%s:%.*s", out->len == 0 ? "" : ",", named ? "DNS" : "IP", len, url->host);
@@ -54,14 +54,14 @@ static X509 *make(EVP_PKEY *key, const struct url_list *urls, const struct url_l
     return certificate;
 }
 
-/* --- its files ---------------------------------------------------------------------------------------------------- */
+/* --- the PEM files ------------------------------------------------------------------------------------------------ */
 
 static __attribute__((noreturn)) void give_up(const char *path)
 {
     log_fatal("failed to generate certificates", log_str("path", path), log_str("error", strerror(errno)));
 }
 
-/* A file that has its name is whole. */
+/* Creates the temporary file `part`. It gets its final name only when it is complete. */
 static FILE *create(const char *part, mode_t mode)
 {
     unlink(part);

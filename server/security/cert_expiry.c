@@ -15,7 +15,7 @@ static struct tls_certificate *certificates_of(const struct cert_use *use, struc
     return use->tls == NULL ? NULL : tls_certificates(use->tls, arena, count);
 }
 
-/* The certificate that expires first among `first` and those of this use. NULL if there is none. */
+/* Returns the certificate that expires first among `first` and those in use->tls, or NULL if there is none. */
 static const struct tls_certificate *earliest(const struct cert_use *use, const struct tls_certificate *first,
                                               struct arena *arena)
 {
@@ -87,7 +87,7 @@ static void due(struct loop_timer *timer)
     start_refresh(container_of(timer, struct cert_expiry, timer));
 }
 
-/* --- metrics and vitals ------------------------------------------------------------------------------------------- */
+/* --- metrics and health stats ------------------------------------------------------------------------------------- */
 
 static void print_days_left(struct buffer *out, const char *label, const struct tls_certificate *first)
 {

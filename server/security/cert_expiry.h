@@ -1,5 +1,5 @@
-/* Reports when the certificates that this member uses expire: in its vitals, on /metrics, and in the log once a day
- * during the last month. Another thread checks the files every minute, so that an idle server notices a renewal too.
+/* Reports when this member's certificates expire: in its health stats, on /metrics, and in the log once a day during
+ * the last month. Another thread checks the files every minute, so that an idle server notices a renewal too.
  *
  * Thread: the event loop. */
 #ifndef SERVER_SECURITY_CERT_EXPIRY_H
@@ -25,7 +25,7 @@ struct cert_expiry {
     struct cert_use uses[CERT_USES];
 };
 
-/* Lives as long as the loop. to_members is the context for connections to peers, or NULL. */
+/* expiry must live as long as the loop. to_members is the context for connections to peers, or NULL. */
 void cert_expiry_start(struct cert_expiry *expiry, struct loop *loop, const struct certificates *certificates,
                        struct tls *to_members, const struct config *config);
 /* Lists the loaded certificates, and starts a check of the files for the next caller. */

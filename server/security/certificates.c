@@ -38,7 +38,7 @@ static int version(const char *text)
     return *text == '\0' ? 0 : strcmp(text, "TLS1.2") == 0 ? 12 : 13;
 }
 
-/* What both directions of a side have in common. */
+/* The options that a side's (client or peer) incoming and outgoing connections share. */
 static struct tls_options options_of(const struct config *c, const struct config_tls *tls)
 {
     return (struct tls_options){
@@ -112,7 +112,7 @@ static struct tls *make_server(const struct config *c, const struct config_tls *
 {
     struct tls_options options = server_options(c, tls);
     options.match_address = match_address && options.verify && !tls->skip_san_verification;
-    options.http2 = !match_address; /* the ports for members and metrics speak HTTP/1.1 alone */
+    options.http2 = !match_address; /* the peer and metrics ports speak only HTTP/1.1 */
     return make(&options);
 }
 

@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECRET_BYTES_MAX ((size_t)1024 * 1024) /* longest file that is read */
+#define SECRET_BYTES_MAX ((size_t)1024 * 1024) /* the size limit of a key file */
 
 enum family { HS, RS, PS, ES, ED };
 
@@ -21,8 +21,8 @@ struct method {
     const char *name;
     enum family family;
     const char *key_type; /* as OpenSSL names it */
-    const char *digest;   /* NULL: the key's own */
-    int bits;             /* ES: of the curve */
+    const char *digest;   /* NULL = the algorithm implies it */
+    int bits;             /* curve size, for ES */
 };
 
 static const struct method methods[] = {
@@ -35,7 +35,7 @@ static const struct method methods[] = {
 
 struct token_key {
     const struct method *method;
-    EVP_PKEY *pair; /* of HS none */
+    EVP_PKEY *pair; /* NULL for HS */
     struct buffer secret;
     bool can_sign;
 };
@@ -72,7 +72,7 @@ static const char *read_key_file(const char *path, struct buffer *out, struct ar
                            : NULL;
 }
 
-/* A key with a passphrase is none: nobody is there to be asked. */
+/* Makes an encrypted key fail to load, because a server cannot prompt for a passphrase. */
 static int no_passphrase(char *out, int size, int writing, void *arg)
 {
     (void)out;
@@ -90,7 +90,7 @@ static EVP_PKEY *private_of(struct bytes text)
     return key;
 }
 
-/* A public key, or the one of a certificate. */
+/* Parses a PEM public key, or extracts it from a PEM certificate. */
 static EVP_PKEY *public_of(struct bytes text)
 {
     EVP_PKEY *key = NULL;
@@ -191,7 +191,7 @@ struct token_key *token_key_open(const char *method, const char *public_file, co
     return key;
 }
 
-/* --- ES: two numbers of fixed length, where OpenSSL has DER -------------------------------------------------------- */
+/* --- ECDSA: a JWT has two fixed-length integers, OpenSSL uses DER ------------------------------------------------- */
 
 static int number_bytes(const struct method *method)
 {
@@ -211,7 +211,7 @@ static void numbers_of(const struct method *method, struct bytes der, struct buf
     ECDSA_SIG_free(pair);
 }
 
-/* Heap, *len bytes; NULL: they are no two numbers. */
+/* Returns the signature as *len heap-allocated bytes of DER, or NULL if it is not a pair of integers. */
 static unsigned char *der_of(const struct method *method, struct bytes numbers, int *len)
 {
     int size = number_bytes(method);
@@ -234,7 +234,7 @@ static void hash(const struct token_key *key, struct bytes text, uint8_t out[EVP
     CHECK(HMAC(digest, key->secret.data, (int)key->secret.len, text.data, text.len, out, len) != NULL);
 }
 
-/* PSS: a salt as long as the digest is written, and any is read. */
+/* For PSS, signing uses a salt as long as the digest, and verification accepts any length. */
 static void set_padding(const struct token_key *key, EVP_PKEY_CTX *settings, int salt)
 {
     if (key->method->family == PS) {
@@ -245,7 +245,7 @@ static void set_padding(const struct token_key *key, EVP_PKEY_CTX *settings, int
 
 void token_key_sign(const struct token_key *key, struct bytes text, struct buffer *signature)
 {
-    uint8_t out[1024]; /* an RSA key of 8192 bits */
+    uint8_t out[1024]; /* enough for an 8192-bit RSA key */
     if (key->method->family == HS) {
         unsigned len = 0;
         hash(key, text, out, &len);

@@ -17,7 +17,7 @@
 #include <time.h>
 
 #define TTL_NS (INT64_C(300) * 1000000000)
-#define REMEMBERED 1024 /* tokens whose signature was right */
+#define REMEMBERED 1024 /* size of the cache of verified tokens */
 #define TOKEN_BYTES_MAX ((size_t)16 * 1024)
 #define PASSWORD_ID_BYTES 23 /* 128 bits in base64, and a NUL */
 
@@ -26,14 +26,14 @@ struct remembered {
     char *user;
     char password_id[PASSWORD_ID_BYTES]; /* "" = the token has none */
     uint64_t revision;
-    double from_s, until_s; /* until 0 = for ever */
+    double from_s, until_s; /* validity period; until_s 0 = never expires */
 };
 
 struct token_signer {
     struct auth_signer face;
-    struct token_key *key; /* NULL: nobody gets a token (--auth-token="") */
+    struct token_key *key; /* NULL = no tokens are issued (--auth-token="") */
     int64_t ttl_ns;
-    struct remembered remembered[REMEMBERED]; /* by the end of their signature */
+    struct remembered remembered[REMEMBERED]; /* indexed by the end of the signature */
 };
 
 static struct token_signer *of(const struct auth_signer *face)
@@ -41,7 +41,7 @@ static struct token_signer *of(const struct auth_signer *face)
     return container_of((struct auth_signer *)(uintptr_t)face, struct token_signer, face);
 }
 
-/* --- base64 as tokens have it: without padding, and with other signs for the last two ------------------------------ */
+/* --- base64url without padding, as JWTs use it -------------------------------------------------------------------- */
 
 static void put_base64(struct buffer *out, struct bytes content)
 {
@@ -66,7 +66,7 @@ static bool from_base64(struct bytes text, struct arena *arena, struct bytes *ou
     return good;
 }
 
-/* --- what a token says -------------------------------------------------------------------------------------------- */
+/* --- claims ------------------------------------------------------------------------------------------------------- */
 
 /* The claim "password_id" lets a member that has restarted tell whether a token's password is still the user's. etcd
  * ignores it. It does not help to guess the password, because it hides the 128-bit salt of the bcrypt hash. */
@@ -80,7 +80,7 @@ static void password_id(struct bytes password_hash, char out[PASSWORD_ID_BYTES])
     buffer_free(&text);
 }
 
-/* False: it is there, and no number. */
+/* Parses a numeric claim; an absent one is 0. Returns false if it is present but not a number. */
 static bool number_of(struct bytes value, struct arena *arena, double *out)
 {
     *out = 0;
@@ -109,7 +109,7 @@ static bool read_claims(struct bytes claims, struct arena *arena, struct remembe
     return true;
 }
 
-/* Is it signed by our key, by the method that we use? Then *out has what it says, in the arena. */
+/* Verifies that the token is signed with our key and method, and parses its claims into *out (in the arena). */
 static bool read_token(const struct token_signer *signer, struct bytes token, struct arena *arena,
                        struct remembered *out)
 {
@@ -131,7 +131,7 @@ static bool read_token(const struct token_signer *signer, struct bytes token, st
            read_claims(claims, arena, out);
 }
 
-/* --- reading ------------------------------------------------------------------------------------------------------ */
+/* --- verifying ---------------------------------------------------------------------------------------------------- */
 
 static struct remembered *place_of(struct token_signer *signer, struct bytes token)
 {
@@ -147,7 +147,7 @@ static void forget(struct remembered *r)
     *r = (struct remembered){0};
 }
 
-/* A client sends the same token with each request: its signature is looked at once. */
+/* A client sends the same token with each request, so the cache avoids verifying its signature again. */
 static struct remembered *look_up(struct token_signer *signer, struct bytes token)
 {
     struct remembered *place = place_of(signer, token), found = {0};
@@ -220,11 +220,11 @@ static int sign_face(const struct auth_signer *face, const struct auth_who *who,
     return 0;
 }
 
-/* --- the option --------------------------------------------------------------------------------------------------- */
+/* --- parsing --auth-token ----------------------------------------------------------------------------------------- */
 
 enum { SIGN_METHOD, PUBLIC_KEY, PRIVATE_KEY, TTL, OPTIONS };
 
-/* "jwt,name=value,…": each once. */
+/* Parses the name=value options that follow the token type. A duplicate is an error. */
 static const char *read_options(char *text, struct arena *arena, const char *values[OPTIONS])
 {
     static const char *const names[OPTIONS] = {"sign-method", "pub-key", "priv-key", "ttl"};

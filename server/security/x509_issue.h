@@ -8,7 +8,7 @@
 struct x509_profile {
     const char *key_usage, *extended_key_usage, *basic_constraints, *alt_names;
     int days;        /* from now until it expires */
-    int backdated_s; /* it is valid from this long before now */
+    int backdated_s; /* validity starts this long before now */
     const EVP_MD *digest;
 };
 

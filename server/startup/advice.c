@@ -37,7 +37,7 @@ static const char *restored_dir(struct arena *arena, const struct config *c)
     return arena_printf(arena, "%s.restored", c->data_dir);
 }
 
-/* All that `snapshot restore` asks for, so that the member is the same to others. */
+/* Passes all identity flags to `snapshot restore`, so that the restored member keeps its name and URLs. */
 const char *advice_restore_command(struct arena *arena, const struct config *c, const char *file)
 {
     const char *data_dir = restored_dir(arena, c);
@@ -59,7 +59,7 @@ const char *advice_restore_command(struct arena *arena, const struct config *c, 
         token ? " --initial-cluster-token=" : "", token ? advice_shell_quote(arena, c->initial_cluster_token) : "");
 }
 
-/* A configuration file hides the flags, and a service may be confined to its data directory. */
+/* A configuration file overrides --data-dir, and a service may be confined to its data directory, so move the data. */
 static const char *use_restored(struct arena *arena, const struct config *c)
 {
     const char *restored = advice_shell_quote(arena, restored_dir(arena, c));

@@ -12,11 +12,11 @@ const char *advice_shell_quote(struct arena *arena, const char *text);
  * removed. The text starts with a verb. */
 const char *advice_rejoin(struct arena *arena, const struct config *c, uint64_t id);
 
-/* The command that restores this file or backup directory into a new data directory. NULL stands for any backup.
- * c->data_dir itself stands for the member's database together with its WAL, which keeps the latest writes. */
+/* Returns the command that restores `file`, a snapshot or backup directory, into a new data directory. NULL gives a
+ * placeholder. Pass c->data_dir itself to restore the member's database and WAL, which keeps the latest writes. */
 const char *advice_restore_command(struct arena *arena, const struct config *c, const char *file);
 
-/* How to start a new cluster from `file`, which is as for advice_restore_command. The text starts with a verb. */
+/* How to start a new cluster from `file` (see advice_restore_command). The text starts with a verb. */
 const char *advice_restore(struct arena *arena, const struct config *c, const char *file);
 
 #endif

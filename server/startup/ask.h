@@ -5,13 +5,13 @@
 #include "base/net/http/http1_parse.h"
 #include "server/config/config.h"
 
-/* Zeroed, then at least url and path set. */
+/* One request and its result. The caller zeroes it and sets at least url and path. */
 struct question {
     const char *url, *path;
-    const char *headers; /* more lines, each with its "\r\n"; NULL = none */
-    const char *body;    /* of a POST; NULL = the method is GET */
-    /* Receives the body of a response with status 200 as it arrives, instead of `answer`. Returns NULL, or a failure that
-     * ends the request. The timeout then limits each silence, not the whole request. */
+    const char *headers; /* extra header lines, each ending in "\r\n"; NULL = none */
+    const char *body;    /* sent with POST; NULL = use GET */
+    /* If set, receives the body of a 200 response as it arrives, and `answer` stays empty. Returns NULL, or an error
+     * that aborts the request. The timeout then applies to each idle period, not to the whole request. */
     const char *(*receive)(void *arg, struct bytes data);
     void *arg;
 
@@ -24,14 +24,14 @@ struct question {
     size_t answer_header_count;
 };
 
-/* Sends all requests at once, so that dead members cost one timeout together. Returns when all are over, or at the first
- * result that is `enough` (may be NULL). */
+/* Sends all requests in parallel, so that the timeouts of dead members overlap. Returns when all have finished, or as
+ * soon as `enough` (which may be NULL) returns true for a result. */
 void ask_peers(const struct config *c, struct arena *arena, struct question *questions, size_t count,
                uint64_t timeout_ms, bool (*enough)(const struct question *question));
 
 /* The value of a response header; empty if there is none. */
 struct bytes question_header(const struct question *question, const char *name);
-/* The same as a hexadecimal number; 0 if it is absent or malformed. */
+/* A response header parsed as a hexadecimal number; 0 if it is absent or malformed. */
 uint64_t question_number(const struct question *question, const char *name);
 
 #endif

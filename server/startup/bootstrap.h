@@ -5,13 +5,13 @@
 
 #include "server/config/config.h"
 
-/* Contacts no member and no discovery service. It may query DNS. */
+/* Validates the flags without contacting a member or a discovery service. It may query DNS. */
 const char *bootstrap_check(struct config *c);
 
-/* The same, and then asks the discovery service, if there is one, for the other initial members. Blocks. */
+/* Like bootstrap_check, and then gets the other initial members from the discovery service, if any. Blocks. */
 const char *bootstrap_prepare(struct config *c);
 
-/* The texts of URLs, as an array that ends with NULL. */
+/* Returns the URLs as a NULL-terminated array of strings. */
 const char **bootstrap_url_texts(struct arena *arena, const struct url_list *urls);
 
 #endif

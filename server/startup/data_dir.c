@@ -16,7 +16,7 @@
 
 /* --- permissions -------------------------------------------------------------------------------------------------- */
 
-/* What gives this process the right to use the folder `top`. */
+/* Returns advice on how to give this process access to the directory `top`. */
 static const char *remedy(struct arena *arena, const struct permission *lacking, const char *top)
 {
     const char *folder = advice_shell_quote(arena, top), *refusing = advice_shell_quote(arena, lacking->path);
@@ -35,7 +35,7 @@ static const char *remedy(struct arena *arena, const struct permission *lacking,
                  : arena_printf(arena, "as root, run `chown -R %u:%u %s`", user, group, folder);
 }
 
-/* flag: the one that names the folder `top`, which the path is in. */
+/* `path` is inside the directory `top`, and `flag` is the flag that sets `top`. */
 static void check_path(struct member *member, const char *path, int mode, const char *top, const char *flag)
 {
     struct permission lacking;
@@ -47,7 +47,7 @@ static void check_path(struct member *member, const char *path, int mode, const 
     }
 }
 
-/* What a member opens for writing: the store, its lock, checkpoints, segments. */
+/* Checks the files that a member opens for writing: the database, its lock file, checkpoints and WAL segments. */
 static void check_files(struct member *member, const char *dir, const char *top, const char *flag)
 {
     check_path(member, dir, R_OK | W_OK | X_OK, top, flag);
@@ -74,7 +74,7 @@ static void check_permissions(struct member *member)
                 own_wal ? "wal-dir" : "data-dir");
 }
 
-/* --- making ------------------------------------------------------------------------------------------------------- */
+/* --- creating ----------------------------------------------------------------------------------------------------- */
 
 static void make_above(const char *path)
 {
@@ -111,7 +111,7 @@ static void make_dir(const char *path)
     check_existing_dir(path);
 }
 
-/* "DATA/member" or "DATA/member/snap" in the place of DATA: an empty member would begin in there. */
+/* Rejects --data-dir=DATA/member or DATA/member/snap, given instead of DATA. An empty member would start there. */
 static void check_level(const struct member *member)
 {
     static const char *const stores[][2] = {{"snap/db", ".."}, {"../snap/db", "../.."}};
@@ -129,7 +129,7 @@ static void check_level(const struct member *member)
     }
 }
 
-/* Damaged segments are renamed, so they must stay on their file system. member/wal may be a link or a mount point. */
+/* Corrupt segments are set aside by renaming, so within their file system. member/wal may be a link or a mount. */
 static bool wal_is_apart(const struct member *member)
 {
     struct stat data, wal;
@@ -198,7 +198,7 @@ void data_dir_remove_leftovers(const struct member *member)
         bool in_use =
             member->config->etcd_readable && bytes_has_prefix(bytes_str(entry->d_name), bytes_str(READABLE_BACKEND));
         if (leftover && !in_use &&
-            strcmp(entry->d_name, INDEX_CACHE_FILE_NAME) != 0) { /* index_cache_file_trim judges it */
+            strcmp(entry->d_name, INDEX_CACHE_FILE_NAME) != 0) { /* the index cache is left to index_cache_file_trim */
             unlinkat(dirfd(stream), entry->d_name, 0);
         }
     }

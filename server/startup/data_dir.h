@@ -9,7 +9,7 @@ void data_dir_set_paths(struct member *member);
 /* The data directory's own WAL directory, if it has a WAL although --wal-dir is set; otherwise NULL. */
 const char *data_dir_unused_wal(struct member *member);
 
-/* After data_dir_set_paths: the checks of data_dir_prepare, without creating anything. */
+/* Runs the checks of data_dir_prepare without creating anything. Call data_dir_set_paths first. */
 void data_dir_inspect(struct member *member);
 /* Sets the member's paths and creates its directories. The WAL directory is created later, with the WAL. */
 void data_dir_prepare(struct member *member);

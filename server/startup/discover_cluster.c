@@ -12,20 +12,20 @@
 #include <unistd.h>
 
 #define MS INT64_C(1000000)
-#define MOST_DOUBLINGS 8 /* of the pause after a failure: 2 s, 4 s, ... 256 s */
+#define MOST_DOUBLINGS 8 /* of the retry delay: 2 s, 4 s, ... 256 s */
 
 struct registry {
     struct config *c;
     struct client *client;
     struct login login;
     const char **endpoints; /* NULL-terminated */
-    struct arena arena;     /* of one look at it */
+    struct arena arena;     /* reset each time the registry is read */
     const char *prefix, *size_key, *own_key;
     uint64_t timeout_ms;
-    unsigned failures; /* one after the other */
-    size_t size;       /* members that are to come */
+    unsigned failures; /* consecutive failures */
+    size_t size;       /* expected cluster size */
     int64_t revision;
-    Mvccpb__KeyValue **members; /* in the order in which they came */
+    Mvccpb__KeyValue **members; /* in registration order */
     size_t count, told;
 };
 
@@ -108,7 +108,7 @@ static void tell_members(struct registry *r)
     }
 }
 
-/* What is no "NAME=URL" was written by nobody of ours. */
+/* Reads the registered members. Values that are not "NAME=URL" are ignored. */
 static void read_members(struct registry *r)
 {
     Etcdserverpb__RangeResponse *found = range(r, arena_printf(&r->arena, "%s/members", r->prefix), true);
@@ -123,7 +123,7 @@ static void read_members(struct registry *r)
     tell_members(r);
 }
 
-/* Has this member a place among those that begin the cluster, or can it still get one? */
+/* Reads the registry. Returns an error if the cluster is full without this member. */
 static const char *look(struct registry *r)
 {
     arena_reset(&r->arena);
@@ -156,7 +156,7 @@ static void enter(struct registry *r)
     log_info("register member itself successfully", log_str("memberKey", r->own_key), log_str("memberInfo", info));
 }
 
-/* Until something below the members' keys has changed since they were read, or nobody can tell any more. */
+/* Waits until a member key changes after the last read, or until the watch fails. */
 static void await_change(struct registry *r)
 {
     const char *key = arena_printf(&r->arena, "%s/members", r->prefix);
@@ -196,7 +196,7 @@ static const char *gather(struct registry *r)
         log_info("waiting for peers from discovery service", log_uint("clusterSize", r->size),
                  log_uint("found-peers", r->count));
     }
-    notify_busy(false); /* whoever started this member may lose patience with the others */
+    notify_busy(false); /* let systemd time out while waiting for the other members */
     while (error == NULL && r->count < r->size) {
         await_change(r);
         error = look(r);
@@ -225,8 +225,8 @@ static const char *settle(struct registry *r)
     return error;
 }
 
-/* Who may not ask is told so at once. Later questions are repeated until they succeed, with a new token where the old one's time
- * is over. */
+/* Tries the credentials once, so that wrong ones fail immediately. Later requests are retried until they succeed, with
+ * a new token if the old one has expired. */
 static const char *log_in(struct registry *r)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
@@ -243,7 +243,7 @@ static const char *log_in(struct registry *r)
                : arena_printf(&r->c->arena, "--discovery-user: %s", status.text);
 }
 
-/* The flags mean what those of kedgectl do. */
+/* The flags have the same meaning as kedgectl's TLS flags. */
 static struct tls_options tls_options_of(const struct config_discovery *d)
 {
     return (struct tls_options){.cert_file = d->cert,
@@ -269,7 +269,7 @@ const char *discover_check_files(struct config *c)
     return text;
 }
 
-/* NULL, or what is wrong with a file. */
+/* Creates the client and logs in. Returns NULL or the error. */
 static const char *connect_to(struct registry *r)
 {
     const struct config_discovery *d = &r->c->discovery;

@@ -9,9 +9,9 @@ struct finding {
     struct config *c;
     const char **own; /* addresses of the advertised peer URLs, as "10.0.0.1:2380" */
     struct buffer cluster;
-    const char **nodes; /* its parts, for the log */
+    const char **nodes; /* the NAME=URL entries of `cluster`, for logging */
     size_t count, strangers;
-    const char *wrong; /* the last thing; NULL = none */
+    const char *wrong; /* the last error; NULL = none */
 };
 
 static const char *address_of(struct arena *arena, const char *host, unsigned port, const char **wrong)
@@ -27,7 +27,7 @@ static const char *address_of(struct arena *arena, const char *host, unsigned po
     return arena_printf(arena, "%s", text);
 }
 
-/* Which of the advertised URLs this is; -1 = none: it is another member. */
+/* Returns the index of the advertised peer URL with this address, or -1 if the address is another member's. */
 static int find_own(const struct finding *f, const char *address)
 {
     for (size_t i = 0; i < f->c->initial_advertise_peer_urls.count; i++) {
@@ -43,7 +43,7 @@ static void add(struct finding *f, const char *scheme, const char *service, cons
     struct arena *arena = &f->c->arena;
     const char *address = address_of(arena, record->host, record->port, &f->wrong);
     if (address == NULL) {
-        return; /* of a member whose name is not known yet; the others can begin */
+        return; /* skip a member whose name does not resolve yet, so that the others can start */
     }
     const char *url = arena_printf(arena, "%s://%s", scheme, srv_address(arena, record->host, record->port));
     int own = find_own(f, address);
@@ -59,7 +59,7 @@ static void add(struct finding *f, const char *scheme, const char *service, cons
     f->count++;
 }
 
-/* The members whose peer URLs have this scheme. NULL, or why there are none. */
+/* Adds the members in the SRV records for this scheme. Returns NULL, or the error if none could be added. */
 static const char *look_up(struct finding *f, const char *scheme, const char *service)
 {
     struct arena *arena = &f->c->arena;

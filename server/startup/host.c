@@ -1,4 +1,4 @@
-/* The server as the host of the start procedure: its database files, its peers and its log. */
+/* Implements struct start_host for the server: the database files, requests to peers, and logging. */
 #include "server/startup/host.h"
 
 #include "base/check.h"
@@ -107,7 +107,7 @@ static void close_backend(struct start *start)
     member_close_backend(member_of(start));
 }
 
-/* Only a verification of everything, read from the disk, can refute what the last run found. */
+/* Forces a full verification from disk. Nothing less can disprove the corruption that the last run found. */
 static void distrust_caches(const struct member *member)
 {
     index_cache_file_remove(member->snap_dir);
@@ -123,7 +123,7 @@ static int open_backend(struct start *start, bool create, struct kv **kv, char *
     struct member *member = member_of(start);
     const bool marked = (start->facts.files.marks & REPAIR_MARK_DATABASE) != 0;
     take_ids(start);
-    /* A fault while the database is opened makes the member restart and mark it. Once is enough. */
+    /* A fault while opening the database marks it as corrupt and restarts the member, but only once. */
     repair_restart_allow(marked ? NULL : member);
     etcd_readable_adopt(member);
     if (member_needs_conversion(member)) {
@@ -171,7 +171,7 @@ static bool has_spare(struct start *start)
     return member_has_spare(member_of(start));
 }
 
-/* `db` goes first. Without the live database beside it, the next start would convert it. */
+/* `db` is moved first: if it remained without the live database, the next start would convert it. */
 static int set_backend_aside(struct start *start, const char *dir, bool keep_spare, char **reason)
 {
     struct member *member = member_of(start);
@@ -233,7 +233,7 @@ static int download(struct start *start, const struct survey_peer *peer, uint64_
     struct member *member = member_of(start);
     struct generation *downloaded = &of_start(start)->downloaded;
     take_ids(start);
-    repair_restart_allow(NULL); /* a fault in the new database must not start the download over and over */
+    repair_restart_allow(NULL); /* a fault in the new database must not cause an endless download loop */
     data_dir_remove_leftovers(member);
     int error = peer_client_download(member->config, start, peer, min_index, at, reason);
     if (error != 0) {
@@ -253,7 +253,7 @@ static int replace(struct start *start, const struct survey_peer *peer, uint64_t
     return peer_client_replace(member_of(start)->config, start, peer, old_id, reason);
 }
 
-/* --- the log ------------------------------------------------------------------------------------------------------ */
+/* --- logging ------------------------------------------------------------------------------------------------------ */
 
 static int64_t wall_ms(struct start *start)
 {
@@ -322,9 +322,9 @@ static const struct start_host host = {.open_backend = open_backend,
                                        .report = report,
                                        .acted = acted};
 
-/* --- running it --------------------------------------------------------------------------------------------------- */
+/* --- running the start procedure ---------------------------------------------------------------------------------- */
 
-/* A repair closes and moves the files whose locks otherwise keep a second process out. */
+/* Locks the member directory, because a repair closes and moves the files whose locks exclude other processes. */
 static int lock_directory(struct member *member, struct start *start)
 {
     int fd = open(member->member_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -470,7 +470,7 @@ bool host_open_data(struct member *member)
 
 /* --- a removed member --------------------------------------------------------------------------------------------- */
 
-/* Without the mark, the next start merely learns the same again. */
+/* Errors are ignored: without the mark, the next start finds out again. */
 void host_note_outcast(struct member *member, enum repair_mark mark)
 {
     if (member->config->self_heal != SELF_HEAL_OFF) {

@@ -5,15 +5,15 @@
 #include "core/start/start.h"
 #include "server/member.h"
 
-/* After data_dir_set_paths. */
+/* Call after data_dir_set_paths. */
 struct start_settings host_settings(struct member *member);
 
-/* Call after data_dir_prepare. Leaves the member with its IDs, its WAL and its database, and returns whether it has
- * run before. Waits for peers as long as that takes. Exits with advice if the member must not start. */
+/* Call after data_dir_prepare. Sets the member's IDs, opens its WAL and database, and returns whether it has run
+ * before. Waits for peers without a time limit. Exits with advice if the member must not start. */
 bool host_open_data(struct member *member);
 
-/* Call when the cluster has removed the running member, or when it has met another history. The next start then asks
- * the peers whether a replacement waits for it. `mark` is REPAIR_MARK_REMOVED or REPAIR_MARK_CONFLICT. */
+/* Call when the running member is removed, or finds that its peers have a different history. The next start then asks
+ * the peers whether they have added a replacement. `mark` is REPAIR_MARK_REMOVED or REPAIR_MARK_CONFLICT. */
 void host_note_outcast(struct member *member, enum repair_mark mark);
 /* Call after a removed member has stopped serving. True if a restart would bring it back under a new ID. */
 bool host_can_rejoin(struct member *member);

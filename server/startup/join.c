@@ -13,7 +13,7 @@
 #define MEMBERS_TIMEOUT_MS 10000
 #define RESOLVE_TIMEOUT_S 30
 
-/* --- one question to several members ------------------------------------------------------------------------------ */
+/* --- one request to several members ------------------------------------------------------------------------------- */
 
 static struct question *ask(struct config *c, const char *const *urls, size_t count, const char *path,
                             uint64_t timeout_ms, bool (*enough)(const struct question *question))
@@ -51,7 +51,7 @@ static const char *check_too_old(struct config *c, const struct question *questi
     return NULL;
 }
 
-/* --- what was found ----------------------------------------------------------------------------------------------- */
+/* --- comparing the cluster with the flags ------------------------------------------------------------------------- */
 
 /* A member that never started has no name yet. */
 const char *join_initial_cluster(struct config *c, const struct survey *cluster)
@@ -98,7 +98,7 @@ static const char *cluster_text(struct config *c, const struct survey *cluster)
     return text;
 }
 
-/* Which of the configured members has the URLs of the cluster's member? NULL: none, *why = the last comparison. */
+/* Returns the configured member with the same peer URLs as `member`, or NULL with the last mismatch in *why. */
 static const struct config_member *match(struct config *c, const struct kv_member *member, const char **why)
 {
     struct url_list urls;
@@ -138,7 +138,7 @@ static const char *assign_id(struct config *c, const struct survey *cluster, uin
     return *id == 0 ? "no member of the cluster has this member's peer URLs" : NULL;
 }
 
-/* The only one that was added and has not started: the member that is meant, if this one has other URLs than it. */
+/* Returns the member that was added but has not started, if there is exactly one. It is probably this member. */
 static const struct kv_member *awaited(const struct survey *cluster)
 {
     const struct kv_member *found = NULL;
@@ -153,7 +153,7 @@ static const struct kv_member *awaited(const struct survey *cluster)
     return found;
 }
 
-/* What would have fitted. */
+/* Returns advice on the flags with which this member could join. */
 static const char *right_flags(struct config *c, const struct survey *cluster)
 {
     const struct kv_member *other = awaited(cluster);
@@ -173,7 +173,7 @@ static const char *right_flags(struct config *c, const struct survey *cluster)
                         advice_rejoin(&c->arena, c, 0));
 }
 
-/* One above this version may be joined while the cluster is on its way down. */
+/* A cluster that is one minor version newer than this binary may be joined while a downgrade is enabled. */
 static bool downgrading(struct config *c, const char *url)
 {
     const struct question *question = ask(c, &url, 1, "/downgrade/enabled", MEMBERS_TIMEOUT_MS, NULL);
@@ -182,7 +182,7 @@ static bool downgrading(struct config *c, const char *url)
 
 enum version { VERSION_UNKNOWN, VERSION_GOOD, VERSION_BAD };
 
-/* By the first of a member's URLs that has answered. */
+/* Checks the cluster version that a member reports, using the first of its URLs that responded. */
 static enum version judge(struct config *c, const struct kv_member *member, const struct question *questions)
 {
     unsigned major, minor;
@@ -220,7 +220,7 @@ static const char **other_urls(struct config *c, const struct survey *cluster, u
     return urls;
 }
 
-/* At least one member must be of a version that this one can speak with, and none of another. */
+/* At least one member must report a compatible version, and none an incompatible one. */
 static const char *check_versions(struct config *c, const struct survey *cluster, uint64_t id)
 {
     static const char incompatible[] = "incompatible with current running cluster: no reachable member has a "

@@ -1,5 +1,5 @@
-/* Whether this member's flags and version fit the cluster that a survey has found (peer.md "Bootstrap with peers").
- * Texts are in the config's arena, and keep etcd's words. */
+/* Checks that this member's flags and version match the cluster that the peer survey found (peer.md "Bootstrap with
+ * peers"). Errors are in the config's arena, and keep etcd's wording. */
 #ifndef SERVER_STARTUP_JOIN_H
 #define SERVER_STARTUP_JOIN_H
 

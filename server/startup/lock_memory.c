@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <sys/mman.h>
 
-/* What was read stays; what was not does not come in for it. The store's map alone is larger than any limit, so without
- * the right to lock memory this ends the member, as in etcd. */
+/* MCL_ONFAULT locks pages once they are touched, without reading the rest. The database's map exceeds any memlock
+ * limit, so without the privilege to lock memory the member exits, as etcd does. */
 void lock_memory(const struct config *config)
 {
     if (config->memory_mlock && mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0) {

@@ -136,7 +136,7 @@ static const char *where_wal_may_be(struct member *member)
                                             : "if the WAL has a dedicated directory, set --wal-dir to it";
 }
 
-/* A wrong flag, a wrong file or a volume that is not mounted looks like a loss. NULL if nothing else can be the cause. */
+/* Advice to rule out a mistake first: a wrong flag, file or mount looks like data loss. NULL if none applies. */
 static const char *first_check(struct member *member, const struct start_files *files)
 {
     static const char *const by_mixup[] = {
@@ -235,7 +235,7 @@ static const char *step_text(struct member *member, const struct start *start, e
     struct arena *arena = &member->arena;
     switch (step) {
     case ADVICE_CORRECT:
-        return NULL; /* first_check */
+        return NULL; /* first_check gives this advice */
     case ADVICE_LIFT_LIMIT:
         return arena_printf(arena,
                             "check the disk and replace it if necessary; to allow more repairs on this disk, move %s "
@@ -292,7 +292,7 @@ const char *verdict_for_corruption(struct member *member)
     size_t members;
     kv_members(member->kv, &members);
     start.facts = (struct start_facts){.settings = &start.settings,
-                                       .surveys = 1, /* a running member does not stop to ask */
+                                       .surveys = 1, /* a running member does not wait for a survey of its peers */
                                        .files = {.damage = START_BACKEND_CORRUPT,
                                                  .self = member->contents.metadata,
                                                  .has_wal = true,
@@ -337,7 +337,7 @@ static __attribute__((noreturn)) void refuse_for_failure(struct member *member, 
               log_str("advice", "check the disk and its free space; the next start continues the repair"));
 }
 
-/* Why a first start fails, in one field and beginning with etcd's words. NULL if the member has lost data instead. */
+/* The error of a failed first start, beginning with etcd's message. NULL if the member has lost data instead. */
 static const char *discovery_error(struct member *member, const struct start *start)
 {
     struct config *config = member->config;

@@ -1,18 +1,18 @@
-/* Puts the decisions of the start procedure (core/start/decide.h) into words for the operator. */
+/* Turns the decisions of the start procedure (core/start/decide.h) into messages for the operator. */
 #ifndef SERVER_STARTUP_VERDICT_H
 #define SERVER_STARTUP_VERDICT_H
 
 #include "core/start/start.h"
 #include "server/member.h"
 
-/* What is wrong, as the message of a log line, and the file that it is about. */
+/* The log message that describes the problem, and the path of the file concerned. */
 const char *verdict_problem(const struct start *start);
 const char *verdict_path(const struct member *member, const struct start *start);
 
 /* The steps of start->decision.advice, with their commands. */
 const char *verdict_advice(struct member *member, const struct start *start);
 
-/* Exits. result is START_REFUSED or START_FAILED. */
+/* Logs the problem and the advice, and exits. result is START_REFUSED or START_FAILED. */
 __attribute__((noreturn)) void verdict_refuse(struct member *member, const struct start *start,
                                               enum start_result result);
 

@@ -40,7 +40,7 @@ void defragment_copy(struct defragment *d, const atomic_bool *give_up)
     free(reason);
 }
 
-/* The copy becomes the store. */
+/* Renames the copy over the database. */
 static int take_over(struct defragment *d)
 {
     FAILPOINT(defragBeforeRename);

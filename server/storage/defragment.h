@@ -17,7 +17,7 @@
 
 struct defragment {
     const struct generation_config *config;
-    struct backend *from, *copy; /* from: NULL = none is under way */
+    struct backend *from, *copy; /* from is NULL unless a defragmentation is running */
     struct backend_follow follow;
     size_t piece_bytes;
     struct backend_stats before;
@@ -26,10 +26,10 @@ struct defragment {
 };
 
 void defragment_begin(struct defragment *d, const struct generation_config *config, struct backend *backend);
-/* A batch was committed to the store. */
+/* Call after each batch is committed to the backend. */
 void defragment_committed(struct defragment *d, const struct backend_batch *batch);
 
-/* The builder's part. Stops early when *give_up becomes true. */
+/* Step 2, on the builder thread. Stops early when *give_up becomes true. */
 void defragment_copy(struct defragment *d, const atomic_bool *give_up);
 
 /* Runs one batch of step 3. Returns false if there is more to do, and true with the result in *out when finished. An

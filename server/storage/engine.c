@@ -16,9 +16,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* How often what a full disk held back is tried again. */
+/* The retry interval for writes that failed because the disk is full. */
 #define FULL_DISK_RETRY_MS 100
-/* When the log has been idle this long, a sync marker is written on its own, and a failed preallocation is retried. */
+/* When the WAL has been idle this long, a sync marker is written on its own, and a failed preallocation is retried. */
 #define LOG_IDLE_MS 1000
 
 static void finish(struct engine *engine, struct core_job *job)
@@ -26,7 +26,7 @@ static void finish(struct engine *engine, struct core_job *job)
     mailbox_post(&engine->finished, &job->node);
 }
 
-/* --- the log's thread --------------------------------------------------------------------------------------------- */
+/* --- the WAL thread ----------------------------------------------------------------------------------------------- */
 
 static struct engine *of_log(struct log_jobs *log)
 {
@@ -89,7 +89,7 @@ static int run_log(struct engine *engine, struct list *jobs)
     return log_jobs_run(&engine->log_jobs, jobs);
 }
 
-/* All that waits; until there is room for it, or the member stops. */
+/* Runs all queued jobs. If the disk is full, retries until there is space or the member stops. */
 static void carry_out(struct engine *engine, struct list *jobs)
 {
     if (run_log(engine, jobs) == 0) {
@@ -106,7 +106,7 @@ static void carry_out(struct engine *engine, struct list *jobs)
     }
 }
 
-/* Failing harms nothing: the open segment grows on (raft/wal/wal.h). */
+/* Preallocates the next segment; true on failure. That is harmless: the open segment keeps growing (raft/wal/wal.h). */
 static bool prepare(struct wal *wal, bool failing)
 {
     int error = wal_prepare(wal);
@@ -116,7 +116,7 @@ static bool prepare(struct wal *wal, bool failing)
     return error != 0;
 }
 
-/* False when the thread is to end. `jobs` stays empty after a timeout. */
+/* Returns false when the thread must exit. `jobs` stays empty after a timeout. */
 static bool wait_for_log_jobs(struct engine *engine, struct list *jobs, bool prepare_failing)
 {
     bool idle_work =
@@ -140,7 +140,7 @@ static void *log_thread(void *arg)
     struct list jobs;
     list_init(&jobs);
     engine->log.id = gettid();
-    /* A member that begins on a full disk stands aside, and may have nothing to save: it looks for room by itself. */
+    /* A member that starts on a full disk is degraded and may get no jobs, so it polls for free space. */
     bool failing = wal_space(wal).ordinary_bytes != UINT64_MAX;
     while (wait_for_log_jobs(engine, &jobs, failing)) {
         if (list_empty(&jobs) && log_jobs_idle(&engine->log_jobs) != 0) {
@@ -154,9 +154,9 @@ static void *log_thread(void *arg)
     return NULL;
 }
 
-/* --- the store's thread ------------------------------------------------------------------------------------------- */
+/* --- the store thread --------------------------------------------------------------------------------------------- */
 
-/* The store that an image was made into gets the name of the one in use. */
+/* Renames the backend that was built from a snapshot over the current one. */
 static int name_backend(struct engine *engine, const struct core_install *install)
 {
     struct generation placed = {.backend = kv_backend(install->kv), .kv = install->kv};
@@ -167,7 +167,7 @@ static int name_backend(struct engine *engine, const struct core_install *instal
     return error;
 }
 
-/* One step of it, behind the jobs that wait. False: it is on its way to the next one. */
+/* Runs one step of a defragmentation. Returns false if it has queued the job again for the next step. */
 static bool defragment(struct engine *engine, struct core_job *job)
 {
     struct defragment *d = &engine->defragment;
@@ -198,7 +198,7 @@ static int carry_out_backend_job(struct engine *engine, struct core_job *job)
     return error;
 }
 
-/* A member that stops does not wait for the check of its store, nor write to it before: the log has it all. */
+/* At shutdown, fails the writes to a backend that is not verified yet. The WAL still has their entries. */
 static bool left_to_the_log(struct core_job *job)
 {
     if (job->kind == CORE_DEFRAGMENT) {
@@ -243,7 +243,7 @@ static void *store_thread(void *arg)
     return NULL;
 }
 
-/* --- a worker ----------------------------------------------------------------------------------------------------- */
+/* --- the worker thread -------------------------------------------------------------------------------------------- */
 
 static void *worker_thread(void *arg)
 {
@@ -293,7 +293,7 @@ static int close_generation(void *kv)
     return 0;
 }
 
-/* Builds generations, and closes those that nobody uses any more: both may take seconds. */
+/* Builds new generations and closes unused ones. Both may take seconds. */
 static void *builder_thread(void *arg)
 {
     struct engine *engine = arg;
@@ -312,14 +312,14 @@ static void *builder_thread(void *arg)
                 mailbox_post(&engine->store.box, &job->node);
             } else {
                 job->work.run(job->work.arg);
-                free(job); /* of post_work */
+                free(job); /* allocated by post_work */
             }
         }
     }
     return NULL;
 }
 
-/* For the builder, which nobody waits for. */
+/* Queues work for the builder thread, without reporting its completion. */
 static void post_work(struct engine *engine, int (*run)(void *arg), void *arg)
 {
     struct core_job *job = mem_zalloc(sizeof *job);
@@ -334,7 +334,7 @@ static void retire(struct core_env *env, struct kv *kv)
     post_work(container_of(env, struct engine, env), close_generation, kv);
 }
 
-/* The heaps keep what is freed (settle_memory in serve.c), and this may have been much. */
+/* Trims the heap, which otherwise keeps freed memory (settle_memory in serve.c). A backend may free a lot. */
 static int close_backend(void *backend)
 {
     backend_close(backend);
@@ -376,7 +376,7 @@ static void drop_snapshot(struct core_env *env, struct raft_position at)
 {
     struct engine *engine = container_of(env, struct engine, env);
     if (engine->generation->keeps_snapshots && at.index == core_checkpoint_index(engine->core)) {
-        return; /* it was sent twice, and etcd needs the one that was taken over */
+        return; /* a duplicate of the installed snapshot, whose file etcd needs */
     }
     struct dropped *dropped = mem_zalloc(sizeof *dropped);
     *dropped = (struct dropped){.config = engine->generation, .index = at.index};
@@ -390,8 +390,8 @@ void engine_enable_snapshot_install(struct engine *engine, const struct generati
 
 /* --- between the core and the threads ----------------------------------------------------------------------------- */
 
-/* A leader's entries go to its followers before they go to its own disk (Raft thesis 10.2.1): their way is the longer
- * one. So the log's thread is woken at the end of the turn, behind the peers' connections and before the clients'. */
+/* A leader sends entries to its followers before writing them to its own disk, because that path is longer (Raft thesis
+ * 10.2.1). So the WAL thread is woken when the iteration ends, after writing to peers and before clients. */
 static void post_log(struct engine *engine, struct core_job *job)
 {
     list_push_back(&engine->for_log, &job->node);
@@ -563,7 +563,7 @@ void engine_stop_threads(struct engine *engine)
 
 void engine_close(struct engine *engine)
 {
-    thread_stop(&engine->builder); /* after the core, which may have given it generations to close */
+    thread_stop(&engine->builder); /* last, because freeing the core may queue generations to close */
     wal_close(engine->log_jobs.wal);
     backend_close(engine->backend);
 }

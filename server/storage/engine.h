@@ -26,24 +26,24 @@ struct engine_thread {
 struct peers;
 
 struct engine {
-    struct core_env env; /* first: the core's world */
+    struct core_env env; /* the callbacks that the core uses */
     struct peers *peers; /* implements the env's peer callbacks; NULL until started */
     struct core *core;   /* set by engine_attach */
     struct loop *loop;
-    struct log_jobs log_jobs; /* the log's thread has it */
+    struct log_jobs log_jobs; /* owned by the WAL thread */
     struct backend *backend;  /* owned by the store thread */
     struct engine_thread log, store, worker, builder;
     struct list for_log; /* jobs for the WAL thread, queued until the iteration ends */
     struct loop_flush log_flush;
     struct slow_sync slow_sync;
     struct file_check wal_check, backend_check;
-    struct histogram commits;                   /* how long each took */
-    struct histogram log_works[LOG_WORKS];      /* the same; syncs have slow_sync.took */
-    uint64_t log_began_ns;                      /* the log's thread has it */
+    struct histogram commits;                   /* durations of backend commits */
+    struct histogram log_works[LOG_WORKS];      /* durations of WAL work; syncs are in slow_sync.took */
+    uint64_t log_began_ns;                      /* owned by the WAL thread */
     const struct generation_config *generation; /* NULL: snapshots cannot be installed */
     struct defragment defragment;
     struct background_verify background_verify;  /* owned by the store thread */
-    struct index_cache_file index_cache_reading; /* the worker's */
+    struct index_cache_file index_cache_reading; /* owned by the worker */
     atomic_bool giving_up;                       /* stop waiting for disk space, and abort long jobs */
     struct mailbox finished;
     struct loop_hook hook;
@@ -57,11 +57,11 @@ void engine_start(struct engine *engine, struct loop *loop, const struct log_job
 /* Enables installing snapshots. config belongs to the caller and must outlive the engine. */
 void engine_enable_snapshot_install(struct engine *engine, const struct generation_config *config);
 void engine_attach(struct engine *engine, struct core *core);
-/* The bytes that the WAL thread or the backend thread has passed to write system calls. False if /proc does not say. */
+/* The bytes that the WAL thread or the backend thread has passed to write system calls. False if /proc lacks it. */
 bool engine_thread_written_bytes(const struct engine_thread *thread, uint64_t *out);
 /* Call before core_stop. Jobs that are waiting for WAL space fail with ERR_STOPPED (core/job.h). */
 void engine_abort_jobs(struct engine *engine);
-/* After core_stopped: ends the threads. Then the core may be freed, and log and store be closed. */
+/* Call after core_stopped. Stops the threads, after which the core may be freed and engine_close called. */
 void engine_stop_threads(struct engine *engine);
 void engine_close(struct engine *engine);
 

@@ -9,14 +9,14 @@
 
 #define FILE_CHECK_MS 1000
 
-/* Zeroed at first. */
+/* Zero-initialize it. */
 struct file_check {
     atomic_bool missing; /* any thread may read it */
     uint64_t due_ns;
 };
 
 bool file_check_due(const struct file_check *check);
-/* Takes the result of a check: the path of the missing file, which it frees, or NULL. Logs a change and wakes the loop. */
+/* Records a check's result: the missing file's path, which it frees, or NULL. Logs a change and wakes the loop. */
 void file_check_report(struct file_check *check, struct loop *loop, char *missing_path);
 
 #endif

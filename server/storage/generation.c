@@ -38,7 +38,7 @@ static int run_install(struct snapshot_install *install, const atomic_bool *give
     return progress;
 }
 
-/* The image as a store at `path`. */
+/* Converts the snapshot to a new backend at `path`. */
 static int install(const struct generation_config *config, struct raft_position at, const char *path,
                    const atomic_bool *give_up, char **reason)
 {
@@ -65,7 +65,7 @@ static int install(const struct generation_config *config, struct raft_position 
     return error;
 }
 
-/* Opening walks all of its pages and rows once more; its keys go into the index meanwhile. */
+/* Opening verifies all pages and records again, and builds the index in the same pass. */
 static int open_generation(const struct generation_config *config, const char *path, struct generation *out,
                            char **reason)
 {
@@ -149,7 +149,7 @@ void generation_drop_copy(const struct generation_config *config, struct backend
     }
 }
 
-/* --- taking over -------------------------------------------------------------------------------------------------- */
+/* --- installing --------------------------------------------------------------------------------------------------- */
 
 int generation_install(const struct generation_config *config, struct generation *generation, uint64_t index)
 {

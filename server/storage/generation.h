@@ -12,7 +12,7 @@
 
 struct generation_config {
     const char *snap_dir;               /* DIR/member/snap, which holds snapshots as %016x.snap.db */
-    struct backend_lmdb_config backend; /* path: where the store in use is */
+    struct backend_lmdb_config backend; /* backend.path is that of the live database */
     struct kv_config kv;
     uint64_t member_id, cluster_id;
     bool keeps_snapshots; /* keep installed snapshots: server/migrate/etcd_readable.h */
@@ -39,7 +39,7 @@ int generation_copy(const struct generation_config *config, struct backend *from
                     struct backend **out, char **reason);
 /* Discards the copy. NULL is allowed. */
 void generation_drop_copy(const struct generation_config *config, struct backend *copy);
-/* Closes both. */
+/* Closes the state machine and the backend. */
 void generation_close(struct generation *generation);
 
 /* Discards the snapshot at this position. */

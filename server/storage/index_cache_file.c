@@ -73,7 +73,7 @@ struct kv_rows *index_cache_file_rows(const struct index_cache_reading *saved)
     return saved == NULL ? kv_rows_new() : kv_rows_count();
 }
 
-/* What a crash left of the last piece would hide those that come behind it. */
+/* Truncates a chunk that a crash left incomplete, because it would hide the chunks appended after it. */
 static void cut_end(struct index_cache_reading *saved)
 {
     if (saved->cache != NULL && ftruncate(saved->fd, (off_t)saved->cache->bytes) != 0) {
@@ -126,7 +126,7 @@ static bool has_space(const struct index_cache_file *file, size_t bytes)
            dir_free_bytes(file->fd) > bytes + (uint64_t)(info.st_size < SPARE_BYTES ? info.st_size : SPARE_BYTES);
 }
 
-/* Little by little: the log is on the same disk. */
+/* Paces the writeback, because the WAL is on the same disk. */
 static int write_new(struct index_cache_file *file, struct bytes piece)
 {
     int error = has_space(file, piece.len) ? write_all(file->fd, piece) : ENOSPC;
@@ -207,7 +207,7 @@ void index_cache_file_write(const char *snap_dir, struct kv *kv)
     struct index_cache_file file = {.snap_dir = snap_dir, .ending = true};
     struct kv_cache_chunk piece = {0};
     bool kept = true;
-    kv_index_cache_stop(kv); /* its beginning went to another file */
+    kv_index_cache_stop(kv); /* abandon a cache in progress: its first chunks went to another file */
     if (kv_all_stored(kv) && kv_index_cache_due(kv, true)) {
         kv_index_cache_begin(kv);
     }

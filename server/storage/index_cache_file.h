@@ -20,7 +20,7 @@ struct index_cache_reading;
 struct index_cache_reading *index_cache_file_begin(const char *snap_dir);
 /* The kv_rows to use for opening the database while the cache is read. saved may be NULL. */
 struct kv_rows *index_cache_file_rows(const struct index_cache_reading *saved);
-/* Waits for the read to finish and passes the result to these rows. Does nothing if saved is NULL. */
+/* Waits for the read to finish and passes the result to `rows`. Does nothing if saved is NULL. */
 void index_cache_file_end(struct index_cache_reading *saved, struct kv_rows *rows);
 /* Call after kv_open. Removes the cache if it could not be used. */
 void index_cache_file_trim(const char *snap_dir, const struct kv *kv);
@@ -30,13 +30,13 @@ void index_cache_file_trim(const char *snap_dir, const struct kv *kv);
 /* Zero it and set the directory. One thread at a time. */
 struct index_cache_file {
     const char *snap_dir;
-    int fd; /* of the one that is being written, if `open` */
+    int fd; /* the cache being written; valid if `open` */
     bool open;
     bool ending; /* no WAL write is waiting for the disk any more */
     int64_t written, settled;
 };
 
-/* Writes a chunk. An error is logged and leaves the previous cache, or no cache if the chunk belonged to that one. */
+/* Writes a chunk. An error is logged. The previous cache then remains, unless the chunk was being appended to it. */
 int index_cache_file_append(struct index_cache_file *file, const struct kv_cache_chunk *piece);
 void index_cache_file_close(struct index_cache_file *file); /* removes an incomplete cache, if any */
 

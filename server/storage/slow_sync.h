@@ -6,7 +6,7 @@
 #include "base/net/loop.h"
 
 struct slow_sync {
-    _Atomic uint64_t begun_ns; /* 0 = none is under way */
+    _Atomic uint64_t begun_ns; /* 0 = no sync is running */
     struct loop *loop;
     struct loop_timer patience;
     struct histogram took;
@@ -16,7 +16,7 @@ struct slow_sync {
 void slow_sync_begin(struct slow_sync *sync);
 void slow_sync_end(struct slow_sync *sync);
 
-/* On the loop. */
+/* Called on the event loop. */
 void slow_sync_init(struct slow_sync *sync, struct loop *loop);
 void slow_sync_expected(struct slow_sync *sync); /* a job was queued for the WAL thread */
 void slow_sync_close(struct slow_sync *sync);

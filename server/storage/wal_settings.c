@@ -1,4 +1,4 @@
-/* Gives the WAL's retention its clock and its view of the disk. */
+/* Provides the clock and the free disk space for WAL retention. */
 #include "server/storage/wal_settings.h"
 
 #include "base/log.h"
@@ -17,7 +17,7 @@ static uint64_t now_ms(void)
     return clock_monotonic_ns() / 1000000;
 }
 
-/* A failure such as EMFILE says nothing about the disk, so it does not cost the log. */
+/* An error such as EMFILE says nothing about free space, so it must not cause WAL segments to be deleted. */
 static uint64_t free_bytes(const struct log_jobs *log)
 {
     int fd = open(log->retention.wal_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

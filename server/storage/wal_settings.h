@@ -5,7 +5,7 @@
 #include "core/member/log_jobs.h"
 #include "server/config/config.h"
 
-/* Off if the operator set one of etcd's flags for the length of the log. wal_dir must outlive the result. */
+/* Retention is off if an etcd flag sets how much of the Raft log is kept. wal_dir must outlive the result. */
 struct log_retention wal_settings_retention(const struct config *config, const char *wal_dir,
                                             uint64_t checkpoint_index);
 

@@ -4,7 +4,7 @@
 #include "base/pb/pb.h"
 #include "base/text/gojson.h"
 
-/* One value at `at`, of the field's type. */
+/* Appends the value at `at`, which has the field's type. */
 static void json_value(struct buffer *out, const ProtobufCFieldDescriptor *field, const void *at)
 {
     switch (field->type) {
@@ -89,7 +89,7 @@ static bool is_oneof(const ProtobufCFieldDescriptor *field)
     return (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0;
 }
 
-/* The chosen one of a oneof: an object of its own, named as Go names the field (ResponseOp is the only one printed). */
+/* Appends the field that is set in a oneof, wrapped in an object as in Go. Only ResponseOp has a printed oneof. */
 static void json_oneof(struct buffer *out, const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message)
 {
     int chosen = *(const int *)((const char *)message + field->quantifier_offset);

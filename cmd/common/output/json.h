@@ -8,7 +8,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 void json_message(struct buffer *out, const ProtobufCMessage *message);
-/* The fields alone, each followed by a comma: for structs that embed a header. */
+/* Appends only the fields, each followed by a comma, for Go structs that embed a header. */
 void json_fields(struct buffer *out, const ProtobufCMessage *message);
 
 #endif

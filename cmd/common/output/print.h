@@ -5,7 +5,7 @@
 #include "cmd/common/output/printer.h"
 #include "cmd/common/output/table.h"
 
-/* JSON or protobuf; other formats are refused. */
+/* Prints the message as JSON or protobuf. Any other format is an error. */
 int print_encoded(struct printer *p, const ProtobufCMessage *message);
 
 void print_simple_get(struct printer *p, const Etcdserverpb__RangeResponse *r);

@@ -86,7 +86,7 @@ static void append(struct printer *p, const char *before, struct bytes text)
     buffer_append(&p->out, text.data, text.len);
 }
 
-/* "foo", "[a, c)", "[pre/, pre0) (prefix pre/)", "[z, <open ended>". */
+/* Prints a permission's range: "foo", "[a, c)", "[pre/, pre0) (prefix pre/)" or "[z, <open ended>". */
 static void print_range(struct printer *p, const Authpb__Permission *permission)
 {
     struct bytes key = view(permission->key), end = view(permission->range_end);
@@ -143,7 +143,7 @@ int printer_role(struct printer *p, const char *name, const Etcdserverpb__AuthRo
         return print_encoded(p, &r->base);
     }
     buffer_printf(&p->out, "Role %s\n", name);
-    if (strcmp(name, "root") == 0 && r->n_perm == 0) { /* it may do everything without being told so */
+    if (strcmp(name, "root") == 0 && r->n_perm == 0) { /* root has all permissions implicitly */
         buffer_printf(&p->out, "KV Read:\n\t[, <open ended>\nKV Write:\n\t[, <open ended>\n");
         return 0;
     }

@@ -8,7 +8,7 @@ static void print_number(struct printer *p, const char *name, int64_t value)
     buffer_printf(&p->out, "\"%s\" : %lld\n", name, (long long)value);
 }
 
-/* An id: decimal, or with --hex in hexadecimal digits. */
+/* Prints an ID in decimal, or with --hex in hexadecimal. */
 static void print_id(struct printer *p, const char *name, uint64_t id)
 {
     buffer_printf(&p->out, p->hex ? "\"%s\" : %llx\n" : "\"%s\" : %llu\n", name, (unsigned long long)id);

@@ -92,7 +92,7 @@ static void print_hex_member(struct printer *p, const Etcdserverpb__Member *m)
     buffer_printf(&p->out, "%s}", m->islearner ? ",\"isLearner\":true" : "");
 }
 
-/* With --hex: the only JSON in which ids become texts. */
+/* Used with --hex. This is the only JSON output in which IDs are strings. */
 void print_json_members(struct printer *p, const struct member_answer *answer)
 {
     static const Etcdserverpb__ResponseHeader none = ETCDSERVERPB__RESPONSE_HEADER__INIT;

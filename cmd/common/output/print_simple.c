@@ -73,7 +73,7 @@ void print_simple_txn(struct printer *p, const Etcdserverpb__TxnResponse *r)
         case ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_DELETE_RANGE:
             print_simple_delete(p, op->response_delete_range);
             break;
-        default: /* no line of the tool's language asks for anything else */
+        default: /* the txn syntax has no other operations */
             buffer_printf(&p->out, "unexpected response\n");
             break;
         }

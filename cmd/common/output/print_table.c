@@ -22,7 +22,7 @@ static const char *joined(struct printer *p, char *const *texts, size_t count, c
     return text;
 }
 
-/* A key or value as it is, or quoted if a terminal would not show it so. */
+/* Returns a key or value for a table cell, quoted if it has unprintable characters. */
 static const char *text_of(struct printer *p, ProtobufCBinaryData data)
 {
     struct bytes text = bytes_of(data.data, data.len), rest = text;

@@ -29,7 +29,7 @@ void printer_flush(struct printer *p)
 {
     bool written = p->out.len == 0 || fwrite(p->out.data, 1, p->out.len, stdout) == p->out.len;
     if ((fflush(stdout) != 0 || !written) && errno == EPIPE) {
-        /* Nobody reads any more: a watch would go on for ever. The signal is ignored for the sake of sockets. */
+        /* The reader has gone, so exit; a watch would otherwise run forever. SIGPIPE is ignored for sockets. */
         signal(SIGPIPE, SIG_DFL);
         raise(SIGPIPE);
     }
@@ -66,7 +66,7 @@ int print_encoded(struct printer *p, const ProtobufCMessage *message)
     }
 }
 
-/* Lease answers in protobuf are only their header: so does etcdctl, whose structs embed it. */
+/* In protobuf format, lease responses print only their header, as in etcdctl, whose structs embed it. */
 static int print_header(struct printer *p, const Etcdserverpb__ResponseHeader *header)
 {
     static const Etcdserverpb__ResponseHeader none = ETCDSERVERPB__RESPONSE_HEADER__INIT;
@@ -78,7 +78,7 @@ static bool for_people(const struct printer *p)
     return p->format == PRINT_SIMPLE || p->format == PRINT_TABLE;
 }
 
-/* print_simple_x(p, r), print_fields_x(p, r), or the message; 0 or an exit status. */
+/* Calls print_simple_##what, print_fields_##what or print_encoded. Evaluates to 0 or an exit status. */
 #define BY_FORMAT(p, what, r)                                                                                          \
     (for_people(p)                 ? (print_simple_##what(p, r), 0)                                                    \
      : (p)->format == PRINT_FIELDS ? (print_fields_##what(p, r), 0)                                                    \
@@ -118,7 +118,7 @@ int printer_watch(struct printer *p, const Etcdserverpb__WatchResponse *r)
     case PRINT_JSON:
         print_json_watch(p, r);
         return 0;
-    default: /* without what etcd's client does not pass on */
+    default: /* omit the fields that etcd's client does not expose */
         plain.watch_id = 0;
         plain.fragment = false;
         plain.cancel_reason = (char *)protobuf_c_empty_string;
@@ -151,7 +151,7 @@ static int refuse_revoke(const struct printer *p, const Etcdserverpb__ResponseHe
                              : arena_printf(p->arena, "cluster_id:%llu member_id:%llu revision:%lld raft_term:%llu",
                                             (unsigned long long)h->cluster_id, (unsigned long long)h->member_id,
                                             (long long)h->revision, (unsigned long long)h->raft_term);
-    /* etcdctl prints Go's view of the struct, an address included: programs may look for the text before it */
+    /* etcdctl dumps the Go struct, including a pointer. Scripts may match the text before the dump. */
     return cli_fail(CLI_BAD_FEATURE,
                     "marshal unsupported for type *clientv3.LeaseRevokeResponse (&{{{} [] [] 0xc000000000} %s [] 0})",
                     header);
@@ -229,7 +229,7 @@ int printer_leases(struct printer *p, const Etcdserverpb__LeaseLeasesResponse *r
     }
 }
 
-/* A table, or its rows in format simple. */
+/* Prints the table with borders or, in the simple format, only its rows. */
 static int print_rows(struct printer *p, const struct table *t)
 {
     if (p->format == PRINT_TABLE) {

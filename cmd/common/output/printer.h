@@ -20,7 +20,7 @@ struct printer {
     struct arena *arena;
 };
 
-/* "simple", ...: false when there is no such format. */
+/* Looks up a format by name, such as "simple". Returns false if there is none. */
 bool printer_find_format(const char *name, enum print_format *out);
 /* True for human-readable formats, which may include extra messages. */
 static inline bool printer_is_text(const struct printer *p)
@@ -72,7 +72,7 @@ int printer_roles(struct printer *p, const Etcdserverpb__AuthRoleListResponse *r
 struct endpoint_health {
     const char *endpoint;
     bool healthy;
-    const char *took;  /* "3.6ms", "" if nothing was asked */
+    const char *took;  /* such as "3.6ms"; "" if no request was sent */
     const char *error; /* "" = none */
 };
 struct endpoint_status {

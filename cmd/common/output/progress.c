@@ -11,7 +11,7 @@
 #define MARK_NS (UINT64_C(1000000000) / 4)
 #define DRAW_NS (UINT64_C(1000000000) / 10)
 
-/* Numbers get room for the longest that are usual, so that the bar does not change its length all the time. */
+/* The numbers get a fixed width that fits most values, so that the bar's length stays steady. */
 enum { BAR_MOST = 40, BAR_LEAST = 10, NUMBERS = 45 };
 
 /* --- rate --------------------------------------------------------------------------------------------------------- */
@@ -33,7 +33,7 @@ void progress_mark(struct progress *p, uint64_t now_ns, uint64_t done, uint64_t 
     }
 }
 
-/* Bytes a second. */
+/* Returns bytes per second. */
 static double rate(const struct progress *p, uint64_t now_ns)
 {
     const struct progress_mark *from = oldest(p);
@@ -43,7 +43,7 @@ static double rate(const struct progress *p, uint64_t now_ns)
 
 /* --- the line ----------------------------------------------------------------------------------------------------- */
 
-/* "1 h 02 min", "3 min 05 s", "12 s". */
+/* Formats the remaining time: "1 h 02 min left", "3 min 05 s left" or "12 s left". */
 static void put_time(char *out, size_t cap, double seconds)
 {
     unsigned long s = (unsigned long)(seconds + 0.999);
@@ -120,7 +120,7 @@ bool progress_is_shown(const struct progress *p)
     return p->fd >= 0;
 }
 
-/* What a terminal does not take is not worth an error. */
+/* Errors in writing to the terminal are ignored. */
 static void say(const struct progress *p, const char *text, size_t len)
 {
     ssize_t n = write(p->fd, text, len);

@@ -20,13 +20,13 @@ struct progress_mark {
 struct progress {
     int fd; /* of the terminal; -1 = none */
     struct progress_mark marks[PROGRESS_MARKS];
-    unsigned count, next; /* of the marks */
-    uint64_t done, all;   /* bytes; all 0 = not known */
+    unsigned count, next; /* samples in `marks`; the next slot */
+    uint64_t done, all;   /* bytes; all is 0 if the total is unknown */
     uint64_t drawn_ns;
     bool shown; /* a line is on the screen */
 };
 
-/* fd: where the line goes, if that is a terminal. */
+/* The line is drawn on fd, if that is a terminal. */
 void progress_begin(struct progress *p, int fd);
 bool progress_is_shown(const struct progress *p);
 /* Records the position and redraws the line, at most every 100 ms. Call it during a stall too, so that the rate

@@ -18,7 +18,7 @@ const char **table_row(struct table *t)
     return &t->cells[t->columns * t->rows++];
 }
 
-/* Cells lose the spaces around them. */
+/* Strips the spaces around a cell. */
 static struct bytes trimmed(const char *text)
 {
     size_t len = strlen(text);
@@ -32,7 +32,7 @@ static struct bytes trimmed(const char *text)
     return bytes_of(text, len);
 }
 
-/* Columns on a terminal: code points, for what members are called. */
+/* Approximates the width on a terminal by counting code points, which is enough for member names. */
 static size_t width_of(struct bytes text)
 {
     size_t width = 0;

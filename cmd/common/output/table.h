@@ -15,10 +15,10 @@ struct table {
     struct arena *arena;
 };
 
-/* Adds a row and returns its cells, to be filled with texts that live as long as the arena. */
+/* Adds a row and returns its cells, to be filled with strings that live as long as the arena. */
 const char **table_row(struct table *t);
 void table_print(const struct table *t, struct buffer *out);
-/* The rows without lines: "a, b, c". */
+/* Prints the rows without borders: "a, b, c". */
 void table_print_plain(const struct table *t, struct buffer *out);
 
 #endif

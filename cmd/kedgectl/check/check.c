@@ -12,10 +12,10 @@
 #define FETCH_MS 30000
 #define MB (1024.0 * 1024.0)
 
-/* What the four names of a load stand for. */
+/* The parameters of one --load size. */
 struct model {
     const char *name, *long_name;
-    unsigned rate, perf_clients; /* check perf: puts a second for PERF_SECONDS */
+    unsigned rate, perf_clients; /* check perf: puts per second, for PERF_SECONDS */
     unsigned keys, data_clients; /* check datascale */
 };
 
@@ -34,7 +34,7 @@ enum {
     DATA_VALUE_BYTES = 512,
 };
 
-/* What a check is asked to be. */
+/* Returns the model that --load names, or prints an error and returns NULL. */
 static const struct model *find_model(const struct cli_call *call)
 {
     const char *name = cli_string(call, "load");
@@ -57,7 +57,7 @@ static void range_of_prefix(struct session *s, ProtobufCBinaryData *key, Protobu
     *end = *prefix == '\0' ? zero : ops_prefix_end(&s->call->arena, *key);
 }
 
-/* A load of its own keys only: those that stood there before would be deleted with them. */
+/* The prefix must have no keys, because the cleanup would delete them along with the check's own. */
 int check_expect_no_keys(struct session *s, const char *quote)
 {
     struct cli_call *call = s->call;
@@ -128,7 +128,7 @@ static int defragment(struct session *s, const char *endpoint, FILE *out)
     return 0;
 }
 
-/* What the two flags ask for once the keys are gone. */
+/* Runs after the check's keys have been deleted. */
 int check_tidy(struct session *s, int64_t deleted_at, FILE *out)
 {
     int status = 0;
@@ -222,7 +222,7 @@ static int run_perf(struct session *s, const struct model *model)
     return status != 0 ? status : judge(&result, model->rate);
 }
 
-/* What both have in common: a load of the table, and a prefix without keys, which etcd quotes as `quote` says. */
+/* The common part of perf and datascale. `quote` surrounds the command in the error for a prefix that has keys. */
 static int check(struct cli_call *call, const char *quote, int (*run)(struct session *, const struct model *))
 {
     struct session s;
@@ -243,9 +243,9 @@ int verb_check_perf(struct cli_call *call)
     return check(call, "'", run_perf);
 }
 
-/* --- datascale: how much more memory the first endpoint's server has when the keys are there ---------------------- */
+/* --- datascale: how much the keys increase the first endpoint's memory -------------------------------------------- */
 
-/* The value of a row without labels, "NAME VALUE". NULL = there is none. */
+/* Returns the value of a metric without labels ("NAME VALUE"), or NULL if it is missing. */
 static const char *find_row(struct arena *arena, const struct buffer *page, const char *name)
 {
     const char *text = arena_printf(arena, "\n%.*s", (int)page->len, (const char *)page->data);
@@ -257,7 +257,7 @@ static const char *find_row(struct arena *arena, const struct buffer *page, cons
     return arena_printf(arena, "%.*s", (int)strcspn(row, "\r\n"), row);
 }
 
-/* 0 after a message. */
+/* Returns the server's resident memory in bytes, or prints an error and returns 0. */
 static double memory_of(struct session *s, const char *endpoint)
 {
     static const char name[] = "process_resident_memory_bytes";

@@ -1,5 +1,4 @@
-/* What the check commands do before and after their load. All of them have the flags --prefix, --auto-compact and
- * --auto-defrag. */
+/* Setup and cleanup for the check commands, which all have the flags --prefix, --auto-compact and --auto-defrag. */
 #ifndef CMD_KEDGECTL_CHECK_CHECK_H
 #define CMD_KEDGECTL_CHECK_CHECK_H
 

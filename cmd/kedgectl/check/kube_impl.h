@@ -21,14 +21,14 @@ struct kube_write;
 /* A key that is written more than once. Its writes run one after another, because each compares the last revision. */
 struct kube_object {
     int64_t revision;        /* 0 = it does not exist */
-    struct kube_write *last; /* of its unfinished writes */
+    struct kube_write *last; /* the last of its unfinished writes */
 };
 
 struct kube_watcher {
     struct kube_server *server;
     unsigned resource;
     struct client_call *call; /* NULL = not open */
-    int64_t revision;         /* it has received everything up to here */
+    int64_t revision;         /* all events up to this revision have arrived */
     uint64_t asked_ns;        /* the last progress request */
     bool created, cancelled;
 };
@@ -52,17 +52,17 @@ struct kube {
     struct loop *loop;
     struct arena scratch; /* reset in every step */
     struct random random;
-    uint8_t *noise; /* values are slices of it */
+    uint8_t *noise; /* random bytes; values are slices of them */
     struct kube_server *servers;
     bool measuring, closing;
-    uint64_t writes, calls; /* unfinished */
+    uint64_t writes, calls; /* the number still unfinished */
     struct list retries;    /* of kube_write.node */
-    struct list reads;      /* of kube_read.node: they wait for a watch */
+    struct list reads;      /* of kube_read.node: waiting for a watch to catch up */
 
     int64_t revision;              /* of the latest write */
     int64_t written[KUBE_WATCHED]; /* the same for each resource */
-    int64_t first_revision;        /* of the watches */
-    struct buffer sightings; /* a uint16_t per revision: a bit for each API server that saw it, and one for its write */
+    int64_t first_revision;        /* where the watches start */
+    struct buffer sightings;       /* a uint16_t per revision: a bit per API server that saw it, and WRITTEN_BIT */
 
     struct buffer leases; /* the int64_t IDs to revoke */
     int64_t event_lease;

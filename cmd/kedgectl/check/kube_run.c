@@ -38,11 +38,11 @@ struct run {
     struct kube_object *leases, *nodes, *pods; /* pods: a ring of those that are changing */
     struct kube_object identities[KUBE_MAX_API_SERVERS], addresses[KUBE_MAX_API_SERVERS], controllers[CONTROLLERS];
     uint64_t node_count, next_renewal, steady_pods;
-    uint64_t pod_stride; /* how many pods are between the same two writes of their lives */
+    uint64_t pod_stride; /* distance between pods at consecutive stages of their lifecycle */
     uint64_t begun_ns, told_ns, backlog_limit;
 };
 
-/* Names in the resource of leases that no node has. */
+/* Lease object names that cannot collide with those of nodes. */
 #define IDENTITY_NAMES UINT64_C(900000000000)
 #define CONTROLLER_NAMES UINT64_C(910000000000)
 
@@ -78,7 +78,7 @@ static void write_pod(struct run *r, uint64_t life, size_t bytes, uint64_t due_n
     kube_write(server_for(r, life), (struct kube_change){KUBE_PODS, r->steady_pods + life, object, bytes, 0, due_ns});
 }
 
-/* Lives overlap: consecutive writes create the youngest pod, update seven older ones and delete the oldest. */
+/* Pod lifecycles overlap: consecutive writes create the youngest pod, update seven others and delete the oldest. */
 static void churn_pod(struct run *r, uint64_t number, uint64_t due_ns)
 {
     uint64_t left = POD_WRITES - 1 - number % POD_WRITES;
@@ -146,7 +146,7 @@ static void join_node(struct run *r, uint64_t number, uint64_t due_ns)
     r->renewals->interval_ns = LEASE_SECONDS * 1e9 / (double)r->node_count;
 }
 
-/* Streams start at different phases, so that the store gets no batches that a real cluster would not give it. */
+/* Streams start at random phases, so that their requests do not arrive in unrealistic batches. */
 static struct stream *add_stream(struct run *r, void (*send)(struct run *, uint64_t, uint64_t), double per_second)
 {
     struct stream *s = &r->streams[r->stream_count++];

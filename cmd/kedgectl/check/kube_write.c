@@ -17,14 +17,14 @@ struct kube_write {
     struct list node;
     struct kube_server *server;
     struct kube_change change;
-    struct kube_object own;  /* if the change has none */
-    struct kube_write *next; /* of the same object */
+    struct kube_object own;  /* used if change.object is NULL */
+    struct kube_write *next; /* the next write to the same object */
     uint64_t retry_ns;
     bool stale;  /* the next attempt compares an old revision, to cause a conflict */
     bool unsure; /* an attempt may have been applied, so the object's revision is unknown */
 };
 
-/* If the comparison holds, then one operation; else optionally a get. */
+/* A transaction with one comparison, one operation on success, and an optional get on failure. */
 struct txn {
     Etcdserverpb__TxnRequest request;
     Etcdserverpb__Compare compare, *compares;
@@ -206,7 +206,7 @@ void kube_send_writes(struct kube *k)
 
 /* --- leases ------------------------------------------------------------------------------------------------------- */
 
-/* Without an object, the lease is the next one for events. */
+/* If `object` is NULL, the lease becomes the current one for events. */
 static void on_granted(struct kube_server *server, void *object, const ProtobufCMessage *response)
 {
     struct kube *k = server->kube;

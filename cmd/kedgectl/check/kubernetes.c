@@ -1,4 +1,4 @@
-/* The check kubernetes command: its flags, the verdict, the search for the largest cluster, and the output. */
+/* The check kubernetes command: its flags, the pass criteria, the search for the largest cluster, and the output. */
 #include "base/text/gojson.h"
 #include "cmd/kedgectl/check/check.h"
 #include "cmd/kedgectl/check/kube.h"
@@ -55,7 +55,7 @@ static int read_options(const struct cli_call *call, struct kube_options *o)
     return bad ? CLI_BAD_ARGS : 0;
 }
 
-/* --- the verdict -------------------------------------------------------------------------------------------------- */
+/* --- pass criteria ------------------------------------------------------------------------------------------------ */
 
 static bool writes_fast(const struct kube_result *r)
 {

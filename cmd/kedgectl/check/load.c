@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 
-/* A producer that was held up for longer doesn't make up for it. */
+/* After falling behind by more than this, the generator resets its schedule instead of catching up. */
 #define LATE_NS UINT64_C(100000000)
 #define SECOND_NS UINT64_C(1000000000)
 
@@ -25,20 +25,20 @@ struct load {
     const struct load_options *options;
     struct loop *loop;
     struct load_bar *bar;
-    struct loop_timer timer; /* the next put that is due, and the bar */
+    struct loop_timer timer; /* wakes the loop for the next put and for the progress bar */
     struct worker *workers;
     struct random random;
     uint8_t *key, *value;
     size_t prefix_bytes;
     uint64_t begun_ns, due_ns, end_ns;
-    uint64_t made, waiting, done; /* puts: so many were due; of these no connection has taken; answered */
-    bool closed;                  /* no more are made */
-    double *seconds;              /* of the good ones */
+    uint64_t made, waiting, done; /* puts: generated; waiting for a connection; finished */
+    bool closed;                  /* no more puts are generated */
+    double *seconds;              /* latencies of the successful puts */
     size_t good, room;
     struct load_error *errors;
 };
 
-/* --- what came out ------------------------------------------------------------------------------------------------ */
+/* --- results ------------------------------------------------------------------------------------------------------ */
 
 static void note_good(struct load *l, uint64_t took_ns)
 {
@@ -115,7 +115,7 @@ static void send_put(struct worker *w)
     l->waiting--;
 }
 
-/* Makes the puts that are due. As many may wait as there are connections; then the producer is held up. */
+/* Generates the puts that are due, but pauses while as many are waiting as there are connections. */
 static void produce(struct load *l)
 {
     const struct load_options *o = l->options;
@@ -144,7 +144,7 @@ static void hand_out(struct load *l)
 
 static void on_timer(struct loop_timer *timer)
 {
-    (void)timer; /* the turn that it began does the work */
+    (void)timer; /* the timer only wakes the loop */
 }
 
 static void step(struct load *l)
@@ -159,9 +159,9 @@ static void step(struct load *l)
     loop_step(l->loop, -1);
 }
 
-/* --- from start to end -------------------------------------------------------------------------------------------- */
+/* --- running the load --------------------------------------------------------------------------------------------- */
 
-/* A thousand connections are more than the usual soft limit of open files. */
+/* Raises the limit on open files, because a thousand connections exceed the usual soft limit. */
 static void allow_files(unsigned clients)
 {
     struct rlimit limit;

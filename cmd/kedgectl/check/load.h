@@ -12,7 +12,7 @@ struct load_options {
     size_t value_bytes;    /* zero bytes */
     unsigned clients;      /* connections */
     unsigned rate;         /* puts per second, evenly paced; 0 = unlimited */
-    uint64_t count;        /* puts in all; 0 = until the time is over */
+    uint64_t count;        /* total puts; 0 = until the time is up */
     uint64_t seconds;      /* 0 = until all are done */
     bool (*stopped)(void); /* polled in each loop iteration; true stops the load; may be NULL */
 };
@@ -26,7 +26,7 @@ struct load_error {
 struct load_result {
     uint64_t good;
     double per_second, slowest_s, deviation_s; /* of the successful puts */
-    struct load_error *errors;                 /* each text once; NULL = none */
+    struct load_error *errors;                 /* one per distinct message; NULL = none */
 };
 
 /* Runs the load and waits for the requests in flight. The progress bar counts seconds if there is a time limit, and

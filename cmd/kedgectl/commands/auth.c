@@ -14,7 +14,7 @@ static const char *ask(struct session *s, const char *path, bool repeatable, con
     return session_unary(s, &what, request, type, response);
 }
 
-/* The answer to each change is a header and nothing else. */
+/* The response to every change contains only a header, so one type serves for all. */
 typedef Etcdserverpb__AuthEnableResponse change_response;
 
 static int change(struct cli_call *call, const char *path, const ProtobufCMessage *request,
@@ -38,7 +38,7 @@ static char *text(const struct cli_call *call, int place)
 
 /* --- auth --------------------------------------------------------------------------------------------------------- */
 
-/* Whoever wants authentication needs a root that has the role root: it gets it here. */
+/* Enabling authentication requires that the user root has the role root. If not, this grants it and retries. */
 static const char *enable(struct session *s)
 {
     Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
@@ -111,7 +111,7 @@ int verb_auth_status(struct cli_call *call)
 
 /* --- user --------------------------------------------------------------------------------------------------------- */
 
-/* Twice, since nobody sees what he types. NULL after a message. */
+/* Prompts twice, because the input is not echoed. Returns NULL after printing an error. */
 static const char *new_password(struct cli_call *call, const char *user)
 {
     struct arena *arena = &call->arena;
@@ -131,7 +131,7 @@ static const char *new_password(struct cli_call *call, const char *user)
     return password;
 }
 
-/* "NAME" or "NAME:PASSWORD". 0, or the exit status after a message. */
+/* Parses "NAME" or "NAME:PASSWORD". Returns 0, or prints an error and returns an exit status. */
 static int name_and_password(struct cli_call *call, char **name, const char **password)
 {
     const char *given = cli_string(call, "new-user-password");
@@ -335,8 +335,8 @@ int verb_role_list(struct cli_call *call)
 
 /* --- permissions -------------------------------------------------------------------------------------------------- */
 
-/* What a permission is for: the key at `place`, and the end of its range from the argument behind it or the flags. Of an
- * empty key with --prefix or --from-key it is every key. 0, or the exit status after a message. */
+/* Reads a permission's range: the key at `place`, and the end from the next argument or the flags. An empty key with
+ * --prefix or --from-key means all keys. Returns 0, or prints an error and returns an exit status. */
 static int permitted_range(struct cli_call *call, int place, ProtobufCBinaryData *key, ProtobufCBinaryData *end)
 {
     bool prefix = cli_bool(call, "prefix"), from_key = cli_bool(call, "from-key");

@@ -99,7 +99,7 @@ static void print_json(struct printer *p, const ProtobufCMessage *message)
 
 /* --- list --------------------------------------------------------------------------------------------------------- */
 
-/* Beside the rows, which programs may read. */
+/* Prints the restorable periods and warnings to stderr, because programs may parse the rows on stdout. */
 static void tell_spans(struct printer *p, const Kedgepb__BackupListResponse *r)
 {
     for (size_t i = 0; i < r->n_spans; i++) {
@@ -152,7 +152,7 @@ static int print_list(struct printer *p, const Kedgepb__BackupListResponse *r)
     }
 }
 
-/* One question to the first endpoint that answers; what takes long takes as long as it takes, unless --command-timeout
+/* Sends a request to the first endpoint that responds. With takes_long, there is no timeout unless --command-timeout
  * was given. */
 static const char *ask(struct session *s, const char *path, bool takes_long, const ProtobufCMessage *request,
                        const ProtobufCMessageDescriptor *type, ProtobufCMessage **response)
@@ -268,7 +268,7 @@ int verb_backup_verify(struct cli_call *call)
     return session_end(&s, error != NULL ? cli_fail(CLI_ERROR, "%s", error) : print_one(&s.printer, true, response));
 }
 
-/* --- status: of each endpoint ------------------------------------------------------------------------------------- */
+/* --- status of each endpoint -------------------------------------------------------------------------------------- */
 
 struct answer {
     const char *endpoint;

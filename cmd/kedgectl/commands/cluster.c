@@ -46,8 +46,8 @@ int verb_alarm_list(struct cli_call *call)
     return session_end(&s, error != NULL ? cli_fail(CLI_ERROR, "%s", error) : printer_alarms(&s.printer, response));
 }
 
-/* Takes all alarms back, one after another. The answer is what was taken back, without a header, as etcd's client puts
- * it together. */
+/* Disarms all alarms, one at a time. As in etcd's client, the combined response lists the disarmed alarms and has no
+ * header. */
 static const char *disarm_all(struct session *s, Etcdserverpb__AlarmResponse *whole)
 {
     Etcdserverpb__AlarmResponse *raised, *response;
@@ -164,11 +164,11 @@ static const char *elapsed(struct arena *arena, uint64_t ns)
     return copy;
 }
 
-/* An endpoint is healthy when it answers a read that needs the quorum, and no alarm is raised. */
+/* An endpoint is healthy if it serves a linearizable read and no alarm is raised. */
 static void check_alarms(const struct session *s, struct client *client, struct endpoint_result *answer)
 {
     Etcdserverpb__AlarmResponse *alarms;
-    /* to be denied means that the request went through the quorum */
+    /* "Permission denied" still shows that the request reached a quorum. */
     if (answer->error != NULL && answer->code != GRPC_PERMISSION_DENIED) {
         return;
     }

@@ -3,9 +3,9 @@
 #include "cmd/kedgectl/commands/lock_session.h"
 #include "cmd/kedgectl/verbs.h"
 
-/* --- standing ----------------------------------------------------------------------------------------------------- */
+/* --- campaigning -------------------------------------------------------------------------------------------------- */
 
-/* A lease that is new has no key of its own yet. */
+/* Creates the session's key. The lease is new, so the key cannot exist yet. */
 static const char *enter(struct hold *h, const char *proposal)
 {
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
@@ -35,7 +35,7 @@ static const char *enter(struct hold *h, const char *proposal)
     return error;
 }
 
-/* The own key goes, if it is still the one that was put here. */
+/* Deletes the session's key, unless it has been re-created since the campaign. */
 static const char *resign(struct hold *h)
 {
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
@@ -79,7 +79,7 @@ static int campaign(struct hold *h, const char *proposal)
 
 /* --- observing ---------------------------------------------------------------------------------------------------- */
 
-static int64_t shown; /* mod revision of what was shown last */
+static int64_t shown; /* mod revision of the last key printed */
 static int show_status;
 
 static void show(struct hold *h, const Etcdserverpb__ResponseHeader *header, const Mvccpb__KeyValue *kv)
@@ -97,7 +97,7 @@ static void show(struct hold *h, const Etcdserverpb__ResponseHeader *header, con
     printer_flush(&h->session->printer);
 }
 
-/* Of the leader's key: its values, until it is deleted. */
+/* Watches the leader's key, and prints its values until it is deleted. */
 static void on_leader(struct hold *h, const Etcdserverpb__WatchResponse *response)
 {
     h->changed |= response->canceled != 0;
@@ -110,7 +110,7 @@ static void on_leader(struct hold *h, const Etcdserverpb__WatchResponse *respons
     }
 }
 
-/* Of all keys while nobody leads. */
+/* Watches all keys of the election while there is no leader. */
 static void on_anybody(struct hold *h, const Etcdserverpb__WatchResponse *response)
 {
     (void)response;

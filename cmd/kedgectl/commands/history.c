@@ -16,7 +16,7 @@ static const char *what_of(const Kedgepb__Change *change)
     return change->version == 0 ? "deleted" : change->version == 1 ? "created" : "updated";
 }
 
-/* The user if there is one, else what the client is. Nobody asked for the end of a lease. */
+/* Describes the author: the user, if any, and the client. A deletion by lease expiry has no author. */
 static const char *who_of(struct arena *arena, const Kedgepb__Change *change)
 {
     if (*change->address == '\0') {
@@ -55,7 +55,7 @@ static int newer(const void *a, const void *b)
                : bytes_compare(bytes_of(x->key.data, x->key.len), bytes_of(y->key.data, y->key.len));
 }
 
-/* What another member knows of the same change: whom it answered; and who applied it first knows best when it was. */
+/* Merges two members' records of one change. The earliest time wins, and only one member knows the client. */
 static void merge(Kedgepb__Change *into, const Kedgepb__Change *other)
 {
     bool earlier = other->time != 0 && (into->time == 0 || other->time < into->time);
@@ -68,7 +68,7 @@ static void merge(Kedgepb__Change *into, const Kedgepb__Change *other)
     }
 }
 
-/* Each change once, the newest first. */
+/* Merges the lists, without duplicates and newest first. */
 static void add_all(struct arena *arena, Kedgepb__HistoryResponse *into, const Kedgepb__HistoryResponse *other,
                     size_t limit)
 {

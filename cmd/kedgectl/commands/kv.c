@@ -8,7 +8,7 @@
 
 /* --- get ---------------------------------------------------------------------------------------------------------- */
 
-/* The parts of a streamed answer become one: pairs one after another, of the rest whatever is not empty. */
+/* Merges one part of a streamed response: appends its key-value pairs, and takes its other fields if they are set. */
 static void merge(struct arena *arena, Etcdserverpb__RangeResponse *whole, const Etcdserverpb__RangeResponse *part,
                   size_t *room)
 {
@@ -52,7 +52,7 @@ static const char *get_streamed(struct session *s, const Etcdserverpb__RangeRequ
 
 static int print_get(struct session *s, const Etcdserverpb__RangeResponse *response)
 {
-    /* etcdctl 3.7 refuses the number to all formats but fields, so there is no script that it could disturb. */
+    /* etcdctl 3.7 allows --count-only only in the fields format, so allowing it in others breaks no script. */
     s->printer.count_only = cli_bool(s->call, "count-only");
     s->printer.value_only = cli_bool(s->call, "print-value-only");
     if (s->printer.value_only && s->printer.format != PRINT_SIMPLE) {

@@ -94,8 +94,8 @@ int verb_lease_list(struct cli_call *call)
 
 /* --- keep-alive --------------------------------------------------------------------------------------------------- */
 
-/* Asks once on the stream, and waits so long (-1 = as long as it takes). 1: *response; 0: nothing came, or the stream
- * ended, of which *error has the text. */
+/* Sends one keep-alive and waits up to wait_ms (-1 = forever). Returns 1 with *response set, or 0 on a timeout or if
+ * the stream has ended; the latter sets *error. */
 static int keep_alive(struct session *s, struct client_stream *stream, int64_t id, int64_t wait_ms, struct arena *arena,
                       Etcdserverpb__LeaseKeepAliveResponse **response, const char **error)
 {
@@ -129,7 +129,7 @@ static int64_t now_ms(void)
     return (int64_t)(clock_monotonic_ns() / 1000000);
 }
 
-/* Waits a third of the lease's time, as etcd's client does, unless the stream ends. */
+/* Waits a third of the lease's TTL, as etcd's client does, unless the stream ends. */
 static void wait_third(struct client_stream *stream, int64_t ttl)
 {
     struct arena none = {0};
@@ -140,7 +140,7 @@ static void wait_third(struct client_stream *stream, int64_t ttl)
     arena_free(&none);
 }
 
-/* On one stream, until it ends or the lease is gone: *over_ms is when it must be, without another answer. */
+/* Renews on one stream until it ends or the lease is gone. *over_ms is when the lease expires unless renewed. */
 static int keep_alive_stream(struct session *s, struct client_stream *stream, int64_t id, int64_t *over_ms)
 {
     struct arena arena = {0};
@@ -163,8 +163,8 @@ static int keep_alive_stream(struct session *s, struct client_stream *stream, in
     return status;
 }
 
-/* Until the lease is gone. A lost stream is opened again. Before the first answer nothing is known of the lease's time:
- * etcd's client gives it as long as to connect, and a second. */
+/* Renews until the lease is gone, and reopens a lost stream. The TTL is unknown before the first response, so the
+ * initial limit is the dial timeout plus a second, as in etcd's client. */
 static int keep_alive_long(struct session *s, int64_t id)
 {
     int64_t over_ms = now_ms() + cli_number(s->call, "dial-timeout") / 1000000 + 1000;

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <sys/wait.h>
 
-#define SIGNALED_EXIT 255 /* Go's exit status -1 of a command that a signal ended */
+#define SIGNALED_EXIT 255 /* Go reports exit status -1 for a command that a signal killed */
 
-/* --- getting it --------------------------------------------------------------------------------------------------- */
+/* --- acquiring the lock ------------------------------------------------------------------------------------------- */
 
 static void set_op(Etcdserverpb__RequestOp *op, Etcdserverpb__RangeRequest *range)
 {
@@ -17,7 +17,7 @@ static void set_op(Etcdserverpb__RequestOp *op, Etcdserverpb__RangeRequest *rang
     op->request_range = range;
 }
 
-/* Puts the own key, unless it is there; both branches also ask for the holder's. */
+/* Creates the session's key unless it exists. Both branches also read the key that holds the lock. */
 static const char *enter(struct hold *h, Etcdserverpb__TxnResponse **response)
 {
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
@@ -51,7 +51,7 @@ static const Etcdserverpb__RangeResponse *range_of(const Etcdserverpb__TxnRespon
     return there ? response->responses[n]->response_range : &none;
 }
 
-/* Until the own key is the oldest. *revision: the header's, of the answer that said so. */
+/* Waits until the session's key is the oldest. *revision is the header revision of the read that follows. */
 static const char *wait_turn(struct hold *h, int64_t *revision)
 {
     Etcdserverpb__RangeResponse *own;
@@ -81,7 +81,7 @@ static const char *acquire(struct hold *h, int64_t *revision)
     return wait_turn(h, revision);
 }
 
-/* --- a command under it ------------------------------------------------------------------------------------------- */
+/* --- running a command under the lock ----------------------------------------------------------------------------- */
 
 struct place {
     const struct hold *hold;
@@ -93,12 +93,12 @@ static void tell_place(void *arg)
     const struct place *place = arg;
     char number[32];
     snprintf(number, sizeof number, "%lld", (long long)place->revision);
-    setenv("ETCD_LOCK_KEY", place->hold->key, 0); /* what is set already stays, as with etcdctl */
+    setenv("ETCD_LOCK_KEY", place->hold->key, 0); /* an existing variable is kept, as in etcdctl */
     setenv("ETCD_LOCK_REV", number, 0);
 }
 
-/* The child's wait status. The lease is kept alive meanwhile. An interrupt is left to the child, which a terminal sends
- * it too: it may have to clean up, and the lock is its until it has ended. */
+/* Keeps the lease alive until the child exits, and returns its wait status. SIGINT is left to the child, which also
+ * gets it from the terminal: the child may need to clean up, and holds the lock until it exits. */
 static int wait_for(struct hold *h, pid_t child)
 {
     int status;
@@ -122,7 +122,7 @@ static int run(struct hold *h, int64_t revision, char **command)
     return end == NULL ? 0 : cli_fail(WIFEXITED(status) ? WEXITSTATUS(status) : SIGNALED_EXIT, "%s", end);
 }
 
-/* --- the command line's ------------------------------------------------------------------------------------------- */
+/* --- the command -------------------------------------------------------------------------------------------------- */
 
 static int keep(struct hold *h)
 {

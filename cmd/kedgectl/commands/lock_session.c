@@ -21,7 +21,7 @@ static void on_signal(int number)
     if (number != SIGCHLD) {
         interrupted = 1;
     }
-    loop_wake(signal_loop); /* an atomic flag and a write */
+    loop_wake(signal_loop); /* signal-safe: only an atomic flag and a write */
 }
 
 static void take_signals(struct loop *loop)
@@ -180,7 +180,7 @@ static void on_keepalive_end(struct client_call *call, enum grpc_code code, cons
     loop_timer_set(h->loop, &h->renew, loop_now_ms(h->loop) + REOPEN_MS);
 }
 
-/* The next renewal, or another try to reach the server. */
+/* Renews the lease, after reopening the keep-alive stream if it was lost. */
 static void on_renew_due(struct loop_timer *timer)
 {
     static const struct client_handler handler = {.on_message = on_renewed, .on_end = on_keepalive_end};
@@ -359,7 +359,7 @@ const char *lock_session_wait_turn(struct hold *h)
     }
 }
 
-/* --- having it ---------------------------------------------------------------------------------------------------- */
+/* --- holding the lock --------------------------------------------------------------------------------------------- */
 
 int lock_session_release(struct hold *h, int status, const char *(*give_back)(struct hold *hold))
 {

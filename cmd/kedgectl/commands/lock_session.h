@@ -50,13 +50,13 @@ int lock_session_keep(struct hold *hold, const Etcdserverpb__RangeResponse *own,
 /* Releases the key. Returns `status`, or the exit status of a failed release. */
 int lock_session_release(struct hold *hold, int status, const char *(*give_back)(struct hold *hold));
 
-/* The oldest key with the prefix; key of "get KEY". */
+/* These build a Range request for the oldest key with the prefix, and for the session's own key. */
 void lock_session_oldest(struct hold *hold, Etcdserverpb__RangeRequest *request);
 void lock_session_own(struct hold *hold, Etcdserverpb__RangeRequest *request);
 /* Builds a comparison on the create revision of the session's key, which is 0 if the key does not exist. */
 void lock_session_compare(const struct hold *hold, Etcdserverpb__Compare *compare, int64_t revision);
 
-/* Watches a key (range_end NULL) or a range, until lock_session_unwatch; `changed` also when the stream has ended. */
+/* Watches a key (range_end NULL) or a range until lock_session_unwatch. The end of the stream also sets `changed`. */
 void lock_session_watch(struct hold *hold, ProtobufCBinaryData key, const ProtobufCBinaryData *range_end, int64_t from,
                         void (*on_watch)(struct hold *hold, const Etcdserverpb__WatchResponse *response));
 void lock_session_unwatch(struct hold *hold);

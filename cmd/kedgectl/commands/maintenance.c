@@ -7,7 +7,7 @@
 
 /* --- defrag ------------------------------------------------------------------------------------------------------- */
 
-/* One member after another. False after a message. */
+/* Defragments one member. Returns false after printing an error. */
 static bool defragment(const struct session *s, const char *endpoint)
 {
     Etcdserverpb__DefragmentRequest request = ETCDSERVERPB__DEFRAGMENT_REQUEST__INIT;

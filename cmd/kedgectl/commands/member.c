@@ -22,7 +22,7 @@ int verb_member_list(struct cli_call *call)
 
 /* --- arguments ---------------------------------------------------------------------------------------------------- */
 
-/* The one argument of a command about a member. 0, or the exit status after a message. */
+/* Parses the only argument as a member ID. Returns 0, or prints an error and returns an exit status. */
 static int member_id(const struct cli_call *call, uint64_t *id)
 {
     struct arena *arena = &((struct cli_call *)call)->arena;
@@ -122,7 +122,7 @@ int verb_member_add(struct cli_call *call)
     return session_end(&s, error != NULL ? cli_fail(CLI_ERROR, "%s", error) : print_added(&s, response));
 }
 
-/* People know members by their names, some of which are numbers too. "", or what the argument means. */
+/* A member's name can look like a hexadecimal ID. Returns a hint with the ID if the argument is a name, or "". */
 static const char *meant(struct session *s)
 {
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
@@ -141,7 +141,7 @@ static const char *meant(struct session *s)
 
 /* --- remove, update, promote -------------------------------------------------------------------------------------- */
 
-/* One call about one member. The three answers are alike: header and members. */
+/* Sends a remove, update or promote request. Their responses have the same layout: a header and the members. */
 static int change(struct session *s, const struct session_call *what, const ProtobufCMessage *request,
                   const ProtobufCMessageDescriptor *type, const char *done, uint64_t id)
 {
@@ -206,8 +206,7 @@ int verb_member_promote(struct cli_call *call)
 
 /* --- leadership --------------------------------------------------------------------------------------------------- */
 
-/* The endpoint among those given that leads; NULL in *out if none of them does. One that is dead doesn't matter
- * then. */
+/* Finds the leader among the endpoints; *out is NULL if none leads. Errors count only if no leader is found. */
 static const char *find_leader(struct session *s, struct client **out, uint64_t *leader)
 {
     Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;

@@ -310,7 +310,7 @@ const char *member_change_remove(struct member_change *change, uint64_t id)
     return NULL;
 }
 
-/* A member that has these peer URLs already is the new member only if nothing contradicts that. */
+/* Takes an existing member with these peer URLs as the new one, if it is a learner or this run added it. */
 static const char *adopt(struct member_change *change, const Etcdserverpb__Member *member, bool requested)
 {
     bool same_urls =

@@ -206,7 +206,7 @@ static const char *check_survey(const struct replacement *r, const struct survey
                             "restore a backup",
                             r->argument);
     }
-    /* A server adds a member only while so many voters are connected, unless it is the only one. */
+    /* A server adds a member only if a quorum of voters is connected, or if it is the only voter. */
     size_t needed = survey->voters == 2 ? 1 : survey->voters / 2 + 1;
     if (survey->healthy_count < needed) {
         return arena_printf(r->arena,

@@ -13,7 +13,7 @@
 
 #define NAME_BYTES 1024 /* longer than any key of Kubernetes */
 
-/* --- what a server says ------------------------------------------------------------------------------------------- */
+/* --- reading usage from the server -------------------------------------------------------------------------------- */
 
 const char *usage_ask(struct session *s, struct arena *arena, const Kedgepb__UsageRequest *request,
                       const Kedgepb__UsageResponse **out)
@@ -48,7 +48,7 @@ const char *usage_text(struct arena *arena, const char *text)
     return arena_printf(arena, "%s", escape_text_into(shown, sizeof shown, bytes_str(text)));
 }
 
-/* How much of it is taken. NULL: this server doesn't know. */
+/* Returns the usage under the prefix, or NULL if the server does not report it. */
 static const Kedgepb__UsageGroup *taken(struct session *s, struct bytes prefix, const char **error)
 {
     Kedgepb__UsageRequest request = KEDGEPB__USAGE_REQUEST__INIT;
@@ -61,7 +61,7 @@ static const Kedgepb__UsageGroup *taken(struct session *s, struct bytes prefix, 
 
 /* --- limits ------------------------------------------------------------------------------------------------------- */
 
-/* Appends " keys=N" if the flag was given. 0, or the exit status after a message. */
+/* Appends " keys=N" if the flag was given. Returns 0, or prints an error and returns an exit status. */
 static int add_limit(struct cli_call *call, const char *name, struct buffer *value)
 {
     uint64_t number;
@@ -94,7 +94,7 @@ static ProtobufCBinaryData quota_key(struct cli_call *call, int place)
     return session_binary(copy);
 }
 
-/* Says how it stands now. What it is over is not taken away. */
+/* Prints the current usage next to the quota. Keys that already exceed the quota are not deleted. */
 static int tell(struct session *s, struct bytes prefix, const struct quota *quota)
 {
     struct arena *arena = &s->call->arena;

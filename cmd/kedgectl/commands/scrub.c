@@ -28,7 +28,7 @@ static char *text_of(const char *text)
     return (char *)(uintptr_t)text;
 }
 
-/* NULL after an error, which is then the scrub's reason. */
+/* Returns NULL after an error, and stores the error as the scrub's failure reason. */
 static const Kedgepb__Integrity *ask(struct target *t, bool start)
 {
     const struct session_call what = {"/kedgepb.Insight/Scrub", true,
@@ -50,8 +50,8 @@ static const Kedgepb__Integrity *ask(struct target *t, bool start)
     return NULL;
 }
 
-/* The member no longer reports the scrub that was followed. If it has restarted to repair itself, the repair has the
- * finding. A later scrub is as good as the first. */
+/* Handles a scrub that the member no longer reports. If the member restarted to repair itself, the repair's cause is
+ * the result. Otherwise a later scrub is followed instead. */
 static void handle_lost_scrub(struct target *t, const Kedgepb__Integrity *now)
 {
     if (now->repair != NULL && now->repair->time >= t->scrub.started_ms / 1000) {

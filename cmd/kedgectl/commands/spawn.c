@@ -43,7 +43,7 @@ pid_t spawn_start(char *const *command, void (*prepare)(void *arg), void *arg, i
     close(told[1]);
     if (child < 0) {
         *error = errno;
-    } else if (read(told[0], error, sizeof *error) != (ssize_t)sizeof *error) { /* it ends when the command starts */
+    } else if (read(told[0], error, sizeof *error) != (ssize_t)sizeof *error) { /* EOF: the exec succeeded */
         *error = 0;
     }
     close(told[0]);

@@ -45,7 +45,7 @@ static int take_request(struct input *in, const char *line, struct messages *out
     return status;
 }
 
-/* The end of the input ends the lists too, once there is something to do. At a terminal it is how one gives up. */
+/* EOF also ends the lists, if there is at least one operation. On a terminal, EOF aborts the transaction. */
 static int end_of_input(const struct input *in)
 {
     bool ended = strcmp(in->lines.wrong, "EOF") == 0;
@@ -61,7 +61,7 @@ static void prompt(const struct input *in, const char *text)
     }
 }
 
-/* Lines up to an empty one. */
+/* Reads lines up to an empty one. */
 static int read_list(struct input *in, const char *title,
                      int (*take)(struct input *in, const char *line, struct messages *out), struct messages *out)
 {

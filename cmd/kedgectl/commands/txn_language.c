@@ -4,9 +4,9 @@
 #include "cmd/common/session.h"
 #include <ctype.h>
 
-/* --- quoted texts ------------------------------------------------------------------------------------------------- */
+/* --- quoted strings ----------------------------------------------------------------------------------------------- */
 
-/* `digits` digits of the base at *p. */
+/* Parses exactly `digits` digits in this base at *p. */
 static bool read_digits(const char **p, int digits, uint32_t base, uint32_t *out)
 {
     *out = 0;
@@ -22,7 +22,7 @@ static bool read_digits(const char **p, int digits, uint32_t base, uint32_t *out
     return true;
 }
 
-/* The escape after a backslash. */
+/* Parses the escape sequence after a backslash. */
 static bool read_escape(const char **p, struct buffer *out)
 {
     static const char named[] = "a\ab\bf\fn\nr\rt\tv\v\\\\\"\"";
@@ -87,7 +87,7 @@ bool ops_unquote(struct arena *arena, const char **cursor, struct bytes *out)
             good = true;
         }
     }
-    buffer_append(&text, "", 1); /* a zero after it, for those who take it as a C string */
+    buffer_append(&text, "", 1); /* NUL-terminated, for use as a C string */
     *out = good ? arena_copy(arena, buffer_bytes(&text)) : (struct bytes){0};
     out->len -= good;
     buffer_free(&text);
@@ -96,7 +96,7 @@ bool ops_unquote(struct arena *arena, const char **cursor, struct bytes *out)
 
 /* --- words -------------------------------------------------------------------------------------------------------- */
 
-/* The end of the quoted word at p, or NULL when it has none. */
+/* Returns the end of the quoted word at p, or NULL if the closing quote is missing. */
 static const char *quoted_end(const char *p)
 {
     char quote = *p;
@@ -118,7 +118,7 @@ static void add_word(struct ops_words *words, const char *start, struct bytes te
     words->texts[words->count++] = (char *)(uintptr_t)text.data;
 }
 
-/* A copy with a zero behind it. */
+/* Returns a NUL-terminated copy. */
 static struct bytes copy_word(struct arena *arena, const char *p, size_t len)
 {
     return (struct bytes){(const uint8_t *)arena_printf(arena, "%.*s", (int)len, p), len};
@@ -155,12 +155,12 @@ const char *ops_split(struct arena *arena, const char *line, struct ops_words *o
     return NULL;
 }
 
-/* --- compares ----------------------------------------------------------------------------------------------------- */
+/* --- comparisons -------------------------------------------------------------------------------------------------- */
 
 struct parts {
     struct bytes key, value;
-    const char *op, *rest; /* what stands behind the value */
-    int count;             /* how many of the three could be read */
+    const char *op, *rest; /* rest: the text after the value */
+    int count;             /* how many of key, op and value were parsed */
 };
 
 static bool skip_spaces(const char **p)
@@ -172,7 +172,7 @@ static bool skip_spaces(const char **p)
     return *p > start;
 }
 
-/* "key") op "value" */
+/* Parses the part of a comparison after the opening parenthesis: "key") op "value" */
 static struct parts read_parts(struct arena *arena, const char *p)
 {
     struct parts parts = {.op = "", .rest = "", .key = bytes_str(""), .value = bytes_str("")};
@@ -271,7 +271,7 @@ int ops_compare(struct arena *arena, const char *line, Etcdserverpb__Compare *ou
         return cli_fail(CLI_INVALID_INPUT, "malformed comparison: %s; got %s(%s) %s %s" FORM, line, target,
                         quoted(arena, parts.key), parts.op, quoted(arena, parts.value));
     }
-    /* A quote in the value that has no backslash ends it too early. */
+    /* An unescaped quote in the value has ended it early. */
     if (strchr(parts.rest, '"') != NULL) {
         return cli_fail(CLI_INVALID_INPUT,
                         "malformed comparison: %s; the value ends before %s (escape quotes in the value as \\\")", line,
@@ -316,7 +316,7 @@ static int fill_request(struct cli_call *call, Etcdserverpb__RequestOp *out)
     return ops_delete(call, out->request_delete_range);
 }
 
-/* put, get or del, or a beginning of one of these names. */
+/* Finds put, get or del by its name or a prefix of it. */
 static const struct cli_command *find_operation(const struct cli_program *program, const char *word)
 {
     static const char *const names[] = {"put", "get", "del"};
@@ -328,7 +328,7 @@ static const struct cli_command *find_operation(const struct cli_program *progra
     return NULL;
 }
 
-/* How the line would be right, if all from its last argument on is one value; NULL = it has flags there. */
+/* Suggests the line with everything from `last` on quoted as one value. Returns NULL if that part has flags. */
 static const char *with_quotes(struct arena *arena, const char *line, const struct ops_words *words, const char *last)
 {
     int i = 0;
@@ -374,7 +374,7 @@ int ops_request(struct cli_call *call, const char *line, Etcdserverpb__RequestOp
     if (command == NULL) {
         return cli_fail(CLI_INVALID_INPUT, "invalid txn request: %s (put, get or del)", line);
     }
-    one.arena = call->arena; /* borrowed: what is made here lives as long as the transaction */
+    one.arena = call->arena; /* borrow the arena, so that the request outlives this call */
     one.words = words.bytes;
     one.word_count = words.count;
     int status = cli_parse(&one, command, words.count - 1, words.texts + 1, &error)

@@ -20,10 +20,10 @@
 
 struct watcher {
     struct list node;
-    int64_t id; /* the server's for it, once `created` */
+    int64_t id; /* assigned by the server; valid once `created` */
     bool created;
     struct watch_args args;
-    int64_t next_revision; /* where to go on after a lost stream; 0 = from now on */
+    int64_t next_revision; /* where to resume after a lost stream; 0 = the current revision */
     bool over;             /* cancelled by the server */
 };
 
@@ -31,20 +31,20 @@ struct watching {
     struct session *session;
     struct client_call *stream;
     struct list watchers;
-    struct watcher *asked; /* the one that the stream was asked for last and has not confirmed yet, or NULL */
+    struct watcher *asked; /* the watcher whose create request awaits its response, or NULL */
     struct loop_timer reopen;
-    struct mailbox lines; /* of standard input, read by a thread */
+    struct mailbox lines; /* lines of standard input, read by a thread */
     bool interactive;
-    bool leaderless; /* said, and nothing has come since */
-    bool renewed;    /* the token, and nothing has come since */
+    bool leaderless; /* "No leader" was printed, and no response has arrived since */
+    bool renewed;    /* the token was renewed, and no response has arrived since */
     bool done;
     int status;
 };
 
 struct line {
     struct list node;
-    char *text;         /* NULL: there are no more */
-    struct lines place; /* as it was then */
+    char *text;         /* NULL = end of input */
+    struct lines place; /* the input position of this line, for error messages */
 };
 
 static void end(struct watching *w, int status)
@@ -75,9 +75,8 @@ static void send_create(struct watching *w, const struct watcher *one)
     client_send_message(w->stream, &request.base);
 }
 
-/* One at a time: what the server answers to a request has its own number in it, and nothing else that would tell which
- * request it is for. Servers that take a number from the client don't have to keep it, and proxies and old ones
- * don't. */
+/* Creates watches one at a time, because only the order links a create response to its request. A client may choose the
+ * watch ID, but servers need not honor it, and proxies and old servers do not. */
 static void create_next(struct watching *w)
 {
     list_each(node, &w->watchers)
@@ -110,7 +109,7 @@ static void add_watcher(struct watching *w, const struct watch_args *args)
     create_next(w);
 }
 
-/* --- running a command at an event -------------------------------------------------------------------------------- */
+/* --- running a command for each event ----------------------------------------------------------------------------- */
 
 static char *quoted_variable(const char *name, const void *text, size_t len)
 {
@@ -169,7 +168,7 @@ static bool run_commands(char *const *command, const Etcdserverpb__WatchResponse
     return wrong == NULL;
 }
 
-/* --- answers ------------------------------------------------------------------------------------------------------ */
+/* --- responses ---------------------------------------------------------------------------------------------------- */
 
 static bool is_progress(const Etcdserverpb__WatchResponse *r)
 {
@@ -249,7 +248,7 @@ static void dispatch(struct watching *w, const Etcdserverpb__WatchResponse *r)
     list_each(node, &w->watchers)
     {
         struct watcher *one = container_of(node, struct watcher, node);
-        /* -1 is a number that no watch has: one that was refused, or progress for all of the stream */
+        /* Watch ID -1 marks a rejected watch, or a progress notification for the whole stream. */
         bool meant = r->created ? one == w->asked : one->created && (r->watch_id == one->id || r->watch_id == -1);
         if (!meant || one->over || w->done) {
             continue;
@@ -265,7 +264,7 @@ static void dispatch(struct watching *w, const Etcdserverpb__WatchResponse *r)
     }
 }
 
-/* A stream that is opened again may find that the server has forgotten who calls. */
+/* The token may have expired by the time a stream is reopened. If so, renews it once and cancels the stream. */
 static bool refused_for_token(struct watching *w, struct client_call *stream, const Etcdserverpb__WatchResponse *r)
 {
     if (r->canceled && !w->renewed && login_renew(r->cancel_reason, w->session->client)) {
@@ -300,7 +299,7 @@ static const struct client_handler stream_handler = {.on_message = on_message, .
 
 static void open_stream(struct watching *w)
 {
-    /* a member without a leader refuses the watch rather than be silent */
+    /* Makes a member without a leader reject the watch, instead of staying silent. */
     static const struct client_metadata metadata[] = {{"hasleader", {(const uint8_t *)"true", 4}}};
     struct client_call_options options = {.metadata = metadata, .metadata_count = 1, .state = w};
     w->stream = client_open(w->session->client, WATCH_WATCH, &stream_handler, &options);
@@ -317,7 +316,7 @@ static void on_reopen(struct loop_timer *timer)
     open_stream(container_of(timer, struct watching, reopen));
 }
 
-/* What will not get better by asking again. */
+/* Errors that a retry cannot fix. */
 static bool is_final(enum grpc_code code)
 {
     return code == GRPC_PERMISSION_DENIED || code == GRPC_UNAUTHENTICATED || code == GRPC_UNIMPLEMENTED ||
@@ -344,7 +343,7 @@ static void on_end(struct client_call *stream, enum grpc_code code, const char *
         return;
     }
     /* Several errors share this gRPC code, so only etcd's exact text identifies this one. */
-    if (strcmp(text, error_text(ERR_NO_LEADER)) == 0 && !w->leaderless) { /* etcdctl would end here */
+    if (strcmp(text, error_text(ERR_NO_LEADER)) == 0 && !w->leaderless) { /* etcdctl would exit here */
         w->leaderless = true;
         fprintf(stderr, "No leader: the watch will resume when the cluster elects one\n");
     }
@@ -372,7 +371,7 @@ static void *read_lines(void *argument)
     return NULL;
 }
 
-/* What etcdctl ends at ends this too, unless somebody sits at a terminal who would lose all other watches by it. */
+/* An invalid line exits, as in etcdctl, except on a terminal, where the user would lose all other watches. */
 static void refuse_line(struct watching *w, const struct line *line, int status, const char *error)
 {
     status = cli_fail(status, "%s", error);
@@ -483,7 +482,7 @@ int verb_watch(struct cli_call *call)
         return status;
     }
     status = start(&w, call, &args);
-    /* The process ends here: the thread that reads standard input may still sit in its read. */
+    /* Exit directly, because the thread that reads standard input may still be blocked. */
     printer_flush(&s.printer);
     fflush(NULL);
     _exit(status);

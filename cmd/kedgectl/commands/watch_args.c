@@ -36,10 +36,10 @@ static void take_flags(const struct cli_call *call, struct watch_args *out)
     out->revision = cli_number(call, "rev");
 }
 
-/* The call's first `count` arguments stand before "--"; `command` is what stands behind it. */
+/* The call's first `count` arguments come before "--", and `command` is what follows it. */
 static const char *take_words(const struct cli_call *call, int count, char *const *command, struct watch_args *out)
 {
-    /* What stands on the line goes before the variables. */
+    /* Arguments take precedence over the environment variables. */
     const char *key = count > 0 ? "" : variable(call, "ETCDCTL_WATCH_KEY");
     const char *end = variable(call, "ETCDCTL_WATCH_RANGE_END");
     if (command != NULL && *command == NULL) {

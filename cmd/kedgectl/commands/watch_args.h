@@ -13,10 +13,10 @@ struct watch_args {
     char *const *command; /* NULL-terminated; NULL = none */
 };
 
-/* From the program's own command line. 0, or the exit status after a message. */
+/* Parses the program's own command line. Returns 0, or prints an error and returns an exit status. */
 int watch_args_of_call(struct cli_call *call, struct watch_args *out);
-/* From a line of interactive mode, whose first word is "watch" (call->words: see there). NULL, or the error; *fatal:
- * the program should end. */
+/* Parses a line of interactive mode, whose first word is "watch"; call->words has the same words as bytes. Returns NULL
+ * or the error. On an error, *fatal says whether the program should exit. */
 const char *watch_args_of_line(struct cli_call *call, int count, char **words, struct watch_args *out, bool *fatal);
 
 #endif

@@ -1,4 +1,4 @@
-/* The migrate check command: collects facts about a running cluster and prints what plan.c makes of them. */
+/* The migrate check command: collects facts about a running cluster and prints plan.c's findings. */
 #include "base/text/escape.h"
 #include "base/text/gojson.h"
 #include "base/text/json_field.h"
@@ -89,7 +89,7 @@ static void ask_status(struct session *s, struct plan_member *m)
     client_free(client);
 }
 
-/* If the cluster does not tell, authentication is assumed to be enabled. */
+/* If the request fails, authentication is assumed to be enabled. */
 static bool may_have_auth(struct session *s)
 {
     Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
@@ -213,7 +213,7 @@ static const char *server_of(const struct plan_member *m)
     return m->unreachable != NULL ? "unknown" : m->kedge ? "kedge" : "etcd";
 }
 
-/* Most lines contain text that a server chose. */
+/* Escapes the line, because most lines contain text from a server. */
 static void print_line(struct buffer *out, const char *line)
 {
     escape_text(out, bytes_str(line), MAX_LINE);

@@ -17,7 +17,7 @@ struct planner {
 
 enum harm { HARM_BLOCKS, HARM_BLOCKS_WITH_AUTH, HARM_WARNS };
 
-/* Fixes in etcd's patch releases that matter next to kedge. The first row that applies to a member is reported. */
+/* Fixes in etcd's patch releases that matter in a mixed cluster. The first one that a member lacks is reported. */
 static const struct fix {
     unsigned long minor, patch;
     enum harm harm;

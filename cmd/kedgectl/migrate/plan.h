@@ -45,7 +45,7 @@ struct plan {
 
 /* The free space that a member needs for the conversion. */
 uint64_t plan_bytes_needed(const struct plan_member *member);
-/* Does `auth` affect the plan? Asking etcd for it adds an entry to the Raft log, so it is asked only then. */
+/* Whether `auth` affects the plan. AuthStatus adds an entry to etcd's Raft log, so it is called only if needed. */
 bool plan_depends_on_auth(const struct plan_cluster *cluster);
 void plan_make(const struct plan_cluster *cluster, struct arena *arena, struct plan *out);
 

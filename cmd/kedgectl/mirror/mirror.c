@@ -29,9 +29,9 @@ static void on_tell(struct loop_timer *timer)
     loop_timer_set(loop, timer, loop_now_ms(loop) + TELL_MS);
 }
 
-/* --- where to go on ----------------------------------------------------------------------------------------------- */
+/* --- the revision to resume from ---------------------------------------------------------------------------------- */
 
-static _Atomic int64_t reached; /* the first revision that is not copied yet, once all before it is */
+static _Atomic int64_t reached; /* the first revision not copied yet; 0 during the initial copy */
 
 static void tell_reached(void)
 {
@@ -64,7 +64,7 @@ static void note_reached(struct mirror *m, int64_t next_revision)
     reached = next_revision;
 }
 
-/* --- what changes ------------------------------------------------------------------------------------------------- */
+/* --- replicating changes ------------------------------------------------------------------------------------------ */
 
 static const char *add_event(struct mirror_txn *txn, const Mvccpb__Event *event)
 {
@@ -106,7 +106,7 @@ static const char *take_answer(struct mirror *m, struct arena *arena, const Etcd
         return *r->cancel_reason != '\0' ? r->cancel_reason : "the source canceled the watch";
     }
     bool progress = r->n_events == 0 && !r->created && r->header != NULL;
-    if (progress && r->header->revision >= m->next_revision) { /* nothing to copy up to there */
+    if (progress && r->header->revision >= m->next_revision) { /* no changes to copy up to this revision */
         note_reached(m, r->header->revision + 1);
     }
     return take_events(m, arena, r);
@@ -119,14 +119,14 @@ static struct client_stream *open_watch(struct mirror *m)
     struct client_stream *stream = client_stream_open(m->session->client, WATCH_WATCH, 0);
     mirror_range(&m->session->call->arena, m->prefix, &create.key, &create.range_end);
     create.start_revision = m->next_revision;
-    create.progress_notify = true; /* so that a quiet source may be compacted while we watch */
+    create.progress_notify = true; /* keeps the position current, so that an idle source can be compacted */
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &create;
     client_stream_send(stream, &request.base);
     return stream;
 }
 
-/* Until the stream breaks (NULL) or something fails. */
+/* Applies changes until the stream breaks (returns NULL) or a permanent error occurs. */
 static const char *follow_stream(struct mirror *m)
 {
     struct client_stream *stream = open_watch(m);
@@ -165,7 +165,7 @@ static const char *follow(struct mirror *m)
     }
 }
 
-/* The history that was to be followed is gone: the destination, or this program, was away for too long. */
+/* The source has compacted changes that were not mirrored, because the destination or the mirror was down. */
 static bool is_compacted(const char *error)
 {
     /* Several errors share this gRPC code, so only etcd's exact text identifies this one. */
@@ -194,7 +194,7 @@ static const char *mirror(struct mirror *m)
     m->tell.fire = on_tell;
     loop_timer_set(loop, &m->tell, loop_now_ms(loop) + TELL_MS);
     signals_catch(on_ending);
-    /* From a given revision on there is nothing to copy: the history is followed from there. */
+    /* With --rev, the initial copy is skipped, and replication starts at that revision. */
     m->next_revision = revision;
     const char *error = revision > 1 ? NULL : mirror_copy(m);
     for (;;) {

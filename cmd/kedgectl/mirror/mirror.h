@@ -11,13 +11,13 @@ struct mirror {
     const char *prefix, *other_prefix; /* the source prefix, and its replacement in the destination */
     size_t max_ops;                    /* per transaction; 0 = no limit */
     bool deletes;                      /* --delete */
-    int64_t next_revision;             /* the first that is not copied yet */
+    int64_t next_revision;             /* the first revision that is not copied yet */
     int64_t copied;
     struct loop_timer tell;
     const struct client *away; /* the cluster last reported as unavailable; NULL = none */
 };
 
-/* --- asking ------------------------------------------------------------------------------------------------------- */
+/* --- requests ----------------------------------------------------------------------------------------------------- */
 
 /* Sends one request to the source or the destination. While that cluster is unavailable, it reports this on standard
  * error and retries; duplicates are harmless. Returns NULL, or a permanent error in the arena. */
@@ -34,7 +34,7 @@ void mirror_answered(struct mirror *m, const struct client *client);
 struct mirror_txn {
     struct mirror *mirror;
     struct arena *arena;
-    Etcdserverpb__RequestOp **ops; /* room for all that will be added */
+    Etcdserverpb__RequestOp **ops; /* has capacity for all operations that will be added */
     size_t count;
 };
 /* Keys are destination keys. Keys and values must stay valid until the commit. A transaction that has reached
@@ -47,7 +47,7 @@ const char *mirror_txn_commit(struct mirror_txn *txn);
 
 /* Maps a source key to its destination key. */
 ProtobufCBinaryData mirror_dest_key(const struct mirror *m, struct arena *arena, ProtobufCBinaryData key);
-/* All keys with the prefix. */
+/* Sets key and end to the range of all keys with the prefix. */
 void mirror_range(struct arena *arena, const char *prefix, ProtobufCBinaryData *key, ProtobufCBinaryData *end);
 /* Copies an error message so that it outlives its arena. */
 const char *mirror_copy_error(const struct mirror *m, const char *error);

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #define PAGE_KEYS 1000
-#define PAGE_BYTES ((size_t)4 << 20) /* what a page is meant to be at most; a single value may be more */
+#define PAGE_BYTES ((size_t)4 << 20) /* target size of a page; a single value may exceed it */
 #define PUTS_AT_ONCE 64
 
 static const ProtobufCBinaryData zero = {.len = 1, .data = (uint8_t *)(uintptr_t) "\0"};
@@ -37,14 +37,14 @@ const char *mirror_copy_error(const struct mirror *m, const char *error)
     return error == NULL ? NULL : arena_printf(&m->session->call->arena, "%s", error);
 }
 
-/* --- the keys as they are: a page of them, its puts under way ----------------------------------------------------- */
+/* --- copying one page of keys ------------------------------------------------------------------------------------- */
 
 struct page {
     struct mirror *mirror;
     struct arena arena;
     const Etcdserverpb__RangeResponse *keys;
     size_t sent, under_way, bytes_under_way;
-    size_t *again, again_count; /* those that did not reach the destination */
+    size_t *again, again_count; /* indexes of the puts to retry */
     const char *error;
 };
 
@@ -121,7 +121,7 @@ static const char *put_page(struct page *page)
     return page->error;
 }
 
-/* How many keys the next page may have, for it not to be much more than PAGE_BYTES. */
+/* Returns the key limit for the next page, so that its size is about PAGE_BYTES. */
 static int64_t next_limit(const Etcdserverpb__RangeResponse *keys)
 {
     size_t bytes = 0;
@@ -140,7 +140,7 @@ static const char *get_range(struct mirror *m, struct client *client, struct are
                       (ProtobufCMessage **)(uintptr_t)response);
 }
 
-/* The key behind the last one of the page. */
+/* Returns the smallest key after the page's last key. */
 static ProtobufCBinaryData key_after(struct arena *arena, const Etcdserverpb__RangeResponse *keys)
 {
     ProtobufCBinaryData last = keys->kvs[keys->n_kvs - 1]->key;
@@ -149,9 +149,9 @@ static ProtobufCBinaryData key_after(struct arena *arena, const Etcdserverpb__Ra
     return (ProtobufCBinaryData){.data = next, .len = last.len + 1};
 }
 
-/* --- what the destination has besides ----------------------------------------------------------------------------- */
+/* --- extra keys in the destination -------------------------------------------------------------------------------- */
 
-/* What lies between a page's first key and the next page's, in the destination. */
+/* The destination's key range from a page's first key to the next page's. */
 struct stretch {
     ProtobufCBinaryData from, to;
 };
@@ -162,7 +162,7 @@ static int compare(ProtobufCBinaryData a, ProtobufCBinaryData b)
     return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
 }
 
-/* Both lists are in the order of keys: a new beginning for all of them changes nothing of it. */
+/* Deletes the keys in `there` that the page lacks. Both lists are sorted, and replacing the prefix keeps the order. */
 static const char *delete_others(struct page *page, const Etcdserverpb__RangeResponse *there, size_t *place,
                                  struct arena *arena)
 {
@@ -209,8 +209,8 @@ static const char *delete_stretch(struct page *page, const struct stretch *stret
     return error;
 }
 
-/* All of the page is there, so their number tells whether there is more. A source without any key is most likely not
- * the one that was meant. */
+/* All of the page's keys are in the destination now, so a higher count means extra keys. An empty source is probably a
+ * mistake, so nothing is deleted then. */
 static const char *check_stretch(struct page *page, const struct stretch *stretch, int64_t *others)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
@@ -243,7 +243,7 @@ static void tell_others(const struct mirror *m, int64_t others)
     }
 }
 
-/* In one cluster, keys of the source that begin with the destination's prefix would be others, and deleted. */
+/* Rejects --delete with nested prefixes in one cluster: source keys would count as extra keys and be deleted. */
 static const char *check_apart(struct mirror *m, struct arena *arena)
 {
     size_t ours = strlen(m->prefix), theirs = strlen(m->other_prefix);
@@ -285,7 +285,7 @@ static const char *copy_page(struct page *page, const Etcdserverpb__RangeRequest
 const char *mirror_copy(struct mirror *m)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    struct arena key_arena[2] = {{0}, {0}}; /* the key to go on with lives longer than its page */
+    struct arena key_arena[2] = {{0}, {0}}; /* the next page's start key outlives the current page */
     const char *error = mirror_copy_error(m, check_apart(m, &key_arena[0]));
     int64_t others = 0;
     mirror_range(&m->session->call->arena, m->prefix, &request.key, &request.range_end);

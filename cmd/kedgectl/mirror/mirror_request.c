@@ -51,7 +51,7 @@ struct client *mirror_client(struct mirror *m, struct loop *loop, const char *co
     return client_new(loop, &options);
 }
 
-/* No leader, a restart, a broken connection; more than the server takes at a time. */
+/* Temporary errors: no leader, a restart, a broken connection, or too many requests. */
 static bool will_pass(const struct client *client, const struct client_status *status)
 {
     return (status->code == GRPC_UNAVAILABLE && !client_no_grpc_endpoint(client)) ||

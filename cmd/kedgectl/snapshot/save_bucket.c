@@ -28,7 +28,7 @@ static const char *begin_copy(struct save_bucket *b, const char *folder, const c
     if (error != ERR_PERMISSION_DENIED) {
         return result(b, b->copy, error);
     }
-    /* A policy may allow just the one name. */
+    /* A bucket policy may allow only the final name. */
     log_warn("cannot upload a temporary copy; the snapshot will replace the existing object before it is verified",
              log_str("error", b->copy->reason));
     release(&b->copy);

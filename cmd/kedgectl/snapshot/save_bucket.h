@@ -19,7 +19,7 @@ struct save_bucket {
 /* These functions return NULL, or an error message in the arena. After an error, call save_bucket_discard. */
 const char *save_bucket_open(struct save_bucket *b, struct arena *arena, const char *url);
 const char *save_bucket_write(struct save_bucket *b, struct bytes data);
-/* After the last write: *out reads the upload back. */
+/* Call after the last write. Opens the upload for reading, as *out. */
 const char *save_bucket_read(struct save_bucket *b, struct snapshot_source **out);
 void save_bucket_read_end(struct save_bucket *b, struct snapshot_source *source);
 const char *save_bucket_commit(struct save_bucket *b);

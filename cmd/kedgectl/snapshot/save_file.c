@@ -44,7 +44,7 @@ static void on_ending(int number)
 static void catch_signals(void)
 {
     signals_catch(on_ending);
-    /* A reader that is gone and a file that may not grow are errors like others. */
+    /* Report a closed pipe and an exceeded file size limit as ordinary write errors. */
     signal(SIGPIPE, SIG_IGN);
     signal(SIGXFSZ, SIG_IGN);
 }
@@ -59,7 +59,7 @@ void save_file_on_signal(void (*last_words)(void))
 
 /* --- opening ------------------------------------------------------------------------------------------------------ */
 
-/* FILE.part, locked, the one that has this name now. False: it was somebody else's who has just finished; again. */
+/* Opens and locks FILE.part. Returns false if another save has just renamed that file; the caller then retries. */
 static bool open_part(struct save_file *f, const char **error)
 {
     struct stat is, named;
@@ -68,7 +68,7 @@ static bool open_part(struct save_file *f, const char **error)
         *error = arena_printf(f->arena, "could not open %s (open %s: %s)", f->part, f->part, address_error(errno));
         return true;
     }
-    /* File systems that have no locks are taken without. */
+    /* On a file system without locks, continue without one. */
     if (flock(f->fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
         *error = arena_printf(f->arena, "another save to %s is in progress (%s is locked)", f->path, f->part);
     } else if (fstat(f->fd, &is) != 0 || stat(f->part, &named) != 0 || is.st_ino != named.st_ino ||
@@ -114,7 +114,7 @@ const char *save_file_open(struct save_file *f, struct arena *arena, const char 
 
 /* --- writing ------------------------------------------------------------------------------------------------------ */
 
-/* The member's log may be on the same disk. */
+/* Paces the writeback, because the member's WAL may be on the same disk. */
 static const char *settle(struct save_file *f, off_t from)
 {
     int error = writeback_quickly(f->fd, f->settled, from, f->written);
@@ -148,7 +148,7 @@ const char *save_file_direct_end(struct save_file *f)
 
 static void sync_now(struct save_file *f)
 {
-    /* What can't be synced (a pipe, a device) needs no sync. */
+    /* A pipe or a device cannot be synced, which is not an error. */
     f->sync_error = fsync(f->fd) == 0 || errno == EINVAL || errno == EROFS ? 0 : errno;
 }
 
@@ -181,13 +181,13 @@ const char *save_file_read(struct save_file *f, struct snapshot_file *out)
     return error == 0 ? NULL : failed(f, "could not read the snapshot back", error);
 }
 
-/* --- the end ------------------------------------------------------------------------------------------------------ */
+/* --- committing --------------------------------------------------------------------------------------------------- */
 
 static const char *give_name(struct save_file *f)
 {
     sigset_t before;
     const char *error = NULL;
-    signals_block(&before); /* once it has its name, FILE.part may be another save's */
+    signals_block(&before); /* after the rename, FILE.part may belong to another save */
     if (atomic_file_commit(-1, f->part, f->file, ATOMIC_FILE_REPLACE) != 0) {
         error = arena_printf(f->arena, "could not rename %s to %s (%s)", f->part, f->file, address_error(errno));
     } else {
@@ -204,7 +204,7 @@ static const char *commit_named(struct save_file *f)
         save_file_discard(f);
         return error;
     }
-    close(f->fd); /* the lock goes with it */
+    close(f->fd); /* releases the lock */
     f->fd = -1;
     return NULL;
 }

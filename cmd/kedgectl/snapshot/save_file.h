@@ -33,7 +33,7 @@ struct save_file {
 
 /* These functions return NULL, or an error message in the arena. */
 
-/* path lives as long as the file. It must not be a directory or a terminal. */
+/* path must outlive f. It must not name a directory or a terminal. */
 const char *save_file_open(struct save_file *f, struct arena *arena, const char *path);
 const char *save_file_write(struct save_file *f, struct bytes data);
 /* Before the first write to FILE.part: bypasses the page cache, if the file system can (direct_writer.h). Writes are
@@ -50,7 +50,7 @@ const char *save_file_commit(struct save_file *f);
 /* Removes what was written, and closes. */
 void save_file_discard(struct save_file *f);
 
-/* Called (in a signal handler) before a signal ends the program; NULL = nothing. */
+/* Sets a function to call, in the signal handler, before a signal kills the program. May be NULL. */
 void save_file_on_signal(void (*last_words)(void));
 
 #endif

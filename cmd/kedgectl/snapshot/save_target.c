@@ -11,14 +11,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { MOST_LINKS = 40 }; /* as the kernel follows */
+enum { MOST_LINKS = 40 }; /* the kernel's limit on symbolic links */
 
 static const char *failed(struct arena *arena, const char *name)
 {
     return arena_printf(arena, "could not open %s (%s)", name, address_error(errno));
 }
 
-/* The descriptor of this process that an entry of a folder stands for; -1 = none. */
+/* Returns N if the directory entry is /proc/self/fd/N, otherwise -1. */
 static int own_descriptor(const char *folder, const char *entry)
 {
     char own[PATH_MAX], *end;
@@ -27,7 +27,7 @@ static int own_descriptor(const char *folder, const char *entry)
     return is_number && realpath("/proc/self/fd", own) != NULL && strcmp(folder, own) == 0 ? (int)number : -1;
 }
 
-/* The last of the links' targets: a name without a link, or *descriptor. */
+/* Follows symbolic links and returns the final path. Sets *descriptor if that is one of this process's, else to -1. */
 static const char *follow(struct arena *arena, const char *name, int *descriptor)
 {
     const char *path = name;
@@ -37,7 +37,7 @@ static const char *follow(struct arena *arena, const char *name, int *descriptor
         const char *slash = strrchr(path, '/'), *entry = slash == NULL ? path : slash + 1;
         const char *above = slash == NULL ? "." : arena_printf(arena, "%.*s", (int)(entry - path), path);
         if (realpath(above, folder) == NULL) {
-            return path; /* whoever opens it is told why */
+            return path; /* opening the path will report the error */
         }
         *descriptor = own_descriptor(folder, entry);
         ssize_t len = *descriptor >= 0 ? -1 : readlink(path, link, sizeof link);
@@ -84,7 +84,7 @@ const char *save_target_find(struct save_target *target, struct arena *arena, co
     if (strcmp(name, "-") == 0) {
         return take_descriptor(target, arena, "standard output", STDOUT_FILENO);
     }
-    /* Asked of the kernel first: it refuses links that somebody else has laid in a folder for all
+    /* stat first, so that the kernel can refuse another user's link in a world-writable directory
      * (protected_symlinks). */
     bool there = stat(name, &is) == 0;
     if (!there && errno != ENOENT) {

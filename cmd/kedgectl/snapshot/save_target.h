@@ -10,7 +10,7 @@
 
 struct save_target {
     const char *file; /* a regular file, which need not exist yet; NULL = write to `fd` */
-    int fd;           /* open, the caller's to close; -1 with a file */
+    int fd;           /* the caller closes it; -1 if `file` is set */
     bool is_stdout;   /* the destination is the same as standard output */
 };
 

@@ -24,7 +24,7 @@ struct save {
     struct session *session;
     struct arena *arena;
     const char *path; /* as it was given */
-    bool to_bucket;   /* it is one of: */
+    bool to_bucket;   /* selects `bucket` or `file` */
     struct save_file file;
     struct save_bucket bucket;
     struct stream_check *check; /* NULL unless the destination is a regular file */
@@ -33,14 +33,14 @@ struct save {
     EVP_MD_CTX *digest; /* of all but the last CHECKSUM bytes */
     /* What was received and is not written yet. Its last CHECKSUM bytes may be the checksum. */
     struct buffer waiting;
-    size_t digested;     /* of `waiting` */
-    uint64_t bytes, all; /* received, and expected: 0 = not known */
+    size_t digested;     /* bytes of `waiting` already hashed */
+    uint64_t bytes, all; /* received; expected (0 = unknown) */
     char version[32];
     const char *error; /* NULL = none */
     bool opened, done;
 };
 
-/* --- what is received --------------------------------------------------------------------------------------------- */
+/* --- receiving ---------------------------------------------------------------------------------------------------- */
 
 static const char *write_file(struct save *s, struct bytes data)
 {
@@ -95,7 +95,7 @@ static void take_blob(struct save *s, struct bytes blob)
     }
 }
 
-/* SnapshotResponse: 2 remaining_bytes, 3 blob, 4 version. By hand: unpacking would copy each blob once more. */
+/* Parses a SnapshotResponse by hand, because unpacking it would copy each blob again. */
 static bool take_fields(struct save *s, struct bytes message)
 {
     enum { VARINT = 0, LENGTH = 2, REMAINING = 2, BLOB = 3, VERSION = 4 };
@@ -152,7 +152,7 @@ static void on_end(struct client_call *call, enum grpc_code code, const char *te
 {
     struct save *s = client_call_state(call);
     s->done = true;
-    if (code != GRPC_OK && !s->opened) { /* what stands behind "context deadline exceeded" */
+    if (code != GRPC_OK && !s->opened) { /* log the cause of "context deadline exceeded" */
         log_error("streamer failed to create ClientStream", log_str("logger", "client"),
                   log_str("error", session_status(s->arena, code, text)));
     }
@@ -178,7 +178,7 @@ static void fetch(struct save *s)
     progress_clear(&s->progress);
 }
 
-/* --- is it whole? ------------------------------------------------------------------------------------------------- */
+/* --- verification ------------------------------------------------------------------------------------------------- */
 
 static void check_checksum(struct save *s)
 {
@@ -203,7 +203,7 @@ static int pass_row(struct snapshot_visitor *visitor, struct bytes key, struct b
     return 0;
 }
 
-/* Every page and row, as it stands in the file now. */
+/* Verifies every page and record, as stored in the file. */
 static void check_pages(struct save *s, struct snapshot_source *source)
 {
     struct snapshot_visitor visitor = {.bucket = pass_bucket, .row = pass_row};
@@ -223,7 +223,7 @@ static void check_pages(struct save *s, struct snapshot_source *source)
 static void check_file(struct save *s)
 {
     struct snapshot_file file;
-    save_file_sync_begin(&s->file); /* the disk writes while this reads */
+    save_file_sync_begin(&s->file); /* sync in the background during the verification */
     s->error = save_file_read(&s->file, &file);
     if (s->error != NULL) {
         return;
@@ -291,7 +291,7 @@ static void tell_saved(const struct save *s, uint64_t took_ns)
              log_str("etcd-version", s->version));
     log_info("saved", log_str("path", s->path));
     if (s->file.is_stdout) {
-        return; /* it is the snapshot's */
+        return; /* standard output carries the snapshot */
     }
     printf("Snapshot saved at %s\n", s->path);
     if (s->version[0] != '\0') {

@@ -10,8 +10,8 @@ int verb_snapshot_status(struct cli_call *call)
     return commands_snapshot_status(call);
 }
 
-/* etcdctl 3.7 knows no such command and answers with the help of "snapshot". Without one flag it would make a directory
- * where somebody only asked what there is, so that answer stays. */
+/* etcdctl 3.7 lacks this command and prints the help of "snapshot". Without any flag, kedgectl does the same, because
+ * the user may be exploring and would not expect a new directory. */
 static bool is_bare(const struct cli_call *call)
 {
     for (const struct cli_flag *flag = commands_restore_flags; flag->name != NULL; flag++) {

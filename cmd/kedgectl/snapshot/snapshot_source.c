@@ -6,7 +6,7 @@
 #include "base/os/thread.h"
 #include <pthread.h>
 
-enum { BEHIND_ENTRIES = 1000 }; /* more than what may come between two members' answers */
+enum { BEHIND_ENTRIES = 1000 }; /* more than can be committed between two members' responses */
 
 struct source {
     const struct session *session;
@@ -31,7 +31,7 @@ static void *ask(void *argument)
     return NULL;
 }
 
-/* All members tell all alarms; the member's own are those with its number. */
+/* Every member reports the alarms of all members, so look for this member's ID. */
 static bool is_corrupt(struct source *source)
 {
     const char *own = arena_printf(&source->arena, "memberID:%llu alarm:CORRUPT",
@@ -44,7 +44,7 @@ static bool is_corrupt(struct source *source)
     return false;
 }
 
-/* It cannot serve, and the others continue without it. */
+/* Whether the member refuses requests while the others continue without it. */
 static bool is_refusing(const Etcdserverpb__StatusResponse *status)
 {
     for (size_t i = 0; i < status->n_errors; i++) {
@@ -55,7 +55,7 @@ static bool is_refusing(const Etcdserverpb__StatusResponse *status)
     return false;
 }
 
-/* The less the better. */
+/* Scores the member as a snapshot source. Lower is better. */
 static int fault(struct source *source, uint64_t latest_index, uint64_t latest_term)
 {
     const Etcdserverpb__StatusResponse *s = source->status;

@@ -94,7 +94,7 @@ static void take_alarms(const struct session *s, struct client *client, struct a
     }
 }
 
-/* etcd has no health stats, and a learner of an older kedge refuses the call. Their Status response stands in. */
+/* etcd has no health stats, and a learner of an older kedge refuses the call. Their Status response is used instead. */
 static void ask_other_server(const struct session *s, struct client *client, struct endpoint_result *answer)
 {
     Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
@@ -310,7 +310,7 @@ const char *status_try_read(struct session *s, struct status *status)
     return error == NULL ? NULL : finding->sentence;
 }
 
-/* A list of alarms goes through the log, in etcd too. */
+/* Listing the alarms appends an entry to the Raft log, in etcd too. */
 const char *status_append_entry(struct session *s, const struct status *status)
 {
     Etcdserverpb__AlarmRequest request = ETCDSERVERPB__ALARM_REQUEST__INIT;

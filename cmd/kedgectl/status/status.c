@@ -18,7 +18,7 @@
 #define ENTRY_WAIT_MS 2000       /* for the members to store a new entry */
 #define SHORTEST_TIMEOUT_MS 1000 /* a shorter one would make working members look dead */
 #define NEW_PROGRESS_MS 1000     /* the least time between two progress lines */
-#define SAME_PROGRESS_MS 10000   /* the same, if the reason has not changed */
+#define SAME_PROGRESS_MS 10000   /* the same, if the reason is unchanged */
 
 const char status_about[] =
     "Queries all members and prints a summary, each finding with its severity and next step, and the status of each\n"
@@ -51,7 +51,7 @@ static uint64_t now_ms(void)
     return clock_monotonic_ns() / 1000000;
 }
 
-/* Otherwise such a member would only appear to be down. */
+/* Reports members that were skipped because they lack TLS. They would otherwise appear to be down. */
 static void report_plain_text(const struct session *s, const Kedgepb__Overview *overview)
 {
     const struct client_options options = session_options(s, s->endpoints);
@@ -125,7 +125,7 @@ static void check_safe_to_stop(struct session *s, const char *wanted, struct che
                                       matches == 0 ? "no" : "more than one", wanted, list);
 }
 
-/* The token stays in the call's arena, so this runs outside of an attempt's own. */
+/* The token must stay in the call's arena, so this runs before an attempt switches to its own arena. */
 static bool log_in(struct session *s, struct check *check)
 {
     const char *error = s->login.token != NULL ? NULL : login_begin(s);
@@ -178,7 +178,7 @@ static void report_progress(struct progress_line *last, const char *reason)
     }
 }
 
-/* Each attempt has its own arena, so that a long wait does not grow. The last one joins the call's. */
+/* Each attempt has its own arena, so that memory does not grow. The last one is merged into the call's arena. */
 static void wait_for_gate(struct session *s, uint64_t limit_ms, struct check *check)
 {
     struct arena *arena = &s->call->arena;

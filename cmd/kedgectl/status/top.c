@@ -16,16 +16,16 @@
 #include <termios.h>
 #include <unistd.h>
 
-#define SAMPLE_MS 1000         /* between two answers where there is no terminal */
+#define SAMPLE_MS 1000         /* between the two samples, without a terminal */
 #define HEALTH_TIMEOUT_MS 2000 /* a member that hangs delays each refresh by this much */
 
-/* The last two answers. */
+/* The last two samples. */
 struct answers {
     struct top_answer both[2];
     unsigned last;
 };
 
-/* Whatever a question leaves in the command's arena goes with its answer: a terminal may stay open for days. */
+/* Takes a sample. Its allocations are freed with the sample, because top may run for days. */
 static const char *look(struct top *top, struct answers *answers)
 {
     struct top_answer *next = &answers->both[1 - answers->last];
@@ -92,7 +92,7 @@ struct window {
     uint64_t health_ns;   /* when it was collected */
 };
 
-static struct termios before; /* the terminal as it was */
+static struct termios before; /* the terminal's original settings */
 
 static void restore_terminal(void)
 {
@@ -171,7 +171,7 @@ static void draw(const struct top *top, const struct answers *answers, const str
     arena_free(&arena);
 }
 
-/* Another page has answers of its own. */
+/* Handles a key press. Switching to another view discards the samples. */
 static void turn_to(struct top *top, struct answers *answers, char key)
 {
     const struct top_page *page = top->page;

@@ -36,7 +36,7 @@ typedef void top_print(const struct top *top, const struct top_answer *now, cons
 /* One view. `begin` and `ask` return NULL or an error message. */
 struct top_page {
     char key;                              /* selects the view on a terminal */
-    const char *by;                        /* --by; NULL = only a terminal has it */
+    const char *by;                        /* the value of --by; NULL = only available on a terminal */
     bool has_rates;                        /* needs two samples */
     const char *(*begin)(struct top *top); /* runs before each sample; its results persist. May be NULL */
     const char *(*ask)(struct top *top, struct top_answer *answer);

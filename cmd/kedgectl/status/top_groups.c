@@ -7,13 +7,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ASKED 1000 /* groups of an answer: the busiest need not be the largest */
+#define ASKED 1000 /* groups to request: the busiest need not be the largest */
 
 /* --- rows --------------------------------------------------------------------------------------------------------- */
 
 struct row {
     const Kedgepb__UsageGroup *group;
-    double writes, written_bytes, reads, read_bytes; /* a second */
+    double writes, written_bytes, reads, read_bytes; /* per second */
 };
 
 struct view {
@@ -45,7 +45,7 @@ static const Kedgepb__UsageGroup *find(const Kedgepb__UsageResponse *r, const Ke
     return NULL;
 }
 
-/* What was counted between the two; a server that was started anew counts from 0. */
+/* Computes rates from two samples. They stay 0 if a server restart has reset the counters. */
 static struct row row_of(const Kedgepb__UsageGroup *now, const Kedgepb__UsageGroup *before, double seconds)
 {
     struct row row = {.group = now};
@@ -72,7 +72,7 @@ static struct view view_of(struct arena *arena, const Kedgepb__UsageResponse *no
 
 /* --- print -------------------------------------------------------------------------------------------------------- */
 
-/* Of a name only what fits; one that is no text is quoted. */
+/* Truncates the name to `room` columns, and quotes it if it is not printable. */
 static void print_name(struct buffer *out, struct arena *arena, const Kedgepb__UsageGroup *group, size_t room)
 {
     const char *name = usage_name(arena, bytes_of(group->name.data, group->name.len));
@@ -80,7 +80,7 @@ static void print_name(struct buffer *out, struct arena *arena, const Kedgepb__U
     buffer_printf(out, "%s\n", terminal_shorten(arena, name, room));
 }
 
-/* What a terminal has room for besides the names: on a narrow one the bytes of writes and reads are left out. */
+/* The width of the columns before the name. A narrow terminal omits the byte rates of writes and reads. */
 #define NARROW 41
 #define WIDE 62
 #define LEAST_NAME 48
@@ -112,7 +112,7 @@ static void print_view(const struct top_screen *screen, const struct view *view)
     }
 }
 
-/* --- the pages ---------------------------------------------------------------------------------------------------- */
+/* --- the views ---------------------------------------------------------------------------------------------------- */
 
 static const char *ask(struct top *top, struct top_answer *answer)
 {

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* --- asking ------------------------------------------------------------------------------------------------------- */
+/* --- requests ----------------------------------------------------------------------------------------------------- */
 
 static const char *begin(struct top *top)
 {
@@ -26,7 +26,7 @@ static void *join(struct arena *arena, void *list, size_t *count, void *more, si
     return all;
 }
 
-/* Each line says then whose it is. */
+/* Merges one member's response into `all`, and labels each item with that member. */
 static void add(struct arena *arena, Kedgepb__ActivityResponse *all, const Kedgepb__ActivityResponse *one)
 {
     for (size_t i = 0; i < one->n_clients; i++) {
@@ -62,7 +62,7 @@ static int newer(const void *a, const void *b)
     return (x->time < y->time) - (x->time > y->time);
 }
 
-/* A member may have several addresses. */
+/* Whether an earlier response came from the same member, which may have several URLs. */
 static bool is_there(const struct endpoint_result *answers, size_t at)
 {
     const Kedgepb__ActivityResponse *one = (const Kedgepb__ActivityResponse *)answers[at].response, *before;
@@ -104,7 +104,7 @@ static const char *ask_activity(struct top *top, struct top_answer *answer)
     for (size_t i = 0; i < top->endpoint_count; i++) {
         arena_join(&answer->arena, &answers[i].arena);
     }
-    all->n_clients = top->page->print == print_clients ? all->n_clients : 0; /* the rest is another page's */
+    all->n_clients = top->page->print == print_clients ? all->n_clients : 0; /* keep only this view's data */
     all->n_watches = top->page->print == print_watchers ? all->n_watches : 0;
     all->n_events = top->page->print == print_events ? all->n_events : 0;
     qsort(all->clients, all->n_clients, sizeof *all->clients, busier);
@@ -168,7 +168,7 @@ static const Kedgepb__Client *find(const Kedgepb__ActivityResponse *r, const Ked
     return NULL;
 }
 
-/* What it did between the two answers; for one that is new there, what its member says. */
+/* Computes each client's rates from the two samples. A new client keeps the rates that its member reports. */
 static void settle_rates(const struct top_answer *now, const struct top_answer *before)
 {
     const Kedgepb__ActivityResponse *r = (const Kedgepb__ActivityResponse *)now->message;

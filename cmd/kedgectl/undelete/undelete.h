@@ -2,7 +2,7 @@
  * a backup (undelete_backup.c). It writes them back (undelete_write.c). It reports what happened (undelete.c).
  *
  * All values are read before the first write, so a compaction cannot leave the job half done. Functions that return int
- * return CLI_OK, or the exit status after a message. */
+ * return CLI_OK, or print an error and return an exit status. */
 #ifndef CMD_KEDGECTL_UNDELETE_UNDELETE_H
 #define CMD_KEDGECTL_UNDELETE_UNDELETE_H
 
@@ -25,7 +25,7 @@ struct undelete_key {
     enum undelete_state state;
 };
 
-/* Zeroed is empty. Sorted by key before it is used. */
+/* A zeroed struct is an empty list. Sort it by key before use. */
 struct undelete_keys {
     struct undelete_key *items;
     size_t count, capacity;
@@ -58,7 +58,7 @@ struct bytes undelete_successor(struct arena *arena, struct bytes key);
 /* Prints a line on standard error, at most once every two seconds. */
 void undelete_progress(struct undelete *u, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Fails with a pointer to --from: the server has compacted this revision. */
+/* Reports that the server has compacted this revision, and suggests --from. */
 int undelete_fail_compacted(const struct undelete *u, int64_t revision);
 int undelete_current_revision(struct undelete *u, int64_t *out);
 /* Adds the keys that the range had at u->revision to u->keys, without their values. */
@@ -76,7 +76,7 @@ int undelete_find_in_backup(struct undelete *u);
 
 /* Sets lease_lost of the missing keys. */
 int undelete_check_leases(struct undelete *u);
-/* Restores the missing keys. NULL, or why it stopped early. */
+/* Restores the missing keys. Returns NULL, or the reason why it stopped early. */
 const char *undelete_write(struct undelete *u);
 
 #endif

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* Each step back restores a backup, and a misspelt key would otherwise go through all of them. */
+/* Each step back restores a backup. Without a limit, a misspelled key would go through all of them. */
 enum { MAX_STEPS_BACK = 24 };
 
 struct version {
@@ -19,11 +19,11 @@ struct entry {
     struct keymap_node node;
     struct entry *next;
     struct bytes key;
-    struct version live, deleted; /* at the end, and before its last deletion */
+    struct version live, deleted; /* the current version; the one before the last deletion */
     int64_t deleted_at;
 };
 
-/* The range as a backup has it at one revision. */
+/* The keys in the range at one revision of a backup. */
 struct state {
     struct undelete *u;
     struct arena arena;
@@ -91,7 +91,7 @@ static int64_t backup_before(const struct backup_lineage *lineage, int64_t revis
     return 0;
 }
 
-/* state_free in any case. The backup may have compacted the revision: see is_complete. */
+/* Call state_free even after an error. The backup may have compacted the revision: see is_complete. */
 static int state_read(struct undelete *u, struct backup_restore_goal aim, struct state *s)
 {
     struct restore_point past = {.aim = aim};
@@ -133,7 +133,7 @@ static int collect(const struct state *s, int64_t deleted_at, struct undelete_ke
     return undelete_mark_existing(s->u, out);
 }
 
-/* These are the keys to restore. Copies them out of their state. */
+/* Selects these keys for restoring, and copies them out of their state. */
 static void choose(struct undelete *u, const struct undelete_keys *keys, int64_t revision)
 {
     u->revision = revision;
@@ -147,8 +147,8 @@ static void choose(struct undelete *u, const struct undelete_keys *keys, int64_t
 
 /* --- the latest deletion ------------------------------------------------------------------------------------------ */
 
-/* Sets u->keys if the state shows a deletion. A key that the state has and the cluster has lost was deleted after every
- * deletion in the state's own history. Keys that were created again count too, so a second run makes the same choice. */
+/* Sets u->keys if the state shows a deletion. A key that is live in the state but missing from the cluster was deleted
+ * after all deletions in the state's history. Re-created keys count too, so a second run chooses the same deletion. */
 static int choose_deletion(struct undelete *u, const struct state *s, bool newest)
 {
     struct undelete_keys live = {0}, deleted = {0};

@@ -68,7 +68,7 @@ static struct client_stream *watch_deletions(struct undelete *u, int64_t start)
     return stream;
 }
 
-/* The server answers a progress request only when the watch has caught up, and ignores it before that. */
+/* The server responds to a progress request only when the watch has caught up, and ignores it before that. */
 static void request_progress(struct client_stream *stream)
 {
     Etcdserverpb__WatchProgressRequest progress = ETCDSERVERPB__WATCH_PROGRESS_REQUEST__INIT;
@@ -198,7 +198,7 @@ static int ask_history(struct undelete *u, struct bytes start, struct bytes end,
     return status;
 }
 
-/* History cannot page, so a range with too many changes is divided. */
+/* The History RPC has no pagination, so a range with too many changes is split. */
 static int find_first_change(struct undelete *u, struct bytes start, struct bytes end, struct first_change *first)
 {
     for (;;) {

@@ -10,7 +10,7 @@
 
 enum {
     PAGE_KEYS = 2000,     /* without values */
-    PAGE_VALUES = 256,    /* the most; a page of large values has fewer */
+    PAGE_VALUES = 256,    /* the maximum; a page of large values has fewer */
     PAGE_BYTES = 4 << 20, /* the size that a page of values aims for */
 };
 

@@ -111,7 +111,7 @@ static bool is_error(const char *text, int error)
     return text != NULL && strcmp(text, error_text(error)) == 0;
 }
 
-/* A batch that fails because of one key or because of its size is halved until the cause stands alone. */
+/* A batch that fails because of one key or its size is halved until the cause is isolated. */
 static const char *write_batch(struct undelete *u, struct undelete_key **keys, size_t count)
 {
     bool succeeded;
